@@ -13,6 +13,10 @@ node:
   # replicas and voters are spread across zones where possible; at most 64 printable characters.
   # Default: none.
   # zone: eu-west-1a
+  # --memory-bytes, CASHE_NODE_MEMORY_BYTES: the memory that the node's process may use, at least
+  # 256MiB; the cache and the buffers are sized from it as from the limit of a container. Default:
+  # the lowest limit of its cgroups, or the machine's RAM.
+  # memory_bytes: 1.5GiB
   # --leave-on-exit, CASHE_NODE_LEAVE_ON_EXIT: leave the cluster when stopped by a signal;
   # otherwise a stopped node stays a member and catches up when it is started again.
   leave_on_exit: false

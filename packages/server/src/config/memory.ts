@@ -8,6 +8,7 @@ import {
   VALUE_BYTES_MAX_DEFAULT,
   VALUE_BYTES_MAX_LIMIT,
 } from '@cashe/codec';
+import { cgroupMemoryLimit } from '../system/memory-limits.js';
 
 const MIB = 1024 * 1024;
 /** The runtime of a busy node without entries, with garbage that has not been collected yet. */
@@ -47,16 +48,37 @@ const TAIL_BYTES = 64 * MIB;
 
 export interface NodeMemory {
   readonly bytes: number;
-  /** True if a container or cgroup sets the limit, so that all of it is available to the node. */
+  /** True if the limit is for this node alone, so that all of it is available to the node. */
   readonly isOwn: boolean;
+  /** The machine's RAM, if `bytes` is the lower limit of a parent cgroup, which others may share. */
+  readonly machineBytes?: number;
 }
 
-export function nodeMemory(): NodeMemory {
-  const machine = totalmem();
-  // A value of 0, or more than the machine has, means that there is no limit.
-  const limit = process.constrainedMemory();
-  const isOwn = limit > 0 && limit < machine;
-  return { bytes: isOwn ? limit : machine, isOwn };
+/** `specifiedBytes` is the value of `node.memory_bytes`. */
+export function nodeMemory(specifiedBytes?: number): NodeMemory {
+  if (specifiedBytes !== undefined) return { bytes: specifiedBytes, isOwn: true };
+  return memoryWithin(totalmem(), process.constrainedMemory(), cgroupMemoryLimit());
+}
+
+/** A limit of 0, or of more than the machine has, is no limit. */
+export function memoryWithin(
+  machineBytes: number,
+  ownLimit: number,
+  parentLimit: number,
+): NodeMemory {
+  if (ownLimit > 0 && ownLimit < machineBytes) {
+    return { bytes: Math.min(ownLimit, parentLimit), isOwn: true };
+  }
+  if (parentLimit < machineBytes) return { bytes: parentLimit, isOwn: false, machineBytes };
+  return { bytes: machineBytes, isOwn: false };
+}
+
+/**
+ * The memory that the default cache size assumes. A parent's limit can only lower it: on Kubernetes,
+ * all pods have a parent with nearly the machine's RAM.
+ */
+function defaultShare({ bytes, isOwn, machineBytes = bytes }: NodeMemory): number {
+  return isOwn ? bytes : Math.min(bytes, machineBytes / DEFAULT_PART);
 }
 
 /** The largest `cache.max_bytes` that fits in `memoryBytes`. */
@@ -111,8 +133,8 @@ export function valueBytesFor(budgetBytes: number): number {
 }
 
 /** The default `cache.max_bytes` for a cluster that this node bootstraps. */
-export function defaultBytesMax({ bytes, isOwn }: NodeMemory, tailBytesMax: number): number {
-  return wholeMebibytes(memoryBudgetIn(isOwn ? bytes : bytes / DEFAULT_PART, tailBytesMax));
+export function defaultBytesMax(memory: NodeMemory, tailBytesMax: number): number {
+  return wholeMebibytes(memoryBudgetIn(defaultShare(memory), tailBytesMax));
 }
 
 /**
@@ -120,8 +142,7 @@ export function defaultBytesMax({ bytes, isOwn }: NodeMemory, tailBytesMax: numb
  * returns the one that it has now. Otherwise returns 0: the operator chose the limit freely.
  */
 export function raisedBytesMax(memory: NodeMemory, tailBytesMax: number, bytesMax: number): number {
-  const bases = memory.isOwn ? [memory.bytes] : [memory.bytes / DEFAULT_PART, memory.bytes];
-  const base = bases.find((bytes) => {
+  const base = [defaultShare(memory), memory.bytes].find((bytes) => {
     const former = formerBudgetIn(bytes, tailBytesMax);
     return bytesMax <= former && bytesMax > former * FORMER_PART_MIN;
   });

@@ -32,7 +32,7 @@ import type { Given, Source, SpecifiedOptions } from './source.js';
 interface Surroundings {
   /** True if the log goes to a terminal. */
   readonly terminal: boolean;
-  /** The node's memory. Undefined means unlimited. */
+  /** The node's memory, unless an option specifies it. Undefined means unlimited. */
   readonly memoryBytes?: number;
 }
 
@@ -56,7 +56,8 @@ export function resolveOptions(sources: readonly Source[], around: Surroundings)
   const read = readSources(sources);
   const wrong = read.errors[0] ?? brokenRules(read)[0];
   if (wrong !== undefined) throw wrong;
-  return { ...read, options: nodeOptions(read.specified, around) };
+  const memoryBytes = read.specified['node.memory_bytes'] ?? around.memoryBytes ?? Infinity;
+  return { ...read, options: nodeOptions(read.specified, { ...around, memoryBytes }) };
 }
 
 /** Returns all errors in individual values or, if there are none, all cross-option errors. */

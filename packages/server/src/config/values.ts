@@ -93,7 +93,7 @@ const byteUnits: ReadonlyMap<string, number> = new Map([
 const acceptedUnits: ReadonlyMap<string, number> = new Map([
   ['', 1],
   ['b', 1],
-  ...['k', 'm', 'g'].flatMap((prefix, at): [string, number][] => [
+  ...['k', 'm', 'g', 't'].flatMap((prefix, at): [string, number][] => [
     [prefix, 1000 ** (at + 1)],
     [`${prefix}b`, 1024 ** (at + 1)],
     [`${prefix}i`, 1024 ** (at + 1)],
@@ -101,17 +101,20 @@ const acceptedUnits: ReadonlyMap<string, number> = new Map([
   ]),
 ]);
 
-/** A number of bytes, plain or with a unit. */
+const SIZE = /^([0-9]{1,16})(?:\.([0-9]{1,16})(?= ?[kmgt]))?(?: ?(b|[kmgt]i?b?))?$/i;
+
+/** Rounds down. It computes with integers, because 4.1 * 1e9 is less than 4,100,000,000. */
+function bytesIn(size: string): number {
+  const [, whole = '', fraction = '', unit = ''] = SIZE.exec(size) ?? [];
+  const scaled = BigInt(whole + fraction) * BigInt(acceptedUnits.get(unit.toLowerCase()) ?? 1);
+  return Number(scaled / 10n ** BigInt(fraction.length));
+}
+
+/** A number of bytes, plain or with a unit. A fraction needs a unit above bytes. */
 export function bytes(min: number, max: number = Number.MAX_SAFE_INTEGER): z.ZodType<number> {
   const range = max === Number.MAX_SAFE_INTEGER ? `from ${min}` : `from ${min} to ${max}`;
   const error = must(`a number of bytes ${range}, such as 268435456 or 256MiB (KiB, MiB, GiB)`);
-  const sized = z
-    .string()
-    .regex(/^[0-9]{1,16}(b|[kmg]i?b?)?$/i)
-    .transform((word) => {
-      const [, count, unit = ''] = /^([0-9]+)(.*)$/.exec(word) ?? [];
-      return Number(count) * (acceptedUnits.get(unit.toLowerCase()) ?? 1);
-    });
+  const sized = z.string().regex(SIZE).transform(bytesIn);
   return z.union([z.number(), sized], error).pipe(z.int(error).min(min, error).max(max, error));
 }
 

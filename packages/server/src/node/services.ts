@@ -1,4 +1,5 @@
 /** Creates a node's components, and opens and closes its ports. */
+import { getHeapStatistics } from 'node:v8';
 import { crc32 } from 'node:zlib';
 import { FeatureFormat, FORMAT_VERSION } from '@cashe/codec';
 import {
@@ -27,6 +28,7 @@ import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.j
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { createTransport, type PeerTransport } from '../rpc/index.js';
+import { mappingsMax } from '../system/memory-limits.js';
 import { realClock, realScheduler } from '../system/real-time.js';
 import { packageVersion } from '../system/version.js';
 import type { Activity } from '../telemetry/activity/activity.js';
@@ -40,7 +42,7 @@ import { Introductions } from './bootstrap/waiting-for-join.js';
 import { MemoryLedger } from './memory-ledger.js';
 import { NodeState } from './node-state.js';
 import { ScriptReadiness } from './script-readiness.js';
-import { warnAtStart } from './start-warnings.js';
+import { warnAtStart, warnOfFewMappings, warnOfMissingMemory } from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
 import { HttpPorts } from './wiring/http-ports.js';
 import { createOverview } from './wiring/overview.js';
@@ -99,7 +101,7 @@ export class NodeServices {
     this.storage = storage;
     this.startProgress = new ProgressMeter(realClock, log);
     this.material = material;
-    const memory = tuning.memory ?? nodeMemory();
+    const memory = tuning.memory ?? nodeMemory(options.memoryBytes);
     this.memory = memory;
     this.ledger = new MemoryLedger(memory.bytes);
     this.genesisTerms = genesisTerms(options, defaultBytesMax(memory, options.raft.tailBytesMax));
@@ -213,6 +215,9 @@ export class NodeServices {
       raftScope: plans.raft.reason,
     });
     warnAtStart(this.log, this.options.insecure, process.versions.node);
+    warnOfMissingMemory(this.log, this.options.memoryBytes, nodeMemory().bytes);
+    const heapBytesMax = Math.min(getHeapStatistics().heap_size_limit, this.memory.bytes);
+    warnOfFewMappings(this.log, heapBytesMax, mappingsMax());
     this.#healthTimer = realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample());
     this.http = await HttpPorts.open({
       options: this.options,

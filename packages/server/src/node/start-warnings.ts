@@ -26,3 +26,35 @@ export function warnOfSmallHeap(log: Logger, bytesMax: number, heapBytesMax: num
     remedy: `set NODE_OPTIONS=--max-old-space-size=${Math.ceil(bytesMax / 2 / 2 ** 20)}`,
   });
 }
+
+/** Warns if `node.memory_bytes` is above what the cgroups or the machine allow. */
+export function warnOfMissingMemory(
+  log: Logger,
+  memoryBytes: number | undefined,
+  availableBytes: number,
+): void {
+  if (memoryBytes === undefined || memoryBytes <= availableBytes) return;
+  log.warn('node.memory_bytes is more than the process can get', { memoryBytes, availableBytes });
+}
+
+/** Each page of V8's heap is a memory mapping of its own. */
+const HEAP_PAGE_BYTES = 256 * 1024;
+/** The mappings of libraries, threads and large buffers. */
+const OTHER_MAPPINGS = 4096;
+/** The default of several recent distributions. */
+const SUGGESTED_MAPPINGS = 1_048_576;
+
+/** V8 ends the process as out of memory when Linux refuses a mapping, however much RAM is free. */
+export function warnOfFewMappings(
+  log: Logger,
+  heapBytesMax: number,
+  mappingsMax: number | undefined,
+): void {
+  const needed = Math.ceil(heapBytesMax / HEAP_PAGE_BYTES) + OTHER_MAPPINGS;
+  if (mappingsMax === undefined || needed <= mappingsMax) return;
+  log.warn('vm.max_map_count is too low for the heap that this node may need', {
+    mappingsMax,
+    heapBytesMax,
+    remedy: `on the host, run sysctl -w vm.max_map_count=${Math.max(SUGGESTED_MAPPINGS, 2 * needed)}`,
+  });
+}

@@ -6,6 +6,7 @@ import {
   containerBytesFor,
   defaultBytesMax,
   memoryBudgetIn,
+  memoryWithin,
   nodeMemory,
   payloadBytesIn,
   raisedBytesMax,
@@ -86,6 +87,30 @@ describe('the memory budget', () => {
   it("never exceeds the machine's memory", () => {
     const { bytes, isOwn } = nodeMemory();
     expect(bytes).toBeGreaterThan(0);
-    expect(isOwn ? bytes < totalmem() : bytes === totalmem()).toBe(true);
+    expect(bytes).toBeLessThanOrEqual(isOwn ? totalmem() - 1 : totalmem());
+  });
+
+  it("stays within a parent cgroup's limit, which never raises the default", () => {
+    const defaultWithin = (own, parent) =>
+      defaultBytesMax(memoryWithin(16_384 * MIB, own * MIB, parent * MIB), 64 * MIB) / MIB;
+    expect([defaultWithin(0, 1024), defaultWithin(4096, 1024)]).toEqual([465, 465]);
+    expect(defaultWithin(0, 15_000)).toBe(defaultWithin(0, Infinity));
+  });
+
+  it('takes node.memory_bytes for the limit of a container', () => {
+    const file = parseConfig('node: { memory_bytes: 0.5GiB }', 'x.yaml');
+    const { options } = resolveOptions([file], { terminal: false, memoryBytes: 2 ** 40 });
+    expect(nodeMemory(options.memoryBytes)).toEqual({ bytes: 512 * MIB, isOwn: true });
+    expect(options.limits.traffic.totalBytesMax).toBe(64 * MIB);
+  });
+
+  it.each([
+    ['1.5GiB', 1536 * MIB],
+    ['2.6 GiB', 2_791_728_742],
+    ['4.1g', 4_100_000_000],
+    ['0.5TiB', 2 ** 39],
+  ])('reads the size %s', (size, bytes) => {
+    const file = parseConfig(`cache: { max_bytes: ${size} }`, 'x.yaml');
+    expect(resolveOptions([file], { terminal: false }).options.settings.bytesMax).toBe(bytes);
   });
 });

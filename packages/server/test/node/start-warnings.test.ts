@@ -1,6 +1,11 @@
 // Tests that startup warns once on an end-of-life Node.js version, and never on other versions.
 import { expect, it } from '@jest/globals';
-import { warnAtStart, warnOfSmallHeap } from '../../src/node/start-warnings.js';
+import {
+  warnAtStart,
+  warnOfFewMappings,
+  warnOfMissingMemory,
+  warnOfSmallHeap,
+} from '../../src/node/start-warnings.js';
 import { fakeLogger } from '../support/fake-logger.js';
 
 it.each([
@@ -25,4 +30,20 @@ it('warns if collections could fill the heap before they fill the cache', () => 
   expect(log.lines).toEqual([]);
   warnOfSmallHeap(log, 20 * 2 ** 30, 4 * 2 ** 30);
   expect(log.lines).toEqual([expect.stringContaining('the heap limit is too low')]);
+});
+
+it('warns if the heap could need more mappings than Linux allows', () => {
+  const log = fakeLogger();
+  warnOfFewMappings(log, 12 * 2 ** 30, 65_530);
+  warnOfFewMappings(log, 64 * 2 ** 30, 1_048_576);
+  warnOfFewMappings(log, 64 * 2 ** 30, undefined);
+  expect(log.lines).toEqual([]);
+  warnOfFewMappings(log, 16 * 2 ** 30, 65_530);
+  expect(log.lines).toEqual([expect.stringContaining('vm.max_map_count is too low')]);
+});
+
+it('warns if the specified memory is not there', () => {
+  const log = fakeLogger();
+  for (const specified of [undefined, 1000, 1001]) warnOfMissingMemory(log, specified, 1000);
+  expect(log.lines).toEqual([expect.stringContaining('node.memory_bytes')]);
 });

@@ -1,8 +1,9 @@
 /** The `node` section: the node's identity, data directory, and startup and shutdown behavior. */
 import type { Defaulted, OptionSpec } from '../option.js';
-import { integer, nodeId, text, toggle, zone } from '../values.js';
+import { bytes, bytesText, integer, nodeId, text, toggle, zone } from '../values.js';
 
 const drainMsMax = 600_000;
+const memoryBytesMin = 256 * 1024 * 1024;
 
 export class NodeSection {
   readonly 'node.id': Defaulted<string> = {
@@ -31,6 +32,17 @@ export class NodeSection {
     fallback: '',
     defaultText: 'none',
     example: 'eu-west-1a',
+  };
+  readonly 'node.memory_bytes': OptionSpec<number> = {
+    schema: bytes(memoryBytesMin),
+    flag: { name: '--memory-bytes', argument: 'BYTES' },
+    help:
+      "the memory that the node's process may use, at least 256MiB; the cache and the buffers " +
+      'are sized from it as from the limit of a container',
+    defaultText: "the lowest limit of its cgroups, or the machine's RAM",
+    example: '1.5GiB',
+    format: bytesText,
+    embedded: 'memoryBytes',
   };
   readonly 'node.leave_on_exit': Defaulted<boolean> = {
     schema: toggle,

@@ -109,6 +109,12 @@ export interface DeclaredOptions {
    */
   readonly dataDir?: EmbeddedValue<'node.data_dir'>;
   /**
+   * `node.memory_bytes`: the memory that the node's process may use, at least 256MiB; the cache
+   * and the buffers are sized from it as from the limit of a container. Default: the lowest limit
+   * of its cgroups, or the machine's RAM.
+   */
+  readonly memoryBytes?: EmbeddedValue<'node.memory_bytes'>;
+  /**
    * `node.leave_on_exit`: leave the cluster when stopped by a signal; otherwise a stopped node
    * stays a member and catches up when it is started again. Default: off.
    */
