@@ -96,6 +96,12 @@ export class SpanClient {
     });
   }
 
+  /** Call this only once the calls before `stop` have ended. */
+  resume(): void {
+    this.#isStopped = false;
+    this.start();
+  }
+
   stop(): void {
     this.#isStopped = true;
   }

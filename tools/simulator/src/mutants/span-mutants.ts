@@ -73,6 +73,13 @@ export const spanMutants: readonly Mutant[] = [
     put: 'if (nowMs >= 0) return;',
   },
   {
+    name: 'span-takes-no-detour',
+    breaks: 'a shard stays held while the link between its leader and the coordinator is broken',
+    test: 'frees the shard within a second, whichever step the link breaks in',
+    find: 'if (relay !== undefined) this.#sendThrough(relay, call, end);',
+    put: "if (relay !== undefined && call.origin.principal !== '') this.#sendThrough(relay, call, end);",
+  },
+  {
     name: 'span-reads-held-key',
     breaks: 'a read misses a committed transaction that its shard has only prepared',
     test: 'makes reads of its keys wait for a late decision',

@@ -33,7 +33,7 @@ export function faultInSpan(context: FaultContext): boolean {
   return true;
 }
 
-function stepsIn({ kind, group, message }: TrapEvent): string[] {
+export function stepsIn({ kind, group, message }: TrapEvent): string[] {
   if (kind !== 'sent' || message.kind !== 'appendEntriesRequest') return [];
   return message.entries.flatMap((entry) => {
     const span = entry.kind === 'normal' ? decodeEntry(entry.data).header.span : undefined;

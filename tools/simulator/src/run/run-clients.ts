@@ -109,6 +109,12 @@ export class RunClients {
       client.stop();
   }
 
+  /** Starts the transactions across shards again. Returns false if the run has none. */
+  resumeSpans(): boolean {
+    for (const client of this.#spanClients) client.resume();
+    return this.#spanClients.length > 0;
+  }
+
   /** Returns a function that reports whether all watchers have reached the current revisions. */
   watchersCaughtUp(): () => boolean {
     const revisions = new Map(
@@ -137,7 +143,12 @@ export class RunClients {
       const node = nodes[index];
       if (node === undefined) return;
       const { nodeId, replicaId } = node;
-      const probe = new SimClient(this.#world, `p${nodeId}`, [`${nodeId}:3000`], 1);
+      const probe = new SimClient(
+        this.#world,
+        `p${this.#probes.length}${nodeId}`,
+        [`${nodeId}:3000`],
+        1,
+      );
       this.#probes.push(probe);
       const keys = probed.map((group) =>
         groups.isSplit ? `probe-${nodeId}-${group}` : keyIn(group, groups.count, `probe-${nodeId}`),

@@ -1,6 +1,7 @@
 /**
  * One simulation run. The safety phase injects faults. The liveness phase heals them all, and the
- * cluster must then elect leaders, serve requests and converge within fixed time limits.
+ * cluster must then elect leaders, serve requests and converge within fixed time limits, and keep
+ * serving while some links stay broken.
  */
 import { type AccessPolicy, openPolicy, type Settings } from '@cashe/codec';
 import type { Founder } from '@cashe/server/simulation';
@@ -13,6 +14,7 @@ import { Operator } from '../clients/operator.js';
 import { Network } from '../environment/network.js';
 import { SeededRandom } from '../environment/random.js';
 import { VirtualTime } from '../environment/virtual-time.js';
+import { BrokenLinks } from '../invariants/broken-links.js';
 import { checkNotCommitted } from '../invariants/call-check.js';
 import { Groups } from '../invariants/groups.js';
 import {
@@ -193,6 +195,7 @@ export class Simulation implements World {
     await this.#wakeBlocked(clients.blocking);
     await checkLeaderStability(this, (ms) => this.pass(ms));
     await this.#probe(clients);
+    await this.#probeOverBrokenLinks(clients);
     await this.until(clients.watchersCaughtUp(), WATCHERS_WITHIN_MS, 'watchers catching up');
     clients.stopWatching();
     await this.verify(clients.records);
@@ -365,6 +368,16 @@ export class Simulation implements World {
     await this.until(() => probe.isDone(), withinMs, 'probe responses from every node');
     const rejected = probe.rejected();
     if (rejected !== undefined) throw new SimulationFailure('liveness', describe(rejected));
+  }
+
+  async #probeOverBrokenLinks(clients: RunClients): Promise<void> {
+    const links = new BrokenLinks(this);
+    if (!links.isPossible) return;
+    await links.cut(clients.resumeSpans());
+    clients.stop();
+    await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'responses to all calls');
+    await this.#probe(clients);
+    await links.heal();
   }
 
   #hasConverged(): boolean {
