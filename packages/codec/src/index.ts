@@ -134,6 +134,7 @@ export {
   decodeEffects,
   EffectKind,
   encodeTags,
+  isQuietEffect,
   librariesOfEffect,
   tagsOfEffect,
 } from './commands/effects.js';
@@ -219,6 +220,7 @@ export {
   WOKEN_COMMAND,
 } from './commands/wait.js';
 export { waitBatch, waitIn } from './commands/wait-batch.js';
+export { KEEP_DELETED, TIDY_COMMAND } from './commands/worker-commands.js';
 export { CodecError } from './errors.js';
 export {
   ADDRESS_BYTES_MAX,

@@ -133,6 +133,8 @@ export interface CommandContext {
   readonly valueBytesMax: number;
   /** The memory that is left for the consumer of a queue. Infinity if any key can be evicted. */
   readonly consumerBytesLeft: number;
+  /** Whether the eviction policy is `volatile-lru`. */
+  readonly evictsOnlyTtls: boolean;
   readonly scripts: ScriptEngine | undefined;
   /** The function libraries, with the changes of all earlier commands. */
   readonly libraries: LibraryTable;
@@ -263,8 +265,8 @@ export interface Collection extends ReadonlyOrderedMap {
   forEach(start: number, end: number, visit: (element: Bytes, value: Bytes) => void): void;
   /** Like `range`, but charges less work: for elements that are only compared, not returned. */
   skim(start: number, end: number): Bytes[];
-  /** Adds the element or replaces its value. Returns true if it was added. */
-  put(element: Bytes, value: Bytes): boolean;
+  /** Adds the element or replaces its value. Returns true if it was added. See `isQuietEffect`. */
+  put(element: Bytes, value: Bytes, isQuiet?: boolean): boolean;
   /** Returns whether the element existed. */
   delete(element: Bytes): boolean;
   /** Deletes the elements at positions `start` up to but excluding `end`, in O(log n) time. */

@@ -2,6 +2,7 @@
 import { type Bytes, type CommandArgs, STAMP_COMMAND } from '@cashe/codec';
 import { collectionCommands } from './collections/index.js';
 import { restoreGroupCommand } from './collections/stream/group-admin.js';
+import { tidyCommand } from './collections/stream/tidy.js';
 import { ALL_KEYS, type Command, NO_KEYS, ONE_KEY } from './command.js';
 import { unknownCommand, wrongArity } from './errors.js';
 import { reserveCommand } from './evaluate/taking.js';
@@ -110,6 +111,7 @@ const byName: ReadonlyMap<string, Command> = new Map(
     describeManyCommand,
     versionsCommand,
     restoreGroupCommand,
+    tidyCommand,
     reserveCommand,
     copyLibrariesCommand,
     wokenCommand(resolveCommand),

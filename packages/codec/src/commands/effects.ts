@@ -45,7 +45,10 @@ export const EffectKind = {
    * is COMPACT_MARK, or empty for the plain layout.
    */
   CREATE: 6,
-  /** Sets the element `argument` of the existing collection `key` to `value`. */
+  /**
+   * Sets the element `argument` of the existing collection `key` to `value`. `first` is 1 if the
+   * write is quiet; see `isQuietEffect`.
+   */
   PUT_ELEMENT: 7,
   /** Deletes the elements at positions `first` up to but excluding `second` from `key`. */
   DELETE_ELEMENTS: 8,
@@ -59,6 +62,14 @@ export const EffectKind = {
   LIBRARIES: 12,
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
+
+/**
+ * A quiet write is bookkeeping, such as the time of a consumer's last read. The key gets a new
+ * revision, but WATCH, watches and client-side caches do not count that as a change.
+ */
+export function isQuietEffect({ kind, first }: Pick<DecodedEffect, 'kind' | 'first'>): boolean {
+  return kind === EffectKind.PUT_ELEMENT && first === 1;
+}
 
 /** Encodes the `value` of a TAG effect: each of the distinct tags as the string field 1. */
 export function encodeTags(tags: readonly string[]): Bytes {

@@ -52,4 +52,8 @@ export const FeatureFormat = {
 
   /** The setting `cluster.pipeline_order`. */
   pipelineOrder: 19,
+  /** An effect can write an element without notifying those who watch its key. */
+  quietWrites: 19,
+  /** A consumer group counts the entries that it has accounted for, to detect lost ones. */
+  groupAccounts: 19,
 } as const;

@@ -144,6 +144,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.memory.consumerBytesLeft;
   }
 
+  get evictsOnlyTtls(): boolean {
+    return this.environment.view.evictsOnlyTtls;
+  }
+
   /** Whether the last command or transaction was atomic across several slots. */
   get spansSlots(): boolean {
     return this.#keys.spansSlots;
@@ -260,7 +264,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.useKey(keyOfStored(stored), databaseOfStored(stored));
     if (!this.environment.watches.isUnchanged(stored, token.slice(0, space))) return false;
     if (!this.mayRead(keyOfStored(stored))) return false;
-    if (this.overlay.hasChanged(stored)) return false;
+    if (this.overlay.hasVisibleChange(stored)) return false;
     // The registry of watched keys can miss an expiry or a flush, so also check that the key exists
     // exactly if it did at WATCH, and that none of its fields has expired.
     const value = this.overlay.lookup(stored, false);

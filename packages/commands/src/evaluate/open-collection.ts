@@ -138,16 +138,18 @@ export class OpenCollection implements Collection {
     }
   }
 
-  put(element: Bytes, value: Bytes): boolean {
+  put(element: Bytes, value: Bytes, isQuiet = false): boolean {
     const { environment, overlay } = this.#user;
     checkSize(Math.max(element.length, value.length), environment, ELEMENT_OVERHEAD_BYTES);
     this.#user.charge(
       STEPS_PER_EDIT + searchSteps(element) + (element.length + value.length) / BYTES_PER_STEP,
     );
+    const quiet = isQuiet && this.#user.tryFormat(FeatureFormat.quietWrites) ? 1 : 0;
+    if (quiet === 1) overlay.markQuiet(this.#key);
     const draft = this.#editable();
     const isAdded = draft.put(element, value);
     this.#chargeScattered(draft.elements);
-    overlay.record(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0);
+    overlay.record(EffectKind.PUT_ELEMENT, this.#key, element, value, quiet, 0);
     return isAdded;
   }
 

@@ -9,6 +9,7 @@ import {
   databaseOfStored,
   EffectKind,
   type EffectList,
+  isQuietEffect,
   type KeyPage,
   type KeyView,
   type LibraryTable,
@@ -82,6 +83,8 @@ export class Overlay {
   #change = 0;
   #heldBytes = 0;
   #grownBytes = 0;
+  /** The keys that have had only quiet writes. A rollback does not bring a key back. */
+  #quietKeys: Set<Bytes> | undefined;
 
   constructor(view: KeyView) {
     this.view = view;
@@ -97,6 +100,17 @@ export class Overlay {
   hasChanged(key: Bytes): boolean {
     if (this.#written.has(key)) return true;
     return this.#isFlushed(databaseOfStored(key)) && this.view.lookup(key, false) !== undefined;
+  }
+
+  /** Like `hasChanged`, but ignores quiet writes. */
+  hasVisibleChange(key: Bytes): boolean {
+    return this.hasChanged(key) && this.#quietKeys?.has(key) !== true;
+  }
+
+  /** Precedes a quiet write. */
+  markQuiet(key: Bytes): void {
+    this.#quietKeys ??= new Set();
+    if (!this.hasChanged(key)) this.#quietKeys.add(key);
   }
 
   /**
@@ -190,6 +204,9 @@ export class Overlay {
     const effect = new NewEffect(kind, key, argument, value, first, second);
     this.effects.push(effect);
     this.outputBytes += effect.encodedBytes;
+    if (this.#quietKeys === undefined || isQuietEffect(effect)) return;
+    if (kind === EffectKind.FLUSH) this.#quietKeys.clear();
+    else this.#quietKeys.delete(kind === EffectKind.COPY ? argument : key);
   }
 
   publish(publication: Publication): void {

@@ -1,12 +1,12 @@
 /** The commands that open the consumers' reserve: they take work from a queue, or finish it. */
-import { OK_REPLY, WOKEN_COMMAND } from '@cashe/codec';
+import { OK_REPLY, TIDY_COMMAND, WOKEN_COMMAND } from '@cashe/codec';
 import { type Command, NO_KEYS } from '../command.js';
 
 const TAKING: ReadonlySet<string> = new Set([
   ...['lpop', 'rpop', 'lmpop', 'lmove', 'rpoplpush', 'lrem'],
   ...['blpop', 'brpop', 'blmpop', 'blmove', 'brpoplpush', WOKEN_COMMAND],
   ...['zpopmin', 'zpopmax', 'zmpop', 'bzpopmin', 'bzpopmax', 'bzmpop', 'zrem', 'spop', 'smove'],
-  ...['xreadgroup', 'xack', 'xclaim', 'xautoclaim', 'xgroup'],
+  ...['xreadgroup', 'xack', 'xclaim', 'xautoclaim', 'xgroup', TIDY_COMMAND],
 ]);
 /** Consumers take a batch with these. Producers use them too, but after adding something. */
 const TAKING_IF_FIRST: ReadonlySet<string> = new Set([

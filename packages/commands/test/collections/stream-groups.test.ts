@@ -1,5 +1,5 @@
 // What the comparison with Redis cannot see: exact times, costs and the internal restore command.
-import { unitOf } from '@cashe/codec';
+import { bytesOfBinary, decodeEffects, decodeReply, isQuietEffect, unitOf } from '@cashe/codec';
 import { itemsOf } from '../../src/index.js';
 import { errorWith, granting } from '../support/expectations.js';
 import { ModelServer } from '../support/model-server.js';
@@ -124,4 +124,51 @@ describe('the times of a consumer', () => {
     poll(server, 'a');
     expect(timesOf(server)).toEqual([[0, 0]]);
   });
+});
+
+describe('a command that finds nothing', () => {
+  const finds = [
+    'xreadgroup group g new streams s >',
+    'xreadgroup group g new streams s 0',
+    'xautoclaim s g new 9000 -',
+    'xclaim s g new 9000 1-0',
+  ];
+  function drained(): ModelServer {
+    const server = withPending(1);
+    server.run('xreadgroup', 'group', 'g', 'a', 'streams', 's', '>');
+    return server;
+  }
+
+  it.each(finds)('writes quietly, unless a member runs an older release: %s', (command) => {
+    const quiet = [undefined, 'old'].map((member) => {
+      const server = drained();
+      server.environment = { outdatedMember: (format) => (format > 18 ? member : undefined) };
+      return server
+        .send([unitOf(command.split(' '))])
+        .changes.flatMap((change) => decodeEffects(bytesOfBinary(change)))
+        .map(isQuietEffect);
+    });
+    expect(quiet).toEqual([[true], [false]]);
+  });
+
+  it.each([
+    [[finds[0]], true],
+    [[finds[0], 'xadd s * f v'], false],
+    [['xack s g 1-0', finds[0]], false],
+  ])('aborts no WATCH in its round: after %j, EXEC runs: %s', (commands, runs) => {
+    const server = drained();
+    const watches = decodeReply(
+      server.send([unitOf(['watch', 's'])], { isReadOnly: true }).replies[0],
+    );
+    const exec = { commands: [['set', 'ran', '1']], isTransaction: true, watches };
+    server.send([...commands.map((command) => unitOf(command.split(' '))), exec]);
+    expect(server.run('exists', 'ran')).toBe(Number(runs));
+  });
+});
+
+it('CASHE.XTIDY removes no entry behind more pending ones than it examines', () => {
+  const server = withPending(1100);
+  server.run('xack', 's', 'g', '1-5', '1-1050');
+  server.run('cashe.xtidy', 's', 'g', 'finished');
+  expect([server.run('xlen', 's'), server.run('xrange', 's', '1-5', '1-5')]).toEqual([1100, []]);
 });

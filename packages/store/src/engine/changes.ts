@@ -70,6 +70,11 @@ export class Changes {
     });
   }
 
+  /** Called instead of `set` for a write that has a position, but no event. */
+  skip(): void {
+    this.next();
+  }
+
   isWatched(key: KeySpan): boolean {
     return this.wants(key) !== 'nothing';
   }

@@ -3,6 +3,7 @@ import {
   binaryOf,
   type DecodedEffect,
   EffectKind,
+  isQuietEffect,
   type KeySpan,
   librariesOfEffect,
   tagsOfEffect,
@@ -251,6 +252,8 @@ function editCollection(
   const item = collectionItem(first, elements);
   const type = isNew ? first.second : engine.records.typeOf(record);
   const write = isNew ? replacing(item, first.first, noTags) : updating(item);
-  engine.set(write, contentOf(type, elements));
+  let isQuiet = true;
+  for (let one = start; isQuiet && one < end; one++) isQuiet = isQuietEffect(effects[one]!);
+  engine.set(write, contentOf(type, elements), isQuiet ? 'quiet' : 'set');
   return first.keyEnd - first.keyStart + addedBytes;
 }

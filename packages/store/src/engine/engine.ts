@@ -293,7 +293,7 @@ export class Engine {
   }
 
   /** Writes a key. With `content`, which only Redis commands use, the key becomes a collection. */
-  set(write: Write, content?: Content, event: KeyEvent = 'set'): Code {
+  set(write: Write, content?: Content, event: KeyEvent | 'quiet' = 'set'): Code {
     const { capacity } = this;
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = write;
     const keyHash = this.hashes.of(write);
@@ -315,7 +315,8 @@ export class Engine {
       this.expire(old);
       old = NONE;
     }
-    this.changes?.set(write, content?.type ?? STRING_TYPE, old, this.ttlAfter(old, write));
+    if (event === 'quiet') this.changes?.skip();
+    else this.changes?.set(write, content?.type ?? STRING_TYPE, old, this.ttlAfter(old, write));
     if (old === NONE) {
       const record = this.records.create();
       index.insert(keyHash, record);
@@ -329,7 +330,7 @@ export class Engine {
       this.overwrite(old, write, content);
     }
     capacity.add(dataBytes, hasTtl, content?.tree?.elementBytes ?? 0);
-    this.keyListener?.(event, write, this.inEffects);
+    if (event !== 'quiet') this.keyListener?.(event, write, this.inEffects);
     this.makeRoom();
     return Code.OK;
   }

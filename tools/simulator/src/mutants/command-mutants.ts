@@ -81,7 +81,7 @@ export const commandMutants: readonly Mutant[] = [
     name: 'watch-misses-round',
     breaks: 'EXEC runs although a command earlier in its round changed a watched key',
     test: 'sees a change earlier in the same round',
-    find: 'if (this.overlay.hasChanged(stored)) return false;',
+    find: 'if (this.overlay.hasVisibleChange(stored)) return false;',
     put: '',
   },
   {

@@ -1,5 +1,5 @@
 /** XCLAIM and XAUTOCLAIM, which hand pending entries to another consumer. */
-import type { Bytes, CommandArgs, Reply } from '@cashe/codec';
+import { type Bytes, type CommandArgs, KEEP_DELETED, NULL_ARRAY, type Reply } from '@cashe/codec';
 import { INT64_MAX, int64Of, integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
@@ -23,25 +23,31 @@ interface Claim {
   /** Replaces the number of deliveries, unless it is negative. */
   deliveries: bigint;
   isJustId: boolean;
+  /** See KEEP_DELETED. */
+  keepsDeleted: boolean;
 }
 
 function newClaim({ nowMs }: CommandContext, consumer: Bytes): Claim {
-  return { consumer, deliveredMs: Math.floor(nowMs), deliveries: -1n, isJustId: false };
+  const deliveredMs = Math.floor(nowMs);
+  return { consumer, deliveredMs, deliveries: -1n, isJustId: false, keepsDeleted: false };
 }
 
 /** Returns the entry's part of the reply. */
 function take(
   group: ConsumerGroup,
   claim: Claim,
-  entry: Entry,
+  id: StreamId,
+  entry: Entry | undefined,
   old: PendingEntry | undefined,
 ): Reply {
   const { consumer, deliveredMs, isJustId } = claim;
   const before = old?.deliveries ?? 1n;
   const counted = isJustId ? before : oneMore(before);
   const deliveries = claim.deliveries < 0n ? counted : claim.deliveries;
-  group.assign({ id: entry.id, consumer, deliveredMs, deliveries }, old);
-  return isJustId ? formatId(entry.id) : entryReply(entry);
+  const isRenewal = claim.keepsDeleted && old?.consumer === consumer && deliveries === before;
+  group.assign({ id, consumer, deliveredMs, deliveries }, old, isRenewal);
+  if (isJustId) return formatId(id);
+  return entry === undefined ? [formatId(id), NULL_ARRAY] : entryReply(entry);
 }
 
 function claimOptionsOf(context: CommandContext, args: CommandArgs, first: number) {
@@ -55,6 +61,7 @@ function claimOptionsOf(context: CommandContext, args: CommandArgs, first: numbe
     const invalid = `ERR Invalid ${option.toUpperCase()} option argument for XCLAIM`;
     if (option === 'force') isForced = true;
     else if (option === 'justid') claim.isJustId = true;
+    else if (option === KEEP_DELETED) claim.keepsDeleted = true;
     else if (valued === 'idle') claim.deliveredMs = nowMs - integerOf(args[++at]!, invalid);
     else if (valued === 'time') claim.deliveredMs = integerOf(args[++at]!, invalid);
     else if (valued === 'retrycount') claim.deliveries = int64Of(args[++at]!, invalid);
@@ -71,15 +78,16 @@ function claimListed(context: CommandContext, args: CommandArgs): Reply {
   let idsEnd = FIRST_ID;
   while (idsEnd < args.length && isId(args[idsEnd]!)) idsEnd++;
   const { claim, isForced, lastId } = claimOptionsOf(context, args, idsEnd);
-  if (lastId > group.position.lastId) group.moveTo({ ...group.position, lastId });
+  const { entriesRead } = group.position;
+  if (lastId > group.position.lastId) group.moveTo({ lastId, entriesRead });
   const claimed: Reply[] = [];
   for (const text of args.slice(FIRST_ID, idsEnd)) {
     const id = parseId(text);
     const [old, entry] = [group.pending(id), group.stream.get(id)];
-    if (entry === undefined) {
+    if (entry === undefined && (old === undefined || !claim.keepsDeleted)) {
       if (old !== undefined) group.acknowledge([old]);
     } else if (old === undefined ? isForced : idleMsOf(context, old.deliveredMs) >= idleMsMin) {
-      claimed.push(take(group, claim, entry, old));
+      claimed.push(take(group, claim, id, entry, old));
     }
   }
   if (claimed.length > 0) markSeen(group, claim.consumer, true);
@@ -122,7 +130,7 @@ function claimIdle(context: CommandContext, args: CommandArgs): Reply {
   group.acknowledge(deleted);
   if (idle.length > 0) markSeen(group, claim.consumer, true);
   else markPolled(group, claim.consumer);
-  const claimed = idle.map(([entry, old]) => take(group, claim, entry, old));
+  const claimed = idle.map(([entry, old]) => take(group, claim, entry.id, entry, old));
   return [formatId(cursor), claimed, deleted.map(({ id }) => formatId(id))];
 }
 

@@ -19,7 +19,7 @@ const HELP = [
   'XGROUP DELCONSUMER <key> <group> <consumer>: removes a consumer and its pending entries.',
 ] as const;
 const FIRST_OPTION = 5;
-/** Attempts that find nothing are recorded at most this often, because each changes the key. */
+/** Attempts that find nothing are recorded at most this often, because each is a write. */
 const POLL_RECORD_MS = 1000;
 /** More than the memory of a consumer, without its name and that of its group. */
 const CONSUMER_BYTES = 1024;
@@ -32,13 +32,18 @@ export function existingGroup(stream: Stream, name: Bytes): ConsumerGroup {
 }
 
 /** Creates the consumer if needed. It `isActive` if entries have become pending for it. */
-export function markSeen(group: ConsumerGroup, name: Bytes, isActive: boolean): void {
+export function markSeen(
+  group: ConsumerGroup,
+  name: Bytes,
+  isActive: boolean,
+  isQuiet = true,
+): void {
   const { context, key } = group.stream;
   const old = group.consumer(name);
   const seenMs = Math.floor(context.nowMs);
   const activeMs = isActive ? seenMs : (old?.activeMs ?? NEVER_ACTIVE);
   if (old?.seenMs === seenMs && old.activeMs === activeMs) return;
-  group.putConsumer({ name, seenMs, activeMs });
+  group.putConsumer({ name, seenMs, activeMs }, isQuiet);
   if (old === undefined) context.notify('t', 'xgroup-createconsumer', key);
 }
 
@@ -125,7 +130,7 @@ function manageGroup(context: CommandContext, args: CommandArgs): Reply {
   const consumer = args[4]!;
   const exists = group.consumer(consumer) !== undefined;
   if (subcommand === 'createconsumer') {
-    if (!exists) markSeen(group, consumer, false);
+    if (!exists) markSeen(group, consumer, false, false);
     return exists ? 0 : 1;
   }
   if (!exists) return 0;

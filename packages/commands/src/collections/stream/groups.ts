@@ -23,6 +23,11 @@ export interface GroupPosition {
   readonly lastId: StreamId;
   /** How many entries the stream has ever had up to `lastId`, if that is known. */
   readonly entriesRead: bigint | undefined;
+  /**
+   * How many of the entries ever added were delivered, or are known to be gone. CASHE.XTIDY starts
+   * this count, and a move other than by a delivery ends it.
+   */
+  readonly accounted?: bigint | undefined;
 }
 
 interface Consumer {
@@ -86,11 +91,18 @@ export class ConsumerGroup {
     return this.#position;
   }
 
-  moveTo(position: GroupPosition): void {
+  moveTo(position: GroupPosition, isQuiet = false): void {
     this.stream.context.requireFormat(FeatureFormat.consumerGroups, 'consumer groups');
     this.#position = position;
-    const { lastId, entriesRead = UNKNOWN } = position;
-    this.#elements.put(GROUP + this.name, pack([lastId, String(entriesRead)], 0));
+    const { lastId, entriesRead = UNKNOWN, accounted } = position;
+    const parts = [lastId, String(entriesRead)];
+    if (accounted !== undefined) parts.push(String(accounted));
+    this.#elements.put(GROUP + this.name, pack(parts, 0), isQuiet);
+  }
+
+  /** The number of the stream's entries that the group has yet to deliver. */
+  get undeliveredCount(): number {
+    return this.stream.length - this.stream.countThrough(this.#position.lastId);
   }
 
   destroy(): void {
@@ -113,10 +125,10 @@ export class ConsumerGroup {
   }
 
   /** Equal times are stored once, which is the only form that older releases read. */
-  putConsumer({ name, seenMs, activeMs }: Consumer): void {
+  putConsumer({ name, seenMs, activeMs }: Consumer, isQuiet = false): void {
     const hasBoth = activeMs !== seenMs && this.stream.context.tryFormat(FeatureFormat.activeTimes);
     const value = hasBoth ? `${seenMs} ${activeMs}` : String(seenMs);
-    this.#elements.put(CONSUMER + this.#scope + name, value);
+    this.#elements.put(CONSUMER + this.#scope + name, value, isQuiet);
   }
 
   /** Also deletes the consumer's pending entries, and returns their number. */
@@ -186,10 +198,10 @@ export class ConsumerGroup {
   }
 
   /** Adds a pending entry, or replaces `old`. Its consumer must exist. */
-  assign(entry: PendingEntry, old: PendingEntry | undefined): void {
+  assign(entry: PendingEntry, old: PendingEntry | undefined, isQuiet = false): void {
     const { id, consumer, deliveredMs, deliveries } = entry;
     const value = pack([consumer, String(deliveredMs), String(deliveries)], 0);
-    this.#elements.put(PENDING + this.#scope + id, value);
+    this.#elements.put(PENDING + this.#scope + id, value, isQuiet);
     if (old?.consumer === consumer) return;
     if (old !== undefined) this.#elements.delete(this.#ownedBy(old.consumer) + id);
     this.#elements.put(this.#ownedBy(consumer) + id, '');
@@ -248,10 +260,11 @@ function consumerOf(name: Bytes, value: Bytes): Consumer {
 }
 
 function positionOf(packed: Bytes): GroupPosition {
-  const [lastId, entriesRead] = unpack(packed);
+  const [lastId, entriesRead, accounted] = unpack(packed);
   return {
     lastId: lastId!,
     entriesRead: entriesRead === UNKNOWN ? undefined : BigInt(entriesRead!),
+    accounted: accounted === undefined ? undefined : BigInt(accounted),
   };
 }
 

@@ -96,6 +96,14 @@ export class Stream {
     return this.elements.delete(id);
   }
 
+  /** Deletes the entries from the index `start` up to but excluding `end`, as XDEL would. */
+  deleteRange(start: number, end: number): void {
+    const [lastId] = this.elements.skim(end, end + 1);
+    this.elements.deleteRange(1 + start, 1 + end);
+    const metadata = this.metadata();
+    if (lastId! > metadata.maxDeletedId) this.setMetadata({ ...metadata, maxDeletedId: lastId! });
+  }
+
   deleteOldest(count: number): void {
     this.elements.deleteRange(1, 1 + count);
   }

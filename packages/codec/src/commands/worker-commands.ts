@@ -1,0 +1,10 @@
+/** What the SDK's stream consumers need beyond Redis's commands. Release 0.5.0 rejects both. */
+
+/**
+ * An option of XCLAIM. A pending entry that was deleted from the stream is claimed like any other,
+ * and returned without fields. Redis drops it from the pending entries instead.
+ */
+export const KEEP_DELETED = 'cashe.keepdeleted';
+
+/** Removes what a consumer group no longer needs, and reports the entries that it has lost. */
+export const TIDY_COMMAND = 'cashe.xtidy';
