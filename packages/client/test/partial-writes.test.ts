@@ -49,3 +49,17 @@ it('a failed script or function may have written, unless it is read-only', () =>
   );
   expect(outcomes).toEqual(['unknown', 'unknown', 'notCommitted']);
 });
+
+it('TRYAGAIN is transient, and has written nothing unless a script returned it', () => {
+  const regrouping = 'TRYAGAIN the key is joining or leaving a key group';
+  const failures = [
+    failureOfReply(regrouping, unitOf(['EVAL', 's', '0']), false),
+    failureOfReply(`EXECABORT Discarded: ${regrouping}`, unitOf(['SET', 'a', '1']), false),
+    failureOfReply('TRYAGAIN later', unitOf(['EVAL', 's', '0']), false),
+  ];
+  expect(failures.map(({ code, outcome }) => `${code} ${outcome}`)).toEqual([
+    'UNAVAILABLE notCommitted',
+    'UNAVAILABLE notCommitted',
+    'UNAVAILABLE unknown',
+  ]);
+});

@@ -6,9 +6,10 @@ const codes: ReadonlyMap<string, CasheErrorCode> = new Map([
   ['NOPERM', 'PERMISSION_DENIED'],
   ['OOM', 'RESOURCE_EXHAUSTED'],
   ['REPLYLOST', 'UNKNOWN_OUTCOME'],
+  ['TRYAGAIN', 'UNAVAILABLE'],
 ]);
 /** Errors that guarantee that nothing was written, even by a script that had started to run. */
-const rolledBack = /^(NOSCRIPT|CROSSSLOT|OOM|EXECABORT) /;
+const rolledBack = /^(NOSCRIPT|CROSSSLOT|OOM|EXECABORT|TRYAGAIN the key is joining) /;
 
 /** Splits an error reply into its code, which is ERR if it has none, and its whole text. */
 export function partsOfError(reply: Bytes): { readonly code: string; readonly message: string } {
