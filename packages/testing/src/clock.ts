@@ -18,6 +18,7 @@ const TURNS = 8;
 export class TestClock implements Scheduler {
   readonly #timers: Set<Timer> = new Set();
   #aheadMs = 0;
+  #advancesToMs = 0;
   /** The installed fake `performance.now`, and its last reading. */
   #fake: { readonly now: () => number; readonly readMs: number } | undefined;
 
@@ -50,12 +51,17 @@ export class TestClock implements Scheduler {
   async advance(ms: number): Promise<void> {
     if (!(ms >= 0)) throw new RangeError('advance needs a non-negative number of milliseconds');
     const endMs = this.nowMs() + Number(ms);
+    this.#advancesToMs = endMs;
     await turns();
     for (let timer = this.#next(endMs); timer !== undefined; timer = this.#next(endMs)) {
       this.#fire(timer);
       await turns();
     }
     this.#moveTo(endMs);
+  }
+
+  skippingMs(): number {
+    return Math.max(0, this.#advancesToMs - this.nowMs());
   }
 
   #followFakeClock(): void {

@@ -1,32 +1,19 @@
 // Consumers of streams, in the iterator form and the handler form, on virtual time.
-import type { Commands } from '@cashe/client';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../src/index.js';
+import type { Cashe, Commands } from '@cashe/client';
+import { describe, expect, it } from '@jest/globals';
+import type { TestCluster } from '../src/index.js';
+import { add, errors, member, pendingCount, take, until, withCluster } from './support/workers.js';
 
 let cluster: TestCluster;
+let cashe: Cashe;
 let commands: Commands;
-let errors: unknown[];
-const member = (consumer, options = {}) => ({
-  group: 'g: %1',
-  consumer,
-  onError: (error, id) => errors.push([error.code ?? error.message, id]),
-  ...options,
+withCluster((...made) => {
+  [cluster, cashe] = made;
+  ({ commands } = cashe);
 });
-const add = (...bodies) =>
-  Promise.all(bodies.map((body, at) => commands.xadd('jobs', `${at + 1}-0`, { body })));
-const take = async (entries) => (await entries.next()).value;
-const pendingCount = async () => (await commands.xpending('jobs', 'g: %1', {})).count;
-async function until(isDone) {
-  for (let step = 0; step < 200 && !(await isDone()); step++) await cluster.advance(100);
-  expect(await isDone()).toBe(true);
-}
 
-beforeEach(() => {
-  cluster = new TestCluster();
-  ({ commands } = cluster.connect());
-  errors = [];
-});
-afterEach(() => cluster.close());
+const revision = async () => (await cashe.set('mark', '')).revision;
+const never = () => new Promise(() => undefined);
 
 describe('consume', () => {
   it('keeps the entries that it works on or has fetched from being claimed', async () => {
@@ -116,6 +103,68 @@ describe('consume', () => {
     expect((await take(entries)).id).toBe('3-0');
   });
 
+  it('yields entries that can be stored and cloned, while those of work can be spread', async () => {
+    await add('a');
+    const entry = await take(commands.consume('jobs', member('c')));
+    const { ack, ...data } = entry;
+    const plain = { id: '1-0', fields: { body: 'a' }, deliveries: 1 };
+    expect(structuredClone(data)).toEqual(plain);
+    await cashe.namespace('kept').set(entry.id, entry);
+    expect(await cashe.namespace('kept').get('1-0')).toEqual(plain);
+    commands.work('jobs', member('c'), (job) => ({ ...job }).commit((tx) => [tx.incr('n')]));
+    await until(async () => (await commands.get('n')) === '1');
+  });
+
+  it.each([
+    ['its own', 'old'],
+    ['abandoned', 'new'],
+  ])('takes and renews %s pending entries in pages', async (_, consumer) => {
+    const ids = await add(...Array(120).keys());
+    await commands.xgroup('CREATE', 'jobs', 'g: %1', 0);
+    await commands.xreadgroup('GROUP', 'g: %1', 'old', 'STREAMS', 'jobs', '>');
+    await cluster.advance(60_000);
+    const before = await revision();
+    const seen = [];
+    for await (const { id } of commands.consume(
+      'jobs',
+      member(consumer, { claimAfterMs: 50_000 }),
+    )) {
+      if (seen.push(id) === 2) await cluster.advance(1000);
+      if (seen.length === 110) break;
+    }
+    expect(seen).toEqual(ids.slice(0, 110));
+    expect((await revision()) - before).toBeLessThan(15);
+  });
+
+  it('does not count a delivery of the entries behind one that crashes each run', async () => {
+    await add('bad', 'good');
+    for (let run = 0; run < 4; run++) {
+      const client = cluster.connect();
+      await take(client.commands.consume('jobs', member('c')));
+      await client.close();
+    }
+    const rows = await commands.xpending('jobs', 'g: %1', '-', '+', 9);
+    expect(rows.map((row) => row[3])).toEqual([4, 1]);
+  });
+
+  it('gives up the entries of a loop that exceeds timeoutMs', async () => {
+    await add('a', 'b');
+    const hung = await take(commands.consume('jobs', member('hung', { timeoutMs: 3000 })));
+    const seen = [];
+    commands.work('jobs', member('other', { claimAfterMs: 2000 }), ({ id }) => seen.push(id));
+    await until(() => seen.length === 2);
+    expect([hung.signal.aborted, errors]).toEqual([true, [['DEADLINE_EXCEEDED', '1-0']]]);
+  });
+
+  it('ends with NOGROUP at a deleted stream, if it must not create it again', async () => {
+    await add('a');
+    const entries = commands.consume('jobs', member('c', { recreateStream: false }));
+    await take(entries);
+    await commands.del('jobs');
+    await expect(entries.next()).rejects.toMatchObject({ replyCode: 'NOGROUP' });
+    expect(await commands.exists('jobs')).toBe(0);
+  });
+
   it('outlasts an outage, also in ack, and ends quietly on close', async () => {
     await add('a');
     const client = cluster.connect();
@@ -174,6 +223,73 @@ describe('work', () => {
     await until(() => signal !== undefined);
     await Promise.all([worker.stop({ timeoutMs: 500 }), cluster.advance(600)]);
     expect([signal.aborted, await pendingCount()]).toEqual([true, 1]);
+  });
+
+  it.each([
+    ['ignores its signal', never],
+    [
+      'returns at its signal',
+      ({ signal }) => new Promise((end) => signal.addEventListener('abort', end)),
+    ],
+  ])('retries and dead-letters a job that exceeds timeoutMs and %s', async (_, hang) => {
+    await add('hangs', 'next');
+    const started = [];
+    commands.work('jobs', member('c', { timeoutMs: 2000, maxDeliveries: 2 }), (job) => {
+      started.push(job.fields.body);
+      return job.fields.body === 'hangs' && hang(job);
+    });
+    await until(async () => (await commands.xlen('jobs:dead')) === 1);
+    expect(started).toEqual(['hangs', 'next', 'hangs']);
+    expect(errors).toEqual(Array(2).fill(['DEADLINE_EXCEEDED', '1-0']));
+  });
+
+  it.each([0, Number.NaN, 2 ** 31])('rejects a timeoutMs of %d', (timeoutMs) => {
+    expect(() => commands.work('jobs', member('c', { timeoutMs }), never)).toThrow(/timeoutMs/);
+  });
+
+  it('runs many quick new jobs for each slow retry, and goes on retrying', async () => {
+    await add(...'abcde');
+    const runs = [];
+    commands.work('jobs', member('c', { retryDelayMs: 0 }), async ({ fields }) => {
+      runs.push(fields.body === 'new' ? 'n' : 'F');
+      if (fields.body === 'new') return;
+      await commands.blpop('nothing', 30);
+      throw new Error('timed out');
+    });
+    await cluster.advance(400_000);
+    runs.length = 0;
+    await Promise.all(
+      Array.from({ length: 20 }, () => commands.xadd('jobs', '*', { body: 'new' })),
+    );
+    await cluster.advance(130_000);
+    expect(runs.join('')).toMatch(/^F?n{20}F+$/);
+  });
+
+  it('retries a job before a backlog of new ones is done', async () => {
+    await add(...Array(30).keys());
+    const runs = [];
+    commands.work('jobs', member('c', { retryDelayMs: 0 }), async ({ id }) => {
+      if (runs.push(id) === 1) throw new Error('once');
+      await commands.blpop('nothing', 0.05);
+    });
+    await until(() => runs.length >= 10);
+    expect(runs.lastIndexOf('1-0')).toBeGreaterThan(0);
+  });
+
+  it('lets the clock skip idle days, and retries on time', async () => {
+    const DAY_MS = 86_400_000;
+    await add('a');
+    const seconds = [];
+    for (const name of 'ab') {
+      commands.work('jobs', member(name, { retryDelayMs: DAY_MS }), async ({ deliveries }) => {
+        seconds.push(Number((await commands.time())[0]));
+        if (deliveries === 1) throw new Error('tomorrow');
+      });
+    }
+    const before = await revision();
+    await cluster.advance(30 * DAY_MS);
+    expect((await revision()) - before).toBeLessThan(100);
+    expect((seconds[1] - seconds[0]) / 3600).toBeCloseTo(24, 1);
   });
 
   it('creates its group again, and waits while the key has another type', async () => {

@@ -168,7 +168,7 @@ class CommandClient {
   /** A consumer's calls have no default signal, so that running jobs can finish after an abort. */
   #consumerPorts(): ConsumerPorts {
     const settings = { ...this.#defaults, signal: undefined };
-    const { time, closing } = this.#runner;
+    const { time, closing, warnOfEviction } = this.#runner;
     const commands = this.with({});
     commands.#defaults = settings;
     const call: ConsumerPorts['call'] = async (command, limits) => {
@@ -177,7 +177,8 @@ class CommandClient {
       if (errorTextOf(reply) !== undefined) this.#valueOf(reply, unit, settings);
       return reply;
     };
-    return { commands: commands as CommandClient & Commands, call, time, closing, as: settings.as };
+    const typed = commands as CommandClient & Commands;
+    return { commands: typed, call, time, closing, warnOfEviction, as: settings.as };
   }
 
   defineScript(text: unknown, { readOnly = false } = {}) {

@@ -83,7 +83,7 @@ export interface ScanIteratorOptions extends CallOptions {
 export interface Job<F extends ValueFormat = 'string'> extends ConsumedEntry<ValueOf<F>> {
   /** How often the entry has been delivered, including this time. */
   readonly deliveries: number;
-  /** Aborted when the consumer finds that it has lost the entry, or when the client closes. */
+  /** Aborted when the consumer finds that it has lost the entry, at `timeoutMs`, or on close. */
   readonly signal: AbortSignal;
   /**
    * Runs the commands and acknowledges the entry in one transaction. Rejects with

@@ -97,6 +97,7 @@ interface Run {
 
 export class UnitRunner {
   readonly warnOfOrder: (message: string) => void = warnerOf('CASHE_TRANSACTION_ORDER');
+  readonly warnOfEviction: (message: string) => void = warnerOf('CASHE_STREAM_EVICTABLE');
   readonly #ports: CommandPorts;
   readonly #routingKeys = new RoutingKeys();
   /** The scripts that the current leaders have run for this client, as `SHARD DIGEST`. */

@@ -7,6 +7,8 @@ export interface Time {
    * true. Returns a function that cancels it.
    */
   after(delayMs: number, run: () => void, isAwaited?: boolean): () => void;
+  /** On a test's clock: the time that it is about to skip, in which routine polls are needless. */
+  skippingMs?(): number;
 }
 
 /**

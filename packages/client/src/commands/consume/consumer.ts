@@ -9,24 +9,25 @@ import type { Text } from '../typed/types.js';
 import type { Commands, Job } from '../types.js';
 import { Fetcher } from './fetcher.js';
 import { Group, type GroupPorts, hasReplyCode } from './group.js';
-import { deadLetter, type JobOwner, jobOf } from './job.js';
-import { type Lease, Leases } from './leases.js';
+import { ack, deadLetter, type JobOwner, jobOf } from './job.js';
+import { goneError, type Lease, Leases, type Report } from './leases.js';
+import { Runs } from './runs.js';
 import type { ConsumeOptions } from './types.js';
+import { Upkeep, type UpkeepPorts } from './upkeep.js';
 
-export interface ConsumerPorts extends GroupPorts {
+export interface ConsumerPorts extends GroupPorts, UpkeepPorts {
   readonly as: ValueFormat;
   /** Aborted when the client closes. */
   readonly closing: AbortSignal;
 }
 
-/** Leases are renewed at least this often, because other consumers may claim sooner. */
-const RENEW_MS_MAX = 1000;
-const RENEW_MS_MIN = 5;
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED|UNKNOWN_OUTCOME|RESOURCE_EXHAUSTED)$/;
 
 export class Consumer implements JobOwner {
   readonly group: Group;
   readonly leases: Leases;
+  readonly runs: Runs;
+  readonly upkeep: Upkeep;
   readonly commands: Commands;
   readonly as: ValueFormat;
   readonly maxDeliveries: number;
@@ -66,11 +67,13 @@ export class Consumer implements JobOwner {
     this.commands = ports.commands;
     this.as = ports.as;
     this.maxDeliveries = maxDeliveries ?? Infinity;
-    this.deadLetter = options.deadLetter;
     this.group = new Group(ports, key, group, consumer);
-    const renewMs = Math.max(RENEW_MS_MIN, Math.min(RENEW_MS_MAX, claimAfterMs / 4));
-    this.leases = new Leases(this.group, ports.time, renewMs);
+    this.deadLetter =
+      options.deadLetter ?? (this.maxDeliveries < Infinity ? this.group.deadKey : undefined);
+    this.leases = new Leases(this.group, ports.time, claimAfterMs, this.report);
+    this.upkeep = new Upkeep(this.group, ports, options, this.report);
     this.#fetcher = new Fetcher(this.group, this.leases, ports.time, claimAfterMs);
+    this.runs = new Runs(this.#fetcher, ports.time, options.timeoutMs);
     this.#unwatch.push(watchSignal(ports.closing, () => this.abandon(closedError())));
     if (signal !== undefined) this.#unwatch.push(watchSignal(signal, () => this.stop()));
     if (signal?.aborted || ports.closing.aborted) this.stop();
@@ -95,22 +98,33 @@ export class Consumer implements JobOwner {
   abandon(reason?: CasheError): void {
     this.stop();
     this.#ended.abort();
+    this.runs.clear();
     this.leases.end(reason);
     for (const unwatch of this.#unwatch) unwatch();
   }
 
   /** The entries that were not started stay pending, so the consumer's next run gets them. */
   async returnUnstarted(): Promise<void> {
-    await Promise.all(this.#buffer.splice(0).map((lease) => this.leases.giveBack(lease)));
+    const leases = this.#buffer.splice(0);
+    if (leases.length === 0) return;
+    for (const { entry, isOrphan } of leases) if (isOrphan) this.#reportDeleted(entry.id);
+    await this.leases.giveBack(leases);
+    this.#fetcher.recover();
   }
 
-  /** Returns undefined once stopped. See `Fetcher.fetch` for `count` and `startable`. */
-  async next(count: number, startable: number): Promise<[Job, Lease] | undefined> {
+  /** Ends in order: it leaves the group, unless entries are still pending for it. */
+  async leave(): Promise<void> {
+    if (this.#groupState === 'present' && !this.ended.aborted) await this.upkeep.leave();
+    this.abandon();
+  }
+
+  /** Returns undefined once stopped. See `Fetcher.fetch` for `count` and `claimable`. */
+  async next(count: number, claimable: number): Promise<[Job, Lease] | undefined> {
     let delays: RetryDelays | undefined;
     while (!this.stopping.aborted) {
       try {
         const lease = this.#buffer[0];
-        if (lease === undefined) await this.#fill(count, startable);
+        if (lease === undefined) await this.#fill(count, claimable);
         else {
           const isHeld = await this.leases.confirm(lease);
           if (this.stopping.aborted) break;
@@ -138,7 +152,7 @@ export class Consumer implements JobOwner {
       try {
         return await call();
       } catch (error) {
-        const isOutage = isTransient(error) && (error as CasheError).replyCode === undefined;
+        const isOutage = isTransient(error) && isUnanswered(error as CasheError);
         if (signal.aborted || !isOutage) throw error;
         await delays.next(Infinity);
       }
@@ -155,7 +169,7 @@ export class Consumer implements JobOwner {
     return this.#settled.has(lease);
   }
 
-  report(error: unknown, entryId: string | undefined): void {
+  readonly report: Report = (error, entryId) => {
     const warn = (cause: unknown): void => {
       const subject = entryId === undefined ? 'a stream consumer' : `stream entry ${entryId}`;
       process.emitWarning(`${subject}: ${String(cause)}`, 'CasheWarning');
@@ -163,38 +177,60 @@ export class Consumer implements JobOwner {
     const { onError = warn } = this.#options;
     // The listener may throw, or be async and reject.
     (async () => onError(error, entryId))().catch(warn);
+  };
+
+  #reportDeleted(id: string): void {
+    this.report(goneError(`entry ${id} was deleted before it was processed`), id);
   }
 
   #isFatal(error: unknown): boolean {
     if (error instanceof CasheError && error.code === 'CLOSED') return true;
+    if (this.#options.recreateStream === false && hasReplyCode(error, 'NOGROUP')) return true;
     if (this.#isUnattended || isTransient(error)) return false;
     return !this.#hasStarted || hasReplyCode(error, 'NOGROUP');
   }
 
-  async #fill(count: number, startable: number): Promise<void> {
+  async #fill(count: number, claimable: number): Promise<void> {
     const { group, stopping } = this;
-    if (this.#groupState === 'unknown') {
-      await group.create(this.#options.startAt ?? '0', stopping);
-    } else if (this.#groupState === 'missing' && !(await group.regain(stopping))) {
+    if (this.#groupState === 'unknown') await group.create(this.#options.startAt ?? '0', stopping);
+    else if (this.#groupState === 'missing') await this.#regain();
+    this.#groupState = 'present';
+    this.upkeep.runIfDue();
+    try {
+      const entries = await this.#fetcher.fetch(count, claimable, stopping);
+      this.#buffer = entries.map((entry) => this.leases.hold(entry));
+      this.#hasStarted = true;
+    } catch (error) {
+      if (!hasReplyCode(error, 'NOGROUP') || this.#options.recreateStream === false) throw error;
+      this.#groupState = 'missing';
+      this.#fetcher.recover();
+      this.upkeep.reset();
+    }
+  }
+
+  async #regain(): Promise<void> {
+    const { group, stopping } = this;
+    const state = await group.regain(stopping);
+    if (state === 'destroyed') {
       this.#groupState = 'unknown';
       const details = { outcome: 'notCommitted', replyCode: 'NOGROUP' } as const;
       throw new CasheError('INVALID_ARGUMENT', 'NOGROUP The consumer group was destroyed', details);
     }
-    this.#groupState = 'present';
-    try {
-      const entries = await this.#fetcher.fetch(count, startable, stopping);
-      this.#buffer = entries.map((entry) => this.leases.hold(entry));
-      this.#hasStarted = true;
-    } catch (error) {
-      if (!hasReplyCode(error, 'NOGROUP')) throw error;
-      this.#groupState = 'missing';
-      this.#fetcher.recover();
-    }
+    if (state === 'restored') return;
+    // All entries of a new stream are new, whatever `startAt` says.
+    await group.create('0', stopping);
+    const message = 'the stream was deleted or evicted with any unfinished entries, and is new now';
+    this.report(goneError(message), undefined);
   }
 
   /** Returns undefined for an entry that the application must not or cannot get. */
   async #admit(lease: Lease): Promise<Job | undefined> {
     const { entry } = lease;
+    if (entry.fields.length === 0) {
+      this.#reportDeleted(entry.id);
+      await ack(this, lease);
+      return undefined;
+    }
     let reason = `not acknowledged in ${this.maxDeliveries} deliveries`;
     try {
       if (entry.deliveries <= this.maxDeliveries) return jobOf(this, lease);
@@ -204,10 +240,8 @@ export class Consumer implements JobOwner {
       const details = { outcome: 'notCommitted', cause: error } as const;
       this.report(new CasheError('INVALID_VALUE', message, details), entry.id);
     }
-    if (this.deadLetter !== undefined || this.maxDeliveries < Infinity) {
-      const moved = this.persist(() => deadLetter(this, entry, reason));
-      await moved.catch((error: unknown) => this.report(error, entry.id));
-    }
+    const moved = this.persist(() => deadLetter(this, lease, reason));
+    await moved.catch((error: unknown) => this.report(error, entry.id));
     this.leases.release(lease);
     return undefined;
   }
@@ -215,6 +249,11 @@ export class Consumer implements JobOwner {
 
 export function closedError(): CasheError {
   return new CasheError('CLOSED', 'the client was closed', { outcome: 'notCommitted' });
+}
+
+/** Whether the command did not run, or its reply was lost on the way. */
+function isUnanswered({ replyCode, replies, code }: CasheError): boolean {
+  return replyCode === undefined || (code === 'UNAVAILABLE' && replies === undefined);
 }
 
 function isTransient(error: unknown): boolean {

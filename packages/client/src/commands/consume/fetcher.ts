@@ -1,9 +1,15 @@
 /** Decides what a consumer takes next: its own pending entries, abandoned ones or new ones. */
 import type { Time } from '../../platform/time.js';
-import { DELAY_MS_MAX, DELAYED, type Delivered, type Group, type Pending } from './group.js';
+import {
+  DELAY_MS_MAX,
+  DELAYED,
+  type Delivered,
+  ENTRIES_PER_PAGE,
+  type Group,
+  type Pending,
+} from './group.js';
 import type { Leases } from './leases.js';
 
-const PENDING_PER_PAGE = 1000;
 /** The longest time between sweeps, which also find the entries that others have handed back. */
 const SWEEP_MS_MAX = 5000;
 const SWEEP_MS_MIN = 10;
@@ -20,8 +26,16 @@ export class Fetcher {
   #sweepAtMs = 0;
   #candidates: Pending[] = [];
   #wait: AbortController | undefined;
-  /** Lets old and new entries take turns, so that neither kind starves the other. */
-  #hasJustRead = true;
+  #waitsUntilMs = 0;
+  /** The earliest time at which an entry is known to become due. */
+  #dueAtMs = Infinity;
+  /** This consumer's own entries come before all others. */
+  #areCandidatesOwn = false;
+  #hasClaimed = false;
+  /** Old and new entries take turns, so that neither kind starves the other. */
+  #claimsSinceRead = 0;
+  /** The time by which old entries have run longer than new ones. They then skip their turns. */
+  #debtMs = 0;
 
   constructor(group: Group, leases: Leases, time: Time, claimAfterMs: number) {
     this.#group = group;
@@ -39,9 +53,14 @@ export class Fetcher {
   /** Notes that an entry becomes due after the delay. */
   expect(delayMs: number): void {
     const atMs = this.#time.nowMs() + delayMs;
-    if (atMs >= this.#sweepAtMs) return;
-    this.#sweepAtMs = atMs;
-    this.interrupt();
+    this.#dueAtMs = Math.min(this.#dueAtMs, atMs);
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, atMs);
+    if (atMs < this.#waitsUntilMs) this.interrupt();
+  }
+
+  /** Notes how long the application has worked on an entry. */
+  charge({ deliveries }: Delivered, ms: number): void {
+    this.#debtMs = Math.max(0, this.#debtMs + (deliveries > 1 ? ms : -Math.max(1, ms)));
   }
 
   /** Ends the current wait for new entries. */
@@ -49,44 +68,66 @@ export class Fetcher {
     this.#wait?.abort();
   }
 
-  /**
-   * Takes up to `count` new entries, or up to `startable` old ones: a redelivery is counted only
-   * when work on it starts, so an entry that crashes the process is not blamed on those behind it.
-   */
-  async fetch(count: number, startable: number, signal: AbortSignal): Promise<Delivered[]> {
-    if (this.#candidates.length > 0) {
-      const claims = this.#candidates.splice(0, startable).map((one) => this.#group.claim(one));
-      return (await Promise.all(claims)).filter((entry) => entry !== undefined);
+  /** Takes up to `count` new entries, or up to `claimable` old ones. */
+  async fetch(count: number, claimable: number, signal: AbortSignal): Promise<Delivered[]> {
+    const mayClaim = this.#claimsSinceRead < Math.max(count, claimable);
+    if (this.#candidates.length > 0 && (mayClaim || this.#areCandidatesOwn)) {
+      return this.#claim(claimable);
     }
     if (this.#ownCursor !== undefined) {
       const { consumer } = this.#group;
       const page = await this.#group.pending(
         this.#ownCursor,
         '+',
-        PENDING_PER_PAGE,
+        ENTRIES_PER_PAGE,
         { signal },
         consumer,
       );
       this.#ownCursor = cursorAfter(page);
       this.#candidates = page.filter(({ id }) => !this.#leases.has(id));
+      this.#areCandidatesOwn = true;
       return [];
     }
-    if (this.#sweepCursor !== undefined || this.#time.nowMs() >= this.#sweepAtMs) {
-      await this.#sweep(signal);
+    const isSweepDue = this.#sweepCursor !== undefined || this.#time.nowMs() >= this.#sweepAtMs;
+    if (isSweepDue && this.#candidates.length === 0) await this.#sweep(signal);
+    if (this.#candidates.length > 0 && mayClaim) return [];
+    const entries = await this.#read(count, this.#blockMs(), signal);
+    if (entries.length === 0) this.#debtMs = 0;
+    this.#claimsSinceRead = this.#debtMs > 0 ? Infinity : 0;
+    return entries;
+  }
+
+  /**
+   * A claim counts a delivery. So the first entry comes alone: if it is the one that crashed the
+   * process, those behind it are not blamed again.
+   */
+  async #claim(claimable: number): Promise<Delivered[]> {
+    const listed = this.#candidates.splice(0, this.#hasClaimed ? claimable : 1);
+    if (!this.#areCandidatesOwn) this.#claimsSinceRead += listed.length;
+    try {
+      this.#hasClaimed = true;
+      return await this.#group.claim(listed);
+    } catch (error) {
+      // Some may have been taken, and the page may have been too large.
+      this.#hasClaimed = false;
+      this.recover();
+      throw error;
     }
-    const isBusy = this.#candidates.length > 0 || this.#sweepCursor !== undefined;
-    if (this.#candidates.length > 0 && this.#hasJustRead) {
-      this.#hasJustRead = false;
-      return [];
-    }
-    this.#hasJustRead = true;
-    return this.#read(count, isBusy ? 0 : this.#sweepAtMs - this.#time.nowMs(), signal);
+  }
+
+  #blockMs(): number {
+    if (this.#candidates.length > 0 || this.#sweepCursor !== undefined) return 0;
+    const nowMs = this.#time.nowMs();
+    const skippableMs = (this.#time.skippingMs?.() ?? 0) - SWEEP_MS_MAX;
+    const sweepInMs = this.#sweepAtMs - nowMs;
+    return Math.max(sweepInMs, Math.min(skippableMs, this.#dueAtMs - nowMs));
   }
 
   async #read(count: number, blockMs: number, signal: AbortSignal): Promise<Delivered[]> {
     if (signal.aborted) return [];
     const wait = new AbortController();
     this.#wait = wait;
+    this.#waitsUntilMs = this.#time.nowMs() + blockMs;
     try {
       return await this.#group.read(count, blockMs, blockMs > 0 ? wait.signal : undefined);
     } catch (error) {
@@ -100,9 +141,10 @@ export class Fetcher {
   async #sweep(signal: AbortSignal): Promise<void> {
     if (this.#sweepCursor === undefined) {
       this.#sweepCursor = '-';
+      this.#dueAtMs = Infinity;
       this.#sweepAtMs = this.#time.nowMs() + Math.min(SWEEP_MS_MAX, this.#claimAfterMs);
     }
-    const page = await this.#group.pending(this.#sweepCursor, '+', PENDING_PER_PAGE, { signal });
+    const page = await this.#group.pending(this.#sweepCursor, '+', ENTRIES_PER_PAGE, { signal });
     this.#sweepCursor = cursorAfter(page);
     for (const entry of page) {
       const isDelayed = entry.consumer === DELAYED;
@@ -111,9 +153,12 @@ export class Fetcher {
       if (leftMs <= 0) this.#candidates.push(entry);
       else this.expect(Math.max(SWEEP_MS_MIN, leftMs));
     }
+    this.#areCandidatesOwn = false;
+    // Another consumer may take these first, and abandon them.
+    if (this.#candidates.length > 0) this.#dueAtMs = 0;
   }
 }
 
 function cursorAfter(page: readonly Pending[]): string | undefined {
-  return page.length < PENDING_PER_PAGE ? undefined : `(${page.at(-1)!.id}`;
+  return page.length < ENTRIES_PER_PAGE ? undefined : `(${page.at(-1)!.id}`;
 }

@@ -1,5 +1,12 @@
 /** The stream commands of one consumer in its group. Replies stay bytes, so none is unreadable. */
-import { type Bytes, deliveryToken, isArrayReply, type Reply } from '@cashe/codec';
+import {
+  type Bytes,
+  deliveryToken,
+  isArrayReply,
+  KEEP_DELETED,
+  type Reply,
+  TIDY_COMMAND,
+} from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 import { sleep, type Time } from '../../platform/time.js';
 import { argumentOf } from '../conversions.js';
@@ -13,12 +20,12 @@ export interface GroupPorts {
   call(command: readonly CommandArgument[], options?: CallLimits): Promise<Reply>;
 }
 
-interface CallLimits {
+export interface CallLimits {
   readonly signal?: AbortSignal | undefined;
   readonly timeoutMs?: number;
 }
 
-/** An entry as it was delivered. `fields` alternates names and values. */
+/** An entry as it was delivered. `fields` alternates names and values, or is empty if deleted. */
 export interface Delivered {
   readonly id: string;
   readonly deliveries: number;
@@ -44,6 +51,8 @@ export const DELAY_MS_MAX: number = 365 * 24 * 3600 * 1000;
 const RESTORE_CHECK_MS = 1000;
 const RESTORE_CHECKS_MAX = 30;
 const CLOCK_SLACK_MS = 1000;
+/** The most entries that one command lists or claims. */
+export const ENTRIES_PER_PAGE = 1000;
 /** On an older server, any write to the stream makes a conditional transaction start again. */
 const WATCH_ATTEMPTS_MAX = 100;
 
@@ -54,6 +63,8 @@ export class Group {
   readonly #ports: GroupPorts;
   /** An entry that the stream has had, by which it can be told from a new one of the same name. */
   #knownId: string | undefined;
+  /** Whether the leader was last seen to lack TIDY_COMMAND and KEEP_DELETED. */
+  #isLeaderOld = false;
 
   constructor(ports: GroupPorts, key: Text, name: Text, consumer: Text) {
     this.#ports = ports;
@@ -73,30 +84,37 @@ export class Group {
     this.#knownId = entriesOf(last, 0)[0]?.id;
   }
 
-  /** Returns false if the stream is still there, and its group was destroyed on purpose. */
-  async regain(signal: AbortSignal): Promise<boolean> {
+  /** Finds out why the group is missing. It is `destroyed` if the stream is still there. */
+  async regain(signal: AbortSignal): Promise<'restored' | 'destroyed' | 'streamGone'> {
     const { call, time } = this.#ports;
     let lastLength: Reply = -1;
     for (let check = 0; check < RESTORE_CHECKS_MAX; check++) {
-      const old = await call(['XRANGE', this.key, '-', this.#knownId ?? '0', 'COUNT', 1], {
-        signal,
-      });
-      if (itemsOf(old).length === 0) {
-        // All entries of a new stream are new, whatever `startAt` says.
-        await this.create('0', signal);
-        return true;
-      }
+      if (!(await this.#isSameStream(signal))) return 'streamGone';
       const length = await call(['XLEN', this.key], { signal });
       // A restore writes a stream's entries first, and its groups last.
       const hasGroup = await this.pending('-', '+', 1, { signal }).then(
         () => true,
         (error: unknown) => (hasReplyCode(error, 'NOGROUP') ? false : Promise.reject(error)),
       );
-      if (hasGroup || length === lastLength) return hasGroup;
+      if (hasGroup) return 'restored';
+      if (length === lastLength) break;
       lastLength = length;
       await sleep(time, RESTORE_CHECK_MS, signal);
     }
-    return false;
+    return 'destroyed';
+  }
+
+  async #isSameStream(signal: AbortSignal): Promise<boolean> {
+    const { call, commands } = this.#ports;
+    const knownId = this.#knownId;
+    if (knownId === undefined) return false;
+    const old = await call(['XRANGE', this.key, '-', knownId, 'COUNT', 1], { signal });
+    if (itemsOf(old).length > 0) return true;
+    // Finished entries may have been removed.
+    if ((await commands.exists(this.key)) === 0) return false;
+    const info = itemsOf(await call(['XINFO', 'STREAM', this.key], { signal }));
+    const deletedId = String(info[info.indexOf('max-deleted-entry-id') + 1]);
+    return deletedId !== '0-0' && compareIds(deletedId, knownId) <= 0;
   }
 
   /** Takes new entries. Waits for them if `blockMs` is positive. */
@@ -124,42 +142,94 @@ export class Group {
     });
   }
 
-  /** Returns the entry's state if it is still pending in this delivery. */
-  async current(entry: Delivered, limits?: CallLimits): Promise<Pending | undefined> {
+  /** Returns the states of those entries that are pending, for any consumer. */
+  async states(
+    entries: readonly { readonly id: string }[],
+    limits?: CallLimits,
+  ): Promise<Map<string, Pending>> {
+    const list = async (ids: readonly string[]): Promise<Pending[]> => {
+      const count = 2 * ids.length;
+      const page = await this.pending(ids[0]!, ids.at(-1)!, count, limits);
+      if (page.length < count) return page;
+      // Other pending entries lie between these.
+      const rest = ids.filter((id) => compareIds(id, page.at(-1)!.id) > 0);
+      return page.concat(...(await Promise.all(rest.map((id) => list([id])))));
+    };
     try {
-      const [now] = await this.pending(entry.id, entry.id, 1, limits, this.consumer);
-      return now?.deliveries === entry.deliveries ? now : undefined;
+      const pages = pagesOf(entries.map(({ id }) => id).sort(compareIds));
+      return new Map((await Promise.all(pages.map(list))).flat().map((one) => [one.id, one]));
     } catch (error) {
-      if (hasReplyCode(error, 'NOGROUP')) return undefined;
+      if (hasReplyCode(error, 'NOGROUP')) return new Map();
       throw error;
     }
   }
 
-  /** Takes an entry, unless it was deleted, or was taken or renewed since it was listed. */
-  async claim(listed: Pending): Promise<Delivered | undefined> {
-    // The listing may be old. The idle time guards only against a change after this fresh one.
-    const [now] = await this.pending(listed.id, listed.id, 1);
-    if (now?.consumer !== listed.consumer || now.deliveries !== listed.deliveries) return undefined;
-    const { id, deliveries } = now;
-    const idleMs = withSlack(listed.idleMs);
-    const options = ['RETRYCOUNT', deliveries + 1];
-    const command = ['XCLAIM', this.key, this.name, this.consumer, idleMs, id, ...options];
-    return entriesOf(await this.#ports.call(command), deliveries + 1)[0];
+  /** Whether the state is that of this delivery. */
+  isCurrent(entry: Delivered, now: Pending | undefined): now is Pending {
+    return now?.deliveries === entry.deliveries && now.consumer === argumentOf(this.consumer, 0);
   }
 
-  /** Resets the idle time and sets the count, unless the entry was taken since it was listed. */
-  async touch({ id, idleMs }: Pending, deliveries: number, limits?: CallLimits): Promise<void> {
-    const options = ['RETRYCOUNT', deliveries, 'JUSTID'];
-    const command = [
-      'XCLAIM',
-      this.key,
-      this.name,
-      this.consumer,
-      withSlack(idleMs),
-      id,
-      ...options,
-    ];
-    await this.#ports.call(command, limits);
+  async isPending(entry: Delivered): Promise<boolean> {
+    return this.isCurrent(entry, (await this.states([entry])).get(entry.id));
+  }
+
+  async isDeleted({ id }: Delivered): Promise<boolean> {
+    return itemsOf(await this.#ports.call(['XRANGE', this.key, id, id])).length === 0;
+  }
+
+  /** Takes the entries that were not taken or renewed since they were listed, in their order. */
+  async claim(listed: readonly Pending[]): Promise<Delivered[]> {
+    // The listing may be old. The idle time guards only against a change after this fresh one.
+    const states = await this.states(listed);
+    const unchanged = listed.filter(({ id, consumer, deliveries }) => {
+      const now = states.get(id);
+      return now?.consumer === consumer && now.deliveries === deliveries;
+    });
+    const claims = batchesOf(unchanged).map(async (batch) => {
+      const deliveries = batch[0]!.deliveries + 1;
+      return entriesOf(await this.#claim(batch, ['RETRYCOUNT', deliveries]), deliveries);
+    });
+    return (await Promise.all(claims)).flat().sort((a, b) => compareIds(a.id, b.id));
+  }
+
+  /** Resets the idle times and changes the counts, except of entries taken since the listing. */
+  async touch(listed: readonly Pending[], change: number, limits?: CallLimits): Promise<void> {
+    const claims = batchesOf(listed).map((batch) =>
+      this.#claim(batch, ['RETRYCOUNT', batch[0]!.deliveries + change, 'JUSTID'], limits),
+    );
+    await Promise.all(claims);
+  }
+
+  async #claim(
+    batch: readonly Pending[],
+    options: readonly CommandArgument[],
+    limits?: CallLimits,
+  ): Promise<Reply> {
+    const { call } = this.#ports;
+    const idleMs = withSlack(Math.min(...batch.map((one) => one.idleMs)));
+    const ids = batch.map(({ id }) => id);
+    const command = ['XCLAIM', this.key, this.name, this.consumer, idleMs, ...ids, ...options];
+    if (this.#isLeaderOld) return call(command, limits);
+    try {
+      return await call([...command, KEEP_DELETED], limits);
+    } catch (error) {
+      if (!mentions(error, KEEP_DELETED)) throw error;
+      this.#isLeaderOld = true;
+      return call(command, limits);
+    }
+  }
+
+  /** Runs steps of TIDY_COMMAND, and returns its reply. An older leader does nothing. */
+  async tidy(steps: readonly CommandArgument[], limits?: CallLimits): Promise<readonly Reply[]> {
+    try {
+      const reply = await this.#ports.call([TIDY_COMMAND, this.key, this.name, ...steps], limits);
+      this.#isLeaderOld = false;
+      return itemsOf(reply);
+    } catch (error) {
+      if (!mentions(error, TIDY_COMMAND)) throw error;
+      this.#isLeaderOld = true;
+      return [];
+    }
   }
 
   async ack(id: string): Promise<void> {
@@ -182,7 +252,7 @@ export class Group {
       if (replies !== null) return replies;
       // A leader of an older release does not know the token, so watch the whole stream instead.
       watched = await commands.watch(Buffer.from(argumentOf(this.key, 0), 'latin1'));
-      if ((await this.current(entry)) === undefined) return null;
+      if (!(await this.isPending(entry))) return null;
     }
     const message = 'the stream changes too often for this server to commit: upgrade the cluster';
     throw new CasheError('UNAVAILABLE', message, { outcome: 'notCommitted' });
@@ -196,6 +266,36 @@ export class Group {
 
 export function hasReplyCode(error: unknown, code: string): boolean {
   return error instanceof CasheError && error.replyCode === code;
+}
+
+/** An older release names the command or option that it does not know. */
+function mentions(error: unknown, name: string): boolean {
+  return hasReplyCode(error, 'ERR') && (error as CasheError).message.includes(`'${name}'`);
+}
+
+function compareIds(one: string, other: string): number {
+  const [ms, sequence] = one.split('-');
+  const [otherMs, otherSequence] = other.split('-');
+  return Number(BigInt(ms!) - BigInt(otherMs!) || BigInt(sequence!) - BigInt(otherSequence!));
+}
+
+function pagesOf<T>(items: readonly T[]): T[][] {
+  const length = Math.ceil(items.length / ENTRIES_PER_PAGE);
+  return Array.from({ length }, (_, at) =>
+    items.slice(at * ENTRIES_PER_PAGE, (at + 1) * ENTRIES_PER_PAGE),
+  );
+}
+
+/** One XCLAIM has one count and one least idle time, so it takes only entries that are alike. */
+function batchesOf(listed: readonly Pending[]): Pending[][] {
+  const batches = new Map<string, Pending[]>();
+  for (const entry of listed) {
+    const kind = `${entry.deliveries} ${Math.floor(Math.log2(entry.idleMs))}`;
+    const batch = batches.get(kind) ?? [];
+    batches.set(kind, batch);
+    batch.push(entry);
+  }
+  return [...batches.values()].flatMap(pagesOf);
 }
 
 /** The replica that listed an entry may have a clock that is ahead of the leader's. */

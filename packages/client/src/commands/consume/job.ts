@@ -7,16 +7,20 @@ import { fieldOf, valueOfReply } from '../conversions.js';
 import { pairsOf } from '../reply-json.js';
 import type { Text } from '../typed/types.js';
 import type { Commands, Job } from '../types.js';
-import { DELAY_MS_MAX, DELAYED, type Delivered, type Group, type Queue } from './group.js';
-import { type Lease, lostError } from './leases.js';
+import { DELAY_MS_MAX, DELAYED, type Group, type Queue } from './group.js';
+import { goneError, type Lease, lostError, type Report } from './leases.js';
 import type { RetryOptions } from './types.js';
+import type { Upkeep } from './upkeep.js';
 
 export interface JobOwner {
   readonly group: Group;
   readonly commands: Commands;
   readonly as: ValueFormat;
   readonly maxDeliveries: number;
+  /** Undefined if entries are not dead-lettered. */
   readonly deadLetter: Text | undefined;
+  readonly upkeep: Upkeep;
+  readonly report: Report;
   /** Repeats a call through an outage, for as long as the consumer runs. */
   persist<T>(call: () => Promise<T>): Promise<T>;
   /** `dueMs` is the delay after which the entry is delivered again, if it is. */
@@ -43,9 +47,10 @@ export function jobOf(owner: JobOwner, lease: Lease): Job {
   };
 }
 
-async function ack(owner: JobOwner, lease: Lease): Promise<void> {
+export async function ack(owner: JobOwner, lease: Lease): Promise<void> {
   owner.settled(lease);
-  await owner.persist(() => owner.group.ack(lease.entry.id));
+  const { id } = lease.entry;
+  await owner.persist(() => Promise.all([owner.group.ack(id), owner.upkeep.finished(id)]));
 }
 
 async function commit(owner: JobOwner, lease: Lease, queue: Queue): Promise<unknown[]> {
@@ -67,6 +72,7 @@ async function commit(owner: JobOwner, lease: Lease, queue: Queue): Promise<unkn
   );
   owner.settled(lease);
   if (replies === null) throw uncertain ?? lostError(entry);
+  await owner.upkeep.finished(entry.id);
   return replies.slice(0, -1);
 }
 
@@ -80,21 +86,27 @@ async function retry(owner: JobOwner, lease: Lease, options: RetryOptions = {}):
   // A renewal must not take the entry again after it has been handed back.
   owner.settled(lease);
   if (entry.deliveries >= owner.maxDeliveries) {
-    await owner.persist(() => deadLetter(owner, entry, reason));
+    await owner.persist(() => deadLetter(owner, lease, reason));
     return;
   }
   const claim = { idle: DELAY_MS_MAX - Math.ceil(delayMs), justId: true } as const;
-  await owner.persist(() =>
+  const replies = await owner.persist(() =>
     group.transact(entry, (tx) => [
       tx.xclaim(group.key, group.name, DELAYED, 0, [entry.id], claim),
     ]),
   );
-  owner.settled(lease, delayMs);
+  // XCLAIM drops an entry that was deleted from the stream.
+  if ((replies?.[0] as unknown[] | undefined)?.length === 0) lease.isOrphan = true;
+  if (!lease.isOrphan) return owner.settled(lease, delayMs);
+  owner.report(goneError(`entry ${entry.id} was deleted, so it cannot be retried`), entry.id);
+  await owner.persist(() => deadLetter(owner, lease, reason));
 }
 
-/** Copies the entry to the dead-letter stream, and acknowledges it. */
-export async function deadLetter(owner: JobOwner, entry: Delivered, reason: string): Promise<void> {
-  const { group, commands, deadLetter: key = group.deadKey } = owner;
+/** Copies the entry to the dead-letter stream, if there is one, and acknowledges it. */
+export async function deadLetter(owner: JobOwner, lease: Lease, reason: string): Promise<void> {
+  const { group, commands, deadLetter: key } = owner;
+  const { entry } = lease;
+  if (key === undefined) return;
   const bytes = (text: Bytes): Uint8Array => Buffer.from(text, 'latin1');
   const fields: [Text, Text][] = [
     ...pairsOf(entry.fields).map(([name, value]): [Text, Text] => [
@@ -105,6 +117,7 @@ export async function deadLetter(owner: JobOwner, entry: Delivered, reason: stri
     ['cashe:group', group.name],
     ['cashe:reason', Buffer.from(reason.slice(0, REASON_LENGTH_MAX))],
   ];
+  if (lease.isOrphan) return void (await commands.xadd(key, '*', fields));
   // A transaction goes on after a failed command, so this must not be left for XADD to find.
   await commands.xlen(key);
   try {
@@ -116,8 +129,9 @@ export async function deadLetter(owner: JobOwner, entry: Delivered, reason: stri
     if (!(error instanceof CasheError) || error.replyCode === undefined) throw error;
     if (!error.message.includes('CROSSSLOT')) throw error;
     // An older release has the streams in different shards. A crash here leaves two copies.
-    if (error.replies === undefined && (await group.current(entry)) === undefined) return;
+    if (error.replies === undefined && !(await group.isPending(entry))) return;
     await commands.xadd(key, '*', fields);
     await group.ack(entry.id);
   }
+  await owner.upkeep.finished(entry.id);
 }

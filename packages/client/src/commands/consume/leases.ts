@@ -1,28 +1,39 @@
 /** Keeps the entries that a consumer holds from being claimed, by resetting their idle times. */
 import { CasheError } from '../../core/error.js';
 import type { Time } from '../../platform/time.js';
-import type { Delivered, Group } from './group.js';
+import type { CallLimits, Delivered, Group, Pending } from './group.js';
+
+export type Report = (error: unknown, entryId: string | undefined) => void;
 
 export interface Lease {
   readonly entry: Delivered;
   readonly lost: AbortController;
   confirmedMs: number;
+  /** Set once the entry is neither in the stream nor pending, so that this is its last copy. */
+  isOrphan: boolean;
 }
 
-/** A consumer that is ending waits this long to correct the counts of entries it never started. */
-const RETURN_TIMEOUT_MS = 1000;
+/** A consumer that is ending waits only this long for each of its last requests. */
+export const ENDING_LIMITS: CallLimits = { timeoutMs: 1000 };
+/** Leases are renewed at least this often, because other consumers may claim sooner. */
+const RENEW_MS_MAX = 1000;
+const RENEW_MS_MIN = 5;
 
 export class Leases {
   readonly #group: Group;
   readonly #time: Time;
+  readonly #report: Report;
+  readonly #claimAfterMs: number;
   readonly #intervalMs: number;
   readonly #held = new Map<string, Lease>();
   #cancelTimer: (() => void) | undefined;
 
-  constructor(group: Group, time: Time, intervalMs: number) {
+  constructor(group: Group, time: Time, claimAfterMs: number, report: Report) {
+    this.#report = report;
     this.#group = group;
     this.#time = time;
-    this.#intervalMs = intervalMs;
+    this.#claimAfterMs = claimAfterMs;
+    this.#intervalMs = Math.max(RENEW_MS_MIN, Math.min(RENEW_MS_MAX, claimAfterMs / 4));
   }
 
   has(id: string): boolean {
@@ -30,7 +41,8 @@ export class Leases {
   }
 
   hold(entry: Delivered): Lease {
-    const lease = { entry, lost: new AbortController(), confirmedMs: this.#time.nowMs() };
+    const confirmedMs = this.#time.nowMs();
+    const lease = { entry, lost: new AbortController(), confirmedMs, isOrphan: false };
     this.#held.set(entry.id, lease);
     this.#schedule();
     return lease;
@@ -42,19 +54,23 @@ export class Leases {
 
   /** Whether work on the entry may start. Asks the server if renewals have fallen behind. */
   async confirm(lease: Lease): Promise<boolean> {
-    if (this.#time.nowMs() - lease.confirmedMs > 2 * this.#intervalMs) await this.#renew(lease);
+    if (this.#time.nowMs() - lease.confirmedMs > 2 * this.#intervalMs) await this.#renew([lease]);
     return this.#holds(lease);
   }
 
-  /** Releases an entry that the application has not seen, and does not count its delivery. */
-  async giveBack(lease: Lease): Promise<void> {
-    this.release(lease);
-    const limits = { timeoutMs: RETURN_TIMEOUT_MS };
+  /** Releases entries that the application has not seen, and does not count their deliveries. */
+  async giveBack(leases: readonly Lease[]): Promise<void> {
+    for (const lease of leases) this.release(lease);
+    const entries = leases.map(({ entry }) => entry);
     try {
-      const now = await this.#group.current(lease.entry, limits);
-      if (now !== undefined) await this.#group.touch(now, now.deliveries - 1, limits);
+      const states = await this.#group.states(entries, ENDING_LIMITS);
+      const current = entries.flatMap((entry) => {
+        const now = states.get(entry.id);
+        return this.#group.isCurrent(entry, now) ? [now] : [];
+      });
+      await this.#group.touch(current, -1, ENDING_LIMITS);
     } catch {
-      // The entry stays pending, and its count is one too high.
+      // The entries stay pending, and their counts are one too high.
     }
   }
 
@@ -75,28 +91,50 @@ export class Leases {
     if (this.#cancelTimer !== undefined || this.#held.size === 0) return;
     this.#cancelTimer = this.#time.after(this.#intervalMs, () => {
       // A renewal that fails is repeated in the next round.
-      void Promise.allSettled([...this.#held.values()].map((one) => this.#renew(one))).then(() => {
+      void Promise.allSettled([this.#renew([...this.#held.values()])]).then(() => {
         this.#cancelTimer = undefined;
         this.#schedule();
       });
     });
   }
 
-  async #renew(lease: Lease): Promise<void> {
+  async #renew(given: readonly Lease[]): Promise<void> {
     const startMs = this.#time.nowMs();
-    const now = await this.#group.current(lease.entry);
-    if (!this.#holds(lease)) return;
-    if (now === undefined) {
-      this.release(lease);
-      lease.lost.abort(lostError(lease.entry));
-      return;
+    const leases = given.filter(({ isOrphan }) => !isOrphan);
+    const states = await this.#group.states(leases.map(({ entry }) => entry));
+    const current = new Map<Lease, Pending>();
+    const missing: Lease[] = [];
+    for (const lease of leases.filter((one) => this.#holds(one))) {
+      const now = states.get(lease.entry.id);
+      if (now === undefined) missing.push(lease);
+      else if (this.#group.isCurrent(lease.entry, now)) current.set(lease, now);
+      else this.#lose(lease);
     }
-    await this.#group.touch(now, now.deliveries);
-    lease.confirmedMs = startMs;
+    await this.#group.touch([...current.values()], 0);
+    for (const lease of current.keys()) lease.confirmedMs = startMs;
+    await Promise.all(missing.map((lease) => this.#examine(lease, startMs)));
+  }
+
+  /** Decides whether an entry that is no longer pending was finished by another consumer. */
+  async #examine(lease: Lease, missedMs: number): Promise<void> {
+    const isDeleted = await this.#group.isDeleted(lease.entry);
+    if (!this.#holds(lease)) return;
+    const wasClaimable = missedMs - lease.confirmedMs >= this.#claimAfterMs;
+    if (isDeleted && !wasClaimable) lease.isOrphan = true;
+    else this.#lose(lease);
+    if (isDeleted && wasClaimable) this.#report(lostError(lease.entry), lease.entry.id);
+  }
+
+  #lose(lease: Lease): void {
+    this.release(lease);
+    lease.lost.abort(lostError(lease.entry));
   }
 }
 
 export function lostError({ id }: Delivered): CasheError {
-  const message = `entry ${id} was acknowledged, deleted or taken by another consumer`;
+  return goneError(`entry ${id} was acknowledged, deleted or taken by another consumer`);
+}
+
+export function goneError(message: string): CasheError {
   return new CasheError('CONDITION_FAILED', message, { outcome: 'notCommitted' });
 }

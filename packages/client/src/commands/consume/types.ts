@@ -19,7 +19,16 @@ export interface ConsumeOptions {
   readonly maxDeliveries?: number | undefined;
   /** The stream for entries that cannot be processed. Default with `maxDeliveries`: `KEY:dead`. */
   readonly deadLetter?: Text | undefined;
-  /** Receives the errors that the consumer survives. Default: `process.emitWarning`. */
+  /** Deletes an entry from the stream once every group has acknowledged it. Default: false. */
+  readonly removeFinished?: boolean | undefined;
+  /**
+   * The time limit of one delivery. After it, the entry's `signal` is aborted, and the entry is
+   * reported and handed back. Default: no limit.
+   */
+  readonly timeoutMs?: number | undefined;
+  /** If false, the consumer ends with `NOGROUP` once its stream or group is gone. Default: true. */
+  readonly recreateStream?: boolean | undefined;
+  /** Receives the errors that the consumer survives, and lost entries. Default: a warning. */
   readonly onError?: ((error: unknown, entryId: string | undefined) => void) | undefined;
   /** Ends `consume` with an `ABORTED` error, and stops `work` as `stop()` does. */
   readonly signal?: AbortSignal | undefined;

@@ -36,9 +36,17 @@ export function work(
   let wake = (): void => undefined;
 
   async function handle(job: Job, lease: Lease): Promise<void> {
-    const isOpen = (): boolean => !consumer.isSettled(lease) && !job.signal.aborted;
+    let isLate = false;
+    const isOpen = (): boolean => !consumer.isSettled(lease) && (isLate || !job.signal.aborted);
     try {
-      await handler(job);
+      // A handler that ignores its signal must not keep its place after the time limit.
+      await new Promise((resolve, reject) => {
+        consumer.runs.begin(lease, (error) => {
+          isLate = !job.signal.aborted;
+          reject(error);
+        });
+        Promise.resolve(handler(job)).then(resolve, reject);
+      }).finally(() => consumer.runs.end(lease));
     } catch (error) {
       consumer.report(error, job.id);
       if (!isOpen()) return;
@@ -80,7 +88,7 @@ export function work(
     .catch((error: unknown) => consumer.report(error, undefined))
     .then(() => consumer.returnUnstarted())
     .then(() => waitUntil(() => running === 0))
-    .then(() => consumer.abandon());
+    .then(() => consumer.leave());
 
   const stop: StreamWorker['stop'] = async ({ timeoutMs } = {}) => {
     consumer.stop();

@@ -1,0 +1,58 @@
+/** Times the application's work on each entry, and enforces the limit on it. */
+import { CasheError } from '../../core/error.js';
+import { invalid } from '../../options/known-options.js';
+import type { Time } from '../../platform/time.js';
+import type { Fetcher } from './fetcher.js';
+import type { Lease } from './leases.js';
+
+/** The longest delay that Node.js timers support. */
+const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+
+interface Run {
+  readonly startedMs: number;
+  readonly cancelTimer: (() => void) | undefined;
+}
+
+export class Runs {
+  readonly #fetcher: Fetcher;
+  readonly #time: Time;
+  readonly #timeoutMs: number;
+  readonly #running = new Map<Lease, Run>();
+
+  constructor(fetcher: Fetcher, time: Time, timeoutMs: number = Infinity) {
+    if (!(timeoutMs > 0 && (timeoutMs <= TIMEOUT_MS_MAX || timeoutMs === Infinity))) {
+      throw invalid(
+        `timeoutMs of a job must be above 0 and at most ${TIMEOUT_MS_MAX}, or Infinity`,
+      );
+    }
+    this.#fetcher = fetcher;
+    this.#time = time;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** At the time limit, calls `onTimeout` and then aborts the entry's signal. */
+  begin(lease: Lease, onTimeout: (error: CasheError) => void): void {
+    const timeoutMs = this.#timeoutMs;
+    const timeOut = (): void => {
+      const message = `entry ${lease.entry.id} was not processed within ${timeoutMs} ms`;
+      const error = new CasheError('DEADLINE_EXCEEDED', message, { outcome: 'unknown' });
+      onTimeout(error);
+      lease.lost.abort(error);
+    };
+    const cancelTimer =
+      timeoutMs === Infinity ? undefined : this.#time.after(timeoutMs, timeOut, true);
+    this.#running.set(lease, { startedMs: this.#time.nowMs(), cancelTimer });
+  }
+
+  end(lease: Lease): void {
+    const run = this.#running.get(lease);
+    if (run === undefined) return;
+    this.#running.delete(lease);
+    run.cancelTimer?.();
+    this.#fetcher.charge(lease.entry, this.#time.nowMs() - run.startedMs);
+  }
+
+  clear(): void {
+    for (const lease of this.#running.keys()) this.end(lease);
+  }
+}
