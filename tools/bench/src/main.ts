@@ -14,6 +14,7 @@ await runSubcommand(process.argv.slice(2), () => import('./throughput/main.js'),
   trace: () => import('./trace/main.js'),
   mixed: () => import('./mixed/main.js'),
   shrink: () => import('./growth/shrink.js'),
+  split: () => import('./growth/split.js'),
   growth: () => import('./growth/main.js'),
   leadership: () => import('./leadership/main.js'),
 });

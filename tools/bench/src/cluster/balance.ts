@@ -67,6 +67,11 @@ export async function leadersOf(cluster: ClusterProcess): Promise<readonly Group
 export async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
   if (size === cluster.nodes.length) return;
   await cluster.startJoiners(size - cluster.nodes.length);
+  await settled(cluster, size);
+}
+
+/** Waits until all nodes host shards, and leadership is stable. */
+export async function settled(cluster: ClusterProcess, size: number): Promise<void> {
   await balanced(cluster, size);
   const terms = async (): Promise<string> =>
     (await leadersOf(cluster)).map(({ term }) => term).join();

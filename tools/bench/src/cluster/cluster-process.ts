@@ -197,17 +197,21 @@ export class ClusterProcess {
     return node as NodeProcess;
   }
 
-  /** Starts several joining nodes at once, without waiting for them. */
-  async startJoiners(count: number, args: readonly string[] = []): Promise<NodeProcess[]> {
+  /** Starts several joining nodes at once, without waiting for them. Each takes two `ports`. */
+  async startJoiners(
+    count: number,
+    args: readonly string[] | ((index: number) => readonly string[]) = [],
+    ports: readonly number[] | undefined = undefined,
+  ): Promise<NodeProcess[]> {
     const member = this.#reachable()[0];
     if (member === undefined) throw new Error('no running node to join through');
-    const places = await this.#places(count);
-    return places.map((place) => {
+    const places = this.#placesAt(ports ?? (await freePorts(2 * count)), count);
+    return places.map((place, index) => {
       const node = this.#add(place, [
         `--listenaddr=${place.client}`,
         `--raftaddr=${place.raft}`,
         `--leaderaddr=${member.clientAddress}`,
-        ...args,
+        ...(typeof args === 'function' ? args(index) : args),
       ]);
       node.start();
       return node;
@@ -240,10 +244,6 @@ export class ClusterProcess {
       const own = routed === undefined ? [] : [`--listenaddr=${place.client}`];
       this.#add(place, [`--config=${file}`, ...own, ...(routed?.[i]?.args ?? []), ...args]).start();
     }
-  }
-
-  async #places(count: number): Promise<NodePlace[]> {
-    return this.#placesAt(await freePorts(2 * count), count);
   }
 
   #placesAt(ports: readonly number[], count: number): NodePlace[] {

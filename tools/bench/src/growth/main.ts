@@ -1,135 +1,136 @@
 /**
  * `npm run bench -- growth`: measures how a sharded cluster scales with its size. The nodes share
  * one machine, so the metric is the busiest node's CPU time per op, which would limit throughput on
- * separate machines. The metric is also shown with the node's idle CPU use subtracted, because idle
- * use is a large part of the total at these low request rates.
+ * separate machines. It is also shown without the node's idle CPU use, which is a larger part of
+ * the total at these low request rates than it would be there.
  */
 
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@cashe/client';
 import type { GroupStatus } from '@cashe/proto';
-import { growTo, leadersOf } from '../cluster/balance.js';
-import { ClusterProcess } from '../cluster/cluster-process.js';
+import { leadersOf } from '../cluster/balance.js';
+import type { ClusterProcess } from '../cluster/cluster-process.js';
 import {
   parseCommand,
   runCommand,
+  say,
+  secondsOf,
   UsageError,
   wholeNumber,
   wholeNumbers,
 } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
-import { grouped, table } from '../common/table.js';
-import type { LoadResult } from '../load/load.js';
-import { LoadProcess } from '../load/load-process.js';
+import { grouped, markdownTable } from '../common/table.js';
+import { median } from '../rounds/ratios.js';
+import {
+  busiestMicros,
+  LoadedCluster,
+  type Measured,
+  type Order,
+  valueBytes,
+  type Workload,
+} from './loaded-cluster.js';
 
 const usage = `usage: npm run bench -- growth [options]
 
-Grows a cluster from three nodes, and measures the busiest one at each size.
+Grows a cluster from three nodes, and measures the busiest one at each size: with the SDK, and with
+Redis pipelines for both values of cluster.pipeline_order. Needs Linux and redis-benchmark.
 
   --nodes LIST     sizes, ascending from 3 (default 3,6,9)
   --groups N       initial number of shards; they split as the cluster grows (default 1)
-  --callers N      concurrent requests per shard (default 400)
-  --warm-up N      warm-up seconds per op and node, as the nodes share CPUs (default 8)
-  --seconds N      duration per op and size; GC noise dominates shorter runs (default 20)`;
+  --callers N      concurrent requests per node (default 256)
+  --warm-up N      warm-up seconds per case and node, as the nodes share CPUs (default 1)
+  --rounds N       default 3
+  --seconds N      the duration of a case in each round (default 1.5)
+  --capacity       also fill the cluster at each size, and count its entries`;
 
 const initialNodes = 3;
-const valueBytes = 64;
 /** Memory limit per node. */
 const maxBytes = 16 * 2 ** 20;
-const idleMs = 3_000;
+const idleMs = 1_000;
 const fillStep = 2_000;
 
 interface Options {
   readonly sizes: readonly number[];
   readonly groups: number;
-  readonly callersPerGroup: number;
-  readonly warmupSecondsPerNode: number;
+  readonly callersPerNode: number;
+  readonly warmUpSecondsPerNode: number;
+  readonly rounds: number;
   readonly seconds: number;
+  readonly countsEntries: boolean;
 }
 
-interface Measured {
-  readonly opsPerSecond: number;
-  /** CPU time per op, for each node. */
-  readonly microsPerOp: readonly number[];
+interface Case extends Workload {
+  readonly name: string;
+  readonly order: Order;
 }
+
+/** The busiest node's CPU time per op, with and without its idle use. */
+type Cost = readonly [gross: number, net: number];
+
+const cases: readonly Case[] = (['set', 'get'] as const).flatMap((op) => [
+  { name: 'SDK', client: 'SDK', op, order: 'key' },
+  { name: 'Pipelines, order per key', client: 'RESP', op, order: 'key' },
+  { name: 'Pipelines, default order', client: 'RESP', op, order: 'connection' },
+]);
 
 async function run(args: readonly string[]): Promise<number> {
   const options = parseOptions(args);
-  if (options === undefined) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
-  process.stdout.write(`${machineText(describeMachine(tmpdir()))}\n`);
-  const cluster = await ClusterProcess.start({
-    args: [`--groups=${options.groups}`, `--max-bytes=${maxBytes}`],
-  });
-  const load = new LoadProcess([]);
+  say(options === undefined ? usage : machineText(describeMachine(tmpdir())));
+  if (options === undefined) return 0;
+  const flags = [`--groups=${options.groups}`, `--max-bytes=${maxBytes}`, '--auto-split=on'];
+  const loaded = await LoadedCluster.start(options.callersPerNode, flags);
   try {
-    const busiest = ['busiest µs/op', 'of the first', 'without idling', 'of the first'];
-    const rows = [['nodes', 'op', 'ops/s', ...busiest, 'all nodes µs/op', 'entries held']];
-    const first = new Map<string, number>();
-    const cells = (name: string, microsPerOp: readonly number[]): string[] => {
-      const most = Math.max(...microsPerOp);
-      if (!first.has(name)) first.set(name, most);
-      return [most.toFixed(1), (most / (first.get(name) ?? most)).toFixed(2)];
-    };
+    const costs: Cost[][] = [];
     for (const size of options.sizes) {
-      await growTo(cluster, size);
-      await load.connect(cluster.endpoints);
-      await load.fill(valueBytes);
-      const held = await entriesHeld(cluster);
-      for (const op of ['set', 'get'] as const) {
-        const { opsPerSecond, microsPerOp } = await measure(cluster, load, op, options);
-        const idle = await idleMicrosPerSecond(cluster);
-        const net = microsPerOp.map((micros, at) => micros - (idle[at] ?? 0) / opsPerSecond);
-        const all = microsPerOp.reduce((sum, micros) => sum + micros, 0);
-        const costs = [...cells(op, microsPerOp), ...cells(`net ${op}`, net), all.toFixed(1)];
-        rows.push([String(size), op, grouped(opsPerSecond), ...costs, grouped(held)]);
-      }
+      await loaded.growTo(size);
+      const { length: shards } = await leadersOf(loaded.cluster);
+      costs.push(await measure(loaded, options));
+      const held = options.countsEntries ? await entriesHeld(loaded.cluster) : undefined;
+      say(`${size} nodes: ${shards} shards${held ? `, ${grouped(held)} entries held` : ''}`);
     }
-    process.stdout.write(`${table(rows)}\n`);
+    say(`\nThe busiest node's µs per op, and the ratio to the first size:`);
+    say(tableOf(options, costs, 0));
+    say('\nThe same without its idle CPU use:');
+    say(tableOf(options, costs, 1));
   } finally {
-    await load.stop();
-    await cluster.stop('kill');
+    await loaded.stop();
   }
   return 0;
 }
 
-async function measure(
-  cluster: ClusterProcess,
-  load: LoadProcess,
-  op: 'set' | 'get',
-  { callersPerGroup, seconds, warmupSecondsPerNode }: Options,
-): Promise<Measured> {
-  const { nodes } = cluster;
-  const callers = callersPerGroup * (await leadersOf(cluster)).length;
-  await load.run({ op, callers, valueBytes, seconds: warmupSecondsPerNode * nodes.length });
-  const run = (): Promise<LoadResult> => load.run({ op, callers, valueBytes, seconds });
-  const [{ ops, seconds: took }, micros] = await microsOf(cluster, run);
-  return { opsPerSecond: ops / took, microsPerOp: micros.map((used) => used / ops) };
+/** Returns the cost of each case at the cluster's present size. */
+async function measure(loaded: LoadedCluster, options: Options): Promise<Cost[]> {
+  const results = cases.map((): Measured[] => []);
+  const warmUpSeconds = options.warmUpSecondsPerNode * loaded.cluster.nodes.length;
+  for (let round = -1; round < options.rounds; round++) {
+    for (const [at, one] of cases.entries()) {
+      await loaded.setOrder(one.order);
+      if (round < 0) await loaded.warmUp(one, warmUpSeconds);
+      else results[at]!.push(await loaded.measure(one, options.seconds));
+    }
+  }
+  const idle = await idleMicrosPerSecond(loaded);
+  const netMicros = ({ microsPerOp, opsPerSecond }: Measured): number =>
+    Math.max(...microsPerOp.map((micros, at) => micros - idle[at]! / opsPerSecond));
+  return results.map((all) => [median(all.map(busiestMicros)), median(all.map(netMicros))]);
 }
 
-/**
- * Each node's idle CPU use in µs per second. Takes the lower of two samples, since JIT or GC may
- * inflate the first.
- */
-async function idleMicrosPerSecond(cluster: ClusterProcess): Promise<readonly number[]> {
-  const [, first] = await microsOf(cluster, () => sleep(idleMs));
-  const [, second] = await microsOf(cluster, () => sleep(idleMs));
+function tableOf({ sizes }: Options, costs: readonly Cost[][], kind: 0 | 1): string {
+  const rows = cases.map(({ name, op }, at) => {
+    const micros = costs.map((ofSize) => ofSize[at]![kind]);
+    const ratio = (one: number): string => ` (${(one / micros[0]!).toFixed(2)})`;
+    return [name, op, ...micros.map((one, size) => one.toFixed(1) + (size > 0 ? ratio(one) : ''))];
+  });
+  return markdownTable([['Client', 'Op', ...sizes.map((size) => `${size} nodes`)], ...rows]);
+}
+
+/** Each node's idle CPU use in µs per second. The GC may inflate the first of the two samples. */
+async function idleMicrosPerSecond(loaded: LoadedCluster): Promise<readonly number[]> {
+  const [, first] = await loaded.microsOf(() => sleep(idleMs));
+  const [, second] = await loaded.microsOf(() => sleep(idleMs));
   return first.map((used, at) => Math.min(used, second[at] ?? used) / (idleMs / 1_000));
-}
-
-/** Returns the result of `run` and each node's CPU time while it ran. */
-async function microsOf<Result>(
-  { nodes }: ClusterProcess,
-  run: () => Promise<Result>,
-): Promise<[Result, number[]]> {
-  const usages = () => Promise.all(nodes.map((node) => node.usage()));
-  const before = await usages();
-  const result = await run();
-  const after = await usages();
-  return [result, after.map(({ cpuMicros }, at) => cpuMicros - (before[at]?.cpuMicros ?? 0))];
 }
 
 /**
@@ -163,9 +164,11 @@ function parseOptions(args: readonly string[]): Options | undefined {
     options: {
       nodes: { ...text, default: '3,6,9' },
       groups: { ...text, default: '1' },
-      'warm-up': { ...text, default: '8' },
-      callers: { ...text, default: '400' },
-      seconds: { ...text, default: '20' },
+      'warm-up': { ...text, default: '1' },
+      callers: { ...text, default: '256' },
+      rounds: { ...text, default: '3' },
+      seconds: { ...text, default: '1.5' },
+      capacity: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   });
@@ -177,9 +180,11 @@ function parseOptions(args: readonly string[]): Options | undefined {
   return {
     sizes,
     groups: wholeNumber('groups', values.groups, 1, 12),
-    warmupSecondsPerNode: wholeNumber('warm-up', values['warm-up'], 0, 60),
-    callersPerGroup: wholeNumber('callers', values.callers, 1, 10_000),
-    seconds: wholeNumber('seconds', values.seconds, 1, 600),
+    warmUpSecondsPerNode: wholeNumber('warm-up', values['warm-up'], 0, 60),
+    callersPerNode: wholeNumber('callers', values.callers, 1, 10_000),
+    rounds: wholeNumber('rounds', values.rounds, 1, 99),
+    seconds: secondsOf('seconds', values.seconds),
+    countsEntries: values.capacity,
   };
 }
 

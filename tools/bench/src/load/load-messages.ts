@@ -21,6 +21,8 @@ export type ClientKind =
 export interface ConnectOptions {
   /** The number of separate clients, among which the concurrent requests are divided. Default 1. */
   readonly clients?: number;
+  /** Opens one client for each endpoint instead. */
+  readonly isPerEndpoint?: boolean;
   /** Another checkout whose SDK is used instead of this one's. */
   readonly checkout?: string | undefined;
 }

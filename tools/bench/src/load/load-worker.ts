@@ -77,16 +77,20 @@ class LoadWorker {
     );
   }
 
-  async #connect({ client, endpoints, clients = 1, checkout }: ConnectRequest): Promise<undefined> {
+  async #connect(request: ConnectRequest): Promise<undefined> {
+    const { client, endpoints, clients = 1, checkout, isPerEndpoint } = request;
     await Promise.all(this.#clients.splice(0).map(async (old) => old.close()));
-    const open = async (): Promise<void> => {
-      const opened = await openClient(client, endpoints, checkout);
+    const open = async (own: readonly string[]): Promise<void> => {
+      const opened = await openClient(client, own, checkout);
       this.#clients.push(opened);
       // The SDK opens its session with the first write, which must not fall into a measurement.
       await opened.set('bench:connected', filled(1));
     };
-    for (let left = clients; left > 0; left -= connectsMax) {
-      await Promise.all(Array.from({ length: Math.min(left, connectsMax) }, open));
+    const targets = isPerEndpoint
+      ? endpoints.map((one) => [one])
+      : Array.from({ length: clients }, () => endpoints);
+    for (let at = 0; at < targets.length; at += connectsMax) {
+      await Promise.all(targets.slice(at, at + connectsMax).map(open));
     }
   }
 

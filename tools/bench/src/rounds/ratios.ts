@@ -26,3 +26,7 @@ export function ratiosOf(ours: readonly number[], theirs: readonly number[]): Sp
   if (ours.length !== theirs.length) throw new RangeError('the round counts differ');
   return spreadOf(ours.map((rate, round) => rate / (theirs[round] ?? 0)));
 }
+
+export function median(values: readonly number[]): number {
+  return spreadOf(values).median;
+}

@@ -41,6 +41,7 @@ Subcommands (each has its own --help):
   skeleton    Cashe's overhead over bare networking and fsync
   trace       hit ratio on an access trace, compared with an exact LRU cache
   mixed       how large values affect the latency of small ones
+  split       speed on three shards compared with one
   growth      scaling as nodes are added
   shrink      throughput after growing and shrinking again
   leadership  failover time and spurious elections

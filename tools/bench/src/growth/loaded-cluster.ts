@@ -1,0 +1,154 @@
+/** A cluster with a Redis port on every node, and the clients that give each node the same load. */
+import { readFileSync } from 'node:fs';
+import { PipelineOrder } from '@cashe/proto';
+import { settled, waitForMembers } from '../cluster/balance.js';
+import { changeSettings, splitGroup } from '../cluster/cluster-calls.js';
+import { ClusterProcess } from '../cluster/cluster-process.js';
+import { ExtraPorts } from '../cluster/extra-ports.js';
+import { freePorts } from '../cluster/free-ports.js';
+import { waitUntil } from '../cluster/wait-until.js';
+import { LoadProcess } from '../load/load-process.js';
+import { redisBenchmarks } from '../port/redis-benchmark.js';
+import type { Work } from '../rounds/trial.js';
+
+export interface Workload {
+  /** `RESP` is redis-benchmark. */
+  readonly client: 'RESP' | 'ioredis' | 'SDK';
+  readonly op: 'set' | 'get';
+  /** Each RESP connection has one request in flight, rather than a pipeline. */
+  readonly isSingle?: true;
+}
+
+export type Order = 'connection' | 'key';
+
+export interface Measured {
+  readonly opsPerSecond: number;
+  /** The CPU time of each node's main thread, divided by the ops of the whole cluster. */
+  readonly microsPerOp: readonly number[];
+}
+
+export const valueBytes = 64;
+const keyCount = 10_000;
+const connectionsPerNode = 16;
+const callTimeoutMs = 10_000;
+/** The rate that the first run of redis-benchmark is sized for. */
+const firstOpsPerSecond = 2_000;
+const orders = { connection: PipelineOrder.CONNECTION, key: PipelineOrder.KEY } as const;
+
+export class LoadedCluster {
+  readonly cluster: ClusterProcess;
+  readonly #callersPerNode: number;
+  readonly #redisEndpoints: string[];
+  readonly #loads = new Map<Workload['client'], { process: LoadProcess; nodes: number }>();
+  /** The last rate of each RESP workload, because redis-benchmark takes a count and not a time. */
+  readonly #rates = new Map<string, number>();
+  #order: Order = 'connection';
+
+  private constructor(cluster: ClusterProcess, ports: ExtraPorts, callersPerNode: number) {
+    this.cluster = cluster;
+    this.#callersPerNode = callersPerNode;
+    this.#redisEndpoints = cluster.endpoints.map((one) => ports.of(one));
+  }
+
+  /** Starts three nodes. Each gets `callersPerNode` concurrent requests. */
+  static async start(callersPerNode: number, args: readonly string[]): Promise<LoadedCluster> {
+    const routes = new ExtraPorts('redisaddr');
+    return new LoadedCluster(await ClusterProcess.start({ args, routes }), routes, callersPerNode);
+  }
+
+  async growTo(size: number): Promise<void> {
+    if (size === this.cluster.nodes.length) return;
+    const count = size - this.cluster.nodes.length;
+    const ports = await freePorts(3 * count);
+    const added = ports.slice(2 * count).map((port) => `127.0.0.1:${port}`);
+    await this.cluster.startJoiners(count, (at) => [`--redisaddr=${added[at]}`], ports);
+    this.#redisEndpoints.push(...added);
+    await settled(this.cluster, size);
+  }
+
+  /** Splits the only shard into one for each node. */
+  async split(): Promise<void> {
+    const { cluster } = this;
+    await splitGroup(cluster.node(0).clientAddress, { group: 0, into: 0 }, callTimeoutMs);
+    await waitForMembers(cluster, 'the split', ({ splitting }) => splitting === undefined);
+    await settled(cluster, cluster.nodes.length);
+  }
+
+  async setOrder(order: Order): Promise<void> {
+    if (order === this.#order) return;
+    const { cluster } = this;
+    const pipelineOrder = orders[order];
+    await changeSettings(cluster.node(0).clientAddress, { pipelineOrder }, callTimeoutMs);
+    await waitUntil(`the order ${order} on all nodes`, callTimeoutMs, async () => {
+      const statuses = await Promise.all(cluster.nodes.map((_, at) => cluster.status(at)));
+      return statuses.every(({ cache }) => cache?.pipelineOrder === pipelineOrder) || undefined;
+    });
+    this.#order = order;
+  }
+
+  async measure(workload: Workload, seconds: number): Promise<Measured> {
+    const run = await this.#prepare(workload, seconds);
+    const [work, micros] = await this.microsOf(run);
+    return {
+      opsPerSecond: work.ops / work.seconds,
+      microsPerOp: micros.map((one) => one / work.ops),
+    };
+  }
+
+  /** Runs the workload for about this long, however slow the cold nodes are. */
+  async warmUp(workload: Workload, seconds: number): Promise<void> {
+    const endMs = performance.now() + seconds * 1_000;
+    do await this.measure(workload, 0.5);
+    while (performance.now() < endMs);
+  }
+
+  /** Returns the result of `run`, and the CPU time of each node's main thread meanwhile. */
+  async microsOf<Result>(run: () => Promise<Result>): Promise<[Result, number[]]> {
+    const before = this.cluster.nodes.map(mainThreadMicros);
+    const result = await run();
+    return [result, this.cluster.nodes.map((node, at) => mainThreadMicros(node) - before[at]!)];
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#loads.values()].map(({ process }) => process.stop()));
+    await this.cluster.stop('kill');
+  }
+
+  async #prepare(workload: Workload, seconds: number): Promise<() => Promise<Work>> {
+    const { client, op } = workload;
+    if (client === 'RESP') return () => this.#runResp(workload, seconds);
+    const nodes = this.cluster.nodes.length;
+    const load = this.#loads.get(client) ?? { process: new LoadProcess([]), nodes: 0 };
+    this.#loads.set(client, load);
+    if (load.nodes !== nodes) {
+      load.nodes = nodes;
+      if (client === 'SDK') await load.process.connect(this.cluster.endpoints);
+      else await load.process.connect(this.#redisEndpoints, 'redis', { isPerEndpoint: true });
+      await load.process.fill(valueBytes);
+    }
+    const callers = this.#callersPerNode * nodes;
+    return () => load.process.run({ op, callers, valueBytes, seconds });
+  }
+
+  async #runResp({ isSingle, op }: Workload, seconds: number): Promise<Work> {
+    const pipeline = isSingle ? 1 : Math.ceil(this.#callersPerNode / connectionsPerNode);
+    const command = [op, 'key:__rand_int__', ...(op === 'set' ? ['x'.repeat(valueBytes)] : [])];
+    const load = { command, range: keyCount, connections: connectionsPerNode, pipeline };
+    const name = `${op} ${pipeline} ${this.#order}`;
+    // Every connection sends at least a few pipelines.
+    const countMin = 4 * pipeline * connectionsPerNode * this.#redisEndpoints.length;
+    const count = Math.max(countMin, (this.#rates.get(name) ?? firstOpsPerSecond) * seconds);
+    const work = await redisBenchmarks(this.#redisEndpoints, load, count);
+    this.#rates.set(name, work.ops / work.seconds);
+    return work;
+  }
+}
+
+export function busiestMicros({ microsPerOp }: Measured): number {
+  return Math.max(...microsPerOp);
+}
+
+/** The main thread limits a node that has cores to spare for disk syncs, the JIT and the GC. */
+function mainThreadMicros({ pid }: { readonly pid: number | undefined }): number {
+  return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[0]) / 1_000;
+}
