@@ -151,6 +151,11 @@ export interface CommandContext {
   shard(): number[];
   /** Returns a text without spaces that changes whenever the committed key does. */
   version(key: Bytes): Bytes;
+  /**
+   * Counts the first keys that have not changed since a state of this shard. Also returns the name
+   * of the committed state, for a later call.
+   */
+  unchangedSince(state: Bytes, keys: readonly Bytes[]): [count: number, state: Bytes];
   /** Returns the number of this shard, and the `ReadStamp` of the transaction's keys. */
   stamp(): Reply;
   /**

@@ -75,6 +75,6 @@ export type {
   ScriptContext,
   ScriptEngine,
 } from './scripts/script-engine.js';
-export { commandNamed, commands, resolveCommand, versionsCommand } from './table.js';
+export { commandNamed, commands, resolveCommand, unchangedCommand } from './table.js';
 export { waitPlanOf } from './wait-plan.js';
 export { waiterIdOf } from './woken.js';

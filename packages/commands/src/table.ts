@@ -83,7 +83,18 @@ const describeManyCommand: Command = {
 };
 
 /** Internal, and not listed: it shows whether pipelined reads of several shards are in order. */
-export const versionsCommand: Command = {
+export const unchangedCommand: Command = {
+  ...describeManyCommand,
+  name: 'cashe.unchanged',
+  summary: 'Returns how many of the first keys are as in an earlier state, and the present state.',
+  syntax: 'state key [key ...]',
+  arity: -3,
+  keys: { first: 2, last: -1, step: 1 },
+  run: (context, args) => context.unchangedSince(args[1]!, args.slice(2)),
+};
+
+/** Nodes with release 0.5.0 send it in place of `cashe.unchanged`. */
+const versionsCommand: Command = {
   ...describeManyCommand,
   name: 'cashe.versions',
   summary: 'Returns the versions of several keys, separated by spaces.',
@@ -109,6 +120,7 @@ const byName: ReadonlyMap<string, Command> = new Map(
     stampCommand,
     describeCommand,
     describeManyCommand,
+    unchangedCommand,
     versionsCommand,
     restoreGroupCommand,
     tidyCommand,

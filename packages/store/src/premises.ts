@@ -46,6 +46,11 @@ export class RecordingEngineView extends EngineView implements RecordingView {
     return super.stampOf(keys);
   }
 
+  override changedAt(key: Bytes): number {
+    this.sawMore = true;
+    return super.changedAt(key);
+  }
+
   override get libraries(): LibraryTable {
     this.sawMore = true;
     return super.libraries;

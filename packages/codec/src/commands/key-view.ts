@@ -101,8 +101,11 @@ export interface KeyView {
   scan(database: number, cursor: number, count: number, prefix?: Bytes): KeyPage;
   /** The database's number of keys, in O(1) time. It may include expired keys not yet removed. */
   size(database: number): number;
-  /** A revision since which the key has kept its TTL, or was never created. Replicas may differ. */
-  traceOf?(key: Bytes, exists: boolean): number;
+  /**
+   * A revision since which the key has had its present value and TTL, or has been missing. It may
+   * be later than necessary, and is Infinity while an expiry has not been given a revision.
+   */
+  changedAt?(key: Bytes): number;
   /** Takes keys without their database. Absent in a store that is never sharded. */
   stampOf?(keys: readonly Bytes[]): ReadStamp;
   readonly libraries: LibraryTable;

@@ -18,6 +18,8 @@ export interface Environment {
   readonly valueBytesMax: number;
   /** The number of this group. The default is 0. */
   readonly group?: number;
+  /** Returns a text that is the same on all replicas, and identifies the shard and its keys. */
+  readonly layout?: () => Bytes;
   /** Whether this group serves the slot. Undefined while the cluster has one shard. */
   readonly ownsSlot: ((slot: number) => boolean) | undefined;
   /**

@@ -431,13 +431,26 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   version(key: Bytes): Bytes {
     const { group = 0, view } = this.environment;
+    // The key's slot may have been in another shard meanwhile.
+    const changedAt = Math.max(this.#changedAt(key), view.stampOf?.([]).changedAt ?? 0);
+    return changedAt === Infinity ? `${group}@${view.nowMs}` : `${group}-${changedAt}`;
+  }
+
+  unchangedSince(state: Bytes, keys: readonly Bytes[]): [count: number, state: Bytes] {
+    const { changedAt = 0, revision = 0 } = this.environment.view.stampOf?.([]) ?? {};
+    // Revisions are comparable only within one shard, and while it has the same keys.
+    const layout = `${this.environment.layout?.()} `;
+    const known = state.startsWith(layout) ? Number(state.slice(layout.length)) : -1;
+    let count = 0;
+    if (changedAt <= known && known <= revision) {
+      while (count < keys.length && this.#changedAt(keys[count]!) <= known) count++;
+    }
+    return [count, layout + revision];
+  }
+
+  #changedAt(key: Bytes): number {
     this.charge(2);
-    const stored = storedKeyOf(this.keyspace.index, key);
-    const value = view.lookup(stored, false);
-    const trace = `${group}-${view.traceOf?.(stored, value !== undefined)}`;
-    if (value === undefined) return trace;
-    const timeMs = value.hasExpiredFields ? view.nowMs : value.expireAtMs;
-    return `${trace}+${value.metadata?.().revision}@${timeMs}`;
+    return this.environment.view.changedAt?.(storedKeyOf(this.keyspace.index, key)) ?? Infinity;
   }
 
   shard(): number[] {

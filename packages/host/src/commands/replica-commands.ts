@@ -4,6 +4,7 @@
  */
 import {
   type Bytes,
+  bytesOfBinary,
   CodecError,
   type CommandRequest,
   type DecodedOp,
@@ -15,7 +16,9 @@ import {
   isCoordinated,
   type KeyView,
   keyOfStored,
+  murmur3,
   type Origin,
+  packSlots,
   SLOT_COUNT,
   SplitHold,
   slotOfKeyAt,
@@ -75,6 +78,7 @@ export class ReplicaCommands {
   #wallOffsetMs = Number.NEGATIVE_INFINITY;
   #followsWallOffset = false;
   #slotCount: number;
+  #knownLayout: { readonly state: object; readonly keys: object; readonly text: Bytes } | undefined;
 
   constructor(replica: CommandsOwner, context: ReplicaContext) {
     this.#replica = replica;
@@ -146,6 +150,7 @@ export class ReplicaCommands {
     const environment: Environment = {
       view,
       group,
+      layout: this.#layout,
       wallOffsetMs: this.wallOffsetMs(),
       defaultTtlMs,
       valueBytesMax,
@@ -268,6 +273,16 @@ export class ReplicaCommands {
     if (Math.abs(offsetMs - this.#wallOffsetMs) > WALL_DRIFT_MS_MAX) this.#wallOffsetMs = offsetMs;
     return this.#wallOffsetMs;
   }
+
+  readonly #layout = (): Bytes => {
+    const { group, store } = this.#replica;
+    const { keys, state } = store.slots;
+    if (this.#knownLayout?.state !== state || this.#knownLayout.keys !== keys) {
+      const described = bytesOfBinary(`${packSlots(state.map)} ${keys.groups.text}`);
+      this.#knownLayout = { state, keys, text: `${group}.${murmur3(described, 0)}` };
+    }
+    return this.#knownLayout.text;
+  };
 
   readonly #loggedEvaluator = (): Evaluator => this.evaluator(0, undefined);
 

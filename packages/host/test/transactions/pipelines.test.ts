@@ -1,4 +1,4 @@
-import { COORDINATOR_KEY } from '@cashe/codec';
+import { COORDINATOR_KEY, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { execute, query, repliesOf, startCommands } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf } from '../support/groups.js';
@@ -31,4 +31,37 @@ it("changes a key's version with each write to it, even if the next undoes it", 
     versions.push(...(await read('cashe.versions k')));
   }
   expect(new Set(versions).size).toBe(5);
+});
+
+it('counts the first keys that nothing has changed since a state', async () => {
+  const { read, sim, write } = await startCommands();
+  let state = 'none';
+  const unchanged = async () => {
+    const [[count, now]] = await read(unitOf(['cashe.unchanged', state, 'other', 'k']));
+    state = now;
+    return count;
+  };
+  expect(await unchanged()).toBe(0);
+  await unchanged();
+  const steps = [
+    ['SET k 1', 'DEL k'],
+    ['SADD k 1'],
+    ['SADD k 2'],
+    ['EXPIRE k 900', 'PERSIST k'],
+    ['DEL k'],
+    ['HSET k a 1 b 2', 'HPEXPIRE k 5000 FIELDS 1 a'],
+    [],
+    ['PEXPIRE k 5000'],
+    [],
+    ['SET k 1'],
+    ['FLUSHDB'],
+  ];
+  for (const commands of steps) {
+    await write('SET unrelated 1');
+    expect([commands, await unchanged()]).toEqual([commands, 2]);
+    await (commands.length > 0 ? write(...commands) : sim.time.run(6_000));
+    expect([commands, await unchanged()]).toEqual([commands, 1]);
+  }
+  state = state.replace(/^\d+/, '7');
+  expect(await unchanged()).toBe(0);
 });

@@ -113,8 +113,10 @@ export class Engine {
   private inEffects = false;
   /** A scratch buffer that is large enough for any key. */
   private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
-  /** By key hash, the last revisions of creation and then of TTL changes. Local, and on demand. */
+  /** By key hash, the last revisions of removals and then of TTL changes. Local, and on demand. */
   private traces: Float64Array | undefined = undefined;
+  /** The last revision that flushed a database or invalidated a tag. Local; 0 after a restore. */
+  private hiddenAt = 0;
   walk: KeyWatcher | undefined = undefined;
   /** Lets the store change its own replicated state just before a database is flushed. */
   onFlush: ((database: number) => void) | undefined = undefined;
@@ -228,6 +230,12 @@ export class Engine {
     return this.traces[exists ? TRACES + bucket : bucket]!;
   }
 
+  /** A revision since which a record that is not live has been so. An expiry has no revision. */
+  hiddenSince(record: number): number {
+    const isHidden = this.tags.isInvalid(record) || this.databases.isFlushed(record);
+    return isHidden ? this.hiddenAt || this.revision : Infinity;
+  }
+
   indexOf(database: number): KeyIndex {
     this.indexes[database] ??= new KeyIndex(this.pages);
     return this.indexes[database];
@@ -320,7 +328,6 @@ export class Engine {
     if (old === NONE) {
       const record = this.records.create();
       index.insert(keyHash, record);
-      if (this.traces) this.traces[keyHash & (TRACES - 1)] = this.revision;
       if (this.inEffects) this.setDatabase(record, write);
       this.write(record, write, content, this.ttlOf(write), 0);
       if (this.inEffects) this.databases.added(record);
@@ -364,6 +371,7 @@ export class Engine {
   invalidateTag(name: string): Code {
     this.beginChange();
     this.tags.invalidate(name, this.revision);
+    this.hiddenAt = this.revision;
     return Code.OK;
   }
 
@@ -424,6 +432,7 @@ export class Engine {
   flush(database: number): void {
     this.onFlush?.(database);
     this.databases.flush(database);
+    this.hiddenAt = this.revision;
     this.slotCounts.clear(database);
     const bytes = Uint8Array.of(EXTENDED_KEY_MARK, database);
     this.keyListener?.('flush', { bytes, keyStart: 0, keyEnd: bytes.length }, true);
@@ -739,6 +748,7 @@ export class Engine {
   }
 
   private removeAt(record: number, keyHash: number, kind: ChangeKind): void {
+    if (this.traces) this.traces[keyHash & (TRACES - 1)] = this.revision;
     this.changes?.removed(kind, record);
     if (this.keyListener !== undefined) this.reportRemoval(this.keyListener, record, kind);
     this.order.forget(record);

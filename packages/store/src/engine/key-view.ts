@@ -91,9 +91,14 @@ export class EngineView implements KeyView {
     return this.engine.spans.marks.stampOf(keys, this.engine.revision);
   }
 
-  traceOf(key: Bytes, exists: boolean): number {
-    // The key's slot may have been in another shard meanwhile.
-    return Math.max(this.engine.traceOf(key, exists), this.stampOf([]).changedAt);
+  changedAt(key: Bytes): number {
+    const { engine } = this;
+    if (engine.spans.heldKeys?.has(key)) this.metUnloggedExpiry = true;
+    const record = engine.storedBinary(key);
+    if (record === NONE) return engine.traceOf(key, false);
+    if (!this.isLive(record)) return engine.hiddenSince(record);
+    if (engine.fieldTtls.firstMs(record) <= this.nowMs) return Infinity;
+    return Math.max(engine.records.counter(record, Counter.revision), engine.traceOf(key, true));
   }
 
   get libraries(): LibraryTable {

@@ -75,7 +75,7 @@ function spanIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | und
   return undefined;
 }
 
-/** Returns the first reads, if they change their shard often enough for `readInOrder` to pay. */
+/** Returns the first reads, if they change their shard often enough for `OrderedReads` to pay. */
 function readsIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | undefined {
   const end = units.findIndex((unit) => !readsListedKeys(unit) || isSpread(unit, owner));
   const reads = end < 0 ? units : units.slice(0, end);

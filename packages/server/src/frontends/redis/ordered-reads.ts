@@ -3,97 +3,132 @@
  * by one could have given. See docs/internals/transactions.md#pipelines.
  */
 import type { Routing } from '@cashe/client/commands';
-import { type Bytes, type CommandUnit, decodeReply, unitOf } from '@cashe/codec';
-import { listedKeys, versionsCommand } from '@cashe/commands';
+import { type Bytes, type CommandUnit, decodeReply, isArrayReply, unitOf } from '@cashe/codec';
+import { listedKeys, unchangedCommand } from '@cashe/commands';
 
 /** Evaluates the units against one state of the key's shard, and returns their first replies. */
 type Query = (units: readonly CommandUnit[], key: Bytes) => Promise<readonly Bytes[]>;
 
+/** The reads of one shard. */
 interface Part {
+  readonly shard: number;
+  /** The first is `check`. */
   readonly units: CommandUnit[];
-  readonly keys: Bytes[];
+  /** `cashe.unchanged`, a state and the keys of the reads. */
+  readonly check: Bytes[];
   replies: readonly Bytes[];
-  versions: readonly Bytes[];
-  /** The number of keys before the first that has changed since the replies. */
-  unchangedCount: number;
+  /** The state that the shard was last seen in. */
+  state: Bytes;
+  /** The keys of `check` before this index have not changed between the last two states. */
+  unchangedEnd: number;
+}
+
+/** A read's index in its part's `units`, and the range of its keys in `check`. */
+interface Place {
+  readonly part: Part;
+  readonly at: number;
+  readonly keyStart: number;
+  readonly keyEnd: number;
 }
 
 /** The reads start over while they show that slots have migrated. */
 const ATTEMPTS_MAX = 4;
+const FIRST_KEY = 2;
 
-/** Returns the replies of the first units. Each must list all its keys, and have one shard. */
-export async function readInOrder(
-  units: readonly CommandUnit[],
-  { owners, slotOf }: Pick<Routing, 'owners' | 'slotOf'>,
-  query: Query,
-): Promise<Bytes[]> {
-  const learning: Query = async (part, key) => {
-    const replies = await query(part, key);
-    if (replies[0]?.startsWith('-')) owners.learn(decodeReply(replies[0]));
-    return replies;
-  };
-  for (let attempt = 1; ; attempt++) {
-    const { changeCount } = owners;
-    const replies = await readOnce(units, (key) => owners.shardOf(slotOf(key)), learning);
-    const isFinal = replies.length === units.length || owners.changeCount === changeCount;
-    if (isFinal || attempt === ATTEMPTS_MAX) return replies;
-  }
-}
+export class OrderedReads {
+  /** A past state of each shard. The later it is, the fewer keys have changed since. */
+  readonly #states = new Map<number, Bytes>();
 
-async function readOnce(
-  units: readonly CommandUnit[],
-  shardOf: (key: Bytes) => number,
-  query: Query,
-): Promise<Bytes[]> {
-  const byShard = new Map<number, Part>();
-  const places = units.map((unit) => {
-    const keys = listedKeys(unit.commands[0]!);
-    const shard = shardOf(keys[0]!);
-    const part: Part = byShard.get(shard) ?? {
-      units: [],
-      keys: [],
-      replies: [],
-      versions: [],
-      unchangedCount: 0,
+  /** Returns the replies of the first units. Each must list all its keys, and have one shard. */
+  async run(
+    units: readonly CommandUnit[],
+    routing: Pick<Routing, 'owners' | 'slotOf'>,
+    query: Query,
+  ): Promise<Bytes[]> {
+    const { owners } = routing;
+    const ask = async (
+      part: Part,
+      sent: readonly CommandUnit[],
+      skipped: number,
+    ): Promise<void> => {
+      const replies = await query(sent, part.check[FIRST_KEY + skipped]!);
+      const checked = replies.length > 0 ? decodeReply(replies[0]!) : null;
+      part.unchangedEnd = 0;
+      if (!isArrayReply(checked)) return owners.learn(checked);
+      if (sent === part.units) part.replies = replies;
+      part.unchangedEnd = FIRST_KEY + skipped + Number(checked[0]);
+      part.state = checked[1] as Bytes;
+      this.#states.set(part.shard, part.state);
     };
-    byShard.set(shard, part);
-    for (const key of keys) part.keys.push(key);
-    return { part, at: part.units.push(unit) - 1, keyCount: part.keys.length };
-  });
-  const parts = [...byShard.values()];
-  await Promise.all(
-    parts.map(async (part) => Object.assign(part, await read(part.keys, part.units, query))),
-  );
-  // A reply whose keys have the same versions later holds at this instant.
-  await Promise.all(
-    parts.map(async (part) => {
-      if (part.replies.length === 0) return;
-      const { versions } = await read(part.keys, [], query);
-      const changed = versions.findIndex((version, at) => version !== part.versions[at]);
-      part.unchangedCount = changed < 0 ? versions.length : changed;
-    }),
-  );
-  const replies: Bytes[] = [];
-  for (const { part, at, keyCount } of places) {
-    // The reads before the first change of shard need not hold that long.
-    const isInOrder = at === replies.length || keyCount <= part.unchangedCount;
-    if (!isInOrder || at >= part.replies.length) break;
-    replies.push(part.replies[at]!);
+    for (let attempt = 1; ; attempt++) {
+      const { changeCount } = owners;
+      const { parts, places } = this.#divide(units, routing);
+      // A reply holds at this instant if its keys have not changed since an earlier state.
+      await Promise.all(parts.map((part) => ask(part, part.units, 0)));
+      let end = withLastRun(places, endOfUnchanged(places, 0));
+      if (end < places.length && hasReply(places[end]!)) {
+        // The other replies hold at this instant if their keys have not changed since they were read.
+        await Promise.all(
+          firstOfEachPart(places.slice(end)).map(({ keyStart, part }) => {
+            const check = [unchangedCommand.name, part.state, ...part.check.slice(keyStart)];
+            return ask(part, [unitOf(check)], keyStart - FIRST_KEY);
+          }),
+        );
+        end = endOfUnchanged(places, end);
+      }
+      if (end === places.length || owners.changeCount === changeCount || attempt === ATTEMPTS_MAX) {
+        return places.slice(0, end).map(({ at, part }) => part.replies[at]!);
+      }
+    }
   }
-  return replies;
+
+  #divide(
+    units: readonly CommandUnit[],
+    { owners, slotOf }: Pick<Routing, 'owners' | 'slotOf'>,
+  ): { readonly parts: readonly Part[]; readonly places: readonly Place[] } {
+    const byShard = new Map<number, Part>();
+    const places = units.map((unit) => {
+      const keys = listedKeys(unit.commands[0]!);
+      const shard = owners.shardOf(slotOf(keys[0]!));
+      let part = byShard.get(shard);
+      if (part === undefined) {
+        const state = this.#states.get(shard) ?? '';
+        const check = [unchangedCommand.name, state];
+        part = { shard, units: [unitOf(check)], check, replies: [], state, unchangedEnd: 0 };
+        byShard.set(shard, part);
+      }
+      const keyStart = part.check.length;
+      for (const key of keys) part.check.push(key);
+      return { part, at: part.units.push(unit) - 1, keyStart, keyEnd: part.check.length };
+    });
+    return { parts: [...byShard.values()], places };
+  }
 }
 
-async function read(
-  keys: readonly Bytes[],
-  units: readonly CommandUnit[],
-  query: Query,
-): Promise<Pick<Part, 'replies' | 'versions'>> {
-  const [first, ...replies] = await query(
-    [unitOf([versionsCommand.name, ...keys]), ...units],
-    keys[0]!,
-  );
-  const text = first && decodeReply(first);
-  return typeof text === 'string'
-    ? { replies, versions: text.split(' ') }
-    : { replies: [], versions: [] };
+function hasReply({ at, part }: Place): boolean {
+  return at < part.replies.length;
+}
+
+function endOfUnchanged(places: readonly Place[], start: number): number {
+  const isUnchanged = (place: Place): boolean =>
+    hasReply(place) && place.keyEnd <= place.part.unchangedEnd;
+  let end = start;
+  while (end < places.length && isUnchanged(places[end]!)) end++;
+  return end;
+}
+
+/** Adds the next reads of one shard, which hold at the later instant at which it ran them. */
+function withLastRun(places: readonly Place[], start: number): number {
+  let end = start;
+  while (end < places.length && places[end]!.part === places[start]!.part && hasReply(places[end]!))
+    end++;
+  return end;
+}
+
+function firstOfEachPart(places: readonly Place[]): Place[] {
+  const firsts = new Map<Part, Place>();
+  for (const place of places) {
+    if (hasReply(place) && !firsts.has(place.part)) firsts.set(place.part, place);
+  }
+  return [...firsts.values()];
 }

@@ -23,6 +23,7 @@ import { DeferredWrites } from './deferred-writes.js';
 import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
 import { Monitors } from './monitors.js';
+import { OrderedReads } from './ordered-reads.js';
 import { ScriptCache } from './script-cache.js';
 import { SlowLog } from './slow-log.js';
 import { PortStatistics } from './statistics.js';
@@ -56,6 +57,7 @@ export class PortState {
   readonly limits: RedisLimits;
   readonly reporter: CallReporter | undefined;
   readonly shards: NodeShards;
+  readonly orderedReads: OrderedReads = new OrderedReads();
   readonly scripts: ScriptCache;
   readonly slowLog: SlowLog;
   readonly commandLog: PortStateOptions['commandLog'];

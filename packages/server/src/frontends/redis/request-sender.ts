@@ -5,6 +5,7 @@
 import { awaitApplied, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
+  type Bytes,
   blankFor,
   COORDINATOR_KEY,
   type CommandRequest,
@@ -28,7 +29,6 @@ import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/f
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
 import type { Request } from './next-request.js';
-import { readInOrder } from './ordered-reads.js';
 import type { Deadline, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import type { PortState } from './port-state.js';
@@ -158,18 +158,23 @@ export class RequestSender implements Caller, Request {
   }
 
   async #readAll(units: readonly PendingUnit[]): Promise<CommandResult> {
-    const { shards } = this.#port;
-    const { database } = this.#owner;
-    const replies = await readInOrder(units, shards.routing(database), async (part, key) => {
-      const request = this.#requestOf(part);
-      const local = await new Promise<CommandResult | undefined>((done) =>
-        this.#query(request, done),
-      );
-      if (local !== undefined) return local.replies;
-      const op = opFor.query(shards.routingKeyOf(key, database), encodeCommandRequest(request));
-      return decodeCommandResult(resultOf(await this.#run(op))).replies;
-    });
+    const { orderedReads, shards } = this.#port;
+    const routing = shards.routing(this.#owner.database);
+    const replies = await orderedReads.run(units, routing, (part, key) => this.#read(part, key));
     return { replies, missingScripts: none };
+  }
+
+  #read(units: readonly CommandUnit[], key: Bytes): Promise<readonly Bytes[]> {
+    const request = this.#requestOf(units);
+    return new Promise((resolve) => {
+      this.#query(request, (local) => resolve(local?.replies ?? this.#forward(request, key)));
+    });
+  }
+
+  async #forward(request: CommandRequest, key: Bytes): Promise<readonly Bytes[]> {
+    const routingKey = this.#port.shards.routingKeyOf(key, request.database);
+    const op = opFor.query(routingKey, encodeCommandRequest(request));
+    return decodeCommandResult(resultOf(await this.#run(op))).replies;
   }
 
   #shardsFor({ scripts }: PendingUnit): Shards {
