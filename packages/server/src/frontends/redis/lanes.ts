@@ -5,7 +5,7 @@
  */
 import { BATCH_BYTES_TARGET, watchedKeyOf } from '@cashe/codec';
 import { listedKeys } from '@cashe/commands';
-import { isSpread, type Request, shardOfKey } from './next-request.js';
+import { isSpread, type Request, shardOfKey, usesPatterns } from './next-request.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
@@ -68,7 +68,7 @@ export class Lanes {
     // The connection waits for a unit with a callback anyway, which may also change the database.
     if (unit.key === undefined || unit.isGlobal || unit.done !== undefined) return ALONE;
     const lane = shardOfKey(unit.key, owner);
-    if (unit.hasOneKey) return lane;
+    if (unit.hasOneKey) return usesPatterns(unit.commands[0]!) ? ALONE : lane;
     // Scripts get an empty string in place of a key that they will not need.
     const isInLane = (key: string): boolean =>
       (key === '' && unit.isScripting) || shardOfKey(key, owner) === lane;
@@ -98,9 +98,4 @@ function extend(request: LaneRequest, unit: PendingUnit): void {
   const onlyReads = first.wasSkipped && first.isReadOnly;
   request.bytesLeft = onlyReads && !unit.isReadOnly ? -1 : request.bytesLeft - unit.bytes;
   if (request.bytesLeft >= 0) request.units.push(unit);
-}
-
-/** SORT may read keys that it does not list. */
-function usesPatterns(args: readonly string[]): boolean {
-  return /^sort/i.test(args[0]!) && args.some((arg) => arg.includes('*'));
 }

@@ -1,6 +1,6 @@
 /** Chooses which of a connection's waiting units travel together, and where to. */
 import { spansShards } from '@cashe/client/commands';
-import { BATCH_BYTES_TARGET, type Bytes, FeatureFormat } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, type Bytes, type CommandArgs, FeatureFormat } from '@cashe/codec';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
@@ -50,10 +50,11 @@ export function nextRequest(
     const isUp = calls
       .leaders()
       .map(({ group, nodeId }) => nodeId !== '' && calls.seemsAvailable(group));
-    const stretch = take(
-      (unit, at) =>
-        at < acrossCountMax && !unit.isGlobal && !unit.done && isUp[shardOf(unit, owner)] !== false,
-    );
+    const areAllUp = !isUp.includes(false);
+    const stretch = take((unit, at) => {
+      if (at >= acrossCountMax || unit.isGlobal || unit.done) return false;
+      return areAllUp || isUp[shardOf(unit, owner)] !== false;
+    });
     const across = (isUp[0] && spanIn(stretch, owner)) || readsIn(stretch, owner);
     if (across !== undefined) return { units: across, to: 'shards' };
   }
@@ -65,6 +66,7 @@ function spanIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | und
   let commits = 0;
   let written: number | undefined;
   for (const unit of units) {
+    if (unit.isReadOnly && written === undefined) continue;
     const shard = isSpread(unit, owner) ? undefined : shardOf(unit, owner);
     if (shard !== undefined && shard === written) continue;
     written = unit.isReadOnly ? undefined : shard;
@@ -88,7 +90,12 @@ function readsIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | un
 
 function readsListedKeys(unit: PendingUnit): boolean {
   if (!unit.isReadOnly || unit.isTransaction || unit.isScripting || unit.mayPublish) return false;
-  return unit.key !== undefined && !/^sort/i.test(unit.commands[0]![0]!);
+  return unit.key !== undefined && !usesPatterns(unit.commands[0]!);
+}
+
+/** SORT may read keys that it does not list. */
+export function usesPatterns(args: CommandArgs): boolean {
+  return args.length > 3 && /^sort/i.test(args[0]!) && args.some((arg) => arg.includes('*'));
 }
 
 export function isSpread(unit: PendingUnit, { database, port }: PipelineOwner): boolean {
