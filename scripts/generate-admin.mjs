@@ -2,6 +2,7 @@
 //
 //   node scripts/generate-admin.mjs DESCRIPTOR_SET.json OUTPUT_DIRECTORY
 import { join } from 'node:path';
+import { withRelaxedTypes } from './added-fields.mjs';
 import { readProtoTypes, typesOfMethods, writeGenerated } from './proto-types.mjs';
 
 const [descriptorFile, outputDirectory] = process.argv.slice(2);
@@ -135,7 +136,8 @@ for (const method of methods) {
   if (method.clientStreaming) throw new Error(`${method.name}: client streams are not supported`);
 }
 
-write('messages.ts', [...enums.map(enumSource), ...messages.map(interfaceSource)].join('\n'));
+const declarations = [...enums.map(enumSource), ...messages.map(interfaceSource)];
+write('messages.ts', withRelaxedTypes(declarations.join('\n')));
 
 write(
   'schema.ts',

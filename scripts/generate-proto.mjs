@@ -15,6 +15,7 @@ import {
   FileDescriptorProtoSchema,
   FileDescriptorSetSchema,
 } from '@bufbuild/protobuf/wkt';
+import { withRelaxedEncoders, withRelaxedTypes } from './added-fields.mjs';
 
 const options = [
   'env=both',
@@ -131,7 +132,8 @@ const matching = (pattern) => modules.filter(({ name }) => pattern.test(name));
 
 rmSync(join(outputDirectory, 'gen'), { recursive: true, force: true });
 for (const { name, content } of modules) {
-  write(`gen/${name}`, content.replace(/^(\/\/ source: .*)_(grpc|log)\.proto$/m, '$1.proto'));
+  const source = withRelaxedEncoders(withRelaxedTypes(content));
+  write(`gen/${name}`, source.replace(/^(\/\/ source: .*)_(grpc|log)\.proto$/m, '$1.proto'));
 }
 write('descriptor.ts', header + descriptorSource());
 write('gen/log.ts', header + entryPointSource(matching(/[/_]log\.ts$/)));

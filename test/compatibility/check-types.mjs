@@ -13,8 +13,7 @@ import { ANY_VALUE, propertiesOf, shapeOf, valuesOf, variations } from './type-s
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const [release, current] = process.argv.slice(2).map((path) => resolve(path));
-/** The types of `proto` are generated, and `./gen.sh --check` guards their source. */
-const packages = ['client', 'server', 'testing', 'keyv', 'raft'].filter((name) =>
+const packages = ['client', 'server', 'testing', 'keyv', 'raft', 'proto'].filter((name) =>
   existsSync(join(release, 'packages', name)),
 );
 
@@ -121,6 +120,12 @@ function* usesOfMembers(checker, owner, type) {
   }
 }
 
+/** Stubs and mocks write messages and servers out, with only the properties that are required. */
+function literalOf(checker, type, name) {
+  const required = propertiesOf(checker, type).filter((one) => !(one.flags & SymbolFlags.Optional));
+  return `(): ${name} => ({ ${required.map((one) => `${one.name}: ${ANY_VALUE}`).join(', ')} });`;
+}
+
 /** Calls `read` with the checker, and with a function that finds the symbol of a declared name. */
 function inspect(home, lines, read) {
   const config = writeProject(home, release, lines);
@@ -152,14 +157,19 @@ function exportedTypes(home) {
 
 function allUses(scratch) {
   const types = exportedTypes(join(scratch, 'exports'));
+  // The SDK exports some of the same messages.
+  const generated = new Set(types.flatMap((type) => /^proto\.(\w+)$/.exec(type)?.[1] ?? []));
   const subjects = [...packages.map((name) => `typeof ${name}`), ...types];
   const declared = subjects.map((type, at) => `declare const subject${at}: ${type};`);
   const invalid = compile(join(scratch, 'declared'), release, declared);
   return inspect(join(scratch, 'subjects'), declared, (checker, find) =>
     subjects.flatMap((type, at) => {
       if (invalid.has(declared[at])) return [];
-      const uses = usesOfMembers(checker, 'x', checker.getTypeOfSymbol(find(`subject${at}:`)));
-      return [...new Set(uses)].map((use) => `(x: ${type}) => ${use};`);
+      const subject = checker.getTypeOfSymbol(find(`subject${at}:`));
+      const uses = [...new Set(usesOfMembers(checker, 'x', subject))];
+      const isMessage = generated.has(type.split('.')[1]) && !type.startsWith('raft.');
+      const literals = isMessage ? [literalOf(checker, subject, type)] : [];
+      return [...literals, ...uses.map((use) => `(x: ${type}) => ${use};`)];
     }),
   );
 }

@@ -7,12 +7,15 @@ import { promisify } from 'node:util';
 import { freePorts } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { repositoryRoot, ServerProcess } from '../processes/support/server-process.js';
-import { builtRelease, commandOf, current, releases } from './releases.js';
+import { builtRelease, commandOf, current, packageOf, releases } from './releases.js';
 
 const run = promisify(execFile);
 
 /** The uses that no declaration can serve for all releases. docs/upgrading.md names each. */
-const unservable = [/\{ transaction: \(first\) =>/];
+const unservable = [
+  /\{ transaction: \(first\) =>/,
+  /^\(x: proto\.(Cluster|KV)Server\) => .*x\.(planSplit|mergeGroup|subscribe)\b/,
+];
 
 let scratch = '';
 beforeAll(() => {
@@ -131,6 +134,29 @@ describe.each(releases)('release %s', (release) => {
     expect(unexpected.slice(0, 20)).toEqual([]);
     expect(uses).toBeGreaterThan(Math.max(5000, 0.9 * candidates));
     expect(validShare).toBeGreaterThan(0.9);
+  });
+
+  it('has messages that still encode, without the fields that were added since', () => {
+    const [before, now] = [home, current].map((checkout) => packageOf(checkout, '@cashe/proto'));
+    const names = Object.keys(before).filter((name) => before[name].encode !== undefined);
+    expect(names.length).toBeGreaterThan(100);
+    for (const name of names) {
+      const message = before[name].create();
+      const encoded = [now[name].encode(message).finish().length, now[name].toJSON(message)];
+      expect([name, ...encoded]).toEqual([name, 0, {}]);
+    }
+  });
+
+  it('printed no option as JSON whose value now has another type', async () => {
+    const typesIn = async (checkout: string): Promise<string[]> => {
+      const args = [commandOf(checkout), 'config', 'print', '--json'];
+      const printed: object = JSON.parse((await run(process.execPath, args)).stdout);
+      const set = Object.entries(printed).filter(([, { value }]) => value !== null);
+      return set.map(([key, { value }]) => `${key}: ${typeof value}`);
+    };
+    const [before, now] = [await typesIn(home), await typesIn(current)];
+    expect(before.length).toBeGreaterThan(30);
+    expect(before.filter((option) => !now.includes(option))).toEqual([]);
   });
 
   it('has examples that still compile and run', async () => {

@@ -26,10 +26,14 @@ export function builtRelease(release: string): string {
 export const commandOf = (checkout: string): string =>
   checkout === repositoryRoot ? casheCommand : join(checkout, 'packages/cli/bin/cashe.mjs');
 
-/** Loads a built SDK outside Jest, whose `createRequire` would return the current sources. */
-export function sdkOf(checkout: string): { connect: typeof connect } {
+/** Loads a built package outside Jest, whose `createRequire` would return the current sources. */
+export function packageOf(checkout: string, name: string) {
   const { createRequire } = runInThisContext('process').getBuiltinModule('node:module');
-  const sdk = createRequire(join(checkout, 'package.json'))('@cashe/client');
+  return createRequire(join(checkout, 'package.json'))(name);
+}
+
+export function sdkOf(checkout: string): { connect: typeof connect } {
+  const sdk = packageOf(checkout, '@cashe/client');
   if (sdk.connect === connect) throw new Error(`Jest has replaced the SDK of ${checkout}`);
   return sdk;
 }

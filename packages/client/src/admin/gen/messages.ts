@@ -138,7 +138,7 @@ export interface StatusRequest {
 }
 
 /** StatusResponse describes one node. */
-export interface StatusResponse {
+export type StatusResponse = {
   /** Cluster identity, 32 hex digits; empty until the node belongs to one. */
   clusterId: string;
   /** The node's id. */
@@ -172,11 +172,14 @@ export interface StatusResponse {
    * this node can hold once all members are upgraded.
    */
   suggestedBytesMax?: number | undefined;
-  /** What the node is doing to start or to catch up; at most one step per group. */
-  steps: StepProgress[];
   /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
   health?: NodeHealth | undefined;
-}
+} & ({
+  /** What the node is doing to start or to catch up; at most one step per group. */
+  steps: StepProgress[];
+} | {
+  [name: `steps${string}`]: StepProgress[];
+});
 
 /** GroupStatus describes one replica. */
 export interface GroupStatus {
@@ -469,7 +472,7 @@ export interface MoveProgress {
 }
 
 /** NodeOverview describes one member. */
-export interface NodeOverview {
+export type NodeOverview = {
   nodeId: string;
   /** Address for clients, host:port. */
   clientAddress: string;
@@ -498,12 +501,15 @@ export interface NodeOverview {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
+} & ({
   /**
    * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
    * is false.
    */
   outdated: boolean;
-}
+} | {
+  [name: `outdated${string}`]: boolean;
+});
 
 /** ShardOverview describes one group. */
 export interface ShardOverview {
@@ -546,16 +552,19 @@ export interface ActivityPoint {
 }
 
 /** Samples lists up to 20 keys or requests of each kind, the most notable first. */
-export interface Samples {
+export type Samples = {
   hotKeys: HotKey[];
   largestKeys: LargeKey[];
   /** Of the last five minutes. */
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
+} & ({
   /** The latest pauses of the last hour, newest first. */
   pauses: NodePause[];
-}
+} | {
+  [name: `pauses${string}`]: NodePause[];
+});
 
 /** HotKey estimates a key's use over about the last five seconds. */
 export interface HotKey {
@@ -1129,10 +1138,10 @@ export interface BackupStart {
   held: number;
   /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
-  /** The cluster's settings at that time. Absent before release 0.5.0. */
-  cache: CacheSettings | undefined;
   /** See BackupRequest.cut. Absent if no transaction can span shards. */
   cut?: string | undefined;
+  /** The cluster's settings at that time. Absent before release 0.5.0. */
+  cache?: CacheSettings | undefined;
 }
 
 export interface BackupEntries {

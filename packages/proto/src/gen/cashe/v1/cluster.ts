@@ -186,7 +186,7 @@ export interface StatusRequest {
 }
 
 /** StatusResponse describes one node. */
-export interface StatusResponse {
+export type StatusResponse = {
   /** Cluster identity, 32 hex digits; empty until the node belongs to one. */
   clusterId: string;
   /** The node's id. */
@@ -226,11 +226,14 @@ export interface StatusResponse {
   suggestedBytesMax?:
     | number
     | undefined;
-  /** What the node is doing to start or to catch up; at most one step per group. */
-  steps: StepProgress[];
   /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
   health?: NodeHealth | undefined;
-}
+} & ({
+  /** What the node is doing to start or to catch up; at most one step per group. */
+  steps: StepProgress[];
+} | {
+  [name: `steps${string}`]: StepProgress[];
+});
 
 /** NodeHealth describes the faults of one node. The texts are meant for people. */
 export interface NodeHealth {
@@ -647,12 +650,11 @@ export interface BackupStart {
   held: number;
   /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
-  /** The cluster's settings at that time. Absent before release 0.5.0. */
-  cache:
-    | CacheSettings
-    | undefined;
   /** See BackupRequest.cut. Absent if no transaction can span shards. */
   cut?: string | undefined;
+  /** The cluster's settings at that time. Absent before release 0.5.0. */
+  cache?: | CacheSettings
+    | undefined;
 }
 
 export interface BackupEntries {
@@ -921,7 +923,7 @@ export interface GetOverviewResponse {
 }
 
 /** NodeOverview describes one member. */
-export interface NodeOverview {
+export type NodeOverview = {
   nodeId: string;
   /** Address for clients, host:port. */
   clientAddress: string;
@@ -950,12 +952,15 @@ export interface NodeOverview {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
+} & ({
   /**
    * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
    * is false.
    */
   outdated: boolean;
-}
+} | {
+  [name: `outdated${string}`]: boolean;
+});
 
 /** ShardOverview describes one group. */
 export interface ShardOverview {
@@ -998,16 +1003,19 @@ export interface ActivityPoint {
 }
 
 /** Samples lists up to 20 keys or requests of each kind, the most notable first. */
-export interface Samples {
+export type Samples = {
   hotKeys: HotKey[];
   largestKeys: LargeKey[];
   /** Of the last five minutes. */
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
+} & ({
   /** The latest pauses of the last hour, newest first. */
   pauses: NodePause[];
-}
+} | {
+  [name: `pauses${string}`]: NodePause[];
+});
 
 /** NodePause is a time in which a node served nothing else, and which it announced to its peers. */
 export interface NodePause {
@@ -1204,7 +1212,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.suggestedBytesMax !== undefined) {
       writer.uint32(160).uint64(message.suggestedBytesMax);
     }
-    for (const v of message.steps) {
+    for (const v of message.steps ?? []) {
       StepProgress.encode(v!, writer.uint32(202).fork()).join();
     }
     if (message.health !== undefined) {
@@ -8137,7 +8145,7 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     if (message.uptimeMs !== 0) {
       writer.uint32(128).uint64(message.uptimeMs);
     }
-    if (message.outdated !== false) {
+    if (message.outdated) {
       writer.uint32(136).bool(message.outdated);
     }
     return writer;
@@ -8410,7 +8418,7 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     if (message.uptimeMs !== 0) {
       obj.uptimeMs = Math.round(message.uptimeMs);
     }
-    if (message.outdated !== false) {
+    if (message.outdated) {
       obj.outdated = message.outdated;
     }
     return obj;
@@ -8941,7 +8949,7 @@ export const Samples: MessageFns<Samples> = {
     if (message.keysExamined !== 0) {
       writer.uint32(32).uint64(message.keysExamined);
     }
-    for (const v of message.pauses) {
+    for (const v of message.pauses ?? []) {
       NodePause.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;

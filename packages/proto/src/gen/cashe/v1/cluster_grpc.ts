@@ -335,7 +335,7 @@ export const ClusterService = {
   },
 } as const;
 
-export interface ClusterServer extends UntypedServiceImplementation {
+export type ClusterServer = UntypedServiceImplementation & {
   /**
    * Status describes the responding node. A node that does not serve yet reports what it is waiting
    * for.
@@ -384,17 +384,6 @@ export interface ClusterServer extends UntypedServiceImplementation {
    */
   splitGroup: handleUnaryCall<SplitGroupRequest, SplitGroupResponse>;
   /**
-   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
-   * permission.
-   */
-  planSplit: handleUnaryCall<PlanSplitRequest, PlanSplitResponse>;
-  /**
-   * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
-   * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
-   * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
-   */
-  mergeGroup: handleUnaryCall<MergeGroupRequest, MergeGroupResponse>;
-  /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
    * wait during the attempt. If the voter does not take over within an election timeout, the call
    * fails with ABORTED (not committed) and the leader stays in place.
@@ -432,7 +421,18 @@ export interface ClusterServer extends UntypedServiceImplementation {
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
   /** WatchTopology sends the topology immediately and after every change, until cancelled. */
   watchTopology: handleServerStreamingCall<WatchTopologyRequest, WatchTopologyResponse>;
-}
+  /**
+   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
+   * permission.
+   */
+  planSplit?: handleUnaryCall<PlanSplitRequest, PlanSplitResponse>;
+  /**
+   * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
+   * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
+   * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
+   */
+  mergeGroup?: handleUnaryCall<MergeGroupRequest, MergeGroupResponse>;
+};
 
 export interface ClusterClient extends Client {
   /**

@@ -1379,7 +1379,7 @@ export interface CommandOp {
 }
 
 /** CommandRequest holds commands and transactions, which the leader evaluates in order. */
-export interface CommandRequest {
+export type CommandRequest = {
   /** From 0 to 15. Database 0 holds the keys of all other RPCs. */
   database: number;
   /** Encode the replies in RESP3 instead of RESP2. */
@@ -1403,9 +1403,12 @@ export interface CommandRequest {
   connection?:
     | number
     | undefined;
+} & ({
   /** Identifies a Redis connection that wants no invalidations for its own writes (NOLOOP). */
   writer: number;
-}
+} | {
+  [name: `writer${string}`]: number;
+});
 
 /**
  * CommandWait waits on the leader until a blocking command is worth trying again. The result's
@@ -9346,7 +9349,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     if (message.connection !== undefined) {
       writer.uint32(112).uint64(message.connection);
     }
-    if (message.writer !== 0) {
+    if (message.writer) {
       writer.uint32(120).uint64(message.writer);
     }
     return writer;
@@ -9481,7 +9484,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     if (message.connection !== undefined) {
       obj.connection = Math.round(message.connection);
     }
-    if (message.writer !== 0) {
+    if (message.writer) {
       obj.writer = Math.round(message.writer);
     }
     return obj;

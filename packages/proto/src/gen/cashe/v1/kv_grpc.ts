@@ -304,7 +304,7 @@ export const KVService = {
   },
 } as const;
 
-export interface KVServer extends UntypedServiceImplementation {
+export type KVServer = UntypedServiceImplementation & {
   /** Get reads one key. */
   get: handleUnaryCall<GetRequest, GetResponse>;
   /** Set writes one key. An existing TTL is replaced unless `keep_ttl` is set. */
@@ -366,17 +366,17 @@ export interface KVServer extends UntypedServiceImplementation {
    */
   watch: handleServerStreamingCall<WatchRequest, WatchResponse>;
   /**
-   * Subscribe streams the messages that are published to channels, through any node and protocol.
-   * To publish, call Execute with PUBLISH. Messages are not stored: a gap reports that some may have
-   * been missed. A node that stops or loses its majority ends the stream with UNAVAILABLE.
-   */
-  subscribe: handleServerStreamingCall<SubscribeRequest, SubscribeResponse>;
-  /**
    * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
    * hello. The client must stay within the window that the server's hello grants.
    */
   session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
-}
+  /**
+   * Subscribe streams the messages that are published to channels, through any node and protocol.
+   * To publish, call Execute with PUBLISH. Messages are not stored: a gap reports that some may have
+   * been missed. A node that stops or loses its majority ends the stream with UNAVAILABLE.
+   */
+  subscribe?: handleServerStreamingCall<SubscribeRequest, SubscribeResponse>;
+};
 
 export interface KVClient extends Client {
   /** Get reads one key. */

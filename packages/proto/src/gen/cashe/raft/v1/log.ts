@@ -109,7 +109,7 @@ export interface EntryPayload {
    * Set if the entry is only a part of a larger one. It then has no batches and no command. Format
    * 17.
    */
-  part: EntryPart | undefined;
+  part?: EntryPart | undefined;
 }
 
 /**
@@ -212,14 +212,13 @@ export interface EntryHeader {
   /** Replaces recency_hints if one of the keys is not UTF-8 or not in database 0. Format 16. */
   storedRecencyHints: Uint8Array[];
   /** A step of two-phase commit. Format 18. */
-  span:
-    | SpanStep
+  span?: | SpanStep
     | undefined;
   /**
    * Makes a round early: it was evaluated before the entries up to evaluated_after were applied.
    * Unless the premises hold, all its batches are rejected. Format 18.
    */
-  premises: RoundPremises | undefined;
+  premises?: RoundPremises | undefined;
 }
 
 /** RoundPremises is what the commands of an early round rely on. */
@@ -409,7 +408,7 @@ export interface DropReplicaCommand {
 }
 
 /** SplitGroupCommand creates new groups that will take over slots of an existing one. */
-export interface SplitGroupCommand {
+export type SplitGroupCommand = {
   /** The group to split. */
   group: number;
   /**
@@ -430,12 +429,14 @@ export interface SplitGroupCommand {
     | boolean
     | undefined;
   /** Replaces the recorded choice. Format 18. */
-  choice:
-    | ShardChoice
+  choice?: | ShardChoice
     | undefined;
+} & ({
   /** Retired shards that take the place of the first new groups. Format 18. */
   reused: TargetShard[];
-}
+} | {
+  [name: `reused${string}`]: TargetShard[];
+});
 
 /** MergeGroupCommand starts migrating all slots of a shard to the shard of an adjacent range. */
 export interface MergeGroupCommand {
@@ -3633,7 +3634,7 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
     if (message.choice !== undefined) {
       ShardChoice.encode(message.choice, writer.uint32(42).fork()).join();
     }
-    for (const v of message.reused) {
+    for (const v of message.reused ?? []) {
       TargetShard.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
@@ -3697,7 +3698,7 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
               break;
             }
 
-            message.reused.push(TargetShard.decode(reader, reader.uint32()));
+            message.reused!.push(TargetShard.decode(reader, reader.uint32()));
             continue;
           }
         }

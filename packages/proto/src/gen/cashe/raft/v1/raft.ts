@@ -143,28 +143,34 @@ export interface PeerHello {
 }
 
 /** AppendEntriesRequest holds the messages that one loop iteration sends to one peer. */
-export interface AppendEntriesRequest {
+export type AppendEntriesRequest = {
   /** First message only. */
   hello:
     | PeerHello
     | undefined;
   /** Heartbeats first, then replication. */
   messages: GroupMessage[];
+} & ({
   /** Pause notices and their responses. They have a field of their own, which older releases skip. */
   pauseMessages: GroupMessage[];
-}
+} | {
+  [name: `pauseMessages${string}`]: GroupMessage[];
+});
 
 /** AppendEntriesResponse holds the responses that one loop iteration sends to one peer. */
-export interface AppendEntriesResponse {
+export type AppendEntriesResponse = {
   /** First message only. */
   hello:
     | PeerHello
     | undefined;
   /** Raft responses and notifications. */
   messages: GroupMessage[];
+} & ({
   /** Pause notices and their responses. They have a field of their own, which older releases skip. */
   pauseMessages: GroupMessage[];
-}
+} | {
+  [name: `pauseMessages${string}`]: GroupMessage[];
+});
 
 /** GroupMessage is one Raft message. */
 export interface GroupMessage {
@@ -275,7 +281,7 @@ export interface AppendResponse {
 }
 
 /** HeartbeatRequest is sent ahead of queued replication data. */
-export interface HeartbeatRequest {
+export type HeartbeatRequest = {
   /** Index that the receiver may commit. It never exceeds what the receiver has acknowledged. */
   leaderCommit: number;
   /** ReadIndex round, increasing within a term; 0 if there is none. */
@@ -299,9 +305,12 @@ export interface HeartbeatRequest {
   caughtUpIndex?:
     | number
     | undefined;
+} & ({
   /** The sender responds to ReadIndexRequest. Older releases do not. */
   servesReadIndex: boolean;
-}
+} | {
+  [name: `servesReadIndex${string}`]: boolean;
+});
 
 /** ReadIndexRequest asks the leader for a read index, on behalf of the reads that wait on a follower. */
 export interface ReadIndexRequest {
@@ -376,7 +385,7 @@ export interface GroupNotice {
 }
 
 /** GroupState is a shard's state as reported by its leader. */
-export interface GroupState {
+export type GroupState = {
   group: number;
   /** The leader's replica id. */
   leader: number;
@@ -398,15 +407,20 @@ export interface GroupState {
   movingSlots: boolean;
   /** The shard's part of the cache limits, counted in slots. 0 if it follows the shard's slots. */
   budgetSlots: number;
+  /** The stored keys to which CacheSettings.next_key_groups would give another slot. */
+  changingKeys?: number | undefined;
+} & ({
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   usedSlots: number;
   /** The shard's revision. */
   revision: number;
   /** The latest split or merge that the shard took part in, as in MoveSlotsCommand.reshard. */
   reshard: number;
-  /** The stored keys to which CacheSettings.next_key_groups would give another slot. */
-  changingKeys?: number | undefined;
-}
+} | {
+  [name: `usedSlots${string}`]: number;
+  [name: `revision${string}`]: number;
+  [name: `reshard${string}`]: number;
+});
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
 export interface RequestVoteRequest {
@@ -544,7 +558,7 @@ export interface ForwardRequest {
 }
 
 /** ForwardedWrite is a write batch and the client's identity. */
-export interface ForwardedWrite {
+export type ForwardedWrite = {
   batch:
     | WriteBatch
     | undefined;
@@ -552,11 +566,14 @@ export interface ForwardedWrite {
   principal: string;
   /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
-  /** As in ReadIndexRequest. They come with the write, so that it does not evict these keys. */
-  recencyHints: Uint8Array[];
   /** The forwarding node cannot reach the leader, and asks the receiver to pass the request on. */
   needsRelay?: boolean | undefined;
-}
+} & ({
+  /** As in ReadIndexRequest. They come with the write, so that it does not evict these keys. */
+  recencyHints: Uint8Array[];
+} | {
+  [name: `recencyHints${string}`]: Uint8Array[];
+});
 
 /** ForwardedRead is a read batch and the client's identity. */
 export interface ForwardedRead {
@@ -908,7 +925,7 @@ export interface ChangedKey {
 }
 
 /** NodeReport is one node's part of a cashe.v1.GetOverviewResponse. */
-export interface NodeReport {
+export type NodeReport = {
   version: string;
   uptimeMs: number;
   residentBytes: number;
@@ -921,12 +938,16 @@ export interface NodeReport {
   samples:
     | Samples
     | undefined;
+  /** Absent if nothing is wrong. Its problems are those above. */
+  health?: NodeHealth | undefined;
+} & ({
   /** Whether it has recently evicted a collection that had no TTL. */
   evictsCollections: boolean;
   steps: StepProgress[];
-  /** Absent if nothing is wrong. Its problems are those above. */
-  health?: NodeHealth | undefined;
-}
+} | {
+  [name: `evictsCollections${string}`]: boolean;
+  [name: `steps${string}`]: StepProgress[];
+});
 
 /** ReplicaReport describes one of the node's replicas. */
 export interface ReplicaReport {
@@ -1296,7 +1317,7 @@ export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
     for (const v of message.messages) {
       GroupMessage.encode(v!, writer.uint32(18).fork()).join();
     }
-    for (const v of message.pauseMessages) {
+    for (const v of message.pauseMessages ?? []) {
       GroupMessage.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
@@ -1405,7 +1426,7 @@ export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
     for (const v of message.messages) {
       GroupMessage.encode(v!, writer.uint32(18).fork()).join();
     }
-    for (const v of message.pauseMessages) {
+    for (const v of message.pauseMessages ?? []) {
       GroupMessage.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
@@ -2651,7 +2672,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.caughtUpIndex !== undefined) {
       writer.uint32(48).uint64(message.caughtUpIndex);
     }
-    if (message.servesReadIndex !== false) {
+    if (message.servesReadIndex) {
       writer.uint32(72).bool(message.servesReadIndex);
     }
     return writer;
@@ -2798,7 +2819,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.caughtUpIndex !== undefined) {
       obj.caughtUpIndex = Math.round(message.caughtUpIndex);
     }
-    if (message.servesReadIndex !== false) {
+    if (message.servesReadIndex) {
       obj.servesReadIndex = message.servesReadIndex;
     }
     return obj;
@@ -3608,13 +3629,13 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.budgetSlots !== 0) {
       writer.uint32(176).uint32(message.budgetSlots);
     }
-    if (message.usedSlots !== 0) {
+    if (message.usedSlots) {
       writer.uint32(184).uint32(message.usedSlots);
     }
-    if (message.revision !== 0) {
+    if (message.revision) {
       writer.uint32(192).uint64(message.revision);
     }
-    if (message.reshard !== 0) {
+    if (message.reshard) {
       writer.uint32(200).uint64(message.reshard);
     }
     if (message.changingKeys !== undefined) {
@@ -3853,13 +3874,13 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.budgetSlots !== 0) {
       obj.budgetSlots = Math.round(message.budgetSlots);
     }
-    if (message.usedSlots !== 0) {
+    if (message.usedSlots) {
       obj.usedSlots = Math.round(message.usedSlots);
     }
-    if (message.revision !== 0) {
+    if (message.revision) {
       obj.revision = Math.round(message.revision);
     }
-    if (message.reshard !== 0) {
+    if (message.reshard) {
       obj.reshard = Math.round(message.reshard);
     }
     if (message.changingKeys !== undefined) {
@@ -5206,7 +5227,7 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     if (message.address !== "") {
       writer.uint32(26).string(message.address);
     }
-    for (const v of message.recencyHints) {
+    for (const v of message.recencyHints ?? []) {
       writer.uint32(34).bytes(v!);
     }
     if (message.needsRelay !== undefined) {
@@ -9053,10 +9074,10 @@ export const NodeReport: MessageFns<NodeReport> = {
     if (message.samples !== undefined) {
       Samples.encode(message.samples, writer.uint32(58).fork()).join();
     }
-    if (message.evictsCollections !== false) {
+    if (message.evictsCollections) {
       writer.uint32(64).bool(message.evictsCollections);
     }
-    for (const v of message.steps) {
+    for (const v of message.steps ?? []) {
       StepProgress.encode(v!, writer.uint32(98).fork()).join();
     }
     if (message.health !== undefined) {
@@ -9224,7 +9245,7 @@ export const NodeReport: MessageFns<NodeReport> = {
     if (message.samples !== undefined) {
       obj.samples = Samples.toJSON(message.samples);
     }
-    if (message.evictsCollections !== false) {
+    if (message.evictsCollections) {
       obj.evictsCollections = message.evictsCollections;
     }
     if (message.steps?.length) {
