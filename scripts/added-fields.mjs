@@ -34,8 +34,8 @@ const released = {
 function take(owner, body, names = []) {
   let rest = body;
   const taken = names.map((name) => {
-    const comment = String.raw`(?:  /\*\*(?:(?!\*/)[^])*\*/\n)?`;
-    const match = new RegExp(String.raw`^(${comment})  ${name}:\s([^;]*);\n`, 'm').exec(rest);
+    const comment = String.raw`(?:  /\*\*(?:(?!\*/).)*\*/\n)?`;
+    const match = new RegExp(String.raw`^(${comment})  ${name}:\s([^;]*);\n`, 'ms').exec(rest);
     if (match === null) throw new Error(`${owner} has no required property ${name}`);
     rest = rest.replace(match[0], '');
     return { name, comment: match[1], type: match[2].trim() };
@@ -62,12 +62,12 @@ function relaxedType(whole, name, base, body) {
 
 /** Rewrites the interfaces in generated source. */
 export function withRelaxedTypes(source) {
-  return source.replace(/^export interface (\w+)(?: extends (\w+))? \{\n([^]*?)^\}/gm, relaxedType);
+  return source.replace(/^export interface (\w+)(?: extends (\w+))? \{\n(.*?)^\}/gms, relaxedType);
 }
 
 /** Makes ts-proto's `encode` and `toJSON` treat a missing field like its default value. */
 export function withRelaxedEncoders(source) {
-  return source.replace(/^export const (\w+): MessageFns<[^]*?^\};/gm, (functions, name) => {
+  return source.replace(/^export const (\w+): MessageFns<.*?^\};/gms, (functions, name) => {
     const field = `message\\.(?:${[optional[name], released[name]].flat().filter(Boolean).join('|')})`;
     return functions
       .replace(new RegExp(String.raw`(?<=for \(const v of ${field})(?=\))`, 'g'), ' ?? []')

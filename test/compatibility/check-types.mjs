@@ -167,7 +167,7 @@ function allUses(scratch) {
       if (invalid.has(declared[at])) return [];
       const subject = checker.getTypeOfSymbol(find(`subject${at}:`));
       const uses = [...new Set(usesOfMembers(checker, 'x', subject))];
-      const isMessage = generated.has(type.split('.')[1]) && !type.startsWith('raft.');
+      const isMessage = generated.has(type.split('.')[1]) && !/^raft\.|Service$/.test(type);
       const literals = isMessage ? [literalOf(checker, subject, type)] : [];
       return [...literals, ...uses.map((use) => `(x: ${type}) => ${use};`)];
     }),

@@ -15,6 +15,7 @@ const run = promisify(execFile);
 const unservable = [
   /\{ transaction: \(first\) =>/,
   /^\(x: proto\.(Cluster|KV)Server\) => .*x\.(planSplit|mergeGroup|subscribe)\b/,
+  /^\(x: \w+\.(CommandOp\) => x\.request|GetOverviewResponse\) => x\.nodes) satisfies /,
 ];
 
 let scratch = '';

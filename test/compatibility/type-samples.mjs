@@ -78,6 +78,8 @@ const rank = (value) => Number(value === ANY_VALUE);
 export const shapeOf = cached((checker, type, depth) => {
   const inner = (one) => shapeOf(checker, one, depth + 1);
   if (type.isUnionType()) {
+    // A oneof may grow too. The messages in it are checked by themselves.
+    if (type.getTypes().some((one) => checker.getPropertyOfType(one, '$case'))) return 'unknown';
     return `(${unique(type.getTypes().map((one) => shapeOf(checker, one, depth))).join(' | ')})`;
   }
   if (primitiveOf(type)) return primitiveOf(type)[1];
