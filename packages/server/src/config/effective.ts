@@ -12,6 +12,8 @@ export interface Effective {
   readonly key: OptionKey;
   /** The value in config file form, with secrets redacted. Undefined if the option is unset. */
   readonly value: unknown;
+  /** The value is a default that grows with the data. Setting the option to it would fix it. */
+  readonly isMinimum: boolean;
   /** Where the value was set, or undefined if it is the default. */
   readonly origin: Origin | undefined;
 }
@@ -22,15 +24,15 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
   return optionKeys.map((key) => {
     const spec: OptionSpec<unknown> = optionSpecs[key];
     // Show no default for a cluster-wide setting. That default applies only when bootstrapping, so
-    // a running cluster may have another value. Nor show one that grows: setting it would fix it.
-    const isUnknown = spec.replicated === true || spec.grows === true;
-    const fallback = isUnknown ? undefined : fallbackOf(resolved.specified, key);
+    // a running cluster may have another value.
+    const fallback = spec.replicated === true ? undefined : fallbackOf(resolved.specified, key);
     const raw: unknown = resolved.specified[key] ?? derived.get(key) ?? fallback;
     const entryKey = inheritedKeys.get(key);
     const isEntry = entryKey !== undefined && member?.[entryKey] !== undefined;
     const inherited = isEntry ? resolved.origins.get('cluster.genesis') : undefined;
     const origin = resolved.origins.get(key) ?? inherited;
-    return { key, value: shown(spec, raw), origin };
+    const isMinimum = spec.grows === true && resolved.specified[key] === undefined;
+    return { key, value: shown(spec, raw), isMinimum, origin };
   });
 }
 
@@ -64,6 +66,7 @@ function derivedValues(options: NodeOptions): ReadonlyMap<OptionKey, unknown> {
     ['http.rest', options.http.rest],
     ['http.client_auth', options.tls && options.http.clientAuth],
     ['logging.json', options.log.format === 'json'],
+    ['raft.follower_log_bytes_max', Math.floor(options.raft.walBytesMax / 2)],
     ['limits.total_bytes_max', options.limits.totalBytesMax],
     ['limits.connection_bytes_max', options.limits.traffic.connectionBytesMax],
     ['limits.held_bytes_max', options.limits.traffic.totalBytesMax],

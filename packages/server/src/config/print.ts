@@ -9,14 +9,15 @@ import { printableYaml } from './yaml-text.js';
 export function effectiveYaml(values: readonly Effective[]): string {
   const lines: string[] = [];
   let section = '';
-  for (const { key, value, origin } of values) {
+  for (const { key, value, isMinimum, origin } of values) {
     if (sectionOf(key) !== section) {
       section = sectionOf(key);
       lines.push(`${section}:`);
     }
     const name = key.slice(section.length + 1);
     const where = origin === undefined ? 'default' : originText(origin, key);
-    if (value === undefined) lines.push(`  # ${name}: (default: ${unsetText(optionSpecs[key])})`);
+    if (value === undefined || isMinimum)
+      lines.push(`  # ${name}: (default: ${unsetText(optionSpecs[key])})`);
     else lines.push(`${`  ${name}: ${yamlText(value)}`.padEnd(valueColumns)} # ${where}`);
   }
   return `${lines.join('\n')}\n`;

@@ -66,6 +66,14 @@ describe('the printed configuration', () => {
     });
   });
 
+  it('gives the least value of a default that grows as JSON, but does not set it in YAML', () => {
+    const resolved = resolve({ 'raft.wal_bytes_max': 2 ** 34 });
+    expect(JSON.parse(effectiveJson(effectiveValues(resolved)))).toMatchObject({
+      'raft.follower_log_bytes_max': { value: '8GiB', from: 'default' },
+    });
+    expect(printed(resolved)).toContain('# follower_log_bytes_max: (default: half of');
+  });
+
   it('hides token hashes', () => {
     const sha256 = 'c0ffee'.padEnd(64, '0');
     const resolved = resolve({}, `access: { tokens: [{ name: ci, sha256: "${sha256}" }] }`);
