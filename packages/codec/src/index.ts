@@ -115,7 +115,7 @@ export {
   writeHead,
 } from './commands/binary-fields.js';
 export { blankFor, fillBlanks } from './commands/blank-requests.js';
-export { COMPACT_MARK, hasCompactMark } from './commands/compact-mark.js';
+export { COMPACT_MARK, COMPACT_NAME_BYTES_MAX, hasCompactMark } from './commands/compact-mark.js';
 export {
   type Delivery,
   deliveryOfToken,

@@ -5,7 +5,7 @@ import { restoreGroupCommand } from './collections/stream/group-admin.js';
 import { tidyCommand } from './collections/stream/tidy.js';
 import { ALL_KEYS, type Command, NO_KEYS, ONE_KEY } from './command.js';
 import { unknownCommand, wrongArity } from './errors.js';
-import { reserveCommand } from './evaluate/taking.js';
+import { reserveCommand, smallestCommand } from './evaluate/restoring.js';
 import { positionCommands } from './geo/positions.js';
 import { geoSearchCommands } from './geo/search.js';
 import { hyperLogLogCommands } from './hyperloglog/index.js';
@@ -125,6 +125,7 @@ const byName: ReadonlyMap<string, Command> = new Map(
     restoreGroupCommand,
     tidyCommand,
     reserveCommand,
+    smallestCommand,
     copyLibrariesCommand,
     wokenCommand(resolveCommand),
   ].flatMap((command) => [

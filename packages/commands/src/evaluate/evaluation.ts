@@ -47,7 +47,8 @@ import { MemoryRoom } from './memory-room.js';
 import type { KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
 import { ownedBounds } from './owned-slots.js';
-import { reserveCommand, takes } from './taking.js';
+import { inSmallerLayout, reserveCommand, smallestCommand } from './restoring.js';
+import { takes } from './taking.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 
 export interface RequestContext {
@@ -98,6 +99,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   hasTaken = false;
   /** Whether it restores a backup, and may use the reserve for that. */
   isRestoring = false;
+  /** Whether its new collections get the plain layout. */
+  isPlain = false;
   /** The number of the overlay's effects when the current unit began. */
   #firstEffect = 0;
   readonly #databases: (Keyspace | undefined)[] = [];
@@ -187,6 +190,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#unit = unit;
     this.hasTaken = false;
     this.isRestoring = false;
+    this.isPlain = false;
     this.#shownBytes = 0;
     this.#firstEffect = this.overlay.effects.length;
     this.#firstStep = ++this.stepsUsed;
@@ -206,7 +210,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (stepsMin > STEPS_MAX) this.#check(stepsMin);
     const resolved = commands.map((args) => this.#resolveQueued(args));
     if (!watches.every((token) => this.#isUnchanged(token))) return NULL_ARRAY;
-    return resolved.map((command, at) => this.#runWhole(command, commands[at]!, false));
+    const runAll = (isPlain: boolean): Reply => {
+      this.isPlain = isPlain;
+      return resolved.map((command, at) => this.#runWhole(command, commands[at]!, false));
+    };
+    const choosesLayout = resolved.at(-1) === smallestCommand;
+    return choosesLayout ? inSmallerLayout(this.overlay, runAll) : runAll(false);
   }
 
   /** Runs a command of the client, as opposed to one of a script. */

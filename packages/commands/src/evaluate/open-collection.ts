@@ -31,6 +31,8 @@ import { checkCharge, checkSize, expiryAfter } from './write-limits.js';
 export interface KeyspaceUser {
   readonly environment: Environment;
   readonly overlay: Overlay;
+  /** Whether new collections get the plain layout, even if the cluster knows the compact one. */
+  readonly isPlain: boolean;
   charge(steps: number): void;
   /** Raises the log format of the writes, unless a member does not support it. */
   tryFormat(format: number): boolean;
@@ -212,7 +214,7 @@ export class OpenCollection implements Collection {
     if (value !== undefined) return overlay.editable(this.#key, value);
     const ttlMs = environment.defaultTtlMs;
     const typeNumber = valueTypes.indexOf(this.#type);
-    const isCompact = this.#user.tryFormat(FeatureFormat.compactCollections);
+    const isCompact = !this.#user.isPlain && this.#user.tryFormat(FeatureFormat.compactCollections);
     const mark = isCompact ? COMPACT_MARK : '';
     overlay.record(EffectKind.CREATE, this.#key, '', mark, ttlMs, typeNumber);
     const draft = new Draft(overlay.view.emptyMap(this.#type, isCompact));

@@ -1,6 +1,5 @@
 /** The commands that open the consumers' reserve: they take work from a queue, or finish it. */
-import { OK_REPLY, TIDY_COMMAND, WOKEN_COMMAND } from '@cashe/codec';
-import { type Command, NO_KEYS } from '../command.js';
+import { TIDY_COMMAND, WOKEN_COMMAND } from '@cashe/codec';
 
 const TAKING: ReadonlySet<string> = new Set([
   ...['lpop', 'rpop', 'lmpop', 'lmove', 'rpoplpush', 'lrem'],
@@ -18,17 +17,3 @@ const TAKING_IF_FIRST: ReadonlySet<string> = new Set([
 export function takes(name: string, isFirstWrite: boolean): boolean {
   return TAKING.has(name) || (isFirstWrite && TAKING_IF_FIRST.has(name));
 }
-
-/** Internal, and not listed: a backup may hold what consumers had put into the reserve. */
-export const reserveCommand: Command = {
-  name: 'cashe.reserve',
-  group: 'server',
-  summary: "Lets the transaction use the consumers' reserve.",
-  syntax: '',
-  arity: 1,
-  access: 'read',
-  keys: NO_KEYS,
-  reply: 'status',
-  isNoScript: true,
-  run: () => OK_REPLY,
-};

@@ -15,6 +15,7 @@ import {
   type Bytes,
   binaryOf,
   COMPACT_MARK,
+  COMPACT_NAME_BYTES_MAX,
   CodecError,
   type CollectionType,
   writeBinary,
@@ -44,8 +45,6 @@ import { copy, type Layout, type NewEntry } from './layout.js';
 import { NOT_PACKED, packDecimal, unpackDecimal } from './numbers.js';
 import { checkOrder, compareRange } from './plain-layout.js';
 
-/** A search would spend too long on hashing longer names, so they are stored verbatim. */
-const NAME_BYTES_MAX = 64;
 const BY_SCORE = 0x80;
 const INDEXED_NAME: number = 1 + SCORE_BYTES;
 /** More than any unpacked element needs. */
@@ -223,7 +222,7 @@ export class CompactLayout implements Layout {
     const { type } = this;
     if (type === 'zset' && isSecondText) return false;
     if (type === 'list') return !isFirstText;
-    if (type !== 'stream') return middle - start <= NAME_BYTES_MAX;
+    if (type !== 'stream') return middle - start <= COMPACT_NAME_BYTES_MAX;
     if (isFirstText || middle === start) return false;
     return form === 0 || this.unpackValue(run, 2 * ELEMENT_BYTES_MAX) !== NOT_PACKED;
   }
@@ -272,7 +271,7 @@ export class CompactLayout implements Layout {
 /** Starts an entry with the rest of the element from `start` on. False if that is not a name. */
 function beginName(element: Bytes, start: number): boolean {
   const { length } = element;
-  if (length < start || length - start > NAME_BYTES_MAX) return false;
+  if (length < start || length - start > COMPACT_NAME_BYTES_MAX) return false;
   const end = packDecimal(element, start, length, builder.buffer, PARTS_START);
   if (end !== NOT_PACKED) builder.begin(end, false);
   else builder.begin(writeBinary(element.slice(start), builder.buffer, PARTS_START), true);

@@ -7,6 +7,7 @@ import {
   type Bytes,
   binaryOf,
   binaryOfText,
+  COMPACT_NAME_BYTES_MAX,
   errorTextOf,
   isArrayReply,
   unitOf,
@@ -44,7 +45,8 @@ export class PartWriter {
     const { database, key, streamState, ttlMs } = first;
     const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;
     const source = { key: binaryOf(key), expiresAtMs };
-    this.#writer = new KeyWriter(destination, database, source, first.tags.map(binaryOfText));
+    const target = mayBeSmallerPlain(first) ? inSmallerLayout(destination) : destination;
+    this.#writer = new KeyWriter(target, database, source, first.tags.map(binaryOfText));
     this.#savedAtMs = Date.now() - ageMs;
     this.#streamState = streamState.map((field) => binaryOf(field));
   }
@@ -89,10 +91,36 @@ export function withReserve(destination: Destination): Destination {
     write: async (unit, database, key) => {
       const reply = await destination.write(unit, database, key);
       if (!errorTextOf(reply ?? null)?.startsWith('OOM')) return reply;
-      const commands = [...unit.commands, ['CASHE.RESERVE']];
+      // CASHE.SMALLEST, if it is there, must stay the last command.
+      const commands = unit.commands.toSpliced(-1, 0, ['CASHE.RESERVE']);
       const second = await destination.write({ ...unit, commands }, database, key);
       // An older release does not know that command.
       return isArrayReply(second ?? null) ? second : reply;
+    },
+  };
+}
+
+/** Trying both layouts takes CPU time, and the compact one is smaller for all other contents. */
+function mayBeSmallerPlain({ isLast, items, type }: BackupPart): boolean {
+  if (type === 'list') return isLast;
+  if (type.startsWith('stream')) return items.length === 0 || type === 'stream-groups';
+  const nameAt = type === 'zset' ? 1 : 0;
+  const isLong = ({ fields }: BackupPart['items'][number]): boolean =>
+    (fields[nameAt]?.length ?? 0) > COMPACT_NAME_BYTES_MAX;
+  return type !== 'string' && items.some(isLong);
+}
+
+/** Lets the cluster choose the layout of one key, in the transaction that creates it. */
+function inSmallerLayout(destination: Destination): Destination {
+  return {
+    ...destination,
+    write: async (unit, database, key) => {
+      if (unit.commands[0]?.[0] !== 'DEL') return destination.write(unit, database, key);
+      const commands = [...unit.commands, ['CASHE.SMALLEST']];
+      const reply = await destination.write({ ...unit, commands }, database, key);
+      // An older release does not know that command.
+      const isUnknown = /unknown command/.test(errorTextOf(reply ?? null) ?? '');
+      return isUnknown ? destination.write(unit, database, key) : reply;
     },
   };
 }

@@ -45,8 +45,9 @@ export async function restore(
     const current = settings && (await readSettings());
     const notes = settings && current && (await addKeyGroups(settings, current, setKeyGroups));
     for (const note of notes ?? []) io.printError(`cashe: ${note}`);
+    // A backup of a release before 0.5.0 does not say how large its cluster was.
     const usesReserve =
-      settings !== undefined && current !== undefined && isAsLarge(settings, current);
+      settings === undefined || (current !== undefined && isAsLarge(settings, current));
     const run = new Restore(kv, io, total, { keepsTtl: options.keepTtl, usesReserve });
     await forEachBatch(file, (batch) => run.write(batch)).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;

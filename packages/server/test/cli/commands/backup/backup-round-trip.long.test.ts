@@ -321,3 +321,59 @@ it('restores what consumers had put into the reserve of a full cluster', async (
     await Promise.all([full, empty].map(({ cashe }) => cashe.close()));
   }
 });
+
+it('restores a full cache whose collections were smaller in the layout of older releases', async () => {
+  const long = (at: number): string => `${at}`.padEnd(70, 'x');
+  const bytes = (...texts: string[]) => ({ fields: texts.map((text) => Buffer.from(text)) });
+  const part = (type: string, ...fields: string[]) => ({
+    key: Buffer.from(type),
+    type,
+    items: [bytes(...fields)],
+    isLast: true,
+  });
+  const parts = [
+    part('set', long(1)),
+    part('hash', long(2), 'v'),
+    part('zset', '0.5', long(3)),
+    part('list', 'item'),
+    { ...part('list', '1234567890'), key: Buffer.from('numbers') },
+  ];
+  const partial = await PartialFile.create(file);
+  const writer = new BackupWriter(partial);
+  await writer.start();
+  for (const one of [
+    { $case: 'start', value: { timeMs: Date.now() } },
+    { $case: 'entries', value: { parts } },
+    { $case: 'end', value: { parts: parts.length } },
+  ]) {
+    await writer.add(BackupResponse.encode(BackupResponse.fromPartial({ part: one })).finish());
+  }
+  await writer.finish();
+  await partial.commit();
+  await command(target, 'restore', file);
+
+  const { commands } = source.cashe;
+  await commands.sadd('set', long(1));
+  await commands.hset('hash', long(2), 'v');
+  await commands.zadd('zset', 0.5, long(3));
+  await commands.rpush('list', 'item');
+  await commands.rpush('numbers', '1234567890');
+  const usage = ({ cashe }: typeof source, key: string) =>
+    cashe.commands.execute(['MEMORY', 'USAGE', key]);
+  for (const key of ['set', 'hash', 'zset', 'list']) {
+    expect(await usage(target, key)).toBeLessThan(await usage(source, key));
+  }
+  expect(await usage(target, 'numbers')).toBe(await usage(source, 'numbers'));
+  expect(await target.cashe.commands.zscore('zset', long(3))).toBe(0.5);
+
+  // The backup does not say how large its cluster was, so it may use the reserve.
+  const small = await start('small');
+  try {
+    await command(small, 'config', 'set', 'cache.eviction', 'noeviction');
+    await command(small, 'config', 'set', 'cache.capacity', '4');
+    await command(small, 'restore', file);
+    expect(await small.cashe.commands.dbsize()).toBe(5);
+  } finally {
+    await small.cashe.close();
+  }
+});
