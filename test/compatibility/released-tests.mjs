@@ -1,0 +1,87 @@
+// Runs a release's own tests of the SDK and the Redis port, from git history, against this
+// checkout. They notice changes of behaviour that today's tests were edited to accept.
+//
+//   node test/compatibility/released-tests.mjs [--changed] [--release=0.4.0] [PATH_PATTERN...]
+//
+// The default is the previous release. `--changed` leaves out the files that this checkout still
+// has unchanged, with all their support files, because the other test runs include those.
+import { execFileSync, spawnSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { exceptions } from './released-exceptions.mjs';
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const commits = JSON.parse(fs.readFileSync(new URL('releases.json', import.meta.url), 'utf8'));
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    changed: { type: 'boolean' },
+    release: { type: 'string', default: Object.keys(commits).at(-1) },
+  },
+});
+
+const packages = ['client', 'keyv', 'server', 'testing'];
+/** The tests that use the product as a program does. The others test modules, which may change. */
+const publicTests = [
+  /^packages\/(testing|keyv)\/test\//,
+  /^packages\/client\/test\/(connect|error-messages)\./,
+  // The reference test compares the commands with the release's own docs.
+  /^packages\/server\/test\/frontends\/redis\/(?!reference).*\.long\./,
+];
+
+/** Puts the release's test folders beside links to this checkout's sources. */
+function extract(commit, home) {
+  const archive = join(home, 'tests.tar');
+  const folders = packages.map((name) => `packages/${name}/test`);
+  execFileSync('git', ['archive', '--output', archive, commit, ...folders], { cwd: root });
+  execFileSync('tar', ['-xf', archive], { cwd: home });
+  for (const path of [...packages.map((name) => `packages/${name}/src`), 'docs', 'test']) {
+    fs.symlinkSync(join(root, path), join(home, path));
+  }
+  const filesIn = (folder) => fs.readdirSync(join(home, folder), { recursive: true });
+  return folders.flatMap((folder) => filesIn(folder).map((file) => join(folder, file)));
+}
+
+/** Whether the file, or a file of the tests that it imports, differs in this checkout. */
+function hasChanged(home, file) {
+  const files = new Set([file]);
+  for (const path of files) {
+    if (!fs.existsSync(join(root, path))) return true;
+    const text = fs.readFileSync(join(home, path), 'utf8');
+    if (text !== fs.readFileSync(join(root, path), 'utf8')) return true;
+    for (const [, imported] of text.matchAll(/ from '(\.[^']*)\.js'/g)) {
+      const next = join(dirname(path), `${imported}.ts`);
+      if (/^packages\/\w+\/test\//.test(next)) files.add(next);
+    }
+  }
+  return false;
+}
+
+function runJest(home, files) {
+  const titles = (exceptions[values.release] ?? []).map(({ title }) => title);
+  const escaped = titles.map((title) => title.replace(/[^\w ]/g, '\\$&'));
+  const filter = titles.length === 0 ? [] : [`--testNamePattern=^(?!.*(${escaped.join('|')})$)`];
+  const paths = files.map((file) => join(home, file));
+  const args = ['--ci', `--roots=${home}`, ...filter, '--runTestsByPath', ...paths];
+  const options = { cwd: root, stdio: 'inherit' };
+  return spawnSync('npm', ['run', 'jest', '--silent', '--', ...args], options).status ?? 1;
+}
+
+const commit = commits[values.release];
+if (commit === undefined) throw new Error(`releases.json has no release ${values.release}`);
+// Below the checkout, so that the tests find its libraries.
+fs.mkdirSync(join(root, '.tsbuild'), { recursive: true });
+const home = fs.mkdtempSync(join(root, '.tsbuild/released-'));
+try {
+  const all = extract(commit, home)
+    .filter((file) => file.endsWith('.test.ts') && publicTests.some((one) => one.test(file)))
+    .filter((file) => positionals.length === 0 || positionals.some((one) => file.match(one)));
+  if (all.length === 0) throw new Error(`release ${values.release} has no such test`);
+  const files = all.filter((file) => !values.changed || hasChanged(home, file));
+  console.log(`Running ${files.length} of ${all.length} test files of release ${values.release}`);
+  if (files.length > 0) process.exitCode = runJest(home, files);
+} finally {
+  fs.rmSync(home, { recursive: true });
+}
