@@ -67,6 +67,7 @@ export class Lanes {
     const owner = this.#owner;
     // The connection waits for a unit with a callback anyway, which may also change the database.
     if (unit.key === undefined || unit.isGlobal || unit.done !== undefined) return ALONE;
+    if (unit.isScripting && !owner.port.scriptReach.areLocal(unit)) return ALONE;
     const lane = shardOfKey(unit.key, owner);
     if (unit.hasOneKey) return usesPatterns(unit.commands[0]!) ? ALONE : lane;
     // Scripts get an empty string in place of a key that they will not need.
@@ -83,7 +84,8 @@ export class Lanes {
 
 /** Whether the unit needs the meta group in any case, so that later ones may share its span. */
 export function needsSpan(unit: PendingUnit, owner: PipelineOwner): boolean {
-  if (unit.isReadOnly || !isSpread(unit, owner)) return false;
+  if (unit.isReadOnly) return false;
+  if (!isSpread(unit, owner)) return unit.isScripting && owner.port.scriptReach.haveCrossed(unit);
   return unit.isTransaction || !/^(del|unlink)$/i.test(unit.commands[0]![0]!);
 }
 

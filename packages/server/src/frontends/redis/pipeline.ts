@@ -153,7 +153,13 @@ export class Pipeline implements RequestListener {
     if (admitted.length < units.length) {
       const next = units[admitted.length]!;
       next.wasSkipped = true;
+      if (to === 'shard' && next.needsDriver) this.#owner.port.scriptReach.crossed(next);
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
+    }
+    if (to === 'shard' && this.usesScripts && this.#owner.port.isOrderedPerKey) {
+      for (const unit of units.slice(0, admitted.length)) {
+        if (unit.isScripting) this.#owner.port.scriptReach.stayed(unit);
+      }
     }
     if (to === 'shards') {
       this.#across.ended(units.length, admitted.length);

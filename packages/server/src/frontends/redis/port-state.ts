@@ -25,6 +25,7 @@ import type { PortLimits, RedisLimits } from './limits.js';
 import { Monitors } from './monitors.js';
 import { OrderedReads } from './ordered-reads.js';
 import { ScriptCache } from './script-cache.js';
+import { ScriptReach } from './script-reach.js';
 import { SlowLog } from './slow-log.js';
 import { PortStatistics } from './statistics.js';
 import { TrackingTable } from './tracking/tracking-table.js';
@@ -59,6 +60,7 @@ export class PortState {
   readonly shards: NodeShards;
   readonly orderedReads: OrderedReads = new OrderedReads();
   readonly scripts: ScriptCache;
+  readonly scriptReach: ScriptReach = new ScriptReach();
   readonly slowLog: SlowLog;
   readonly commandLog: PortStateOptions['commandLog'];
   readonly limitLog: LimitLog;

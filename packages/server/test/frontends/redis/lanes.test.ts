@@ -16,6 +16,7 @@ import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
 import { PendingUnit } from '../../../src/frontends/redis/pending-unit.js';
 import { Pipeline } from '../../../src/frontends/redis/pipeline.js';
 import { ScriptCache } from '../../../src/frontends/redis/script-cache.js';
+import { ScriptReach } from '../../../src/frontends/redis/script-reach.js';
 import { NodeShards } from '../../../src/frontends/shared/commands/node-shards.js';
 
 const KEYS = Array.from({ length: 8 }, (_, at) => `k${at}`);
@@ -62,6 +63,7 @@ function connection({ replyRoom = Infinity, padding = 0 } = {}) {
     portLimits: { callDeadlineMs: 60_000 },
     limitLog: { failed: () => undefined },
     scripts: new ScriptCache(defaultRedisLimits),
+    scriptReach: new ScriptReach(),
     shards: new NodeShards(calls),
     dispatcher: { calls, core: () => ({ hasRoom: () => true, submit }) },
   };
@@ -193,6 +195,23 @@ it('sends one request to each shard, and does not wait for a shard that hangs', 
   expect(effects).toEqual([0, 3, 1, 4, 6]);
   await respond(0);
   expect(written).toEqual(['0', '1', '2', '3', '4', '5', '6']);
+});
+
+it('lets no command overtake a script until that has often stayed in its shard', async () => {
+  const { add, drain, inFlight, keyIn, pipeline, port } = connection();
+  const script = ['EVALSHA', 'a'.repeat(40), '1', keyIn(1), '0'];
+  const concurrentRequests = async () => {
+    add(script);
+    add(['SET', keyIn(2), '1']);
+    pipeline.send();
+    const count = inFlight.length;
+    await drain();
+    return count;
+  };
+  for (let run = 0; run < 16; run++) expect(await concurrentRequests()).toBe(1);
+  expect(await concurrentRequests()).toBe(2);
+  port.scriptReach.crossed({ commands: [script] });
+  for (let run = 0; run < 20; run++) expect(await concurrentRequests()).toBe(1);
 });
 
 it('keeps no more replies than it has room for while an earlier one is missing', async () => {
