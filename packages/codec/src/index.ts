@@ -80,6 +80,7 @@ export {
   EXTENDED_KEY_MARK,
   groupOfKey,
   groupOfSlot,
+  hashOfBinary,
   hashTag,
   keyGroupCount,
   murmur3,

@@ -93,7 +93,12 @@ export function slotOfKey(key: string): number {
 
 /** The slot of a command's key outside all key groups, which is the same in every database. */
 export function slotOfBinary(key: string): number {
-  return murmur3Units(hashTag(key), 0xff) & SLOT_MASK;
+  return hashOfBinary(hashTag(key)) & SLOT_MASK;
+}
+
+/** MurmurHash3 of a binary string, with seed 0. */
+export function hashOfBinary(text: string): number {
+  return murmur3Units(text, 0xff);
 }
 
 /**

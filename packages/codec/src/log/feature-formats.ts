@@ -52,6 +52,8 @@ export const FeatureFormat = {
 
   /** The setting `cluster.pipeline_order`. */
   pipelineOrder: 19,
+  /** The coordinator accepts a shorter form of a shard's vote. */
+  compactVotes: 19,
   /** An effect can write an element without notifying those who watch its key. */
   quietWrites: 19,
   /** A consumer group counts the entries that it has accounted for, to detect lost ones. */

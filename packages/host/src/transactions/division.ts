@@ -67,6 +67,7 @@ export class Division {
   }
 
   mayTakeBeside(part: Part): boolean {
+    if (this.parts.size === 1) return false;
     return [...this.parts.values()].some((other) => other !== part && other.mayTake);
   }
 
@@ -186,8 +187,16 @@ export class Division {
     const { isTransaction } = this.#unit;
     const { database } = this.#request;
     const slots = new Set<number>();
-    const empty = { commands: [], watches: [], pieces: [], slots, mayTake: false };
-    const part = { group, isTransaction, database, ...empty };
+    const part = {
+      group,
+      isTransaction,
+      database,
+      commands: [],
+      watches: [],
+      pieces: [],
+      slots,
+      mayTake: false,
+    };
     this.parts.set(group, part);
     return part;
   }

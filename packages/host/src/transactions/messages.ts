@@ -62,6 +62,10 @@ export interface Vote {
   readonly slots: readonly number[];
 }
 
+const WRITTEN = 0x80;
+const TAKEN = 0x40;
+const noScripts: readonly Bytes[] = Object.freeze([]);
+
 export function encodeCall(call: SpanCall): Reply {
   if (call.kind === 'cut') return [call.kind];
   const head = [call.kind, encodeId(call.id)];
@@ -98,7 +102,8 @@ function decodePart(part: Reply): PartRequest {
   return { positions, isPipelined: isPipelined === 1, consumers, origin, request };
 }
 
-export function encodeVote({ results, slots }: Vote): Reply {
+/** `isCompact` needs a coordinator with format 19. */
+export function encodeVote({ results, slots }: Vote, isCompact = false): Reply {
   const encode = (one: PartResult): Reply => [
     one.replies,
     one.missingScripts,
@@ -107,7 +112,29 @@ export function encodeVote({ results, slots }: Vote): Reply {
     one.hasTaken ? 1 : 0,
     one.errorUnlessTaken,
   ];
-  return [slots, results.map(encode)];
+  return [slots, results.map((one) => (isCompact && compactResult(one)) || encode(one))];
+}
+
+/** Encodes the usual result as one string: two bytes for its flags and its slot, then the reply. */
+function compactResult(one: PartResult): Bytes | undefined {
+  const { errorUnlessTaken, hasTaken, hasWritten, missingScripts, replies, slots } = one;
+  if (replies.length !== 1 || slots.length !== 1) return undefined;
+  if (missingScripts.length > 0 || errorUnlessTaken !== '') return undefined;
+  const flags = (hasWritten ? WRITTEN : 0) | (hasTaken ? TAKEN : 0);
+  return String.fromCharCode(flags | (slots[0]! >> 8), slots[0]! & 0xff) + replies[0];
+}
+
+function decodeCompactResult(text: Bytes): PartResult {
+  if (text.length < 2) throw malformed();
+  const first = text.charCodeAt(0);
+  return {
+    replies: [text.slice(2)],
+    missingScripts: noScripts,
+    slots: [((first & (TAKEN - 1)) << 8) | text.charCodeAt(1)],
+    hasWritten: (first & WRITTEN) !== 0,
+    hasTaken: (first & TAKEN) !== 0,
+    errorUnlessTaken: '',
+  };
 }
 
 export function decodeVote(message: Reply): Vote {
@@ -115,6 +142,7 @@ export function decodeVote(message: Reply): Vote {
   return {
     slots: listOf(slots).map(countOf),
     results: listOf(results).map((result) => {
+      if (typeof result === 'string') return decodeCompactResult(result);
       const [replies, missing, used, hasWritten, hasTaken, error = ''] = listOf(result);
       return {
         replies: listOf(replies).map(bytesOf),

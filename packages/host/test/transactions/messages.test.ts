@@ -60,3 +60,16 @@ it('throws nothing but a CodecError if any part of a message is replaced', () =>
   });
   fc.assert(property, { numRuns: 300 });
 });
+
+it('has a shorter form for the usual results', () => {
+  const usual = { replies: ['+OK\r\n'], missingScripts: [], errorUnlessTaken: '' };
+  const results = [
+    { ...usual, slots: [1023], hasWritten: true, hasTaken: false },
+    { ...usual, slots: [1024], hasWritten: false, hasTaken: true },
+    { ...usual, slots: [0, 7], hasWritten: true, hasTaken: true },
+    { ...usual, slots: [0], hasWritten: true, hasTaken: false, errorUnlessTaken: 'OOM' },
+  ];
+  const encoded = encodeVote({ results, slots: [] }, true);
+  expect(encoded[1].map((one) => typeof one)).toEqual(['string', 'string', 'object', 'object']);
+  expect(decodeVote(encoded).results).toEqual(results);
+});

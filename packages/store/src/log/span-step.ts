@@ -10,6 +10,7 @@ import {
 
 const BASE_BYTES_MAX = 64;
 const ITEM_BYTES_MAX = 6;
+const noChange: Uint8Array = new Uint8Array(0);
 
 export function spanStepBytesMax(step: SpanStep): number {
   if (step.kind === 'prepare') {
@@ -46,14 +47,14 @@ export function readSpanStep(reader: WireReader): SpanStep {
     if (tag === 0x08) term = reader.uint();
     else if (tag === 0x10) number = reader.uint();
     else if (tag === 0x18) evaluatedAfter = reader.uint();
-    else if (tag === 0x22) changes.push(reader.view());
+    else if (tag === 0x22) changes.push(readChange(reader));
     else if (tag === 0x28) restartsLeases = reader.bool();
     else if (tag === 0x32) reader.packed(committed);
     else if (tag === 0x3a) reader.packed(groups);
     else throw new CodecError(`SpanStep: tag ${tag} is unknown`);
   }
   reader.leave(outer);
-  for (const change of changes) decodeEffects(change);
+  for (const change of changes) if (change.length > 0) decodeEffects(change);
   if (evaluatedAfter > 0 && committed.length + groups.length === 0) {
     const prepare = { kind: 'prepare', term, number, evaluatedAfter, changes } as const;
     return restartsLeases ? { ...prepare, restartsLeases } : prepare;
@@ -63,4 +64,10 @@ export function readSpanStep(reader: WireReader): SpanStep {
     throw new CodecError('SpanStep: neither a valid prepare nor a valid decision');
   }
   return { kind: 'decision', term, number, committed, groups };
+}
+
+/** Most positions of a span belong to other shards, and need no view of their own. */
+function readChange(reader: WireReader): Uint8Array {
+  const start = reader.start();
+  return start === reader.pos ? noChange : reader.bytes.subarray(start, reader.pos);
 }

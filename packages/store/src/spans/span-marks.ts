@@ -3,7 +3,7 @@
  * may have seen half of a transaction. This is not replicated state: a replica that knows less
  * reports a later revision, which only makes the reader try again.
  */
-import { type Bytes, bytesOfBinary, murmur3, type ReadStamp } from '@cashe/codec';
+import { type Bytes, hashOfBinary, type ReadStamp } from '@cashe/codec';
 
 const BUCKETS = 16_384;
 
@@ -35,5 +35,5 @@ export class SpanMarks {
 }
 
 function bucketOf(key: Bytes): number {
-  return murmur3(bytesOfBinary(key), 1) & (BUCKETS - 1);
+  return hashOfBinary(key) & (BUCKETS - 1);
 }

@@ -36,6 +36,7 @@ export interface SpansView {
 }
 
 const noSpan: SpanId = { term: 0, number: 0 };
+const noEffects: readonly DecodedEffect[] = Object.freeze([]);
 
 export class SpanTable implements SpansView {
   readonly marks: SpanMarks = new SpanMarks();
@@ -111,7 +112,7 @@ export class SpanTable implements SpansView {
     const last = steps.at(-1);
     this.steps = steps;
     this.prepared = last?.kind === 'prepare' ? last : undefined;
-    this.preparedEffects = this.prepared?.changes.map((change) => decodeEffects(change)) ?? [];
+    this.preparedEffects = this.prepared?.changes.map(effectsIn) ?? [];
     this.heldKeys = this.prepared && changedKeys(this.preparedEffects);
     this.hash = hashOf(steps);
   }
@@ -136,6 +137,11 @@ function hashOf(steps: readonly SpanStep[]): Hash64 {
   }
   hash.finish();
   return hash;
+}
+
+/** Most positions of a span belong to other shards. */
+function effectsIn(change: Uint8Array): readonly DecodedEffect[] {
+  return change.length === 0 ? noEffects : decodeEffects(change);
 }
 
 function changedKeys(changes: Changes): Set<Bytes> {
