@@ -1,5 +1,6 @@
 /** A cluster with a Redis port on every node, and the clients that give each node the same load. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { PipelineOrder } from '@cashe/proto';
 import { settled, waitForMembers } from '../cluster/balance.js';
 import { changeSettings, splitGroup } from '../cluster/cluster-calls.js';
@@ -30,7 +31,9 @@ export interface Measured {
 export const valueBytes = 64;
 const keyCount = 10_000;
 const connectionsPerNode = 16;
-const callTimeoutMs = 10_000;
+const callTimeoutMs = 30_000;
+/** Cold nodes that share their cores may need longer than the default deadline. */
+const config = { limits: { call_deadline_ms: callTimeoutMs } };
 /** The rate that the first run of redis-benchmark is sized for. */
 const firstOpsPerSecond = 2_000;
 const orders = { connection: PipelineOrder.CONNECTION, key: PipelineOrder.KEY } as const;
@@ -53,7 +56,8 @@ export class LoadedCluster {
   /** Starts three nodes. Each gets `callersPerNode` concurrent requests. */
   static async start(callersPerNode: number, args: readonly string[]): Promise<LoadedCluster> {
     const routes = new ExtraPorts('redisaddr');
-    return new LoadedCluster(await ClusterProcess.start({ args, routes }), routes, callersPerNode);
+    const cluster = await ClusterProcess.start({ args, config, routes });
+    return new LoadedCluster(cluster, routes, callersPerNode);
   }
 
   async growTo(size: number): Promise<void> {
@@ -61,7 +65,10 @@ export class LoadedCluster {
     const count = size - this.cluster.nodes.length;
     const ports = await freePorts(3 * count);
     const added = ports.slice(2 * count).map((port) => `127.0.0.1:${port}`);
-    await this.cluster.startJoiners(count, (at) => [`--redisaddr=${added[at]}`], ports);
+    const file = join(this.cluster.dir, 'joiners.json');
+    writeFileSync(file, JSON.stringify(config));
+    const args = (at: number): string[] => [`--config=${file}`, `--redisaddr=${added[at]}`];
+    await this.cluster.startJoiners(count, args, ports);
     this.#redisEndpoints.push(...added);
     await settled(this.cluster, size);
   }
