@@ -161,6 +161,22 @@ export interface GroupState {
   readonly revision: number;
   /** The id of the latest split or merge that the shard took part in, or 0. See `Split.id`. */
   readonly reshard: number;
+  /** Older releases do not report it. */
+  readonly demand?: MemoryDemand | undefined;
+}
+
+/** A shard's input to the planning of budgets. Memory is counted in slots and rounded up. */
+export interface MemoryDemand {
+  /** The data that cannot be evicted. */
+  readonly pinnedSlots: number;
+  /** The budget that waiting or rejected writes need, or 0. */
+  readonly wantedSlots: number;
+  /** The data without the cold keys, which eviction takes next. */
+  readonly warmSlots: number;
+  /** What the latest writes have added, including what they evicted. */
+  readonly growthSlots: number;
+  /** The time since any of the cold keys was used. */
+  readonly coldAgeMs: number;
 }
 
 /** Identifies a replica across the cluster. Replica ids are unique only within a group. */

@@ -53,7 +53,15 @@ export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { ScratchKeys } from './scratch-keys.js';
 export { smallPreviousBytesMax } from './sessions/large-previous.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';
-export type { GroupsState, KeyWalk, RangeMove, SlotPart, SlotState, Split } from './slots/types.js';
+export type {
+  GroupsState,
+  KeyWalk,
+  RangeMove,
+  SlotPart,
+  SlotState,
+  Split,
+  Usage,
+} from './slots/types.js';
 export { SnapshotCheck } from './snapshot/check.js';
 export { createRestorer } from './snapshot/restorer.js';
 export {

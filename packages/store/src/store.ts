@@ -75,6 +75,7 @@ import type { RecencyHints } from './recency-hints.js';
 import { applyRound, rejectRound } from './round.js';
 import { TableAdmission } from './sessions/round-admission.js';
 import { SessionTable } from './sessions/session-table.js';
+import { KeyAges } from './slots/key-ages.js';
 import { sampleKeys } from './slots/key-sample.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
@@ -86,6 +87,7 @@ import type {
   KeyWalkOptions,
   SampleVisitor,
   SlotState,
+  Usage,
 } from './slots/types.js';
 import { SnapshotScan } from './snapshot/snapshot-scan.js';
 import type { SpansView } from './spans/span-table.js';
@@ -149,6 +151,7 @@ export class Store implements StateMachine {
   readonly staged: StagedEntry = new StagedEntry();
   private hashOfNodes: Hash64;
   private readonly digests = new DigestRing();
+  private readonly ages = new KeyAges();
   private readonly scalars = new Hash64();
   private snapshotScan: SnapshotScan | undefined = undefined;
 
@@ -191,6 +194,7 @@ export class Store implements StateMachine {
       return this.applyHeld(index, payload);
     }
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
+    this.ages.note(engine);
     if (header.span?.kind === 'prepare') {
       engine.spans.prepare(header.span, firstIndex);
       this.keepRoundFormat(header.formatVersion);
@@ -454,11 +458,30 @@ export class Store implements StateMachine {
     sampleKeys(this.engine, visit);
   }
 
-  slotsNeeded(): number {
+  slotsNeeded(added: Usage = noUsage): number {
     const { bytes, entries } = this.engine.capacity;
     const imported = this.slots.state.grant?.imported ?? noUsage;
-    const usage = { bytes: bytes - imported.bytes, entries: entries - imported.entries };
-    return slotsFor(this.settings(), this.genesis.groupCount, usage);
+    return this.slotsOf(
+      bytes + added.bytes - imported.bytes,
+      entries + added.entries - imported.entries,
+    );
+  }
+
+  slotsPinned(added: Usage = noUsage): number {
+    const { evictsAnyKey, pinnedBytes, pinnedEntries } = this.engine.capacity;
+    return this.slotsOf(
+      pinnedBytes + added.bytes,
+      pinnedEntries + (evictsAnyKey ? 0 : added.entries),
+    );
+  }
+
+  coldKeys(clusterTimeMs: number): { readonly ageMs: number; readonly warmSlots: number } {
+    const { ageMs, bytes, entries } = this.ages.coldest(this.engine, clusterTimeMs);
+    return { ageMs, warmSlots: this.slotsNeeded({ bytes: -bytes, entries: -entries }) };
+  }
+
+  private slotsOf(bytes: number, entries: number): number {
+    return slotsFor(this.settings(), this.genesis.groupCount, { bytes, entries });
   }
 
   digest(): StateDigest {
@@ -617,8 +640,10 @@ export class Store implements StateMachine {
   }
 
   changeSettings(control: Extract<ControlOp, { kind: 'changeSettings' }>): ControlResponse {
+    const { shardBudgets } = this.settings();
     const response = this.settingsTable.apply(control, this.genesis.groupId);
     const { engine, slots } = this;
+    if (this.settings().shardBudgets !== shardBudgets) slots.adoptBudget(this.settings());
     // Only a cluster with one shard accepts key groups that give stored keys other slots.
     const movesKeys = slots.count === SLOT_COUNT;
     if (slots.regroup(this.settings())) engine.slotCounts.regroup(slots.keys, movesKeys);

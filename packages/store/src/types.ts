@@ -30,6 +30,7 @@ import type {
   KeyWalkOptions,
   SampleVisitor,
   SlotsView,
+  Usage,
 } from './slots/types.js';
 import type { SpansView } from './spans/span-table.js';
 
@@ -323,9 +324,16 @@ export interface StateMachine {
   isWithinLimits(): boolean;
   /**
    * Returns the memory use, counted in slots: the size of a shard whose cache limits it would fill.
-   * It excludes the keys of an import in progress.
+   * It excludes the keys of an import in progress, and includes `added`.
    */
-  slotsNeeded(): number;
+  slotsNeeded(added?: Usage): number;
+  /** Like `slotsNeeded`, for the data that eviction cannot free to make room for `added`. */
+  slotsPinned(added?: Usage): number;
+  /**
+   * Estimates the time since the keys that eviction takes next were last used, and the memory of
+   * all other keys.
+   */
+  coldKeys(clusterTimeMs: number): { readonly ageMs: number; readonly warmSlots: number };
   /**
    * The number of keys to which `cluster.next_key_groups` would give another slot. While `tick` is
    * still counting keys after a change of the groups, it is a lower bound, or undefined for 0.

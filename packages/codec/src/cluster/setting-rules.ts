@@ -17,6 +17,7 @@ import { FeatureFormat } from '../log/feature-formats.js';
 import { KeyGroups } from './key-groups.js';
 import { decodeKeyUse } from './key-use.js';
 import { KEYSPACE_EVENTS_MAX } from './keyspace-events.js';
+import { decodeShardBudgets } from './shard-budgets.js';
 
 interface Rule<Key> {
   /** The name in `cashe config set KEY`. */
@@ -480,6 +481,16 @@ export class SettingRules {
         "with several shards, which of a Redis connection's pipelined commands take effect in " +
         'order: connection (all, as in Redis) or key (those on the same key, which is faster)',
     },
+  };
+  readonly shardBudgets: TextRule<'cluster.shard_budgets'> & { readonly isOwn: true } = {
+    key: 'cluster.shard_budgets',
+    field: 84,
+    format: FeatureFormat.shardBudgets,
+    kind: 'text',
+    initial: '',
+    parse: decodeShardBudgets,
+    isOwn: true,
+    about: "The latest plan of the shards' memory, in an internal format; set by the cluster.",
   };
 }
 

@@ -31,7 +31,12 @@ export const changeableSettings: readonly ChangeableSetting[] = settingNames
   .toSorted((a, b) => settingRules[a].field - settingRules[b].field);
 
 /** State that is kept among the settings. Requests cannot change it, but may send it back. */
-export const internalSettings: readonly SettingName[] = ['nextKeyGroups', 'keyUse', 'revisionMin'];
+export const internalSettings: readonly SettingName[] = [
+  'nextKeyGroups',
+  'keyUse',
+  'revisionMin',
+  'shardBudgets',
+];
 
 /** The defaults for a newly bootstrapped cluster. */
 export const initialSettings: Settings = Object.fromEntries(

@@ -58,4 +58,6 @@ export const FeatureFormat = {
   quietWrites: 19,
   /** A consumer group counts the entries that it has accounted for, to detect lost ones. */
   groupAccounts: 19,
+  /** The meta group plans the memory budgets of all shards. */
+  shardBudgets: 19,
 } as const;

@@ -69,6 +69,8 @@ export interface KeyObserver {
 export interface Backlog {
   /** A push to a list was rejected, or a consumer has taken from one. */
   fillsCache: boolean;
+  /** Asks for a larger budget. Returns true if the shard's writes now wait for it. */
+  readonly awaitsMemory?: (added: { bytes: number; entries: number }) => boolean;
 }
 
 /** The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns. */

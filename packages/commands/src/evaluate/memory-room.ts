@@ -86,7 +86,10 @@ class Growth {
 export class MemoryRoom {
   /** The least room with which all units so far fit and the cache is never nearly full. */
   readonly needed = { bytes: 0, entries: 0 };
-  /** Whether writes that may still abort have freed memory, or used the reserve on trust. */
+  /**
+   * Whether writes that may still abort have freed memory or used the reserve on trust, or the shard
+   * is about to get more.
+   */
   hasWithheld = false;
   /** The latest unit's error if no other shard's part takes from a queue. Empty if it fits anyway. */
   errorUnlessTaken: Bytes = '';
@@ -141,9 +144,14 @@ export class MemoryRoom {
     const isWorker = this.#backlog.fillsCache && growth.isBookkeeping;
     const share = hasTaken || isRestoring ? 1 : isWorker ? 1 / 2 : 0;
     if (!this.#fits(growth, bytes, share)) {
+      const isPostponed = this.#backlog.awaitsMemory?.({
+        bytes: this.#addedBytes + bytes + growth.evictableBytes,
+        entries: this.#addedEntries + entries + growth.evictableEntries,
+      });
+      this.hasWithheld ||= isPostponed === true;
       if (growth.pushes && this.#isNearlyFull) this.#backlog.fillsCache = true;
       const error = view.evictsOnlyTtls ? NOTHING_TO_EVICT : OUT_OF_MEMORY;
-      if (!mayTakeElsewhere || !this.#fits(growth, bytes, 1)) {
+      if (isPostponed || !mayTakeElsewhere || !this.#fits(growth, bytes, 1)) {
         return (hasTaken || mayTakeElsewhere) && this.#bytesLeft < 0 ? RESERVE_USED : error;
       }
       this.errorUnlessTaken = error;

@@ -127,10 +127,14 @@ export class DesiredState {
     if (control === undefined) return;
     const { kind } = control;
     const deadlineMs = this.#parts.clock.nowMs() + this.#parts.membershipMs;
+    // Plans of budgets are routine.
+    const isPlan =
+      replica.store.settings().shardBudgets !== this.#meta.store.settings().shardBudgets;
+    const level = kind === 'changeSettings' && isPlan ? 'debug' : 'info';
     this.#updating.add(group);
     const queued = replica.proposeControl(control, deadlineMs, ({ code, message }) => {
       this.#updating.delete(group);
-      this.#parts.log.info('configuration sent to a shard', { group, kind, code, message });
+      this.#parts.log[level]('configuration sent to a shard', { group, kind, code, message });
     });
     if (!queued) this.#updating.delete(group);
   }

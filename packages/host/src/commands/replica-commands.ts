@@ -30,7 +30,7 @@ import {
   type Publication,
   type WorkLimit,
 } from '@cashe/commands';
-import type { RecencyHints, StateMachine } from '@cashe/store';
+import type { RecencyHints, StateMachine, Usage } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { KeyUseObserver, ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
@@ -59,6 +59,7 @@ interface CommandsOwner extends ReplicaView {
   readonly limits: DerivedLimits;
   readonly lookups: { crossSlots: number };
   countLookup(found: boolean): void;
+  awaitsMemory(added: Usage): boolean;
 }
 
 export class ReplicaCommands {
@@ -74,7 +75,10 @@ export class ReplicaCommands {
   readonly #replica: CommandsOwner;
   readonly #context: ReplicaContext;
   readonly #watches: WatchRegistry;
-  readonly #backlog = { fillsCache: false };
+  readonly #backlog = {
+    fillsCache: false,
+    awaitsMemory: (added: Usage) => this.#replica.awaitsMemory(added),
+  };
   #wallOffsetMs = Number.NEGATIVE_INFINITY;
   #followsWallOffset = false;
   #slotCount: number;

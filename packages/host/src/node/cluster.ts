@@ -30,8 +30,8 @@ import { memberViews, partNow } from '../membership/member-views.js';
 import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
 import { KeyLearner } from '../placement/key-learning.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
-import { MemoryLoans } from '../placement/memory-loans.js';
 import { hostsOf } from '../placement/replica-hosts.js';
+import { reachOf } from '../placement/shard-memory.js';
 import { SlotMigration } from '../placement/slot-migration.js';
 import { HOLD_REPORT_MS, HoldReporter } from '../placement/split-holds.js';
 import { splitLeaderTransfers } from '../placement/split-leaders.js';
@@ -75,7 +75,6 @@ export class Cluster {
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
   readonly #migration: SlotMigration;
-  readonly #loans: MemoryLoans = new MemoryLoans((group) => this.#groupHeartbeats.of(group));
   readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
   readonly #keyLearner: KeyLearner;
@@ -461,8 +460,15 @@ export class Cluster {
    * Reports a shard that this node leads. The meta group needs no report, since every node has a
    * replica.
    */
-  #reportShard(replica: ReplicaView): void {
-    if (replica.group > 0 && replica.leads) this.#groupHeartbeats.report(replica);
+  #reportShard({ group }: ReplicaView): void {
+    const replica = this.host.replicas.get(group);
+    if (group === 0 || !replica?.leads) return;
+    this.#groupHeartbeats.report(replica, replica.demandMeter);
+    this.#updateReach(replica);
+  }
+
+  #updateReach({ group, loanWait }: Replica): void {
+    loanWait.reach = reachOf(group, this.#meta().store, (other) => this.#groupHeartbeats.of(other));
   }
 
   onMembership(): void {
@@ -482,6 +488,8 @@ export class Cluster {
       raft.setCordoned(new Set(hosts.map((node) => node.replicaId)));
     }
     this.#ports.transport.setPeers(this.#peers.others());
+    for (const replica of this.host.replicas.values())
+      if (replica.leads) this.#updateReach(replica);
     this.#admin.checkWaits();
     this.#ports.calls.topologyListeners.emit(undefined);
   }
@@ -530,7 +538,7 @@ export class Cluster {
     this.#replicas.follow(this.#meta().store);
     for (const replica of this.host.replicas.values()) this.#reportShard(replica);
     this.#colocateSplitLeaders();
-    this.#loans.step(this.#meta().store, this.host.replicas.values());
+    this.#migration.releaseAbandoned(this.host.replicas.values());
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { SlotState } from '@cashe/store';
 import type { ReplicaView } from '../context/replica-context.js';
 import type { GroupNotice, GroupState, ReplicaAddress } from '../ports.js';
-import { BORROW_ABOVE } from '../replica/loan-wait.js';
+import type { DemandMeter } from '../replica/demand-meter.js';
 
 export interface ReportedGroup extends GroupState {
   readonly term: number;
@@ -51,6 +51,8 @@ export function leadershipOf(
 }
 
 const REPEAT_MS = 1000;
+/** The interval while a shard's demand for memory is changing quickly. */
+const URGENT_REPEAT_MS = 150;
 /** Older reports are ignored as stale. */
 export const REPORT_FRESH_MS = 5000;
 /** The most that the report's field can hold. */
@@ -100,16 +102,17 @@ export class GroupHeartbeats {
   }
 
   /** Reports a shard that this node leads, if its state changed or a periodic report is due. */
-  report(replica: ReplicaView): void {
+  report(replica: ReplicaView, meter: Pick<DemandMeter, 'read' | 'sample'>): void {
     const { nowMs, self, others, send } = this.#ports;
-    const about = stateOf(replica);
+    const state = stateOf(replica);
     const { term } = replica;
-    const needsLoan = about.usedSlots > (about.budgetSlots || about.slots) * BORROW_ABOVE;
+    const repeatMs = meter.sample(nowMs()) ? URGENT_REPEAT_MS : REPEAT_MS;
     // Every write changes these two, so they wait for the next report.
-    const text = JSON.stringify([term, needsLoan, { ...about, usedSlots: 0, revision: 0 }]);
+    const text = JSON.stringify([term, { ...state, usedSlots: 0, revision: 0 }]);
     const last = this.#sent.get(replica.group);
-    if (last?.text === text && nowMs() - last.atMs < REPEAT_MS) return;
+    if (last?.text === text && nowMs() - last.atMs < repeatMs) return;
     this.#sent.set(replica.group, { text, atMs: nowMs() });
+    const about = { ...state, demand: meter.read(nowMs()) };
     const notice = { kind: 'groupNotice', from: self, term, about } as const;
     for (const to of others()) send({ ...notice, to });
     this.receive({ ...notice, to: self });

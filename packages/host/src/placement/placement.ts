@@ -8,15 +8,14 @@ import { rejection } from '../control/rejection.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { ControlResult } from '../writes/writes.js';
+import { Budgets } from './budgets.js';
 import { REPORT_FRESH_MS, type ReportedGroup } from './group-heartbeats.js';
-import { LimitGate } from './limit-gate.js';
 import { decideMove, type ReplicaMove } from './manual-move.js';
-import { estimateBudgets } from './memory-loans.js';
 import { type PlacementStep, planPlacement } from './placement-plan.js';
 import { isJoining, replicaProgress } from './placement-progress.js';
 import type { PlacementInput } from './placement-view.js';
 import { hostsOf } from './replica-hosts.js';
-import { hasBudgets, nodeBudget } from './shard-memory.js';
+import { estimateBudgets, hasBudgets, nodeBudget } from './shard-memory.js';
 
 interface PlacementParts {
   readonly clock: Clock;
@@ -33,7 +32,7 @@ const NOT_PLANNED = 'the leader of group 0 has not checked the replica placement
 export class Placement {
   readonly #parts: PlacementParts;
   readonly #meta: Replica;
-  readonly #limitGate: LimitGate;
+  readonly #budgets: Budgets;
   #isBusy = false;
   #waitsFor: readonly string[];
 
@@ -41,7 +40,7 @@ export class Placement {
   constructor(parts: PlacementParts, meta: Replica) {
     this.#parts = parts;
     this.#meta = meta;
-    this.#limitGate = new LimitGate(parts);
+    this.#budgets = new Budgets(parts);
     this.#waitsFor = parts.groupCount === 1 ? [] : [NOT_PLANNED];
   }
 
@@ -59,13 +58,26 @@ export class Placement {
     return isMoving ? replicaProgress(this.#input()) : undefined;
   }
 
-  /** Takes the next placement step, unless the previous one is still in flight. */
+  /** Takes the next step of the placement or the budgets, unless the previous one is in flight. */
   step(): void {
     const step = this.evaluate();
-    const { store } = this.#meta;
+    const { isSettled, store } = this.#meta;
+    if (!isSettled) this.#budgets.forget();
+    if (this.#parts.groupCount === 1 || this.#isBusy || !isSettled) return;
     const unit = hasBudgets(store) ? 1 : SLOT_COUNT / keyGroupCount(store.groups().count);
-    const perNode = step?.kind === 'share' ? step.groupsPerNode * unit : undefined;
-    if (!this.#limitGate.delays(store, perNode) && step !== undefined) this.#take(step);
+    const perNode =
+      step?.kind === 'share' ? Math.ceil(step.groupsPerNode * unit) : step && nodeBudget(store);
+    const freesMemory = step?.kind === 'drop' || step?.kind === 'withdraw';
+    const next = freesMemory
+      ? 'go'
+      : this.#budgets.next(store, perNode, this.#waitsFor.length === 0);
+    if (next === 'go' && step !== undefined) this.#take(step);
+    if (typeof next === 'string') return;
+    const control = { kind: 'changeSettings', changes: next, revision: 0 } as const;
+    this.#isBusy = this.#meta.proposeControl(control, Infinity, ({ code }) => {
+      this.#isBusy = false;
+      this.#parts.log.debug('budgets planned', { ...next, code });
+    });
   }
 
   /** Plans the next step without taking it, and refreshes `waitsFor` from the committed state. */
@@ -76,6 +88,9 @@ export class Placement {
     const input = this.#input();
     const { step = this.#aligned(input) ?? this.#joined(input), waitsFor } = planPlacement(input);
     const joiningNodes = input.hosts.filter((host) => isJoining(host, input));
+    // Memory on its way from one shard to another only seems to be unused.
+    const isPremature = step?.kind === 'share' && step.groupsPerNode < input.groupsPerNode;
+    if (isPremature && this.#budgets.areChanging && waitsFor.length === 0) return undefined;
     const next = step === undefined ? [] : [this.#describeStep(step)];
     this.#waitsFor = [
       ...next,
@@ -152,6 +167,8 @@ export class Placement {
   startMove(move: ReplicaMove): () => AdminResponse | undefined {
     if (!this.#meta.isSettled) return () => rejection(Code.BUSY, `${NOT_PLANNED}: retry`);
     if (this.#isBusy) return () => rejection(Code.BUSY, 'another replica is being placed: retry');
+    if (this.#budgets.areChanging)
+      return () => rejection(Code.BUSY, "the shards' budgets are changing: retry");
     const decided = decideMove(this.#input(), move);
     if (decided.kind === 'done') return () => MOVING;
     if (decided.kind === 'rejected') return () => rejection(decided.code, decided.message);
@@ -197,6 +214,13 @@ export class Placement {
     const reported = (group: number) =>
       group === target ? undefined : this.#parts.reported(group);
     const budgets = estimateBudgets(counts, reported);
+    const [from, into] = [split?.group, target].map((one) => one && this.#parts.reported(one));
+    if (target !== undefined && from && into) {
+      // Once the two shards are partners, the source reports the budget of both.
+      const [given, own] = [from.budgetSlots || from.slots, into.budgetSlots || into.slots];
+      const both = from.isMovingSlots && from.budgetSlots > 0 ? Math.max(given, own) : given + own;
+      budgets.set(target, Math.min(budgets.get(target)!, both));
+    }
     let left = SLOT_COUNT;
     for (const [group, owned] of counts) {
       const budget = budgets.get(group)!;

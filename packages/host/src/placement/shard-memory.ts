@@ -1,29 +1,23 @@
-/** The memory of all shards, as their leaders have reported it. It is counted in slots. */
-import { SLOT_COUNT } from '@cashe/codec';
-import { isResharded, type StateMachine, shardsOf, slotsPerNode } from '@cashe/store';
+/** Views of the shards' memory, from the meta group's state and their reports. It is counted in slots. */
+import { FeatureFormat, type Settings, SLOT_COUNT, shardBytesMin } from '@cashe/codec';
+import { isResharded, type StateMachine, slotsPerNode } from '@cashe/store';
+import { noReach, type Reach } from '../replica/loan-wait.js';
 import type { ReportedGroup } from './group-heartbeats.js';
 
 export type Meta = Pick<
   StateMachine,
-  'groups' | 'nodes' | 'settings' | 'settingsRevision' | 'slots'
+  'groups' | 'nodes' | 'placement' | 'settings' | 'settingsRevision'
 >;
 export type Reports = (group: number) => ReportedGroup | undefined;
 
-export interface ShardMemory {
-  readonly group: number;
-  readonly slots: number;
-  readonly budget: number;
-  readonly used: number;
-  readonly hasKeyGroup: boolean;
+/** Whether shards may have unequal budgets. The initial ones are equal until the first plan. */
+export function hasBudgets(meta: Meta): boolean {
+  const { keyGroups, shardBudgets, slotsPerNode: perNode } = meta.settings();
+  return isResharded(meta.groups()) || keyGroups !== '' || shardBudgets !== '' || perNode !== 0;
 }
 
-/** A lender keeps this fraction of its share, so that it can still cache. */
-export const KEPT_PART: number = 1 / 4;
-
-/** Whether shards may have unequal budgets. The initial ones need them only for key groups. */
-export function hasBudgets(meta: Meta): boolean {
-  const { keyGroups, slotsPerNode: perNode } = meta.settings();
-  return isResharded(meta.groups()) || keyGroups !== '' || perNode !== 0;
+export function canPlan(meta: Meta): boolean {
+  return meta.nodes().every((node) => node.formatVersionMax >= FeatureFormat.shardBudgets);
 }
 
 /** The budget that equals one node's cache limits. */
@@ -32,22 +26,63 @@ export function nodeBudget(meta: Meta): number {
   return slotsPerNode(meta.settings(), count - later.length);
 }
 
-/** Empty unless no slots are migrating, and every shard has reported its present state. */
-export function memoryOf(meta: Meta, reported: Reports): ShardMemory[] {
-  if (meta.groups().split !== undefined) return [];
-  const keyGroups = meta.slots.keys.groups.groups;
-  const shards: ShardMemory[] = [];
-  for (const { end, first, group } of shardsOf(meta.groups())) {
-    const report = reported(group);
-    if (report?.slots !== end - first || report.isMovingSlots) return [];
-    const { budgetSlots, slots, usedSlots: used } = report;
-    const hasKeyGroup = keyGroups.some(({ slot }) => slot >= first && slot < end);
-    shards.push({ group, slots, budget: budgetSlots || slots, used, hasKeyGroup });
-  }
-  return shards;
+/** The budget below which a shard's limit on bytes falls no further. */
+export function leastBudget({ bytesMax, valueBytesMax }: Settings, perNode: number): number {
+  return Math.ceil(perNode * Math.min(1, shardBytesMin(valueBytesMax) / bytesMax));
 }
 
-/** The memory that lenders have given up, and that no borrower has taken yet. */
-export function unassigned(shards: readonly ShardMemory[]): number {
-  return shards.reduce((left, { budget }) => left - budget, SLOT_COUNT);
+/** The shards of each node that has any, including replicas that are arriving or leaving. */
+export function shardsByNode(meta: Meta): number[][] {
+  const nodes = new Map<string, number[]>();
+  for (const { group, nodeUid } of meta.placement())
+    nodes.set(nodeUid, [...(nodes.get(nodeUid) ?? []), group]);
+  return [...nodes.values()];
+}
+
+/** Estimates how far the planner could raise the shard's budget. */
+export function reachOf(group: number, meta: Meta, reported: Reports): Reach {
+  if (group === 0 || !canPlan(meta) || meta.groups().split !== undefined) return noReach;
+  const perNode = nodeBudget(meta);
+  const least = leastBudget(meta.settings(), perNode);
+  const nodes = shardsByNode(meta).filter((groups) => groups.includes(group));
+  const leftBy = (keptBy: (report: ReportedGroup) => number | undefined): number => {
+    const kept = (other: number): number => {
+      const report = reported(other);
+      if (report === undefined) return least;
+      const budget = report.budgetSlots || report.slots;
+      return Math.max(Math.min(least, budget), keptBy(report) ?? budget);
+    };
+    const loads = nodes.map((groups) =>
+      groups.reduce((sum, one) => sum + (one === group ? 0 : kept(one)), 0),
+    );
+    return perNode - Math.max(0, ...loads);
+  };
+  return {
+    free: leftBy(({ usedSlots }) => usedSlots),
+    evictable: leftBy(({ demand }) => demand?.pinnedSlots),
+  };
+}
+
+/**
+ * Returns each shard's budget, given its number of slots. After a restart some shards have not
+ * reported yet. They may be lenders or borrowers, so they divide what the others leave.
+ */
+export function estimateBudgets(
+  owned: ReadonlyMap<number, number>,
+  reported: (group: number) => Pick<ReportedGroup, 'budgetSlots'> | undefined,
+): Map<number, number> {
+  const budgets = new Map<number, number>();
+  let left = SLOT_COUNT;
+  let unreportedSlots = 0;
+  for (const [group, slots] of owned) {
+    const report = reported(group);
+    if (report === undefined) unreportedSlots += slots;
+    else budgets.set(group, report.budgetSlots || slots);
+    left -= budgets.get(group) ?? 0;
+  }
+  for (const [group, slots] of owned) {
+    if (budgets.has(group)) continue;
+    budgets.set(group, Math.max(1, Math.floor((left * slots) / unreportedSlots)));
+  }
+  return budgets;
 }

@@ -137,6 +137,12 @@ export class SlotMigration {
     return false;
   }
 
+  /** Called periodically. See `SplitBudget.release`. */
+  releaseAbandoned(replicas: Iterable<MovingReplica>): void {
+    const groups = this.#parts.replicaOf(0)!.store.groups();
+    for (const replica of replicas) if (replica.isSettled) this.#budget.release(replica, groups);
+  }
+
   /**
    * The next slot range to migrate, if this node leads its source and target.
    */

@@ -2,12 +2,14 @@
  * Divides the memory of a split's source between it and the new shard that slots are migrating to.
  * Data need not be spread evenly over slots, so each gets what its keys occupy plus a part of the
  * free memory. All amounts are counted in slots: the cache limits of a shard with that many slots.
- * See docs/internals/sharding.md#memory-during-a-split.
+ * See docs/internals/sharding.md#memory.
  */
 import { Code, type ControlOp } from '@cashe/codec';
-import type { NodeRecord } from '@cashe/store';
+import type { GroupsState, NodeRecord } from '@cashe/store';
 import { outdatedMember } from '../context/version-gate.js';
+import { budgetOf } from '../replica/loan-wait.js';
 import type { Replica } from '../replica/replica.js';
+import { divideMemory } from './budget-plan.js';
 
 type Party = Pick<Replica, 'group' | 'store' | 'proposeControl'>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
@@ -19,16 +21,6 @@ interface Demand {
   readonly used: number;
 }
 
-/** A cache counts as full if less than this fraction of it is free. */
-const FULL_BELOW = 1 / 32;
-/** Shards whose data differs from their share by at most this fraction count as evenly filled. */
-const CHANCE_SKEW = 1 / 16;
-/**
- * The fraction of its share that a shard of a full `lru` cache keeps. Such a cache stays full, so a
- * loan would never be returned, and the lender could cache next to nothing.
- */
-const KEPT_WHEN_FULL = 1 / 4;
-
 export class SplitBudget {
   #inFlight = 0;
 
@@ -39,8 +31,8 @@ export class SplitBudget {
   prepare(source: Party, target: Party, members: readonly NodeRecord[]): boolean {
     if (this.#inFlight > 0) return false;
     if (!arePartners(source, target)) {
-      const slots = budgetOf(source);
-      const control = setBudget(slots, target.group, slots + budgetOf(target));
+      const slots = budgetOf(source.store);
+      const control = setBudget(slots, target.group, slots + budgetOf(target.store));
       if (outdatedMember(members, control) !== undefined) return true;
       this.#propose(source, control);
       return false;
@@ -62,7 +54,7 @@ export class SplitBudget {
     const granted = target.store.slots.state.grant?.slots ?? 0;
     const used = target.store.slotsNeeded();
     const free = pool - used - source.store.slotsNeeded();
-    const fair = Math.round(free < 0 ? Math.min(used, budgetOf(target)) : used + free / 2);
+    const fair = Math.round(free < 0 ? Math.min(used, budgetOf(target.store)) : used + free / 2);
     // Until the source has deleted the keys that have moved, both shards need room for them.
     const total = hasStrays ? Math.max(pool, grant.slots + granted) : pool;
     const wanted = within(total, hasStrays ? Math.max(fair, granted) : fair);
@@ -78,12 +70,21 @@ export class SplitBudget {
     const { grant } = source.store.slots.state;
     if (grant === undefined || this.#inFlight > 0) return;
     const [rest, part] = [demandOf(source), demandOf(target)];
-    const isEvicting = source.store.settings().eviction === 'lru';
-    const budget = finalBudget(grant.pool, part, rest, isEvicting);
+    const budget = finalBudget(grant.pool, part, rest);
     const left = rest.slots === 0 ? 0 : Math.max(1, grant.pool - budget);
     this.#propose(target, setBudget(budget === part.slots ? 0 : budget), () => {
       this.#propose(source, setBudget(left === rest.slots ? 0 : left));
     });
+  }
+
+  /**
+   * Ends the partnership of a source whose split is over, which remains if single-node recovery lost
+   * its last entry. The shard would seem to migrate for ever.
+   */
+  release(source: Party, { slots, split }: GroupsState): void {
+    const { grant } = source.store.slots.state;
+    if (!grant?.partner || split !== undefined || this.#inFlight > 0) return;
+    if (slots.includes(grant.partner)) this.#propose(source, setBudget(grant.slots));
   }
 
   #propose(replica: Party, control: SetBudget, done?: () => void): void {
@@ -95,29 +96,17 @@ export class SplitBudget {
   }
 }
 
-/**
- * Returns the new shard's part of `pool`. It is in proportion to the slots if that leaves each
- * shard at least half of its proportional part of the free memory. Otherwise the emptier shard
- * keeps just that half, and lends the rest.
- */
-export function finalBudget(pool: number, part: Demand, rest: Demand, isEvicting: boolean): number {
+/** Returns the new shard's part of `pool`. The planner divides it as if no key could be evicted. */
+export function finalBudget(pool: number, part: Demand, rest: Demand): number {
   // A pool of one slot cannot be divided, so each shard gets one.
   if (rest.slots === 0 || pool === 1) return pool;
-  const fraction = part.slots / (part.slots + rest.slots);
-  const bySlots = Math.round(pool * fraction);
-  const byData = (pool * part.used) / (part.used + rest.used);
-  const free = pool - part.used - rest.used;
-  // A full cache evicts anyway, and one with evenly spread keys should get even shares.
-  const isEven = Math.abs(byData - bySlots) <= Math.min(bySlots, pool - bySlots) * CHANCE_SKEW;
-  if (isEvicting && free < pool * FULL_BELOW) {
-    if (isEven) return within(pool, bySlots);
-    const highest = pool - (pool - bySlots) * KEPT_WHEN_FULL;
-    return within(pool, Math.round(Math.min(highest, Math.max(bySlots * KEPT_WHEN_FULL, byData))));
-  }
-  const least = Math.ceil(part.used + (free * fraction) / 2);
-  const most = Math.floor(pool - rest.used - (free * (1 - fraction)) / 2);
-  if (least > most) return within(pool, Math.round(byData));
-  return within(pool, bySlots < least ? most : bySlots > most ? least : bySlots);
+  const bySlots = Math.round((pool * part.slots) / (part.slots + rest.slots));
+  const shards = [part, rest].map(({ used }, at) => {
+    const [share, usedSlots] = [at === 0 ? bySlots : pool - bySlots, Math.ceil(used)];
+    const idle = { budget: 0, coldAgeMs: 0, growthSlots: 0, least: 0, wantedSlots: 0 };
+    return { ...idle, pinnedSlots: usedSlots, share, usedSlots, warmSlots: usedSlots };
+  });
+  return within(pool, divideMemory(shards, [{ shards: [0, 1], slots: pool }])[0]!);
 }
 
 export function setBudget(slots: number, partner: number = 0, pool: number = 0): SetBudget {
@@ -131,10 +120,6 @@ function within(total: number, budget: number): number {
 
 function arePartners(source: Party, target: Party): boolean {
   return source.store.slots.state.grant?.partner === target.group;
-}
-
-function budgetOf({ store }: Party): number {
-  return store.slots.state.grant?.slots ?? store.slots.count;
 }
 
 function demandOf({ store }: Party): Demand {

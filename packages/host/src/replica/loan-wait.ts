@@ -1,32 +1,72 @@
 /**
- * Makes the writes of a nearly full shard wait while it borrows memory. A burst, such as a restore,
- * would otherwise outrun the loan. See docs/internals/sharding.md#memory-during-a-split.
+ * Makes writes that do not fit a shard's budget wait, if its nodes have the memory. A burst or a
+ * large value would otherwise outrun the planner. See docs/internals/sharding.md#memory.
  */
-import type { StateMachine } from '@cashe/store';
-import type { Clock } from '../ports.js';
+import type { StateMachine, Usage } from '@cashe/store';
 
-/** Above the fraction at which a loan is returned, so that budgets do not alternate. */
-export const BORROW_ABOVE: number = 13 / 16;
-/** A shard that grows slowly has its loan before it is this full. */
-const WAIT_ABOVE = BORROW_ABOVE + 1 / 32;
-/** The lenders may be down, so writes wait only this long, and once per budget. */
+/** The highest budgets that a shard could get, in slots. */
+export interface Reach {
+  /** If no other shard evicts. */
+  readonly free: number;
+  /** If the others evict all that they can. */
+  readonly evictable: number;
+}
+
+export const noReach: Reach = { free: 0, evictable: 0 };
+
+/** Reports are not exact, so writes do not wait for the last part of the reach. */
+const CERTAIN_PART = 63 / 64;
+/** A write that could evict instead waits only for a lot of free memory. */
+const WORTHWHILE_PART = 3 / 4;
+/** A shard that should lend may be down, so writes wait only this long for each rise. */
 const WAIT_MS_MAX = 2_000;
+/** After a wait in vain, writes do not wait for this long. */
+const GIVE_UP_MS = 30_000;
+/** How long a write counts as demand after it was rejected or postponed. */
+const WANT_MS = 1_000;
 
 export class LoanWait {
-  /** Whether other shards would lend to this one. */
-  mayBorrow = false;
+  reach: Reach = noReach;
+  /** The memory of writes that could not evict enough. */
+  #lacking = 0;
+  /** The budget that would spare them evictions. */
+  #useful = 0;
+  #wantedUntilMs = 0;
   #budget = 0;
-  #untilMs = 0;
+  #waitingSinceMs: number | undefined;
 
-  holdsWrites(store: StateMachine, clock: Clock): boolean {
-    if (!this.mayBorrow) return false;
-    const budget = store.slots.state.grant?.slots ?? store.slots.count;
-    if (budget !== this.#budget) {
-      this.#budget = budget;
-      this.#untilMs = 0;
-    }
-    if (store.slotsNeeded() <= budget * WAIT_ABOVE) return false;
-    this.#untilMs ||= clock.nowMs() + WAIT_MS_MAX;
-    return clock.nowMs() < this.#untilMs;
+  /** The budgets that recent writes have lacked, or 0. */
+  demand(store: StateMachine, nowMs: number): { readonly wanted: number; readonly useful: number } {
+    if (nowMs > this.#wantedUntilMs) this.#lacking = this.#useful = 0;
+    const wanted = this.#lacking === 0 ? 0 : store.slotsPinned() + this.#lacking;
+    if (wanted <= budgetOf(store)) this.#lacking = 0;
+    return { wanted: this.#lacking === 0 ? 0 : wanted, useful: this.#useful };
   }
+
+  /** Whether writes that add this much must wait. */
+  holds(store: StateMachine, added: Usage, nowMs: number): boolean {
+    const budget = budgetOf(store);
+    if (budget !== this.#budget) this.#waitingSinceMs = undefined;
+    this.#budget = budget;
+    const { evictable, free } = this.reach;
+    const pinned = store.slotsPinned(added);
+    const size = pinned - store.slotsPinned();
+    // Other shards must not evict for a value that cannot fit anyway.
+    const isLacking = pinned > budget && size <= evictable;
+    const wanted = Math.max(this.demand(store, nowMs).wanted, isLacking ? pinned : 0);
+    if (isLacking) this.#lacking = Math.max(this.#lacking, size);
+    const useful = Math.min(store.slotsNeeded(added), free * WORTHWHILE_PART);
+    this.#useful = useful > budget ? useful : 0;
+    const isShort = Math.max(useful, Math.min(wanted, evictable * CERTAIN_PART)) > budget;
+    const waitedMs = nowMs - (this.#waitingSinceMs ?? nowMs);
+    const isTimely = waitedMs < WAIT_MS_MAX;
+    if (waitedMs > GIVE_UP_MS || (isTimely && !isShort)) this.#waitingSinceMs = undefined;
+    else if (isShort) this.#waitingSinceMs ??= nowMs;
+    if (isLacking || (isShort && isTimely)) this.#wantedUntilMs = nowMs + WANT_MS;
+    return isShort && isTimely;
+  }
+}
+
+export function budgetOf({ slots }: StateMachine): number {
+  return slots.state.grant?.slots ?? slots.count;
 }

@@ -22,7 +22,7 @@ import type {
   SnapshotMeta,
   SoftState,
 } from '@cashe/raft';
-import type { StateMachine } from '@cashe/store';
+import type { StateMachine, Usage } from '@cashe/store';
 import { AccessGuard, TOKEN_UNKNOWN } from '../access/access-guard.js';
 import { LongWrites } from '../commands/long-writes.js';
 import { ReplicaCommands } from '../commands/replica-commands.js';
@@ -59,6 +59,7 @@ import {
   Writes,
 } from '../writes/writes.js';
 import { CatchUp } from './catch-up-throttle.js';
+import { DemandMeter } from './demand-meter.js';
 import { FollowerLag } from './follower-lag.js';
 import { FollowerRepairs } from './follower-repairs.js';
 import { Freshness } from './freshness.js';
@@ -106,6 +107,7 @@ export class Replica implements ReplicaView {
   readonly snapshots: Snapshots;
   readonly #storedReads: StoredReads;
   readonly loanWait: LoanWait = new LoanWait();
+  readonly demandMeter: DemandMeter = new DemandMeter(this, this.loanWait);
   readonly #repairs: FollowerRepairs;
   readonly #leaderStamp: LeaderStamp;
   readonly #leases: LeasePermission;
@@ -188,7 +190,7 @@ export class Replica implements ReplicaView {
       writes: this.#writes,
       hints: this.#leaderStamp.hints,
       hasUnappended: () => this.#held.length > 0 || this.#largeRound !== undefined,
-      isBraked: () => this.#isBraked,
+      isBraked: () => this.#repairs.holdsWrites() || this.awaitsMemory(),
       stamp: (roomBytes) => this.#leaderStamp.next(roomBytes),
       append: (entry) => void this.#append([entry]),
     };
@@ -458,7 +460,9 @@ export class Replica implements ReplicaView {
       const permit = (write: QueuedWrite): QueuedWrite =>
         knownToAll(this.access.permit(write), this.#context.members());
       const takePlain = (): BuiltEntry[] => this.#writes.take(this.limits, stamp, permit);
-      if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
+      // The new budget is itself a control op.
+      if (this.awaitsMemory()) this.#append(this.#writes.takeControls(stamp));
+      else if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
       else this.#proposePlain(takePlain);
     }
     this.reads.start();
@@ -466,13 +470,14 @@ export class Replica implements ReplicaView {
 
   get #mayPropose(): boolean {
     if (!this.isSettled || !this.#writes.hasQueued || this.#largeRound !== undefined) return false;
-    return !this.spans.holdsLog && !this.#isBraked;
+    return !this.spans.holdsLog && !this.#repairs.holdsWrites();
   }
 
-  get #isBraked(): boolean {
-    if (this.#repairs.holdsWrites()) return true;
-    // The loan itself is a control op.
-    return this.loanWait.holdsWrites(this.#store, this.#context.clock) && !this.#writes.hasControls;
+  /** Whether writes must wait for a larger budget, because `added` does not fit the present one. */
+  awaitsMemory(added?: Usage): boolean {
+    if (this.group === 0) return false;
+    const usage = added ?? this.#writes.pendingUsage(this.#store.settings().entryBytes);
+    return this.loanWait.holds(this.#store, usage, this.#context.clock.nowMs());
   }
 
   #rejectRemovedTokens(): void {

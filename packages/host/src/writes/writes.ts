@@ -24,6 +24,7 @@ import {
   type BatchResponse,
   type DecodedEntry,
   formatOfHints,
+  type Usage,
 } from '@cashe/store';
 import { chargeOf } from '../access/quotas.js';
 import { Deadlines } from '../context/deadlines.js';
@@ -141,8 +142,16 @@ export class Writes {
     return this.#queue.length > this.#head || this.#controls.length > 0;
   }
 
-  get hasControls(): boolean {
-    return this.#controls.length > 0;
+  /** Estimates the memory that the queued and the unapplied batches will add. */
+  pendingUsage(entryBytes: number): Usage {
+    const usage = { bytes: 0, entries: 0 };
+    const add = ({ batch, weight }: QueuedWrite): void => {
+      usage.bytes += batch.ops.length + weight * entryBytes;
+      usage.entries += weight;
+    };
+    for (let at = this.#head; at < this.#queue.length; at++) add(this.#queue[at]!);
+    for (const { writes } of this.#waiters.values()) writes.forEach(add);
+    return usage;
   }
 
   get queued(): readonly QueuedWrite[] {
@@ -284,14 +293,7 @@ export class Writes {
     stamp: (roomBytes: number) => EntryStamp,
     permit: (write: QueuedWrite) => QueuedWrite,
   ): BuiltEntry[] {
-    const built: BuiltEntry[] = [];
-    // Control ops, such as opening a session, get at most half of the entries built in one
-    // call, so that they cannot starve write batches.
-    while (built.length < this.#config.entriesPerStepMax / 2) {
-      const control = this.#controls.shift();
-      if (control === undefined) break;
-      built.push(buildEntry([], control, stamp(0)));
-    }
+    const built = this.takeControls(stamp);
     while (built.length < this.#config.entriesPerStepMax) {
       const writes = this.#takeBatches(limits, permit);
       if (writes.length === 0) break;
@@ -299,6 +301,15 @@ export class Writes {
       built.push(buildEntry(writes, undefined, stamp(limits.entryBytesMax - used)));
     }
     return built;
+  }
+
+  /**
+   * Control ops, such as opening a session, get at most half of the entries built in one step, so
+   * that they cannot starve write batches.
+   */
+  takeControls(stamp: (roomBytes: number) => EntryStamp): BuiltEntry[] {
+    const controls = this.#controls.splice(0, Math.ceil(this.#config.entriesPerStepMax / 2));
+    return controls.map((control) => buildEntry([], control, stamp(0)));
   }
 
   /**

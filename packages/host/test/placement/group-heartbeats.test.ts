@@ -44,7 +44,10 @@ describe('shard reports', () => {
     const { raft, store } = (await sim.waitForLeader()).replica;
     const notices = new GroupHeartbeats({ nowMs: () => 0, others: () => [], onLeader: () => 0 });
     for (const isSettled of [false, true]) {
-      notices.report({ group: 1, term: 1, raft, store, isSettled });
+      notices.report(
+        { group: 1, term: 1, raft, store, isSettled },
+        { sample: () => false, read: () => ({}) },
+      );
       expect(settledReport(notices.of(1), 1024, 0) !== undefined).toBe(isSettled);
     }
   });

@@ -2,8 +2,8 @@ import { Code, type ControlOp } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Driver, setOp } from '../../../store/test/support/driver.js';
-import { estimateBudgets, MemoryLoans } from '../../src/placement/memory-loans.js';
 import { planPlacement } from '../../src/placement/placement-plan.js';
+import { estimateBudgets } from '../../src/placement/shard-memory.js';
 import { finalBudget, SplitBudget, setBudget } from '../../src/placement/split-budget.js';
 import type { Replica } from '../../src/replica/replica.js';
 
@@ -31,18 +31,17 @@ describe('the final budget of a new shard', () => {
 
   it.each([
     ['follows the slots if both shards fit', 100, 300, 512],
-    ['is most of the free memory if the shard is large', 700, 100, 868],
-    ['is little more than it uses if the rest is large', 100, 700, 156],
-    ['follows the slots in an evenly filled cache', 520, 504, 512],
+    ['is most of the free memory if the shard is large', 700, 100, 846],
+    ['is little more than it uses if the rest is large', 100, 700, 179],
+    ['follows the data in an evenly filled cache', 520, 504, 520],
     ['follows the data in an unevenly filled cache', 800, 224, 800],
-    ['leaves the rest a quarter of its share of a full cache', 1020, 2, 896],
-    ['is a quarter of its share if the rest fills the cache', 2, 1020, 128],
+    ['evicts nothing for an almost empty rest', 1020, 2, 1022],
   ])('%s', (_, used, usedByRest, budget) => {
-    expect(finalBudget(1024, half(used), half(usedByRest), true)).toBe(budget);
+    expect(finalBudget(1024, half(used), half(usedByRest))).toBe(budget);
   });
 
   it('is one slot if an empty shard has lent all but one', () => {
-    expect(finalBudget(1, half(0), half(0), true)).toBe(1);
+    expect(finalBudget(1, half(0), half(0))).toBe(1);
   });
 
   it('lets the data of both shards fit whenever a few slots of memory are free', () => {
@@ -53,7 +52,7 @@ describe('the final budget of a new shard', () => {
     fc.assert(
       fc.property(demand, demand, fc.integer({ min: 4, max: 500 }), (part, rest, free) => {
         const pool = Math.ceil(part.used + rest.used) + free;
-        const budget = finalBudget(pool, part, rest, false);
+        const budget = finalBudget(pool, part, rest);
         return budget >= part.used && pool - budget >= rest.used;
       }),
     );
@@ -102,14 +101,14 @@ it('keeps the share of an overfull target whose split began before budgets exist
 
 it('releases a source that recovery has left with the partner of a finished split', () => {
   const driver = new Driver({}, { groupId: 1, groupCount: 3 });
-  const source = { ...leaderOf(driver), loanWait: {} };
-  const loans = new MemoryLoans(() => undefined);
+  const source = leaderOf(driver);
+  const budget = new SplitBudget();
   // Group 3 has no slots in the table, so this node may just not know of the split yet.
   driver.control(setBudget(400, 3, 1024));
-  loans.step(driver.machine, [source]);
+  budget.release(source, driver.machine.groups());
   expect(driver.machine.slots.state.grant?.partner).toBe(3);
   driver.control(setBudget(400, 2, 1024));
-  loans.step(driver.machine, [source]);
+  budget.release(source, driver.machine.groups());
   expect(driver.machine.slots.state.grant).toMatchObject({ slots: 400, partner: 0, pool: 0 });
 });
 

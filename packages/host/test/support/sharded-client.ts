@@ -29,7 +29,10 @@ export class ShardedClient {
         await this.#sim.time.run(10);
         response = await client.write(node, [op], { sequence: client.sequence });
       }
-      if (response.exceptions[0]?.code !== Code.WRONG_GROUP) return repliesOf(response)[0];
+      if (response.exceptions[0]?.code === Code.WRONG_GROUP) continue;
+      // A command that waits for memory has no reply, and is sent again.
+      const replies = repliesOf(response);
+      if (replies.length > 0) return replies[0];
     }
   }
 

@@ -13,7 +13,11 @@ export function encodeGroupState(state: GroupState): Uint8Array {
   const { slots, isMovingSlots: movingSlots, budgetSlots, usedSlots, revision, reshard } = state;
   const limits = { withinLimits, caughtUp, slots, movingSlots, budgetSlots, usedSlots };
   const message = { group, leader, configuration, ...revisions, ...limits, revision, reshard };
-  return Message.encode({ ...message, changingKeys: state.changingKeys }).finish();
+  return Message.encode({
+    ...message,
+    changingKeys: state.changingKeys,
+    demand: state.demand,
+  }).finish();
 }
 
 /** Throws a CodecError if the status is missing or malformed. */
@@ -39,6 +43,7 @@ export function decodeGroupState(bytes: Uint8Array | undefined): GroupState {
     revision: rest.revision,
     reshard: rest.reshard,
     changingKeys: rest.changingKeys,
+    demand: rest.demand,
   };
 }
 

@@ -96,7 +96,7 @@ const ENTRY_OVERHEAD_BYTES = 24;
 const MESSAGE_OVERHEAD_BYTES = 96;
 const TRACE_BYTES = TRACEPARENT_BYTES + 16;
 /** Upper bounds on the encoded size of a `GroupState`, a replica id and a `HeldIndex`. */
-const GROUP_STATE_BYTES = 64;
+const GROUP_STATE_BYTES = 104;
 const REPLICA_ID_BYTES = 8;
 const HELD_INDEX_BYTES = 20;
 

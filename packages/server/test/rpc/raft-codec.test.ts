@@ -142,6 +142,13 @@ const anyMessage: fc.Arbitrary<StreamMessage> = fc.oneof(
       usedSlots: fc.nat(2048),
       revision: fc.maxSafeNat(),
       reshard: fc.maxSafeNat(),
+      demand: fc.record({
+        pinnedSlots: fc.nat(0xffffffff),
+        wantedSlots: fc.nat(0xffffffff),
+        warmSlots: fc.nat(0xffffffff),
+        growthSlots: fc.nat(0xffffffff),
+        coldAgeMs: fc.maxSafeNat(),
+      }),
     }),
   }),
 );

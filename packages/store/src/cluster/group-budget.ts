@@ -31,9 +31,11 @@ export function splitBudget(
   }
   if (grant === undefined) return slotBudget(settings, groupCount, room);
   const { bytesMax, entriesMax } = slotBudget(settings, groupCount, grant.slots);
+  // Sessions do not move with the keys, so a grant never raises their limit. A shard that a plan
+  // leaves next to no memory may still have many clients.
+  const least = settings.shardBudgets === '' ? 0 : room / 4;
   return {
-    // Sessions do not move with the keys, so a grant never raises their limit.
-    ...slotBudget(settings, groupCount, Math.min(room, grant.slots)),
+    ...slotBudget(settings, groupCount, Math.min(room, Math.max(least, grant.slots))),
     bytesMax: bytesMax + grant.imported.bytes,
     entriesMax: entriesMax === 0 ? 0 : entriesMax + grant.imported.entries,
   };

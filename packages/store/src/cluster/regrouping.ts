@@ -15,6 +15,11 @@ const migrating: ControlResponse = {
   code: Code.ABORTED,
   message: 'cluster.key_groups cannot change during a split or merge: wait until it finishes',
 };
+/** A plan of budgets may have been proposed just before the migration's entry was applied. */
+const dividing: ControlResponse = {
+  code: Code.ABORTED,
+  message: 'a split or merge is dividing the budgets of its shards',
+};
 
 export function regroupingRejection(
   control: ControlOp,
@@ -26,7 +31,8 @@ export function regroupingRejection(
     return pending === '' ? undefined : changing;
   }
   if (control.kind !== 'changeSettings') return undefined;
-  const { keyGroups, nextKeyGroups } = changedSettings(before, control.changes);
+  const { keyGroups, nextKeyGroups, shardBudgets } = changedSettings(before, control.changes);
+  if (shardBudgets !== before.shardBudgets && groups.split !== undefined) return dividing;
   if (keyGroups === before.keyGroups && nextKeyGroups === pending) return undefined;
   if (groups.split !== undefined) return migrating;
   if (pending !== '' && nextKeyGroups !== '') return changing;

@@ -643,7 +643,7 @@ export class Engine {
     return this.tags.bytesOf(tags ?? this.tags.namesOf(old));
   }
 
-  private hasTtl(record: number): boolean {
+  hasTtl(record: number): boolean {
     return this.records.ttlIdOf(record) !== NONE;
   }
 

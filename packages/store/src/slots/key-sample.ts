@@ -9,18 +9,15 @@ const SAMPLES_MAX = 16_384;
 const GOLDEN_RATIO = 0.618_033_988_75;
 
 export function sampleKeys(engine: Engine, visit: SampleVisitor): void {
-  const { collections, databases, pages, records } = engine;
+  const { collections, databases, pages } = engine;
   const report = (record: number, keys: number, size: number): void => {
     const key = pages.peek(record);
     if (databases.isFlushed(record) || engine.isForeign?.(key)) return;
     visit(binaryOf(key.bytes, key.keyStart, key.keyEnd), keys, size);
   };
-  const step = Math.ceil(records.end / SAMPLES_MAX);
-  for (let at = 0; at < SAMPLES_MAX; at++) {
-    const record = 1 + Math.floor((at + ((at * GOLDEN_RATIO) % 1)) * step);
-    if (record >= records.end || !records.isLive(record)) continue;
-    report(record, step, step * (engine.bytesOf(record) - collections.bytesOf(record)));
-  }
+  sampleRecords(engine, SAMPLES_MAX, (record, keys) => {
+    report(record, keys, keys * (engine.bytesOf(record) - collections.bytesOf(record)));
+  });
   // One collection can be most of the data, so large ones are sampled by their size.
   const stepBytes = engine.capacity.treeBytes / SAMPLES_MAX;
   let passedBytes = 0;
@@ -30,4 +27,17 @@ export function sampleKeys(engine: Engine, visit: SampleVisitor): void {
     report(record, 0, passedBytes);
     passedBytes = 0;
   });
+}
+
+/** Visits up to `samplesMax` records, each with the number of keys that it stands for. */
+export function sampleRecords(
+  { records }: Engine,
+  samplesMax: number,
+  visit: (record: number, keys: number) => void,
+): void {
+  const step = Math.ceil(records.end / samplesMax);
+  for (let at = 0; at * step < records.end; at++) {
+    const record = 1 + Math.floor((at + ((at * GOLDEN_RATIO) % 1)) * step);
+    if (records.isLive(record)) visit(record, step);
+  }
 }

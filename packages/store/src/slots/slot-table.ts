@@ -15,6 +15,7 @@
 import {
   Code,
   type ControlOp,
+  decodeShardBudgets,
   initialSlots,
   type KeyPlace,
   packSlots,
@@ -147,6 +148,18 @@ export class SlotTable implements SlotsView {
     const imported = this.#state.grant?.imported ?? noUsage;
     const grant = slots === 0 ? undefined : { slots, imported, partner, pool };
     this.restore({ ...this.#state, grant });
+  }
+
+  /** Takes the budget of a new plan, if that lists this group. */
+  adoptBudget({ shardBudgets }: Settings): void {
+    const slots = decodeShardBudgets(shardBudgets).get(this.#own);
+    if (slots === undefined) return;
+    this.setBudget({
+      kind: 'setBudget',
+      slots: slots === this.#count ? 0 : slots,
+      partner: 0,
+      pool: 0,
+    });
   }
 
   /** Changes the group's grant, if it has one. */

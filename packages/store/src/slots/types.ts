@@ -47,7 +47,7 @@ export interface Usage {
 
 /**
  * A share of the cache limits that follows a group's data instead of its slots. See
- * docs/internals/sharding.md#memory-during-a-split.
+ * docs/internals/sharding.md#memory.
  */
 export interface Grant {
   /** The group gets the limits of a shard with this many slots. */

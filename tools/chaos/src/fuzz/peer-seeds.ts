@@ -134,6 +134,7 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
         usedSlots: 0,
         revision: 0,
         reshard: 0,
+        demand: { pinnedSlots: 1, wantedSlots: 0, warmSlots: 7, growthSlots: 1, coldAgeMs: 900 },
       },
     },
   };

@@ -249,7 +249,7 @@ function cordonedError(
 
 /**
  * Whether replicas are balanced across the uncordoned nodes. Every replica weighs 1 until the
- * cluster's first split or merge. From then on, every replica weighs its shard's memory budget,
+ * cluster's first split, merge or plan of budgets. From then on, every replica weighs its shard's memory budget,
  * which is the number of its slots unless it lends or borrows memory. A node's load is the total
  * weight of its replicas. The cluster is unbalanced if node A has a replica of a group that node B
  * lacks, and A's load exceeds B's by more than 9/8 of that replica's weight.
@@ -262,8 +262,9 @@ function isEven(
   if (replica === undefined) return true;
   const placed = replica.store.placement();
   const { later, moves, slots: owners } = replica.store.groups();
+  const { shardBudgets } = replica.store.settings();
   const weigh = (group: number): number => {
-    if (later.length === 0 && moves === undefined) return 1;
+    if (later.length === 0 && moves === undefined && shardBudgets === '') return 1;
     const slots = currentLeader(nodes, group)?.replicaOf(group)?.store.slots;
     return Math.max(1, slots?.state.grant?.slots ?? slots?.count ?? 0);
   };

@@ -125,7 +125,7 @@ export class ReferenceStore {
   /** What the import in progress has added to a group with a budget. It raises the limits. */
   #imported = { bytes: 0, entries: 0 };
   settingsRevision = 1;
-  /** Whether the key groups may change. That depends on placement, which the model lacks. */
+  /** Whether key groups and budgets may change. That depends on placement, which the model lacks. */
   mayRegroup = true;
   #prepared: SpanPrepare | undefined;
   #restartsLeases = false;
@@ -308,13 +308,21 @@ export class ReferenceStore {
    */
   #change({ changes, revision }: ChangeSettings): Code {
     const { group } = this.#genesis;
-    const regroups = (changes.keyGroups ?? changes.nextKeyGroups) !== undefined;
+    const regroups =
+      (changes.keyGroups ?? changes.nextKeyGroups ?? changes.shardBudgets) !== undefined;
     if (group === 0 && regroups && !this.mayRegroup) return Code.ABORTED;
     const isNew = group === 0 || revision > this.settingsRevision;
     const before = this.#settings;
     if (isNew) this.#settings = changedSettings(before, changes);
     if (group !== 0 && isNew) this.settingsRevision = revision;
     if (group === 0 && !isSame(before, this.#settings)) this.settingsRevision += 1;
+    const planned = this.#settings.shardBudgets
+      .split(' ')
+      .find((one) => one.startsWith(`${group}=`));
+    if (planned !== undefined && this.#settings.shardBudgets !== before.shardBudgets) {
+      const slots = Number(planned.split('=')[1]);
+      this.#setBudget(slots === this.slots.count() ? 0 : slots);
+    }
     this.slots.regroup(this.#settings, this.#cache.records);
     if (this.slots.count() > 0) {
       this.#cache.revision = Math.max(this.#cache.revision, this.#settings.revisionMin);

@@ -395,6 +395,8 @@ export interface CacheSettings {
   pipelineOrder?: PipelineOrder | undefined;
   /** The name of `pipelineOrder`. It is not enumerable, so copies and JSON lack it. */
   readonly pipelineOrderName?: PipelineOrderName | undefined;
+  /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
+  shardBudgets?: string | undefined;
 }
 
 /** StepProgress describes a step of starting a node, or of bringing a replica up to date. */
@@ -1048,6 +1050,8 @@ export interface SettingsChanges {
   pipelineOrder?: PipelineOrder | undefined;
   /** The name of `pipelineOrder`. It is not enumerable, so copies and JSON lack it. */
   readonly pipelineOrderName?: PipelineOrderName | undefined;
+  /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
+  shardBudgets?: string | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */

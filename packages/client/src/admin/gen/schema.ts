@@ -104,6 +104,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":52,"name":"keyUse","kind":"string","isOptional":true},
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
     {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
+    {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
   ],
   StepProgress: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -414,6 +415,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":52,"name":"keyUse","kind":"string","isOptional":true},
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
     {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
+    {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},

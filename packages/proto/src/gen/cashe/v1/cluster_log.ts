@@ -408,7 +408,11 @@ export interface CacheSettings {
     | number
     | undefined;
   /** Which of a Redis connection's pipelined commands keep their order across shards. */
-  pipelineOrder?: PipelineOrder | undefined;
+  pipelineOrder?:
+    | PipelineOrder
+    | undefined;
+  /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
+  shardBudgets?: string | undefined;
 }
 
 /** AccessGrant is a permission on all keys with a given prefix. */
@@ -584,7 +588,11 @@ export interface SettingsChanges {
     | number
     | undefined;
   /** Which of a Redis connection's pipelined commands keep their order across shards. */
-  pipelineOrder?: PipelineOrder | undefined;
+  pipelineOrder?:
+    | PipelineOrder
+    | undefined;
+  /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
+  shardBudgets?: string | undefined;
 }
 
 function createBaseCacheSettings(): CacheSettings {
@@ -611,6 +619,7 @@ function createBaseCacheSettings(): CacheSettings {
     keyUse: undefined,
     revisionMin: undefined,
     pipelineOrder: undefined,
+    shardBudgets: undefined,
   };
 }
 
@@ -681,6 +690,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.pipelineOrder !== undefined) {
       writer.uint32(560).int32(message.pipelineOrder);
+    }
+    if (message.shardBudgets !== undefined) {
+      writer.uint32(674).string(message.shardBudgets);
     }
     return writer;
   },
@@ -874,6 +886,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.pipelineOrder = reader.int32() as any;
             continue;
           }
+          case 84: {
+            if (tag !== 674) {
+              break;
+            }
+
+            message.shardBudgets = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -990,6 +1010,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.pipeline_order)
         ? pipelineOrderFromJSON(object.pipeline_order)
         : undefined,
+      shardBudgets: isSet(object.shardBudgets)
+        ? globalThis.String(object.shardBudgets)
+        : isSet(object.shard_budgets)
+        ? globalThis.String(object.shard_budgets)
+        : undefined,
     };
   },
 
@@ -1061,6 +1086,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.pipelineOrder !== undefined) {
       obj.pipelineOrder = pipelineOrderToJSON(message.pipelineOrder);
     }
+    if (message.shardBudgets !== undefined) {
+      obj.shardBudgets = message.shardBudgets;
+    }
     return obj;
   },
 
@@ -1091,6 +1119,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.keyUse = object.keyUse ?? undefined;
     message.revisionMin = object.revisionMin ?? undefined;
     message.pipelineOrder = object.pipelineOrder ?? undefined;
+    message.shardBudgets = object.shardBudgets ?? undefined;
     return message;
   },
 };
@@ -1567,6 +1596,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     keyUse: undefined,
     revisionMin: undefined,
     pipelineOrder: undefined,
+    shardBudgets: undefined,
   };
 }
 
@@ -1652,6 +1682,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.pipelineOrder !== undefined) {
       writer.uint32(560).int32(message.pipelineOrder);
+    }
+    if (message.shardBudgets !== undefined) {
+      writer.uint32(674).string(message.shardBudgets);
     }
     return writer;
   },
@@ -1885,6 +1918,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.pipelineOrder = reader.int32() as any;
             continue;
           }
+          case 84: {
+            if (tag !== 674) {
+              break;
+            }
+
+            message.shardBudgets = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2026,6 +2067,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.pipeline_order)
         ? pipelineOrderFromJSON(object.pipeline_order)
         : undefined,
+      shardBudgets: isSet(object.shardBudgets)
+        ? globalThis.String(object.shardBudgets)
+        : isSet(object.shard_budgets)
+        ? globalThis.String(object.shard_budgets)
+        : undefined,
     };
   },
 
@@ -2112,6 +2158,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.pipelineOrder !== undefined) {
       obj.pipelineOrder = pipelineOrderToJSON(message.pipelineOrder);
     }
+    if (message.shardBudgets !== undefined) {
+      obj.shardBudgets = message.shardBudgets;
+    }
     return obj;
   },
 
@@ -2147,6 +2196,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.keyUse = object.keyUse ?? undefined;
     message.revisionMin = object.revisionMin ?? undefined;
     message.pipelineOrder = object.pipelineOrder ?? undefined;
+    message.shardBudgets = object.shardBudgets ?? undefined;
     return message;
   },
 };

@@ -198,6 +198,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
     {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
+    {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
   ],
   StepProgress: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The group that the step is for; 0 also for a step of the whole node."},
@@ -508,6 +509,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
     {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
+    {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
   ],
   ChangeSettingsResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64"},

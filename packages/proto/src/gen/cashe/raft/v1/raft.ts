@@ -408,7 +408,11 @@ export type GroupState = {
   /** The shard's part of the cache limits, counted in slots. 0 if it follows the shard's slots. */
   budgetSlots: number;
   /** The stored keys to which CacheSettings.next_key_groups would give another slot. */
-  changingKeys?: number | undefined;
+  changingKeys?:
+    | number
+    | undefined;
+  /** Absent in the reports of releases before 0.6.0. */
+  demand?: MemoryDemand | undefined;
 } & ({
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   usedSlots: number;
@@ -421,6 +425,20 @@ export type GroupState = {
   [name: `revision${string}`]: number;
   [name: `reshard${string}`]: number;
 });
+
+/** MemoryDemand is a shard's input to the planning of budgets. Memory is counted in slots. */
+export interface MemoryDemand {
+  /** The data that cannot be evicted. */
+  pinnedSlots: number;
+  /** The budget that waiting or rejected writes need, or 0. */
+  wantedSlots: number;
+  /** The data without the cold keys, which eviction takes next. */
+  warmSlots: number;
+  /** What the latest writes have added, including what they evicted. */
+  growthSlots: number;
+  /** The time since any of the cold keys was used. */
+  coldAgeMs: number;
+}
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
 export interface RequestVoteRequest {
@@ -3590,6 +3608,7 @@ function createBaseGroupState(): GroupState {
     revision: 0,
     reshard: 0,
     changingKeys: undefined,
+    demand: undefined,
   };
 }
 
@@ -3640,6 +3659,9 @@ export const GroupState: MessageFns<GroupState> = {
     }
     if (message.changingKeys !== undefined) {
       writer.uint32(240).uint64(message.changingKeys);
+    }
+    if (message.demand !== undefined) {
+      MemoryDemand.encode(message.demand, writer.uint32(322).fork()).join();
     }
     return writer;
   },
@@ -3779,6 +3801,14 @@ export const GroupState: MessageFns<GroupState> = {
             message.changingKeys = longToNumber(reader.uint64());
             continue;
           }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.demand = MemoryDemand.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3839,6 +3869,7 @@ export const GroupState: MessageFns<GroupState> = {
         : isSet(object.changing_keys)
         ? globalThis.Number(object.changing_keys)
         : undefined,
+      demand: isSet(object.demand) ? MemoryDemand.fromJSON(object.demand) : undefined,
     };
   },
 
@@ -3886,6 +3917,9 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.changingKeys !== undefined) {
       obj.changingKeys = Math.round(message.changingKeys);
     }
+    if (message.demand !== undefined) {
+      obj.demand = MemoryDemand.toJSON(message.demand);
+    }
     return obj;
   },
 
@@ -3910,6 +3944,162 @@ export const GroupState: MessageFns<GroupState> = {
     message.revision = object.revision ?? 0;
     message.reshard = object.reshard ?? 0;
     message.changingKeys = object.changingKeys ?? undefined;
+    message.demand = (object.demand !== undefined && object.demand !== null)
+      ? MemoryDemand.fromPartial(object.demand)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseMemoryDemand(): MemoryDemand {
+  return { pinnedSlots: 0, wantedSlots: 0, warmSlots: 0, growthSlots: 0, coldAgeMs: 0 };
+}
+
+export const MemoryDemand: MessageFns<MemoryDemand> = {
+  encode(message: MemoryDemand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.pinnedSlots !== 0) {
+      writer.uint32(8).uint32(message.pinnedSlots);
+    }
+    if (message.wantedSlots !== 0) {
+      writer.uint32(16).uint32(message.wantedSlots);
+    }
+    if (message.warmSlots !== 0) {
+      writer.uint32(24).uint32(message.warmSlots);
+    }
+    if (message.growthSlots !== 0) {
+      writer.uint32(32).uint32(message.growthSlots);
+    }
+    if (message.coldAgeMs !== 0) {
+      writer.uint32(40).uint64(message.coldAgeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MemoryDemand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMemoryDemand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.pinnedSlots = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.wantedSlots = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.warmSlots = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.growthSlots = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.coldAgeMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): MemoryDemand {
+    return {
+      pinnedSlots: isSet(object.pinnedSlots)
+        ? globalThis.Number(object.pinnedSlots)
+        : isSet(object.pinned_slots)
+        ? globalThis.Number(object.pinned_slots)
+        : 0,
+      wantedSlots: isSet(object.wantedSlots)
+        ? globalThis.Number(object.wantedSlots)
+        : isSet(object.wanted_slots)
+        ? globalThis.Number(object.wanted_slots)
+        : 0,
+      warmSlots: isSet(object.warmSlots)
+        ? globalThis.Number(object.warmSlots)
+        : isSet(object.warm_slots)
+        ? globalThis.Number(object.warm_slots)
+        : 0,
+      growthSlots: isSet(object.growthSlots)
+        ? globalThis.Number(object.growthSlots)
+        : isSet(object.growth_slots)
+        ? globalThis.Number(object.growth_slots)
+        : 0,
+      coldAgeMs: isSet(object.coldAgeMs)
+        ? globalThis.Number(object.coldAgeMs)
+        : isSet(object.cold_age_ms)
+        ? globalThis.Number(object.cold_age_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: MemoryDemand): unknown {
+    const obj: any = {};
+    if (message.pinnedSlots !== 0) {
+      obj.pinnedSlots = Math.round(message.pinnedSlots);
+    }
+    if (message.wantedSlots !== 0) {
+      obj.wantedSlots = Math.round(message.wantedSlots);
+    }
+    if (message.warmSlots !== 0) {
+      obj.warmSlots = Math.round(message.warmSlots);
+    }
+    if (message.growthSlots !== 0) {
+      obj.growthSlots = Math.round(message.growthSlots);
+    }
+    if (message.coldAgeMs !== 0) {
+      obj.coldAgeMs = Math.round(message.coldAgeMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<MemoryDemand>): MemoryDemand {
+    return MemoryDemand.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MemoryDemand>): MemoryDemand {
+    const message = createBaseMemoryDemand();
+    message.pinnedSlots = object.pinnedSlots ?? 0;
+    message.wantedSlots = object.wantedSlots ?? 0;
+    message.warmSlots = object.warmSlots ?? 0;
+    message.growthSlots = object.growthSlots ?? 0;
+    message.coldAgeMs = object.coldAgeMs ?? 0;
     return message;
   },
 };

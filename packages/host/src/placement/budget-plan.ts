@@ -1,0 +1,141 @@
+/**
+ * Divides memory among shards. Data that cannot be evicted comes first, and the rest goes to the
+ * most recently used keys, so that all shards evict keys of about the same age. Amounts are counted
+ * in slots: the cache limits of a shard with that many slots. See
+ * docs/internals/sharding.md#memory.
+ */
+import type { MemoryDemand } from '../ports.js';
+
+export interface BudgetShard extends MemoryDemand {
+  /** The budget that follows from its slots. */
+  readonly share: number;
+  readonly budget: number;
+  readonly usedSlots: number;
+  /** The store lets a shard use this much, whatever its budget. */
+  readonly least: number;
+}
+
+/** The budgets of these shards, given by index, may add up to `slots`. */
+export interface Limit {
+  readonly shards: readonly number[];
+  readonly slots: number;
+}
+
+/** A shard gives up its cold keys only for keys that are younger by this factor. */
+const AGE_RATIO = 9 / 8;
+/** The least fraction by which a shard can grow before it needs another plan. */
+const STEP = 1 / 32;
+
+/**
+ * Returns the next budgets, or undefined if they stay. A budget falls at once, but rises only into
+ * memory that no shard on its nodes holds any more. A transfer therefore takes two plans.
+ */
+export function planBudgets(
+  shards: readonly BudgetShard[],
+  nodes: readonly Limit[],
+  totalSlots: number,
+): number[] | undefined {
+  const limits = [...nodes, { shards: [...shards.keys()], slots: totalSlots }];
+  const budgets = shards.map(({ budget }) => budget);
+  const targets = divideMemory(shards, limits);
+  const isDue =
+    !fits(budgets, limits.slice(-1)) || shards.some((one, at) => pays(one, targets[at]!));
+  const goals = isDue ? targets : fill(budgets, targets, limits);
+  const room = fill(shards.map(heldBy), goals, nodes);
+  const next = goals.map((goal, at) => Math.min(goal, room[at]!));
+  return next.some((budget, at) => budget !== budgets[at]) ? next : undefined;
+}
+
+/** Returns the budgets that the shards should end up with. */
+export function divideMemory(shards: readonly BudgetShard[], limits: readonly Limit[]): number[] {
+  const shares = shards.map(({ share }) => share);
+  if (shards.every((one) => needOf(one) <= one.share * (7 / 8)) && fits(shares, limits))
+    return shares;
+  let budgets = shards.map(() => 1);
+  const grant = (claim: (one: BudgetShard) => number): void => {
+    budgets = fill(budgets, shards.map(claim).map(Math.ceil), limits);
+  };
+  // No shard loses memory that it could not free.
+  grant(({ budget, least, pinnedSlots }) => Math.min(budget, Math.max(least, pinnedSlots)));
+  grant(({ pinnedSlots }) => pinnedSlots);
+  grant(({ wantedSlots }) => wantedSlots);
+  grant(({ pinnedSlots }) => pinnedSlots * (1 + STEP));
+  grant(({ warmSlots }) => warmSlots);
+  const growing = shards.filter(({ growthSlots }) => growthSlots > 0);
+  for (const next of growing.sort((a, b) => a.coldAgeMs - b.coldAgeMs)) {
+    grant((one) => (one.coldAgeMs <= next.coldAgeMs * AGE_RATIO ? keptBy(one) : 0));
+    grant((one) => (one === next ? Math.max(one.least, needOf(one)) : 0));
+  }
+  grant(({ usedSlots }) => usedSlots);
+  grant(({ least, share }) => Math.max(least, share * STEP));
+  grant((one) => Math.max(one.share, 2 * needOf(one)));
+  return budgets;
+}
+
+/** The memory that a shard may occupy until it has a lower budget and has evicted the excess. */
+export function heldBy({ budget, usedSlots }: BudgetShard): number {
+  return Math.max(budget, usedSlots);
+}
+
+/** What the shard will soon use if it need not evict. */
+function needOf({ growthSlots, usedSlots, wantedSlots }: BudgetShard): number {
+  const growth = growthSlots > 0 ? Math.max(growthSlots, usedSlots * STEP) : 0;
+  return Math.max(wantedSlots, usedSlots + growth);
+}
+
+/** Shards with keys of a similar age leave each other some free memory, or it would circulate. */
+function keptBy(one: BudgetShard): number {
+  const { budget, usedSlots } = one;
+  return Math.max(usedSlots, Math.min(budget, Math.max(needOf(one), usedSlots * (1 + STEP))));
+}
+
+/** Whether the shard's move to `target` is worth lowering budgets, which takes log entries. */
+function pays(one: BudgetShard, target: number): boolean {
+  const { budget, pinnedSlots, share, wantedSlots } = one;
+  const need = needOf(one);
+  // A shard returns borrowed memory once it needs much less.
+  if (target < budget)
+    return (
+      budget > share && target <= Math.max(share, budget * (3 / 4)) && need <= target * (3 / 4)
+    );
+  if (target > budget && Math.max(pinnedSlots, wantedSlots) > budget) return true;
+  return (
+    need > budget / 2 && target - budget > Math.max(budget - one.usedSlots, (budget * STEP) / 2)
+  );
+}
+
+/**
+ * Raises `levels` towards `wants`, each by the same fraction of what it lacks. A shard stops when
+ * one of its limits is reached, and the others go on.
+ */
+function fill(levels: readonly number[], wants: readonly number[], limits: readonly Limit[]) {
+  const next = [...levels];
+  const lacks = wants.map((want, at) => Math.max(0, want - levels[at]!));
+  while (lacks.some((lack) => lack > 0)) {
+    const parts = limits.map((limit) => {
+      const lack = sumOf(lacks, limit);
+      return lack === 0 ? 1 : Math.max(0, limit.slots - sumOf(next, limit)) / lack;
+    });
+    const part = Math.min(1, ...parts);
+    lacks.forEach((lack, at) => {
+      next[at]! += lack * part;
+      lacks[at] = lack * (1 - part);
+    });
+    for (const at of limits[parts.indexOf(part)]?.shards ?? []) lacks[at] = 0;
+  }
+  const whole = next.map((level) => Math.floor(level + 1e-6));
+  for (const at of whole.keys()) {
+    if (whole[at]! >= wants[at]!) continue;
+    const own = limits.filter(({ shards }) => shards.includes(at));
+    if (own.every((limit) => sumOf(whole, limit) < limit.slots)) whole[at]! += 1;
+  }
+  return whole;
+}
+
+function fits(budgets: readonly number[], limits: readonly Limit[]): boolean {
+  return limits.every((limit) => sumOf(budgets, limit) <= limit.slots);
+}
+
+function sumOf(amounts: readonly number[], { shards }: Limit): number {
+  return shards.reduce((sum, at) => sum + amounts[at]!, 0);
+}

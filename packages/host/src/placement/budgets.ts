@@ -1,0 +1,212 @@
+/**
+ * Runs budget-plan.ts on the meta group's leader. A plan is a change of settings, so it reaches each
+ * shard together with the `cluster.slots_per_node` that it counts in, and the settings revision in a
+ * shard's report acknowledges it. See docs/internals/sharding.md#memory.
+ */
+import {
+  decodeShardBudgets,
+  encodeShardBudgets,
+  type SettingsChanges,
+  SLOT_COUNT,
+} from '@cashe/codec';
+import { shardsOf } from '@cashe/store';
+import type { Clock, Logger } from '../ports.js';
+import { type BudgetShard, heldBy, planBudgets } from './budget-plan.js';
+import {
+  canPlan,
+  leastBudget,
+  type Meta,
+  nodeBudget,
+  type Reports,
+  shardsByNode,
+} from './shard-memory.js';
+
+interface BudgetParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly reported: Reports;
+}
+
+interface KnownShard extends BudgetShard {
+  readonly group: number;
+  /** The settings revision of its report. */
+  readonly revision: number;
+  /** Its budget once it has the latest plan. `budget` is the higher of the two. */
+  readonly planned: number;
+  /** The `cluster.slots_per_node` that the amounts count in. */
+  readonly perNode: number;
+}
+
+/** After this time, a shard that has not acknowledged a plan keeps its memory, and the rest go on. */
+const ACKNOWLEDGE_MS_MAX = 1_000;
+/** Plans and replica moves wait for each other at most this long. */
+const PLACEMENT_WAIT_MS_MAX = 5_000;
+/** There are no plans during a migration. One that moves no slot for this long may be stuck. */
+const MIGRATION_WAIT_MS_MAX = 60_000;
+
+export class Budgets {
+  readonly #parts: BudgetParts;
+  /** Each shard's last report that had the latest settings. */
+  readonly #known: Map<number, KnownShard> = new Map();
+  #plannedAtMs = Number.NEGATIVE_INFINITY;
+  #waiting = { stage: '', sinceMs: 0 };
+
+  constructor(parts: BudgetParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether budgets have just changed, so that the reported ones may be half way to their goal. */
+  get areChanging(): boolean {
+    return this.#parts.clock.nowMs() - this.#plannedAtMs < ACKNOWLEDGE_MS_MAX;
+  }
+
+  /** Called while another node may plan. */
+  forget(): void {
+    this.#known.clear();
+  }
+
+  /**
+   * Returns the next plan, or whether the next step of the placement must wait. That step, if there
+   * is one, leaves `cluster.slots_per_node` at `perNode`. `isBalanced` means that none will follow.
+   */
+  next(
+    meta: Meta,
+    perNode: number | undefined,
+    isBalanced: boolean,
+  ): SettingsChanges | 'wait' | 'go' {
+    const { clock, log, reported } = this.#parts;
+    const { split } = meta.groups();
+    const stage = `${perNode !== undefined} ${split && reported(split.group)?.slots}`;
+    if (stage !== this.#waiting.stage) this.#waiting = { stage, sinceMs: clock.nowMs() };
+    const waitedMs = perNode === undefined ? 0 : clock.nowMs() - this.#waiting.sinceMs;
+    const isLate = waitedMs > (split === undefined ? PLACEMENT_WAIT_MS_MAX : MIGRATION_WAIT_MS_MAX);
+    const shards = this.#observe(meta);
+    const isCurrent =
+      shards?.every(({ revision }) => revision === meta.settingsRevision()) === true;
+    if (shards !== undefined && !isCurrent && this.areChanging) return 'wait';
+    const now = nodeBudget(meta);
+    if (perNode === undefined || perNode <= now) {
+      const plan = shards && !isLate && this.#plan(meta, shards, now);
+      if (plan) return plan;
+      // An unacknowledged budget may be higher than the placement planner assumes.
+      if (perNode !== undefined)
+        return perNode < now && canPlan(meta) && !isCurrent ? 'wait' : 'go';
+      return (isBalanced && isCurrent && this.#planUnevenNodes(meta, shards)) || 'go';
+    }
+    // All limits are about to fall by the same factor.
+    const overfull = shardsOf(meta.groups())
+      .flatMap(({ group }) => reported(group) ?? [])
+      .filter(
+        ({ budgetSlots, slots, usedSlots }) => usedSlots * perNode > (budgetSlots || slots) * now,
+      );
+    if (overfull.length === 0) return 'go';
+    const isLeaving = meta.nodes().some(({ leaving }) => leaving);
+    if (!isCurrent && canPlan(meta) && !isLate && (isLeaving || split === undefined)) return 'wait';
+    const plan = isCurrent ? this.#plan(meta, shards, perNode) : undefined;
+    const planned = decodeShardBudgets(plan?.shardBudgets ?? '');
+    const groups = overfull
+      .filter(({ group, usedSlots }) => (usedSlots - 1) * perNode > (planned.get(group) ?? 0) * now)
+      .map(({ group }) => group);
+    if (isLeaving && groups.length > 0)
+      log.warn('the data does not fit the remaining nodes', { groups });
+    return plan ?? 'go';
+  }
+
+  /** Undefined unless budgets can be planned, and every shard's memory is known. */
+  #observe(meta: Meta): KnownShard[] | undefined {
+    if (!canPlan(meta) || meta.groups().split !== undefined) return void this.forget();
+    const perNode = nodeBudget(meta);
+    const least = leastBudget(meta.settings(), perNode);
+    const shards = shardsOf(meta.groups()).map(({ end, first, group }) => {
+      const report = this.#parts.reported(group);
+      const share = end - first;
+      const isIdle = report?.slots === share && !report.isMovingSlots;
+      if (isIdle && report.demand && report.settingsRevision === meta.settingsRevision()) {
+        const { budgetSlots, demand, settingsRevision: revision, usedSlots } = report;
+        const budget = budgetSlots || share;
+        this.#known.set(group, {
+          ...demand,
+          budget,
+          group,
+          least,
+          perNode,
+          planned: budget,
+          revision,
+          share,
+          usedSlots,
+        });
+      }
+      return this.#known.get(group);
+    });
+    return shards.every((one) => one !== undefined) ? shards : undefined;
+  }
+
+  /**
+   * Budgets add up to at most all slots, which leaves the emptier nodes partly unused. A full
+   * cluster reaches that memory by counting in the slots of an average node.
+   */
+  #planUnevenNodes(meta: Meta, shards: readonly KnownShard[]): SettingsChanges | undefined {
+    const nodes = shardsByNode(meta);
+    const loads = nodes
+      .flat()
+      .map((group) => shards.find((one) => one.group === group)?.budget ?? 0);
+    const average = Math.ceil(loads.reduce((sum, load) => sum + load, 0) / nodes.length);
+    const isFull = shards.some(
+      (one) => Math.max(one.usedSlots + one.growthSlots, one.wantedSlots) > one.budget,
+    );
+    const isAssigned = shards.reduce((sum, { budget }) => sum + budget, 0) === SLOT_COUNT;
+    if (!isFull || !isAssigned || average > nodeBudget(meta) * (31 / 32)) return undefined;
+    return this.#plan(meta, shards, average);
+  }
+
+  #plan(meta: Meta, known: readonly KnownShard[], perNode: number): SettingsChanges | undefined {
+    const revision = meta.settingsRevision();
+    const live = known.filter((one) => one.revision === revision);
+    const silent = known.filter((one) => one.revision !== revision);
+    const budgets = new Map(silent.map(({ group, planned }) => [group, planned]));
+    const leftBy = (others: readonly KnownShard[], slots: number): number =>
+      others.reduce(
+        (left, one) => left - Math.ceil(heldBy(one) * Math.max(1, perNode / one.perNode)),
+        slots,
+      );
+    const nodes = shardsByNode(meta).map((groups) => ({
+      shards: [...live.keys()].filter((at) => groups.includes(live[at]!.group)),
+      slots: leftBy(
+        silent.filter(({ group }) => groups.includes(group)),
+        perNode,
+      ),
+    }));
+    const factor = perNode / nodeBudget(meta);
+    const shards = live.map((one) => scaled(one, factor));
+    const unchanged = factor > 1 ? shards.map(({ budget }) => budget) : undefined;
+    const next = planBudgets(shards, nodes, leftBy(silent, SLOT_COUNT)) ?? unchanged;
+    if (next === undefined) return undefined;
+    for (const [at, one] of shards.entries()) {
+      const planned = next[at]!;
+      budgets.set(one.group, planned);
+      this.#known.set(one.group, {
+        ...one,
+        budget: Math.max(one.budget, planned),
+        perNode,
+        planned,
+      });
+    }
+    this.#plannedAtMs = this.#parts.clock.nowMs();
+    return { slotsPerNode: perNode, shardBudgets: encodeShardBudgets(revision, budgets) };
+  }
+}
+
+/** Counts the same memory in slots that are smaller by `factor`. */
+function scaled(one: KnownShard, factor: number): KnownShard {
+  const up = (slots: number): number => Math.ceil(slots * factor);
+  return {
+    ...one,
+    budget: Math.max(1, Math.floor(one.budget * factor)),
+    least: up(one.least),
+    usedSlots: up(one.usedSlots),
+    pinnedSlots: up(one.pinnedSlots),
+    wantedSlots: up(one.wantedSlots),
+    warmSlots: up(one.warmSlots),
+    growthSlots: up(one.growthSlots),
+  };
+}

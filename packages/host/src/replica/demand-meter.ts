@@ -1,0 +1,61 @@
+/** Measures a shard's demand for memory on its leader. See docs/internals/sharding.md#memory. */
+import type { ReplicaView } from '../context/replica-context.js';
+import type { MemoryDemand } from '../ports.js';
+import type { LoanWait } from './loan-wait.js';
+
+/** Growth is measured over this time, which is longer than a transfer of memory takes. */
+const WINDOW_MS = 1_500;
+/** A shard that grows by this fraction of its size in that time is reported more often. */
+const FAST_GROWTH = 1 / 16;
+
+export class DemandMeter {
+  readonly #replica: ReplicaView;
+  readonly #loanWait: LoanWait;
+  #steps: { readonly atMs: number; readonly slots: number }[] = [];
+  #last = { atMs: 0, used: 0, evictions: 0, limits: {} };
+
+  constructor(replica: ReplicaView, loanWait: LoanWait) {
+    this.#replica = replica;
+    this.#loanWait = loanWait;
+  }
+
+  /** Called several times a second. Returns true if the demand is changing quickly. */
+  sample(nowMs: number): boolean {
+    const { store } = this.#replica;
+    const { entries, evictions } = store.stats();
+    const used = store.slotsNeeded();
+    const last = this.#last;
+    // Migrations and lowered limits add and evict keys too, but no client asked for that.
+    const limits = store.isWithinLimits() ? store.slots.state : {};
+    this.#last = { atMs: nowMs, used, evictions, limits };
+    this.#steps = this.#steps.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
+    if (limits === last.limits && nowMs - last.atMs < WINDOW_MS) {
+      const evicted = ((evictions - last.evictions) * used) / Math.max(1, entries);
+      this.#steps.push({ atMs: nowMs, slots: used - last.used + evicted });
+    }
+    const { useful, wanted } = this.#loanWait.demand(store, nowMs);
+    return wanted + useful > 0 || this.#growth > Math.max(1, used * FAST_GROWTH);
+  }
+
+  read(nowMs: number): MemoryDemand {
+    const { clusterClock, store } = this.#replica;
+    const { useful, wanted } = this.#loanWait.demand(store, nowMs);
+    const { ageMs, warmSlots } = store.coldKeys(clusterClock.stamp(nowMs));
+    return {
+      pinnedSlots: whole(store.slotsPinned()),
+      wantedSlots: whole(wanted),
+      warmSlots: whole(warmSlots),
+      growthSlots: whole(Math.max(this.#growth, useful - store.slotsNeeded())),
+      coldAgeMs: Math.max(0, Math.ceil(ageMs)),
+    };
+  }
+
+  get #growth(): number {
+    return this.#steps.reduce((sum, { slots }) => sum + slots, 0);
+  }
+}
+
+/** Rounds up to what a report's field can hold. */
+function whole(slots: number): number {
+  return Math.max(0, Math.min(Math.ceil(slots - 1e-6), 0xffff_ffff));
+}

@@ -1,0 +1,105 @@
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { divideMemory, heldBy, planBudgets } from '../../src/placement/budget-plan.js';
+
+const idle = { coldAgeMs: 0, growthSlots: 0, least: 1, pinnedSlots: 0, wantedSlots: 0 };
+
+/** A shard whose keys can be evicted, and an eighth of which are cold. */
+function cache(usedSlots, more = {}) {
+  const warmSlots = Math.ceil((usedSlots * 7) / 8);
+  return { ...idle, share: 512, budget: 512, usedSlots, warmSlots, ...more };
+}
+const queue = (slots, more = {}) => cache(slots, { pinnedSlots: slots, warmSlots: slots, ...more });
+const oneNode = [{ shards: [0, 1], slots: 1024 }];
+const plan = (...shards) => planBudgets(shards, oneNode, 1024);
+const sumOf = (amounts, shards) => shards.reduce((sum, at) => sum + amounts[at], 0);
+
+describe('the planner of budgets', () => {
+  it.each([
+    ['shards with room', cache(400, { growthSlots: 10 }), cache(0)],
+    ['a full cache without writes', cache(512, { coldAgeMs: 10 }), cache(512, { coldAgeMs: 9000 })],
+    [
+      'shards that evict keys of a similar age',
+      cache(512, { coldAgeMs: 1000, growthSlots: 50 }),
+      cache(512, { coldAgeMs: 1100, growthSlots: 50 }),
+    ],
+    [
+      'a full cluster whose consumers use their reserve',
+      queue(530, { wantedSlots: 540 }),
+      queue(512),
+    ],
+  ])('leaves the budgets of %s', (_, one, other) => {
+    expect(plan(one, other)).toBeUndefined();
+  });
+
+  it('moves memory from old keys to young ones, and lowers before it raises', () => {
+    const young = cache(512, { coldAgeMs: 1000, growthSlots: 200 });
+    const old = cache(512, { coldAgeMs: 5000, growthSlots: 10 });
+    expect(plan(young, old)).toEqual([512, 448]);
+    expect(plan(young, { ...old, budget: 448, usedSlots: 500, warmSlots: 448 })).toEqual([
+      524, 448,
+    ]);
+    expect(plan(young, { ...old, budget: 448, usedSlots: 448, warmSlots: 448 })).toEqual([
+      576, 448,
+    ]);
+  });
+
+  it('puts a waiting write that cannot evict before the hottest keys', () => {
+    const shards = [queue(500, { wantedSlots: 900 }), cache(512, { growthSlots: 100 })];
+    expect(divideMemory(shards, oneNode)).toEqual([900, 124]);
+  });
+
+  it('takes memory only from shards on the same nodes', () => {
+    const shards = [queue(250, { wantedSlots: 2000 }), cache(256), cache(256), cache(256)];
+    const nodes = [
+      [0, 1],
+      [2, 3],
+    ].map((shards) => ({ shards, slots: 512 }));
+    const even = shards.map((one) => ({ ...one, share: 256, budget: 256 }));
+    expect(divideMemory(even, nodes)).toEqual([511, 1, 256, 256]);
+  });
+
+  it('returns borrowed memory that is no longer used', () => {
+    expect(plan(queue(700, { budget: 900 }), cache(10, { budget: 124 }))).toBeUndefined();
+    expect(plan(queue(100, { budget: 900 }), cache(10, { budget: 124 }))).toEqual([512, 124]);
+  });
+
+  const anyShard = fc
+    .record({
+      budget: fc.integer({ min: 1, max: 170 }),
+      usedSlots: fc.nat(200),
+      pinnedSlots: fc.nat(200),
+      wantedSlots: fc.constantFrom(0, 0, 150, 900),
+      growthSlots: fc.constantFrom(0, 1, 80),
+      coldAgeMs: fc.nat(5000),
+    })
+    .map((one) => {
+      const pinnedSlots = Math.min(one.pinnedSlots, one.usedSlots);
+      return cache(one.usedSlots, { ...one, pinnedSlots, share: 170 });
+    });
+  const anyCluster = fc.record({
+    shards: fc.array(anyShard, { minLength: 6, maxLength: 6 }),
+    placement: fc.array(fc.subarray([0, 1, 2, 3, 4, 5]), { minLength: 1, maxLength: 6 }),
+  });
+
+  it('overbooks no node, whichever shards have the plan, and keeps what cannot be evicted', () => {
+    fc.assert(
+      fc.property(anyCluster, ({ placement, shards }) => {
+        const budgets = shards.map(({ budget }) => budget);
+        const slots = Math.max(...placement.map((node) => sumOf(budgets, node)));
+        const nodes = placement.map((node) => ({ shards: node, slots }));
+        const next = planBudgets(shards, nodes, 1024) ?? budgets;
+        const before = shards.map(heldBy);
+        const worst = before.map((held, at) => Math.max(held, next[at]));
+        for (const node of placement) {
+          expect(sumOf(next, node)).toBeLessThanOrEqual(slots);
+          expect(sumOf(worst, node)).toBeLessThanOrEqual(Math.max(slots, sumOf(before, node)));
+        }
+        expect(sumOf(next, [...next.keys()])).toBeLessThanOrEqual(1024);
+        for (const [at, { budget, pinnedSlots }] of shards.entries()) {
+          expect(next[at]).toBeGreaterThanOrEqual(Math.max(1, Math.min(budget, pinnedSlots)));
+        }
+      }),
+    );
+  });
+});
