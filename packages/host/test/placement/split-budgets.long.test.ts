@@ -118,14 +118,16 @@ describe('a split under lru', () => {
     expect(evictions()).toBe(0);
   });
 
-  it('divides a full cache by slots if its keys are spread evenly', async () => {
-    const { budgets, client, splitInto } = await start({ entriesMax: 4000 });
+  it('divides a full cache by its data, rather than by its slots', async () => {
+    const { budgets, client, evictions, splitInto } = await start({ entriesMax: 4000 });
     for (let first = 0; first < 5000; first += 500) {
       const keys = Array.from({ length: 500 }, (_, at) => `key${first + at}`);
       await client.run(`MSET ${keys.join(' 1 ')} 1`);
     }
     await splitInto(2);
-    expect(budgets()).toEqual([0, 512, 512]);
+    expect(budgets()).toEqual([0, 529, 495]);
+    // Budgets are whole slots, and a slot has room for four keys.
+    expect(evictions()).toBeLessThanOrEqual(1000 + 4);
   });
 
   it('lends memory through later splits, until the collection is deleted', async () => {
