@@ -172,6 +172,7 @@ export {
   LibraryTable,
   NO_LIBRARIES,
 } from './commands/libraries.js';
+export { REDIS_SLOT_COUNT, redisSlotOf } from './commands/redis-slot.js';
 export {
   decodeReply,
   encodeReply,

@@ -4,6 +4,7 @@ import { runSubcommand } from './common/command-line.js';
 await runSubcommand(process.argv.slice(2), () => import('./throughput/main.js'), {
   redis: () => import('./port/main.js'),
   long: () => import('./long/main.js'),
+  follow: () => import('./follow/main.js'),
   transactions: () => import('./transactions/main.js'),
   memory: () => import('./memory/main.js'),
   limit: () => import('./limit/main.js'),

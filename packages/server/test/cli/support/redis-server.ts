@@ -4,12 +4,15 @@ import { once } from 'node:events';
 import { delimiter, join } from 'node:path';
 
 /** Finds Redis 8 on the PATH, also after the older release that a distribution has installed. */
-export function redis8(): string {
+export const redis8 = (): string => serverOf('redis-server', 'Redis server v=8.');
+export const valkey9 = (): string => serverOf('valkey-server', 'Valkey server v=9.');
+
+function serverOf(program: string, version: string): string {
   const found = (process.env['PATH'] ?? '')
     .split(delimiter)
-    .map((directory) => join(directory, 'redis-server'))
-    .find((path) => `${spawnSync(path, ['--version']).stdout}`.startsWith('Redis server v=8.'));
-  if (found === undefined) throw new Error('no redis-server of Redis 8 is on the PATH');
+    .map((directory) => join(directory, program))
+    .find((path) => `${spawnSync(path, ['--version']).stdout}`.startsWith(version));
+  if (found === undefined) throw new Error(`no ${program} on the PATH reports ${version}`);
   return found;
 }
 
@@ -30,7 +33,7 @@ export async function startRedis(
       if (log.includes('Ready to accept connections')) resolve(undefined);
     });
   });
-  return async () => {
-    if (server.kill()) await once(server, 'close');
+  return async (signal = 'SIGTERM') => {
+    if (server.kill(signal)) await once(server, 'close');
   };
 }

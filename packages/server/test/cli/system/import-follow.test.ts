@@ -1,74 +1,8 @@
 // Runs `cashe import --follow` as a process, while a real redis-server is being written to.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { freePorts, waitUntil } from '@cashe/bench';
-import { connect } from '@cashe/client';
-import { unitOf } from '@cashe/codec';
-import { RedisSource } from '../../../src/cli/commands/import/redis-source.js';
-import { parseRedisUrl } from '../../../src/cli/commands/import/redis-url.js';
-import { RestNodes } from '../../frontends/rest/support/rest-nodes.js';
-import { redis8, startRedis } from '../support/redis-server.js';
+import { migration, until } from '../support/migration.js';
+import { redis8 } from '../support/redis-server.js';
 
-const nodes = new RestNodes();
-const directory = mkdtempSync(join(tmpdir(), 'cashe-follow-'));
-const cleanups = [];
-let [cashe, endpoint] = [];
-
-const inCashe = (args, database = 0) => cashe.commands.runUnit(unitOf(args), { database });
-const until = (what, check) => waitUntil(what, 60_000, async () => (await check()) || undefined);
-
-async function source(options = {}, command = undefined) {
-  const [port, busPort] = await freePorts(2);
-  const own = { port, 'repl-diskless-sync-delay': 0, dbfilename: `${port}.rdb` };
-  const bus = options['cluster-enabled'] && {
-    'cluster-port': busPort,
-    'cluster-config-file': `${port}.conf`,
-  };
-  cleanups.push(await startRedis(directory, { ...own, ...bus, ...options }, command));
-  const url = `redis://127.0.0.1:${port}`;
-  const redis = await RedisSource.open(parseRedisUrl(url), 60_000);
-  cleanups.push(() => redis.close());
-  return { redis, url, port, busPort };
-}
-
-function follow(url) {
-  const args = [join(__dirname, '../../../bin/cashe.mjs'), 'import', '--follow', url];
-  const child = spawn(process.execPath, [...args, `--endpoint=${endpoint}`]);
-  let text = '';
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on('data', (chunk) => {
-      text += chunk;
-    });
-  }
-  const ended = once(child, 'close').then(([code]) => ({ code, text }));
-  const stop = (signal) => {
-    child.kill(signal);
-    return ended;
-  };
-  cleanups.push(() => stop('SIGKILL'));
-  return {
-    ended,
-    stop,
-    printed: (pattern) => until(`it prints ${pattern}`, () => pattern.test(text)),
-  };
-}
-
-beforeAll(async () => {
-  endpoint = (await nodes.one()).clientAddress;
-  cashe = await connect({ endpoints: [endpoint], timeoutMs: 60_000 });
-});
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-  await inCashe(['FLUSHALL']);
-});
-afterAll(async () => {
-  await cashe?.close();
-  await nodes.stopAll();
-  rmSync(directory, { recursive: true });
-});
+const { inCashe, hasValue, source, follow } = migration();
 
 it.each(['yes', 'no'])(
   'follows through broken connections, with diskless sync %s',
@@ -146,6 +80,9 @@ it('follows every primary of a cluster, and reports the keys that it cannot hold
   await following.printed(/following: lag/);
   await Promise.all([first.redis.call('SET', '{b}old', '1'), second.redis.call('SET', 'a', '2')]);
   await until('both are copied', async () => (await inCashe(['DBSIZE'])) === 2);
+  // Each key is read from its own primary at once.
+  for (const { redis } of members)
+    expect(await redis.call('INFO', 'errorstats')).not.toContain('MOVED');
   await first.redis.call('FLUSHALL');
   await first.redis.call('SET', 'b', '1');
   await first.redis.call('SET', '{b}'.padEnd(20_000), 'v');
@@ -227,7 +164,7 @@ it.each([
       );
     }
   };
-  const following = follow(url);
+  const following = follow(url, '--verify');
   await following.printed(/following: lag/);
   await rounds(3);
   await redis.call('CONFIG', 'RESETSTAT');
@@ -253,16 +190,129 @@ it.each([
   expect((await inCashe(fieldTtl))[0]).toBeCloseTo(expected, -3);
 });
 
-it('fails if the source has lost writes or forbids replication', async () => {
-  const { redis, url } = await source({ 'repl-backlog-size': '16kb' });
-  const failure = (code, part) => ({ code, text: expect.stringContaining(part) });
-  const overtaken = follow(url);
-  await overtaken.printed(/following: lag/);
-  const overflow = Array.from({ length: 50 }, () => ['SET', 'k', 'x'.repeat(10_000)]);
-  const writes = [['MULTI'], ['CLIENT', 'KILL', 'TYPE', 'replica'], ...overflow, ['EXEC']];
-  await Promise.all(writes.map((args) => redis.call(...args)));
-  expect(await overtaken.ended).toEqual(failure(3, 'repl-backlog-size'));
+it('copies only the new entries of small streams, from their first change', async () => {
+  const { redis, url } = await source();
+  const add = (count) =>
+    redis.call('EVAL', `for n = 1, ${count} do redis.call('XADD', n % 10, '*', 'n', n) end`, '0');
+  await add(200);
+  const following = follow(url);
+  await following.says(/^in sync/);
+  await redis.call('CONFIG', 'RESETSTAT');
+  await add(10);
+  await until('it is copied', async () => (await inCashe(['XLEN', '0'])) === 21);
+  await following.printed(/in sync.*following: lag.*in sync/s);
+  expect(await redis.call('INFO', 'commandstats')).not.toMatch(/dump|xrange/);
+});
 
+it('copies everything again after a gap in the stream, and deletes what the gap hid', async () => {
+  const { redis, url } = await source({ 'repl-backlog-size': '16kb' });
+  await redis.call('MSET', 'gone', '1', 'kept', '2');
+  const following = follow(url);
+  await following.printed(/following: lag/);
+  const overflow = Array.from({ length: 50 }, () => ['SET', 'k', 'x'.repeat(10_000)]);
+  const hidden = [['CLIENT', 'KILL', 'TYPE', 'replica'], ['DEL', 'gone'], ...overflow];
+  await Promise.all([['MULTI'], ...hidden, ['EXEC']].map((args) => redis.call(...args)));
+  expect(await following.stop('SIGINT')).toMatchObject({ code: 0 });
+  expect(await redis.call('INFO', 'stats')).toContain('sync_full:2');
+  expect((await inCashe(['KEYS', '*'])).sort()).toEqual(['k', 'kept']);
+});
+
+it('fails if the source forbids replication', async () => {
+  const { redis, url } = await source();
   await redis.call('ACL', 'SETUSER', 'default', '-psync');
-  expect(await follow(url).ended).toEqual(failure(5, 'import without --follow'));
+  const text = expect.stringContaining('import without --follow');
+  expect(await follow(url).ended).toEqual({ code: 5, text });
+});
+
+it('waits for a busy source, before and after the first copy', async () => {
+  const { redis, url, connection } = await source({ 'busy-reply-threshold': 10 });
+  const other = await connection();
+  const block = () => redis.call('EVAL', 'while true do end', '0').catch(() => undefined);
+  await redis.call('SET', 'a', 'old');
+  void block();
+  const following = follow(url);
+  await following.says(/^waiting: .* replied BUSY/);
+  await other.call('SCRIPT', 'KILL');
+  await following.says(/^in sync/);
+  void block();
+  await following.says(/^out of sync: .* replied BUSY/);
+  await other.call('SCRIPT', 'KILL');
+  await redis.call('SET', 'a', 'new');
+  expect(await following.stop('SIGINT')).toMatchObject({ code: 0 });
+  expect(await inCashe(['GET', 'a'])).toBe('new');
+});
+
+it('does not hold up the shutdown of its source', async () => {
+  const { url, stop } = await source({ 'shutdown-timeout': 1_000_000 });
+  await follow(url).says(/^in sync/);
+  let hasEnded = false;
+  void stop('SIGTERM').then(() => {
+    hasEnded = true;
+  });
+  expect(await until('Redis has ended', () => hasEnded)).toBe(true);
+});
+
+it('follows a restart, but keeps the keys if the source comes back without any', async () => {
+  const { redis, url, port, stop } = await source();
+  await redis.call('MSET', 'a', 'saved', 'b', 'saved');
+  await redis.call('SAVE');
+  await redis.call('MSET', 'a', 'lost', 'c', 'lost');
+  const following = follow(url);
+  await following.printed(/following: lag/);
+  await stop('SIGKILL');
+  const restarted = await source({ port });
+  await hasValue('c', null);
+  await following.says(/^in sync/);
+  await restarted.stop('SIGKILL');
+  await source({ port, dbfilename: 'none.rdb' });
+  const text = expect.stringContaining('has restarted without keys');
+  expect(await following.ended).toEqual({ code: 5, text });
+  expect(await inCashe(['MGET', 'a', 'b'])).toEqual(['saved', 'saved']);
+});
+
+it('deletes on a rerun what the source has lost, and other keys only with --prune', async () => {
+  const { redis, url } = await source();
+  const library = "#!lua name=old\nredis.register_function('old', function() return 1 end)";
+  await inCashe(['SET', 'own', '1']);
+  await redis.call('MSET', 'gone', '1', 'kept', '2');
+  await redis.call('FUNCTION', 'LOAD', library);
+  const run = async (signal, ...flags) => {
+    const following = follow(url, ...flags);
+    await following.printed(/following: lag/);
+    return { ...(await following.stop(signal)), keys: (await inCashe(['KEYS', '*'])).sort() };
+  };
+  await run('SIGKILL');
+  await Promise.all([redis.call('DEL', 'gone'), redis.call('FUNCTION', 'FLUSH')]);
+  const text = expect.stringContaining('1 keys are only in Cashe');
+  expect(await run('SIGINT')).toEqual({ code: 0, text, keys: ['kept', 'own'] });
+  expect(await inCashe(['FUNCTION', 'LIST'])).toEqual([]);
+  expect(await run('SIGINT', '--prune')).toMatchObject({ code: 0, keys: ['kept'] });
+});
+
+it('withdraws "in sync" when Cashe loses a key, and compares values before it exits', async () => {
+  const { redis, url } = await source();
+  await redis.call('MSET', 'evicted', '1', 'changed', '2', 'expiring', '3', 'equal', '4');
+  const following = follow(url);
+  await following.says(/^in sync/);
+  await inCashe(['DEL', 'evicted']);
+  await following.says(/^out of sync: 1 keys/);
+  await inCashe(['SET', 'changed', 'other']);
+  await inCashe(['EXPIRE', 'expiring', '5000']);
+  const { code, text } = await following.stop('SIGINT');
+  expect(code).toBe(1);
+  expect(text).toContain('1 differ: Cashe does not have the key\n  database 0, key "evicted"');
+  expect(text).toContain('1 differ: the values differ\n  database 0, key "changed"');
+  expect(text).toContain('1 differ: the TTLs differ\n  database 0, key "expiring"');
+});
+
+it('compares every element of every key with --verify', async () => {
+  const { redis, url } = await source();
+  const fill =
+    "for n = 1, 2000 do redis.call('SET', n, n) redis.call('RPUSH', 'list', ARGV[1]) end";
+  await redis.call('EVAL', fill, '0', 'x'.repeat(500));
+  const following = follow(url, '--verify');
+  await following.printed(/following: lag/);
+  await inCashe(['LSET', 'list', '1500', 'other']);
+  const text = expect.stringMatching(/1 differ: .*\n.*"list"\n.* 2001 values compared/);
+  expect(await following.stop('SIGINT')).toEqual({ code: 1, text });
 });

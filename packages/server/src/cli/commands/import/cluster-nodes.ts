@@ -1,29 +1,37 @@
-/** Finds the primaries of a Redis Cluster in the reply of CLUSTER NODES. */
+/** Parses the reply of CLUSTER NODES. */
 
-interface Primary {
+export interface ClusterNode {
+  readonly id: string;
   readonly host: string;
   readonly port: number;
   /** It is the node that replied. */
   readonly isConnected: boolean;
-  /** Its ranges of slots, as Redis lists them. */
+  readonly epoch: number;
+  /** Its ranges of slots, as Redis lists them; '' unless it is a primary. */
   readonly slots: string;
 }
 
-/** Omits primaries without slots. `defaultHost` stands in for an address that is not known. */
-export function primariesOf(nodes: string, defaultHost: string): Primary[] {
-  return nodes.split(/\r?\n/).flatMap((line) => {
-    const [, address = '', flagList = '', , , , , , ...slots] = line.trim().split(' ');
+/** `defaultHost` stands in for an address that is not known. */
+export function nodesOf(reply: string, defaultHost: string): ClusterNode[] {
+  return reply.split(/\r?\n/).flatMap((line) => {
+    const [id = '', address = '', flagList = '', , , , epoch, , ...slots] = line.trim().split(' ');
+    if (epoch === undefined) return [];
     const flags = flagList.split(',');
-    if (!flags.includes('master') || slots.length === 0) return [];
     // The address is ip:port@bus-port[,hostname]. A certificate usually has only the host name.
     const [, ip, port, hostname] =
       /^([^@]*):(\d+)(?:@\d+)?(?:,([^,=]*)(?:,|$))?/.exec(address) ?? [];
-    const host = hostname || ip || defaultHost;
     return {
-      host,
+      id,
+      host: hostname || ip || defaultHost,
       port: Number(port ?? 0),
       isConnected: flags.includes('myself'),
-      slots: slots.join(' '),
+      epoch: Number(epoch),
+      slots: flags.includes('master') ? slots.join(' ') : '',
     };
   });
+}
+
+/** Omits primaries without slots. */
+export function primariesOf(reply: string, defaultHost: string): ClusterNode[] {
+  return nodesOf(reply, defaultHost).filter(({ slots }) => slots !== '');
 }

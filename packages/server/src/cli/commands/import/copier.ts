@@ -1,14 +1,15 @@
 /** Writes the keys and function libraries of a source to the cluster, and reports each outcome. */
-import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX, unitOf } from '@cashe/codec';
+import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX } from '@cashe/codec';
 import type { Destination } from './destination.js';
 import type { ImportReport } from './import-report.js';
 import type { ImportedKeys } from './imported-keys.js';
 import { KeyWriter, rejectionOf } from './key-writer.js';
 import { type Page, Skip, type SourceKey } from './page.js';
-import { RedisError } from './redis-source.js';
+import { listOf, RedisError } from './redis-source.js';
 
 export interface ImportSource {
-  copyTo(copier: Copier): Promise<void>;
+  /** A dry run has no `clusterId`. */
+  copyTo(copier: Copier, clusterId?: string): Promise<void>;
   close(): void;
 }
 
@@ -20,6 +21,8 @@ const LONG_KEY = `the key has over ${KEY_BYTES_MAX} bytes`;
 const WITNESSES_MAX = 500;
 /** A key that expires this soon may be missing for that reason. */
 const EXPIRY_MARGIN_MS = 60_000;
+/** How far the expiry of a copy can be from that of its original. */
+export const TTL_ERROR_MS = 2000;
 
 interface Witness {
   readonly database: number;
@@ -39,12 +42,15 @@ export class Copier {
     this.report = report;
   }
 
-  /** `pages` may throw a Skip or a RedisError, and calls `onLoss` for what it leaves out. */
+  /**
+   * `pages` may throw a Skip or a RedisError, and calls `onLoss` for what it leaves out.
+   * Resolves to whether the key has been written.
+   */
   async copy(
     database: number,
     source: SourceKey,
     pages: (onLoss: (reason: string) => void) => AsyncIterable<Page> | Iterable<Page>,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { report } = this;
     const writer = new KeyWriter(this.destination, database, source);
     const losses = new Set<string>();
@@ -60,39 +66,53 @@ export class Copier {
       await writer.discard();
       if (writer.hasExpired) report.vanished += 1;
       else report.skipped(database, source.key, reason);
-      return;
+      return false;
     } finally {
-      if (writer.hasWritten) {
-        this.destination.finish(database, source.key);
-        this.imported?.add(database, source.key);
-      }
+      if (writer.hasWritten) this.destination.finish(database, source.key);
     }
     if (!writer.hasWritten) {
       report.vanished += 1;
-      return;
+      return false;
     }
     report.imported += 1;
     for (const reason of losses) report.incomplete(database, source.key, reason);
-    if (writer.mayRunEmpty) return;
     const witnesses = source.expiresAtMs === undefined ? this.#lasting : this.#expiring;
-    if (witnesses.length < WITNESSES_MAX && outlasts(source)) witnesses.push({ database, source });
+    if (!writer.mayRunEmpty && witnesses.length < WITNESSES_MAX && outlasts(source))
+      witnesses.push({ database, source });
+    return true;
   }
 
-  /** Deletes keys, and forgets their earlier outcomes. */
-  async remove(database: number, keys: readonly Bytes[]): Promise<void> {
-    const removed = new Set(keys);
+  /** Forgets the outcomes of keys that will be copied again or deleted. */
+  forget(database: number, keys: readonly Bytes[]): void {
+    const forgotten = new Set(keys);
     const stays = (one: Witness): boolean =>
-      one.database !== database || !removed.has(one.source.key);
+      one.database !== database || !forgotten.has(one.source.key);
     [this.#lasting, this.#expiring] = [this.#lasting.filter(stays), this.#expiring.filter(stays)];
+    for (const key of keys) this.report.retract(database, key);
+  }
+
+  /** Deletes keys. Resolves to the number of those that were not about to expire anyway. */
+  async remove(database: number, keys: readonly Bytes[]): Promise<number> {
+    if (database >= DATABASE_COUNT) return 0;
+    const removed: Bytes[] = [];
+    let count = 0;
     const deletions = keys.map(async (key) => {
-      this.report.retract(database, key);
       if (key.length > KEY_BYTES_MAX) return;
-      const reply = await this.destination.write(unitOf(['DEL', key]), database, key);
-      const rejection = rejectionOf(reply ?? null);
-      if (rejection === undefined) this.imported?.delete(database, key);
-      else this.report.skipped(database, key, rejection);
+      const commands = [
+        ['PTTL', key],
+        ['DEL', key],
+      ];
+      const unit = { commands, isTransaction: true, watches: [] };
+      const reply = (await this.destination.write(unit, database, key)) ?? null;
+      const rejection = [reply, ...listOf(reply)].map(rejectionOf).find(Boolean);
+      if (rejection !== undefined) return this.report.skipped(database, key, rejection);
+      removed.push(key);
+      const ttlMs = Number(listOf(reply)[0]);
+      if (ttlMs === -1 || ttlMs > TTL_ERROR_MS) count += 1;
     });
     await Promise.all(deletions);
+    this.imported?.delete(database, removed);
+    return count;
   }
 
   /** Replaces a library of the same name. */

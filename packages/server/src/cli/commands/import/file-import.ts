@@ -1,6 +1,6 @@
 /** Chooses the import for a path: an RDB file, an AOF in one file, or an AOF with a manifest. */
-import { aofFilesOf } from './aof-files.js';
-import type { AofImport } from './aof-import.js';
+import { aofFilesOf } from './aof/aof-files.js';
+import type { AofImport } from './aof/aof-import.js';
 import type { ImportSource } from './copier.js';
 import type { ImportReport } from './import-report.js';
 import { RdbImport } from './rdb-import.js';
@@ -16,7 +16,7 @@ export async function openFiles(path: string, report: ImportReport): Promise<Imp
       const startsWithCommands = /^(\*\d|#TS:)/.test(input.chunks()());
       if (files === undefined && !startsWithCommands) rdb = await RdbImport.open(input, report);
       if (rdb !== undefined) return rdb;
-      aof ??= new (await import('./aof-import.js')).AofImport(report);
+      aof ??= new (await import('./aof/aof-import.js')).AofImport(report);
       await aof.load(input, file === (files?.at(-1) ?? path));
     } finally {
       if (rdb === undefined) input.close();

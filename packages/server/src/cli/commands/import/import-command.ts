@@ -10,6 +10,8 @@ export interface ImportFlags {
   readonly redisCa?: string;
   readonly report?: string;
   readonly follow?: boolean;
+  readonly verify?: boolean;
+  readonly prune?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -36,6 +38,8 @@ export function addImportCommand(
     .option('--redis-ca <FILE>', 'trust this CA certificate for rediss://')
     .option('--report <FILE>', 'list everything that was left out in this file')
     .option('--follow', 'keep copying what a running Redis changes, until interrupted')
+    .option('--verify', 'at the end, compare every key with the running Redis')
+    .option('--prune', 'with --follow, delete all keys that the source does not have')
     .option('--dry-run', 'report the memory that the keys need; needs no cluster')
     .action((url: string, options: CallOptions & ImportFlags) =>
       finish(actions.importRedis(url, callOptions(options))),

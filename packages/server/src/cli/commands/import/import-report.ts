@@ -24,8 +24,8 @@ export class ImportReport {
   imported = 0;
   vanished = 0;
   libraries = 0;
-  /** A last line that does not change the exit code. */
-  note: string | undefined;
+  /** Last lines that do not change the exit code. */
+  readonly notes: Set<string> = new Set();
   #skipped = 0;
   readonly #listings = new Map<string, Listing>();
   /** The failures of keys that may be copied again, by database and key. */
@@ -69,6 +69,22 @@ export class ImportReport {
     this.#held?.delete(`${database} ${key}`);
   }
 
+  /** The number of keys and other things that are left out so far. */
+  get lossCount(): number {
+    const listings = [...this.#listings.values()];
+    return listings.reduce((sum, { count }) => sum + count, this.#held?.size ?? 0);
+  }
+
+  hasFailed(database: number, key: Bytes): boolean {
+    return this.#held?.has(`${database} ${key}`) === true;
+  }
+
+  failedKeys(database: number): Bytes[] {
+    const prefix = `${database} `;
+    const names = [...(this.#held?.keys() ?? [])].filter((name) => name.startsWith(prefix));
+    return names.map((name) => name.slice(prefix.length));
+  }
+
   endFirstCopy(): void {
     const { imported, vanished, libraries } = this;
     this.#first = { imported, vanished, libraries };
@@ -97,9 +113,17 @@ export class ImportReport {
     this.#list('or more are gone', reason, 1, placeOf(database, key));
   }
 
+  differs(database: number, key: Bytes, reason: string): void {
+    this.#list('differ', reason, 1, placeOf(database, key));
+  }
+
   /** `share` of a file has been checked. */
   checked(share: number): void {
     if (this.#isDue()) this.#io.printError(`${Math.floor(100 * share)}% of the file checked`);
+  }
+
+  compared(count: number): void {
+    if (this.#isDue()) this.#io.printError(`${count} keys compared`);
   }
 
   progressed(): void {
@@ -121,8 +145,7 @@ export class ImportReport {
       if (keys.length === LISTED_MAX && count > LISTED_MAX)
         lines.push('  ... (--report lists all)');
     }
-    if (this.note !== undefined) lines.push(this.note);
-    await this.#io.write(`${[...lines, ...summary].join('\n')}\n`);
+    await this.#io.write(`${[...lines, ...this.notes, ...summary].join('\n')}\n`);
     return this.#listings.size === 0 ? exitCodes.ok : exitCodes.negative;
   }
 

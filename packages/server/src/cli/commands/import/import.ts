@@ -6,13 +6,15 @@ import { type OpenKv, withKv } from '../keys/kv-commands.js';
 import { Copier, type ImportSource } from './copier.js';
 import { clusterDestination, type Destination } from './destination.js';
 import { openFiles } from './file-import.js';
-import { FollowImport } from './follow.js';
+import { withAbsoluteExpiries } from './follow/absolute-expiries.js';
+import { FollowImport } from './follow/follow.js';
 import type { ImportFlags } from './import-command.js';
 import { ImportReport } from './import-report.js';
 import { isFile } from './rdb-input.js';
 import { RedisImport } from './redis-import.js';
 import { RedisError } from './redis-source.js';
 import { parseRedisUrl, type RedisUrl } from './redis-url.js';
+import { VerifiedImport } from './verify/verified-import.js';
 
 export async function importRedis(
   open: OpenKv,
@@ -24,19 +26,23 @@ export async function importRedis(
   if (options.redisCa !== undefined && !url?.isTls) {
     throw new CommandError(exitCodes.usage, '--redis-ca needs a rediss:// URL');
   }
-  if (options.follow && (url === undefined || options.dryRun)) {
-    throw new CommandError(exitCodes.usage, '--follow needs a running Redis, and no --dry-run');
+  for (const flag of ['follow', 'verify'] as const) {
+    if (options[flag] && (url === undefined || options.dryRun)) {
+      throw new CommandError(exitCodes.usage, `--${flag} needs a running Redis, and no --dry-run`);
+    }
   }
+  if (options.prune && !options.follow)
+    throw new CommandError(exitCodes.usage, '--prune needs --follow');
   const report = new ImportReport(io, options.report, options.dryRun === true);
   let opened: ImportSource | undefined;
   try {
     const source: ImportSource =
       url === undefined ? await openFiles(text, report) : await openServer(url, options, io);
     opened = source;
-    const copyTo = async (destination: Destination): Promise<void> => {
+    const copyTo = async (destination: Destination, clusterId?: string): Promise<void> => {
       const copier = new Copier(destination, report);
       try {
-        await source.copyTo(copier);
+        await source.copyTo(copier, clusterId);
         await copier.checkEvictions();
       } catch (error) {
         throw stopped(error, report, options.follow === true);
@@ -48,7 +54,9 @@ export async function importRedis(
       return await report.print(dryRun.summary());
     }
     return await withKv(open, options, async (kv) => {
-      await copyTo(clusterDestination(kv));
+      const destination = clusterDestination(kv);
+      const clusterId = await kv.callEach(async (cashe) => cashe.status().clusterId);
+      await copyTo(options.follow ? withAbsoluteExpiries(destination) : destination, clusterId);
       return report.print();
     });
   } finally {
@@ -59,17 +67,19 @@ export async function importRedis(
 
 async function openServer(
   url: RedisUrl,
-  { timeoutMs, redisCa, follow }: CallOptions & ImportFlags,
+  { timeoutMs, redisCa, follow, verify = false, prune = false }: CallOptions & ImportFlags,
   io: Io,
 ): Promise<ImportSource> {
   const ca = readPemFile(redisCa);
+  const source = { url, timeoutMs, ca };
+  if (follow) return new FollowImport({ ...source, verifiesAll: verify, prunes: prune }, io);
   const scan = await RedisImport.open(url, timeoutMs, ca);
-  return follow ? new FollowImport(scan, { timeoutMs, ca }, io) : scan;
+  return verify ? new VerifiedImport(scan, source) : scan;
 }
 
 function stopped(error: unknown, { imported }: ImportReport, follows: boolean): unknown {
   const state = follows
-    ? 'the cluster is not in sync, and a new import keeps keys that the source has deleted'
+    ? 'the cluster is out of sync until the import has run again'
     : `the import stopped after ${imported} keys; it is safe to run it again`;
   if (error instanceof RedisError) {
     return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);

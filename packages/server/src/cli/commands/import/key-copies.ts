@@ -14,23 +14,32 @@ export async function copyDatabase(
   for await (const keys of scannedKeys(redis)) await copyKeys(redis, copier, database, keys);
 }
 
-export async function* scannedKeys(server: Pick<Readable, 'call'>): AsyncGenerator<Bytes[]> {
+export async function* scannedKeys(server: Readable): AsyncGenerator<Bytes[]> {
   let cursor = '0';
   do {
-    const reply = await server.call('SCAN', cursor, 'COUNT', String(SCAN_COUNT));
-    const [next = '0', keys = []] = listOf(reply);
-    cursor = textOf(next);
-    yield [...new Set(listOf(keys).map(textOf))];
+    const page = await scanPage(server, cursor);
+    cursor = page.cursor;
+    yield page.keys;
   } while (cursor !== '0');
 }
 
+export async function scanPage(
+  server: Readable,
+  cursor: Bytes,
+  count: number = SCAN_COUNT,
+): Promise<{ cursor: Bytes; keys: Bytes[] }> {
+  const [next = '0', keys = []] = listOf(await server.call('SCAN', cursor, 'COUNT', String(count)));
+  return { cursor: textOf(next), keys: [...new Set(listOf(keys).map(textOf))] };
+}
+
+/** Resolves to the keys that were not copied, because they are gone or were skipped. */
 export async function copyKeys(
   redis: Readable,
   copier: Copier,
   database: number,
   keys: readonly Bytes[],
   read: typeof pagesOf = pagesOf,
-): Promise<void> {
+): Promise<Bytes[]> {
   const { report } = copier;
   const describe = async (key: Bytes): Promise<RedisKey[]> => {
     try {
@@ -42,17 +51,27 @@ export async function copyKeys(
     }
     return [];
   };
-  const copy = (source: RedisKey): Promise<void> =>
-    copier.copy(database, source, (onLoss) => read(redis, source, onLoss));
-  for (const batch of batchesOf((await Promise.all(keys.map(describe))).flat())) {
-    const copies = batch.map(copy);
-    // After a failure, no copy may still be writing when the keys are copied again.
-    await Promise.allSettled(copies);
-    await Promise.all(copies);
-  }
+  const left = new Set(keys);
+  const copy = async (source: RedisKey): Promise<void> => {
+    const isCopied = await copier.copy(database, source, (onLoss) => read(redis, source, onLoss));
+    if (isCopied) left.delete(source.key);
+  };
+  const sources = (await allEnded(keys.map(describe))).flat();
+  copier.imported?.add(
+    database,
+    sources.map(({ key }) => key),
+  );
+  for (const batch of batchesOf(sources)) await allEnded(batch.map(copy));
+  return [...left];
 }
 
-function batchesOf(sources: readonly RedisKey[]): RedisKey[][] {
+/** Like `Promise.all`, but after a failure no step is still running when the caller retries. */
+export async function allEnded<T>(steps: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(steps);
+  return Promise.all(steps);
+}
+
+export function batchesOf(sources: readonly RedisKey[]): RedisKey[][] {
   const batches: RedisKey[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const source of sources) {

@@ -13,12 +13,25 @@ export interface RedisKey extends SourceKey {
 /** The assumed size of a collection if Redis does not allow MEMORY USAGE. */
 const UNKNOWN_BYTES = 4 * PAGE_BYTES;
 
+/** A TTL is read again if its reply took longer, because it counts from an unknown moment. */
+const TTL_DELAY_MS_MAX = 250;
+const TTL_READS_MAX = 3;
+
+/** Resolves to a reply with TTLs, and to a `performance.now()` time at or before their start. */
+export async function timed<T>(read: () => Promise<T>): Promise<[reply: T, startMs: number]> {
+  for (let reads = 1; ; reads++) {
+    const startMs = performance.now();
+    const reply = await read();
+    const isLate = performance.now() - startMs > TTL_DELAY_MS_MAX;
+    if (!isLate || reads === TTL_READS_MAX) return [reply, startMs];
+  }
+}
+
 /** Returns undefined if the key no longer exists. */
 export async function describeKey(redis: Readable, key: Bytes): Promise<RedisKey | undefined> {
-  const requestedAtMs = performance.now();
-  const [typeReply, ttlMs, usage] = await Promise.all([
+  const [typeReply, [ttlMs, requestedAtMs], usage] = await Promise.all([
     redis.call('TYPE', key),
-    redis.call('PTTL', key).then(Number),
+    timed(() => redis.call('PTTL', key).then(Number)),
     redis.call('MEMORY', 'USAGE', key).then(Number, unlessRejected),
   ]);
   const type = textOf(typeReply);
@@ -92,13 +105,24 @@ async function* scannedPages(
   } while (cursor !== '0');
 }
 
+/** Resolves to the TTLs, if the server has such, and to the Unix time from which they count. */
+export async function fieldTtls(
+  redis: Readable,
+  key: Bytes,
+  names: readonly Bytes[],
+): Promise<[ttls: number[], nowMs: number]> {
+  const [reply = [], startMs] = await timed(() =>
+    redis.callIfKnown('HPTTL', key, 'FIELDS', String(names.length), ...names),
+  );
+  return [listOf(reply).map(Number), Math.round(Date.now() - performance.now() + startMs)];
+}
+
 /** Adds the fields' own expiries, which Redis 7.4 and Valkey 9 allow. */
 async function withExpiries(redis: Readable, key: Bytes, page: Page): Promise<Page> {
   if (page.items.length === 0) return page;
   const names = page.items.map(([name = '']) => name);
-  const reply = await redis.callIfKnown('HPTTL', key, 'FIELDS', String(names.length), ...names);
-  if (reply === undefined) return page;
-  const [ttls, nowMs] = [listOf(reply).map(Number), Date.now()];
+  const [ttls, nowMs] = await fieldTtls(redis, key, names);
+  if (ttls.length === 0) return page;
   // A field that is gone by now has the TTL -2, and so gets an expiry in the past.
   const items = page.items.map((item, at) =>
     ttls[at] === -1 ? item : [...item, String(nowMs + ttls[at]!)],

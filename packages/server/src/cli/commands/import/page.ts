@@ -24,7 +24,7 @@ export function expiryOfItem({ name }: Page, item: readonly Bytes[]): number {
 }
 
 /** Leaves room for the cluster's clock to be ahead of this machine's. */
-const EXPIRY_MS_MAX: number = FIELD_EXPIRY_MS_MAX - 86_400_000;
+export const EXPIRY_MS_MAX: number = FIELD_EXPIRY_MS_MAX - 86_400_000;
 
 /** Returns the commands that write the page at the Unix time `nowMs`. */
 export function commandsOf(page: Page, key: Bytes, nowMs: number): CommandArgs[] {

@@ -44,7 +44,7 @@ export class RdbImport implements ImportSource {
     const { report } = copier;
     return this.#input.read(false, async (reader) => {
       const records = readRdbFile(reader, false);
-      let batch: (() => Promise<void>)[] = [];
+      let batch: (() => Promise<boolean>)[] = [];
       let bytes = 0;
       const flush = async (): Promise<void> => {
         await Promise.all(batch.map((copy) => copy()));
@@ -63,7 +63,7 @@ export class RdbImport implements ImportSource {
           for (const _ of record.parts);
         } else if (record.kind === 'library') await copier.copyLibrary(record.code);
         else if (record.kind === 'lost') report.leftOut(record.what);
-        else if (record.kind === 'slot') report.note = ONE_PRIMARY;
+        else if (record.kind === 'slot') report.notes.add(ONE_PRIMARY);
         oversized = reader.oversizedCount;
       }
       await flush();
@@ -99,7 +99,7 @@ class FileKey {
     }
   }
 
-  copyTo(copier: Copier): Promise<void> {
+  copyTo(copier: Copier): Promise<boolean> {
     const { database, key, expiresAtMs: atMs } = this.#record;
     const expiresAtMs = atMs === undefined ? undefined : atMs - Date.now() + performance.now();
     return copier.copy(database, { key, expiresAtMs }, (onLoss) => pagesOf(this.#parts(), onLoss));

@@ -1,34 +1,33 @@
 /** Scans a running Redis, or every primary of a Redis Cluster. It only reads from them. */
-import { type Bytes, DATABASE_COUNT } from '@cashe/codec';
+import { setTimeout } from 'node:timers/promises';
+import { DATABASE_COUNT } from '@cashe/codec';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { primariesOf } from './cluster-nodes.js';
 import { type Copier, type ImportSource, NO_SUCH_DATABASE } from './copier.js';
+import { readExtras } from './extras.js';
 import { copyDatabase } from './key-copies.js';
 import { unlessRejected } from './key-reader.js';
-import { listOf, RedisSource, recordOf, textOf } from './redis-source.js';
+import { infoOf, keyCountsIn } from './redis-info.js';
+import { NotReady, type Readable, RedisSource, textOf } from './redis-source.js';
 import type { RedisUrl } from './redis-url.js';
 
-type Connect = (url: RedisUrl) => Promise<RedisSource>;
+const RETRY_MS = 200;
 
-/** What earlier primaries held besides keys. */
-interface Seen {
-  /** The code of each function library, by name. */
-  readonly libraries: Map<Bytes, Bytes>;
-  readonly indexes: Set<Bytes>;
-}
+type Connection = Readable & Pick<RedisSource, 'close'>;
+type Connect = (url: RedisUrl) => Promise<Connection>;
 
 export class RedisImport implements ImportSource {
   readonly #url: RedisUrl;
   readonly #connect: Connect;
-  readonly #first: RedisSource;
-  readonly #others: RedisSource[] = [];
+  readonly #first: Connection;
+  readonly #others: Connection[] = [];
 
   static async open(url: RedisUrl, timeoutMs: number, ca?: Buffer): Promise<RedisImport> {
-    const connect: Connect = (address) => RedisSource.open(address, timeoutMs, ca);
+    const connect: Connect = (address) => connectWaiting(address, timeoutMs, ca);
     return new RedisImport(url, connect, await connect(url));
   }
 
-  private constructor(url: RedisUrl, connect: Connect, first: RedisSource) {
+  private constructor(url: RedisUrl, connect: Connect, first: Connection) {
     this.#url = url;
     this.#connect = connect;
     this.#first = first;
@@ -45,9 +44,9 @@ export class RedisImport implements ImportSource {
     const scans = sources.map((redis) => new Scan(redis, copier));
     for (const scan of scans) await scan.count(this.#url.database);
     for (const scan of scans) await scan.copyKeys();
-    // Redis Cluster does not copy libraries between primaries, so each may have others.
-    const seen: Seen = { libraries: new Map(), indexes: new Set() };
-    for (const scan of scans) await scan.copyRest(seen);
+    const { libraries, losses } = await readExtras(sources);
+    for (const code of libraries.values()) await copier.copyLibrary(code);
+    for (const what of losses) report.leftOut(what);
     if (before === undefined) return;
     const layouts = [before, (await clusterNodesOf(this.#first, info)) ?? ''].map((nodes) =>
       JSON.stringify(
@@ -64,27 +63,12 @@ export class RedisImport implements ImportSource {
     }
   }
 
-  /** The servers that have keys, each with its slots if the source is a cluster. */
-  async primaries(): Promise<{ url: RedisUrl; slots: string }[]> {
-    // An idle connection may have been closed.
-    const redis = await this.#connect(this.#url);
-    this.#others.push(redis);
-    const nodes = await clusterNodesOf(redis, await infoOf(redis));
-    if (nodes === undefined) return [{ url: this.#url, slots: '' }];
-    return primariesOf(nodes, this.#url.host)
-      .map(({ host, port, isConnected, slots }) => ({
-        url: isConnected ? this.#url : { ...this.#url, host, port },
-        slots,
-      }))
-      .sort((one, other) => one.slots.localeCompare(other.slots));
-  }
-
   close(): void {
     for (const redis of [this.#first, ...this.#others]) redis.close();
   }
 
-  async #primaries(nodes: string, { report }: Copier): Promise<RedisSource[]> {
-    const sources: RedisSource[] = [];
+  async #primaries(nodes: string, { report }: Copier): Promise<Readable[]> {
+    const sources: Readable[] = [];
     for (const { host, port, isConnected, slots } of primariesOf(nodes, this.#url.host)) {
       try {
         const redis = isConnected ? this.#first : await this.#connect({ ...this.#url, host, port });
@@ -99,8 +83,29 @@ export class RedisImport implements ImportSource {
   }
 }
 
+/** Repeats each call for which the server is not ready, up to the timeout. */
+async function connectWaiting(url: RedisUrl, timeoutMs: number, ca?: Buffer): Promise<Connection> {
+  const waiting = async <T>(step: () => Promise<T>, isOpen = true): Promise<T> => {
+    for (const deadlineMs = performance.now() + timeoutMs; ; await setTimeout(RETRY_MS)) {
+      try {
+        return await step();
+      } catch (error) {
+        if (!(error instanceof NotReady) || performance.now() > deadlineMs) throw error;
+        // A replica that loads a new snapshot would not continue the scan where it was.
+        if (isOpen && /replied LOADING/.test(error.message)) throw error;
+      }
+    }
+  };
+  const redis = await waiting(() => RedisSource.open(url, timeoutMs, ca), false);
+  return {
+    call: (...args) => waiting(() => redis.call(...args)),
+    callIfKnown: (name, ...args) => waiting(() => redis.callIfKnown(name, ...args)),
+    close: () => redis.close(),
+  };
+}
+
 /** Returns the reply of CLUSTER NODES, or undefined if the source is not a cluster. */
-async function clusterNodesOf(redis: RedisSource, info: string): Promise<string | undefined> {
+export async function clusterNodesOf(redis: Readable, info: string): Promise<string | undefined> {
   if (/^(redis|server)_mode:sentinel/m.test(info)) {
     const message = 'this is a Sentinel; give the URL of the primary, which SENTINEL MASTERS shows';
     throw new CommandError(exitCodes.usage, message);
@@ -110,20 +115,15 @@ async function clusterNodesOf(redis: RedisSource, info: string): Promise<string 
   return redis.call('CLUSTER', 'NODES').then(textOf, unlessRejected);
 }
 
-/** Returns '' if Redis does not allow INFO. */
-async function infoOf(redis: RedisSource): Promise<string> {
-  return textOf((await redis.call('INFO').catch(unlessRejected)) ?? '');
-}
-
 /** The import from one server. */
 class Scan {
-  readonly #redis: RedisSource;
+  readonly #redis: Readable;
   readonly #copier: Copier;
   /** The number of keys of each database that has any. */
   readonly #sizes = new Map<number, number>();
   #database = 0;
 
-  constructor(redis: RedisSource, copier: Copier) {
+  constructor(redis: Readable, copier: Copier) {
     this.#redis = redis;
     this.#copier = copier;
   }
@@ -138,9 +138,7 @@ class Scan {
         const message = 'Redis does not allow INFO, so name one database in the URL, as in /0';
         throw new CommandError(exitCodes.refused, message);
       }
-      for (const [, database, size] of textOf(info).matchAll(/^db(\d+):keys=(\d+)/gm)) {
-        this.#sizes.set(Number(database), Number(size));
-      }
+      for (const [database, { keys }] of keyCountsIn(textOf(info))) this.#sizes.set(database, keys);
     }
     for (const size of this.#sizes.values()) this.#copier.report.expected += size;
   }
@@ -151,31 +149,6 @@ class Scan {
         await this.#select(database);
         await copyDatabase(this.#redis, this.#copier, database);
       } else this.#copier.report.skippedDatabase(database, size, NO_SUCH_DATABASE);
-    }
-  }
-
-  /** Copies or reports what is not a key. */
-  async copyRest(seen: Seen): Promise<void> {
-    const [redis, { report }] = [this.#redis, this.#copier];
-    const info = await infoOf(redis);
-    const libraries = await redis.call('FUNCTION', 'LIST', 'WITHCODE').catch(unlessRejected);
-    for (const library of listOf(libraries ?? []).map(recordOf)) {
-      const [name = '', code = ''] = [library.get('library_name'), library.get('library_code')];
-      if (!seen.libraries.has(name)) {
-        seen.libraries.set(name, code);
-        await this.#copier.copyLibrary(code);
-      } else if (seen.libraries.get(name) !== code) {
-        report.leftOut(`another version of the function library ${name}: the primaries differ`);
-      }
-    }
-    if (libraries === undefined && /^number_of_libraries:[1-9]/m.test(info)) {
-      report.leftOut('the function libraries: Redis does not allow FUNCTION LIST');
-    }
-    if (!/^module:name=(search|ft),/m.test(info)) return;
-    for (const index of listOf((await redis.call('FT._LIST').catch(unlessRejected)) ?? [])) {
-      const name = textOf(index);
-      if (!seen.indexes.has(name)) report.leftOut(`the search index ${name}`);
-      seen.indexes.add(name);
     }
   }
 

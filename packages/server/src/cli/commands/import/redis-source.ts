@@ -22,10 +22,20 @@ const REPLY_BYTES_MAX = 256 * 1024 * 1024;
  */
 const LONG_REPLY_BYTES = 256 * 1024;
 const LONG_REPLY_PAUSE_MS = 20;
+/** The error replies that end without the client's help. */
+export const TRANSIENT_REPLY: RegExp =
+  /^(ERR -?)?(BUSY|LOADING|MASTERDOWN|NOMASTERLINK|CLUSTERDOWN|TRYAGAIN|max number of clients)\b/;
 
 /** An error reply. The connection stays usable. */
 export class RedisError extends Error {
   override readonly name = 'RedisError';
+}
+
+/** The source is up, but cannot serve yet. Unlike a RedisError, it says nothing about a key. */
+export class NotReady extends CommandError {
+  constructor(message: string) {
+    super(exitCodes.unavailable, message);
+  }
 }
 
 /** A Redis, or something that answers its read commands. */
@@ -74,7 +84,10 @@ export class RedisSource {
       .on('close', () => this.#fail('the connection was closed'));
   }
 
-  /** Rejects with a RedisError for an error reply, or a CommandError if the connection fails. */
+  /**
+   * Rejects with NotReady or a RedisError for an error reply, and with another CommandError if the
+   * connection fails.
+   */
   call(...args: Bytes[]): Promise<Reply> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#socket.writableCorked === 0) {
@@ -118,12 +131,18 @@ export class RedisSource {
         const error = errorTextOf(next.reply);
         const waiter = this.#waiters.shift();
         if (error === undefined) waiter?.resolve(next.reply);
-        else waiter?.reject(new RedisError(partsOfError(error).message));
+        else waiter?.reject(this.#errorOf(partsOfError(error).message));
       }
     } catch (error) {
       this.#fail(`it does not speak the Redis protocol (${errorText(error)})`);
     }
     this.#received = this.#received.slice(at);
+  }
+
+  #errorOf(message: string): Error {
+    return TRANSIENT_REPLY.test(message)
+      ? new NotReady(`${this.#name} replied ${message}`)
+      : new RedisError(message);
   }
 
   #fail(reason: string): void {
@@ -136,6 +155,10 @@ export class RedisSource {
 
 export function nameOf({ host, port }: RedisUrl): string {
   return `Redis at ${formatAddress(host, port)}`;
+}
+
+export function isTransient(error: unknown): error is CommandError {
+  return error instanceof CommandError && error.exitCode === exitCodes.unavailable;
 }
 
 export function dial({ host, port, isTls }: RedisUrl, ca: Buffer | undefined): Socket {

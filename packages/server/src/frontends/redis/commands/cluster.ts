@@ -4,7 +4,15 @@
  * such as SCAN once per primary. The other nodes appear as its replicas, so that clients know whom
  * to ask after a failure.
  */
-import { type Bytes, errorReply, mapReply, OK_REPLY, type Reply } from '@cashe/codec';
+import {
+  type Bytes,
+  errorReply,
+  mapReply,
+  OK_REPLY,
+  REDIS_SLOT_COUNT,
+  type Reply,
+  redisSlotOf,
+} from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import { whenSettled } from '../client.js';
 import type { Connection } from '../connection.js';
@@ -21,7 +29,6 @@ interface Layout {
   readonly isTls: boolean;
 }
 
-const SLOT_COUNT = 16_384;
 const DISABLED = 'ERR This instance has cluster support disabled';
 /** redis-py 4.3 removes the code, and tries its next seed only if the rest has such a word too. */
 const DOWN = errorReply(
@@ -106,10 +113,10 @@ function nodesOf({ primary, replicas }: Layout): readonly RedisMember[] {
 function info(layout: Layout | undefined): Reply {
   const fields = {
     state: layout === undefined ? 'fail' : 'ok',
-    slots_assigned: SLOT_COUNT,
-    slots_ok: layout === undefined ? 0 : SLOT_COUNT,
+    slots_assigned: REDIS_SLOT_COUNT,
+    slots_ok: layout === undefined ? 0 : REDIS_SLOT_COUNT,
     slots_pfail: 0,
-    slots_fail: layout === undefined ? SLOT_COUNT : 0,
+    slots_fail: layout === undefined ? REDIS_SLOT_COUNT : 0,
     known_nodes: 1 + (layout?.replicas.length ?? 0),
     size: 1,
     current_epoch: layout?.epoch ?? 0,
@@ -126,7 +133,7 @@ function slots(layout: Layout): Reply {
     runIdOf(nodeUid),
     mapReply([]),
   ];
-  return [[0, SLOT_COUNT - 1, ...nodesOf(layout).map(describe)]];
+  return [[0, REDIS_SLOT_COUNT - 1, ...nodesOf(layout).map(describe)]];
 }
 
 function shards(layout: Layout): Reply {
@@ -143,7 +150,7 @@ function shards(layout: Layout): Reply {
     };
     return mapReply(Object.entries(fields).flat());
   };
-  return [mapReply(['slots', [0, SLOT_COUNT - 1], 'nodes', nodesOf(layout).map(describe)])];
+  return [mapReply(['slots', [0, REDIS_SLOT_COUNT - 1], 'nodes', nodesOf(layout).map(describe)])];
 }
 
 /** A line of CLUSTER NODES. There is no cluster bus, so its port and its ping times are 0. */
@@ -151,7 +158,7 @@ function line({ primary, epoch }: Layout, node: RedisMember): Bytes {
   const self = node.isSelf ? 'myself,' : '';
   const head = `${runIdOf(node.nodeUid)} ${node.host}:${node.port}@0 ${self}`;
   return node === primary
-    ? `${head}master - 0 0 ${epoch} connected 0-${SLOT_COUNT - 1}`
+    ? `${head}master - 0 0 ${epoch} connected 0-${REDIS_SLOT_COUNT - 1}`
     : `${head}slave ${runIdOf(primary.nodeUid)} 0 0 ${epoch} connected`;
 }
 
@@ -160,18 +167,4 @@ function replicasOf(layout: Layout, id: Bytes): Reply {
   if (node === undefined) return errorReply(`ERR Unknown node ${quoted(id)}`);
   if (node !== layout.primary) return errorReply('ERR The specified node is not a master');
   return layout.replicas.map((replica) => line(layout, replica));
-}
-
-/** Redis's slot of a key: the CRC-16/XMODEM of its hash tag, or of the whole key. */
-function redisSlotOf(key: Bytes): number {
-  const open = key.indexOf('{');
-  const close = open < 0 ? -1 : key.indexOf('}', open);
-  const hashed = close > open + 1 ? key.slice(open + 1, close) : key;
-  let crc = 0;
-  for (let at = 0; at < hashed.length; at++) {
-    let mixed = (crc >> 8) ^ hashed.charCodeAt(at);
-    mixed ^= mixed >> 4;
-    crc = ((crc << 8) ^ (mixed << 12) ^ (mixed << 5) ^ mixed) & 0xffff;
-  }
-  return crc % SLOT_COUNT;
 }

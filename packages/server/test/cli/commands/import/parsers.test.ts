@@ -6,11 +6,11 @@ import { Readable } from 'node:stream';
 import { encodeReply } from '@cashe/codec';
 import { RdbError, RdbReader } from '@cashe/commands';
 import fc from 'fast-check';
-import { aofFilesOf, readCommand } from '../../../../src/cli/commands/import/aof-files.js';
-import { ChangedKeys } from '../../../../src/cli/commands/import/changed-keys.js';
+import { aofFilesOf, readCommand } from '../../../../src/cli/commands/import/aof/aof-files.js';
 import { openFiles } from '../../../../src/cli/commands/import/file-import.js';
+import { ChangedKeys } from '../../../../src/cli/commands/import/follow/changed-keys.js';
+import { ReplicaConnection } from '../../../../src/cli/commands/import/follow/replica-connection.js';
 import { ImportReport } from '../../../../src/cli/commands/import/import-report.js';
-import { ReplicaConnection } from '../../../../src/cli/commands/import/replica-connection.js';
 import { CommandError } from '../../../../src/cli/program/exit-codes.js';
 
 const runs = { numRuns: Number(process.env.FUZZ_RUNS ?? 150) };

@@ -1,33 +1,39 @@
 /** Collects the keys that the commands of a replication stream change. */
 import { type Bytes, type CommandArgs, DATABASE_COUNT, detached } from '@cashe/codec';
 import { keysOf, resolveCommand } from '@cashe/commands';
-import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { CommandError, exitCodes } from '../../../program/exit-codes.js';
 import { KeyEdits } from './key-edits.js';
 
-/** Below the capacity of a Set. */
+/** Beyond this many changed keys, all keys are copied. It is below the capacity of a Set. */
 const KEYS_MAX = 10_000_000;
 const WITHOUT_KEYS = /^(PING|REPLCONF|MULTI|EXEC|S?PUBLISH|SCRIPT|CLUSTER)$/;
+const FLUSHES = /^(FLUSHALL|SFLUSH|TRIMSLOTS|CLUSTER FLUSHSLOT)\b/i;
 
 export interface Changes {
   readonly keys: Map<number, Set<Bytes>>;
-  /** The databases that were flushed or swapped. */
+  /** The databases that have lost keys which no command has named. */
+  readonly flushed: Set<number>;
+  /** The databases in which any key may have changed; they count as flushed too. */
   readonly replaced: Set<number>;
+  /** The stream has skipped writes, so all databases count as replaced. */
+  hasGap: boolean;
   count: number;
-  hasLibraries: boolean;
-  /** Whether a command was no deletion. A source without clients still deletes expired keys. */
-  hasWrites: boolean;
+  hasExtras: boolean;
 }
 
 const noChanges = (): Changes => ({
   keys: new Map(),
+  flushed: new Set(),
   replaced: new Set(),
   count: 0,
-  hasLibraries: false,
-  hasWrites: false,
+  hasGap: false,
+  hasExtras: false,
 });
 
 export class ChangedKeys {
   readonly edits: KeyEdits = new KeyEdits();
+  /** When the last write arrived. Deletions do not count, because keys also expire. */
+  writtenAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #only: number | undefined;
   readonly #findKeys: (args: readonly Bytes[]) => Promise<readonly Bytes[]>;
   #changes = noChanges();
@@ -42,6 +48,17 @@ export class ChangedKeys {
     this.#findKeys = findKeys;
   }
 
+  get count(): number {
+    return this.#changes.count;
+  }
+
+  /** Drops the collected changes, because everything must be copied. */
+  restart(): void {
+    this.#changes = { ...noChanges(), hasGap: true };
+    this.edits.stopAll();
+    this.writtenAtMs = performance.now();
+  }
+
   take(): Changes {
     const changes = this.#changes;
     this.#changes = noChanges();
@@ -50,14 +67,17 @@ export class ChangedKeys {
 
   /** `offset` is where the command starts. Throws a CommandError if its keys cannot be known. */
   add(received: CommandArgs, offset: number): Promise<void> | undefined {
-    const name = received[0]?.toUpperCase() ?? '';
+    const name = received[0]?.toUpperCase().replace(/-ASKING$/, '') ?? '';
     const args = [name, ...received.slice(1)];
     const database = this.#database;
     if (name === 'SELECT') this.#database = Number(args[1]);
-    else if (name === 'FUNCTION') this.#changes.hasLibraries = true;
-    else if (name === 'FLUSHDB') this.#replace([database]);
-    else if (name === 'FLUSHALL') this.#replace(Array(DATABASE_COUNT).keys());
-    else if (name === 'SWAPDB') this.#replace(args.slice(1).map(Number));
+    else if (name === 'FUNCTION' || name.startsWith('FT.')) {
+      this.#changes.hasExtras = true;
+      this.writtenAtMs = performance.now();
+    } else if (name === 'FLUSHDB') this.#flush([database]);
+    else if (FLUSHES.test(name === 'CLUSTER' ? args.join(' ') : name))
+      this.#flush(Array(DATABASE_COUNT).keys());
+    else if (name === 'SWAPDB') this.#flush(args.slice(1).map(Number), true);
     else if (/^(FLUSH|EVAL)/.test(name)) {
       throw new CommandError(exitCodes.refused, `the source ran ${name}, which cannot be followed`);
     } else if (name === 'COPY') {
@@ -75,11 +95,13 @@ export class ChangedKeys {
     return undefined;
   }
 
-  #replace(databases: Iterable<number>): void {
+  #flush(databases: Iterable<number>, isReplaced = false): void {
     for (const database of databases) {
       if (!this.#follows(database)) continue;
-      this.#changes.replaced.add(database);
-      this.#changes.hasWrites = true;
+      this.#changes.flushed.add(database);
+      if (isReplaced) this.#changes.replaced.add(database);
+      this.edits.stopAll(database);
+      this.writtenAtMs = performance.now();
     }
   }
 
@@ -92,16 +114,13 @@ export class ChangedKeys {
     const changes = this.#changes;
     const marked = changes.keys.get(database) ?? new Set();
     changes.keys.set(database, marked);
-    changes.hasWrites ||= !/^(DEL|UNLINK|HDEL)$/.test(args[0]!);
+    if (!/^(DEL|UNLINK|HDEL)$/.test(args[0]!)) this.writtenAtMs = performance.now();
     for (const key of new Set(keys)) {
       this.edits.add(database, key, args, offset);
       if (marked.has(key)) continue;
       marked.add(detached(key));
-      if (++changes.count <= KEYS_MAX) continue;
-      throw new CommandError(
-        exitCodes.unavailable,
-        `over ${KEYS_MAX} changed keys wait to be copied`,
-      );
+      changes.count += 1;
     }
+    if (changes.count > KEYS_MAX) this.restart();
   }
 }

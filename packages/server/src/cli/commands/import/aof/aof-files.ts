@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Bytes } from '@cashe/codec';
 import { damaged, type RdbReader } from '@cashe/commands';
-import { unreadable } from '../../../calls.js';
-import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { unreadable } from '../../../../calls.js';
+import { CommandError, exitCodes } from '../../../program/exit-codes.js';
 
 /** Redis's default for `proto-max-bulk-len` is larger than the longest JavaScript string. */
 const ARGUMENT_BYTES_MAX = 500 * 1024 * 1024;

@@ -1,7 +1,9 @@
 /** The writes to large keys that `--follow` has received and not yet applied. */
 import { type Bytes, type CommandArgs, detached } from '@cashe/codec';
+import { loggedTrimOf } from '../stream-trim.js';
 
-const KEYS_MAX = 100_000;
+/** Beyond this many keys, the one that has been tracked longest makes room. */
+const KEYS_MAX = 500_000;
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** About the memory of an argument, besides its bytes. */
 const ARGUMENT_BYTES = 48;
@@ -38,7 +40,8 @@ export class KeyEdits {
   start(database: number, key: Bytes, type: string): EditedKey | undefined {
     this.stop(database, key);
     const counter = TYPES.get(type)?.[0];
-    if (counter === undefined || this.#keys.size === KEYS_MAX) return undefined;
+    if (counter === undefined) return undefined;
+    if (this.#keys.size === KEYS_MAX) this.#drop(this.#keys.keys().next().value!);
     const edited = { type, counter, edits: [] };
     this.#keys.set(`${database} ${key}`, edited);
     return edited;
@@ -50,16 +53,12 @@ export class KeyEdits {
   }
 
   stop(database: number, key: Bytes): void {
-    const edited = this.get(database, key);
-    if (edited !== undefined) this.take(edited, Number.POSITIVE_INFINITY);
-    this.#keys.delete(`${database} ${key}`);
+    this.#drop(`${database} ${key}`);
   }
 
-  stopDatabase(database: number): void {
-    const prefix = `${database} `;
-    for (const name of this.#keys.keys()) {
-      if (name.startsWith(prefix)) this.stop(database, name.slice(prefix.length));
-    }
+  stopAll(database?: number): void {
+    const prefix = database === undefined ? '' : `${database} `;
+    for (const name of this.#keys.keys()) if (name.startsWith(prefix)) this.#drop(name);
   }
 
   /** Takes a command that has changed the key, with its name in upper case. */
@@ -86,6 +85,12 @@ export class KeyEdits {
     for (const args of taken) this.#bytes -= weightOf(args);
     return taken;
   }
+
+  #drop(name: string): void {
+    const edited = this.#keys.get(name);
+    if (edited !== undefined) this.take(edited, Number.POSITIVE_INFINITY);
+    this.#keys.delete(name);
+  }
 }
 
 export function weightOf(args: CommandArgs): number {
@@ -105,8 +110,7 @@ function partsFor(key: Bytes, args: CommandArgs): CommandArgs[] {
     return moved([`${out}POP`, key], [`${into}PUSH`, key]);
   }
   if (name !== 'XADD' && name !== 'XTRIM') return [args];
-  // Redis makes an approximate trim exact, and keeps the LIMIT, which only a replica accepts.
-  const at = /^nomkstream$/i.test(to ?? '') ? 3 : 2;
-  const hasLimit = /^m(axlen|inid) = \S+ limit$/i.test(args.slice(at, at + 4).join(' '));
-  return [hasLimit ? args.toSpliced(at + 3, 2) : args];
+  const { plain, trim, policy, hasProducer } = loggedTrimOf(args);
+  // Cashe rejects the other forms, and the key is then copied whole.
+  return [policy === 'KEEPREF' && !hasProducer ? plain.toSpliced(2, 0, ...trim) : args];
 }

@@ -2,25 +2,36 @@
  * Replays an AOF in this process, and copies the resulting keys. A replay in the cluster would
  * flush or build on keys that it already has, and would expire keys that later commands keep.
  */
-import { type Bytes, DATABASE_COUNT, errorTextOf, type Reply, unitOf } from '@cashe/codec';
-import { RdbError, type RdbReader, readRdbFile } from '@cashe/commands';
+import {
+  type Bytes,
+  DATABASE_COUNT,
+  errorTextOf,
+  type Reply,
+  unitOf,
+  VALUE_BYTES_MAX_LIMIT,
+} from '@cashe/codec';
+import { openPayload, RdbError, type RdbReader, readRdbFile } from '@cashe/commands';
 import { ScratchKeys } from '@cashe/store';
-import { readCommand } from './aof-files.js';
 import {
   type Copier,
   type ImportSource,
   libraryNameOf,
   NO_SUCH_DATABASE,
   reasonOf,
-} from './copier.js';
-import type { ImportReport } from './import-report.js';
-import { copyDatabase } from './key-copies.js';
-import { runLocally } from './local-commands.js';
-import { commandsOf, Skip } from './page.js';
-import { ONE_PRIMARY } from './rdb-import.js';
-import type { RdbInput } from './rdb-input.js';
-import { checkedParts, type KeyRecord, pagesOf } from './rdb-pages.js';
-import { listOf, type Readable, RedisError } from './redis-source.js';
+} from '../copier.js';
+import type { ImportReport } from '../import-report.js';
+import { copyDatabase } from '../key-copies.js';
+import { runLocally } from '../local-commands.js';
+import { commandsOf, Skip } from '../page.js';
+import { ONE_PRIMARY } from '../rdb-import.js';
+import type { RdbInput } from '../rdb-input.js';
+import { checkedParts, type KeyRecord, pagesOf } from '../rdb-pages.js';
+import { listOf, type Readable, RedisError } from '../redis-source.js';
+import { readCommand } from './aof-files.js';
+import { keyForms } from './key-forms.js';
+import { streamForms } from './stream-forms.js';
+
+const FORMS = new Map(Object.entries({ ...keyForms, ...streamForms }));
 
 export class AofImport implements ImportSource {
   readonly #keys = new ScratchKeys();
@@ -68,7 +79,7 @@ export class AofImport implements ImportSource {
       } else if (record.kind === 'library')
         this.#libraries.set(libraryNameOf(record.code), record.code);
       else if (record.kind === 'lost') this.#report.leftOut(record.what);
-      else if (record.kind === 'slot') this.#report.note = ONE_PRIMARY;
+      else if (record.kind === 'slot') this.#report.notes.add(ONE_PRIMARY);
       oversized = reader.oversizedCount;
       this.#report.checked(reader.offset / size);
     }
@@ -114,26 +125,39 @@ export class AofImport implements ImportSource {
   #apply(args: readonly Bytes[]): void {
     const [name, key = '', database] = [args[0]!.toUpperCase(), args[1], this.#database];
     if (name === 'SELECT') this.#database = Number(key);
-    else if (name === 'FUNCTION') this.#applyFunction(key.toUpperCase(), args.at(-1)!);
+    else if (name === 'FUNCTION') this.#applyFunction(key.toUpperCase(), args.slice(2));
     else if (name === 'FLUSHALL') this.#run(args, 0);
     else if (!(database < DATABASE_COUNT))
       this.#leaveOut(`database ${database}: ${NO_SUCH_DATABASE}`);
-    else if (name !== 'SCRIPT') {
-      const error = errorTextOf(this.#run(args, database));
-      if (error === undefined) return;
-      const reason = /unknown command/.test(error)
-        ? `${name} is not supported`
-        : `${name} failed: ${error}`;
+    else if (name !== 'SCRIPT') this.#applyToKeys([name, ...args.slice(1)], database);
+  }
+
+  #applyToKeys(args: readonly Bytes[], database: number): void {
+    const name = args[0]!;
+    const lose = (reason: string): void =>
+      this.#lose(database, args[/^(XGROUP|BITOP)$/.test(name) ? 2 : 1] ?? '', reason);
+    const runAll = (command: readonly Bytes[]): Reply => this.#checked(command, database);
+    try {
+      const form = FORMS.get(name);
+      if (form === undefined) runAll(args);
+      else form({ run: (...command) => runAll(command), runAll, lose }, args);
+    } catch (error) {
+      if (!(error instanceof RedisError)) throw error;
       if (/^(EVAL|SWAPDB)/.test(name)) this.#leaveOut(`the effects of ${name} commands`);
-      else this.#lose(database, name === 'XGROUP' ? (args[2] ?? '') : key, reason);
+      else if (/unknown command/.test(error.message)) lose(`${name} is not supported`);
+      else lose(`${name} failed: ${error.message}`);
     }
   }
 
-  #applyFunction(action: Bytes, last: Bytes): void {
-    if (action === 'LOAD') this.#libraries.set(libraryNameOf(last), last);
-    else if (action === 'DELETE') this.#libraries.delete(last);
-    else if (action === 'FLUSH') this.#libraries.clear();
-    else this.#leaveOut(`the libraries of FUNCTION ${action}; run BGREWRITEAOF first`);
+  #applyFunction(action: Bytes, args: readonly Bytes[]): void {
+    const last = args.at(-1) ?? '';
+    if (action === 'FLUSH' || (action === 'RESTORE' && /^flush$/i.test(last)))
+      this.#libraries.clear();
+    if (action === 'DELETE') this.#libraries.delete(last);
+    const codes =
+      action === 'LOAD' ? [last] : action === 'RESTORE' ? librariesIn(args[0] ?? '') : [];
+    if (codes === undefined) this.#leaveOut('the libraries of a FUNCTION RESTORE: it is damaged');
+    for (const code of codes ?? []) this.#libraries.set(libraryNameOf(code), code);
   }
 
   #lose(database: number, key: Bytes, reason: string): void {
@@ -153,18 +177,36 @@ export class AofImport implements ImportSource {
     return runLocally(this.#keys, unitOf(args), database, /^x/i.test(args[0]!) ? Date.now() : 0);
   }
 
+  #checked(args: readonly Bytes[], database: number): Reply {
+    const reply = this.#run(args, database);
+    const error = errorTextOf(reply);
+    if (error !== undefined) throw new RedisError(error);
+    return reply;
+  }
+
   #readable(database: number): Readable {
     return {
       callIfKnown: async (...args) =>
         args[0] === 'HPTTL' ? listOf(this.#run(args, database)).map(realTtl) : undefined,
       call: async (...args) => {
-        const reply = this.#run(args, database);
-        const error = errorTextOf(reply);
-        if (error !== undefined) throw new RedisError(error);
+        const reply = this.#checked(args, database);
         return args[0] === 'PTTL' ? realTtl(reply) : reply;
       },
     };
   }
+}
+
+/** Reads the payload of FUNCTION DUMP, in which one byte precedes each library. */
+function librariesIn(payload: Bytes): Bytes[] | undefined {
+  const limits = { charge: () => undefined, valueBytesMax: VALUE_BYTES_MAX_LIMIT };
+  const reader = openPayload(limits, payload)?.reader;
+  if (reader === undefined) return undefined;
+  const codes: Bytes[] = [];
+  while (!reader.isAtEnd()) {
+    reader.byte();
+    codes.push(reader.string());
+  }
+  return codes;
 }
 
 /** Converts a TTL that counts from the Unix time 0 into one that counts from now. */

@@ -8,6 +8,8 @@ const LINE_BYTES_MAX = 4096;
 /** Longer arguments are cut to this length, which no cluster accepts either. */
 const ARGUMENT_BYTES_MAX = 2 * VALUE_BYTES_MAX_LIMIT;
 const MARK_BYTES = 40;
+/** The properties at the start of a snapshot take less than this. */
+const HEAD_BYTES = 1024;
 export const NOT_RESP = 'it does not speak the replication protocol';
 
 export class ReplicaConnection {
@@ -32,20 +34,26 @@ export class ReplicaConnection {
     return this.#line();
   }
 
-  /** A snapshot has a length, or ends with a random mark. */
-  async skipSnapshot(): Promise<void> {
-    const head = await this.#line();
-    if (!head.startsWith('$EOF:')) {
-      await this.#take(lengthOf(head, '$'), 0);
-      return;
-    }
-    const mark = head.slice('$EOF:'.length);
+  /**
+   * Resolves to the database in which the commands start. A replica passes on the stream of its
+   * primary as it is, so no SELECT comes first. A snapshot has a length, or ends with a mark.
+   */
+  async skipSnapshot(): Promise<number> {
+    const line = await this.#line();
+    if (!line.startsWith('$EOF:'))
+      return databaseIn(await this.#take(lengthOf(line, '$'), HEAD_BYTES));
+    const mark = line.slice('$EOF:'.length);
     if (mark.length !== MARK_BYTES) throw new Error(NOT_RESP);
+    let head = '';
     while (!this.#received.includes(mark)) {
+      head += this.#received.slice(0, -mark.length).slice(0, HEAD_BYTES - head.length);
       this.#received = this.#received.slice(-mark.length);
       await this.#fill();
     }
-    this.#received = this.#received.slice(this.#received.indexOf(mark) + mark.length);
+    const end = this.#received.indexOf(mark);
+    head += this.#received.slice(0, Math.min(end, HEAD_BYTES - head.length));
+    this.#received = this.#received.slice(end + mark.length);
+    return databaseIn(head);
   }
 
   async command(): Promise<{ args: Bytes[]; bytes: number }> {
@@ -107,6 +115,13 @@ export class ReplicaConnection {
     if (done) throw new Error('the connection was closed');
     this.#received += value;
   }
+}
+
+/** The property's value is an RDB integer of one, two or four bytes. */
+function databaseIn(head: Bytes): number {
+  const [, ...forms] = /repl-stream-db(?:\xc0(.)|\xc1(..)|\xc2(....))/s.exec(head) ?? [];
+  const bytes = Buffer.from(forms.join('') || '\0', 'latin1');
+  return bytes.readUIntLE(0, bytes.length);
 }
 
 function lengthOf(line: Bytes, type: string): number {

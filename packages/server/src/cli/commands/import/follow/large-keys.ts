@@ -5,18 +5,20 @@
  */
 import { type Bytes, type CommandArgs, type Reply, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import { openPayload, RdbError, readValue } from '@cashe/commands';
-import type { Destination } from './destination.js';
+import type { Destination } from '../destination.js';
+import { fieldTtls, pagesOf, type RedisKey, timed, unlessRejected } from '../key-reader.js';
+import { rejectionOf } from '../key-writer.js';
+import { EXPIRY_MS_MAX, PAGE_BYTES, PAGE_ITEMS_MAX, type Page, Skip } from '../page.js';
+import { checkedParts, pagesOf as pagesOfParts } from '../rdb-pages.js';
+import { offsetIn } from '../redis-info.js';
+import { listOf, type Readable, recordOf, textOf } from '../redis-source.js';
+import { groupItemOf } from '../stream-reader.js';
 import { type EditedKey, type KeyEdits, weightOf } from './key-edits.js';
-import { pagesOf, type RedisKey, unlessRejected } from './key-reader.js';
-import { rejectionOf } from './key-writer.js';
-import { commandsOf, PAGE_BYTES, PAGE_ITEMS_MAX, type Page, Skip } from './page.js';
-import { checkedParts, pagesOf as pagesOfParts } from './rdb-pages.js';
-import { listOf, type Readable, recordOf, textOf } from './redis-source.js';
-import { offsetIn } from './replica-link.js';
-import { groupItemOf } from './stream-reader.js';
 
-/** A smaller key is as cheap to copy whole. */
-const LARGE_BYTES = 32 * 1024;
+/** A smaller key is as cheap to copy whole, unless it is a stream: each entry is a command. */
+const LARGE_BYTES = 4 * 1024;
+/** A scan tracks only streams up to this size, because most keys that it meets never change. */
+const SCANNED_BYTES_MAX = 1024 * 1024;
 /** Limit on the memory of a key in Redis, which serves nothing else while it dumps the key. */
 const DUMPED_BYTES_MAX = 200 * 1024 * 1024;
 /** How often the ends of a list are read if they keep growing beyond what was read. */
@@ -25,6 +27,8 @@ const READS_MAX = 4;
 /** What the source held at one offset. */
 interface Reading {
   readonly offset: number;
+  /** The time from which a TTL among the replies counts. */
+  readonly startMs: number;
   readonly replies: readonly Reply[];
 }
 
@@ -38,18 +42,23 @@ export class LargeKeys {
     this.#reach = reach;
   }
 
-  /** Reads a whole key. If it is large, `update` can continue from there. */
+  /**
+   * Reads a whole key. If it is large, `update` can continue from there. `node` is the server whose
+   * stream this follows, and `redis` also finds a key that has moved.
+   */
   async *pagesOf(
-    redis: Readable,
+    { node, redis, isScan }: { node: Readable; redis: Readable; isScan: boolean },
     database: number,
     source: RedisKey,
     onLoss: (what: string) => void,
   ): AsyncGenerator<Page> {
     const { key, type, bytes } = source;
-    const fits = bytes >= LARGE_BYTES && (type === 'hash' || bytes <= DUMPED_BYTES_MAX);
+    const isLarge = type === 'stream' || (bytes >= LARGE_BYTES && !isScan);
+    const fits =
+      isLarge && (type === 'hash' || bytes <= (isScan ? SCANNED_BYTES_MAX : DUMPED_BYTES_MAX));
     const edited = fits ? this.#edits.start(database, key, type) : undefined;
     if (edited !== undefined && type !== 'hash') {
-      const reading = await this.#read(redis, [['DUMP', key]]);
+      const reading = await this.#read(node, [['DUMP', key]]);
       if (reading !== undefined) {
         this.#edits.take(edited, reading.offset);
         if (yield* dumpedPages(textOf(reading.replies[0] ?? null), onLoss)) return;
@@ -68,7 +77,6 @@ export class LargeKeys {
   ): Promise<boolean> {
     const edited = this.#edits.get(database, key);
     if (edited === undefined) return false;
-    const startMs = performance.now();
     const reading = await this.#readState(redis, key, edited);
     if (reading === undefined || this.#edits.get(database, key) !== edited) return false;
     const [ttlMs, size, ...rest] = reading.replies;
@@ -83,7 +91,7 @@ export class LargeKeys {
     if (commands === undefined) return false;
     let written: Reply | undefined;
     for (const chunk of chunksOf(commands)) {
-      const leftMs = Math.max(1, Math.round(startMs + ttlMs - performance.now()));
+      const leftMs = Math.max(1, Math.round(reading.startMs + ttlMs - performance.now()));
       const expiry = ttlMs < 0 ? ['PERSIST', key] : ['PEXPIRE', key, String(leftMs)];
       const all = [['EXISTS', key], ...chunk, expiry, [edited.counter, key]];
       const unit = { commands: all, isTransaction: true, watches: [] };
@@ -121,12 +129,13 @@ export class LargeKeys {
   /** Runs the commands atomically. Resolves to undefined if Redis does not allow that. */
   async #read(redis: Readable, commands: readonly CommandArgs[]): Promise<Reading | undefined> {
     const all = [['MULTI'], ['INFO', 'replication'], ...commands, ['EXEC']];
-    const results = await Promise.all(all.map((args) => redis.call(...args).catch(unlessRejected)));
+    const run = () => Promise.all(all.map((args) => redis.call(...args).catch(unlessRejected)));
+    const [results, startMs] = commands[0]?.[0] === 'PTTL' ? await timed(run) : [await run(), 0];
     const [info = null, ...replies] = listOf(results.at(-1) ?? null);
     const offset = offsetIn(textOf(info));
     if (offset === undefined) return undefined;
     await this.#reach(offset);
-    return { offset, replies };
+    return { offset, startMs, replies };
   }
 }
 
@@ -220,17 +229,17 @@ async function fieldWrites(
   const writes: CommandArgs[] = [];
   for (let first = 0; first < all.length; first += PAGE_ITEMS_MAX) {
     const names = all.slice(first, first + PAGE_ITEMS_MAX);
-    const nowMs = Date.now();
-    const [ttls = [], ...values] = await Promise.all([
-      redis.callIfKnown('HPTTL', key, 'FIELDS', String(names.length), ...names),
+    const [[ttls, nowMs], ...values] = await Promise.all([
+      fieldTtls(redis, key, names),
       ...names.map((name) => redis.call('HGET', key, name)),
     ]);
     for (const [at, name] of names.entries()) {
-      const [value, ttlMs] = [values[at], Number(listOf(ttls)[at])];
-      const expiry = ttlMs > 0 ? [String(nowMs + ttlMs)] : [];
-      if (typeof value !== 'string' || ttlMs === 0) writes.push(['HDEL', key, name]);
-      else
-        writes.push(...commandsOf({ name: 'HSET', items: [[name, value, ...expiry]] }, key, nowMs));
+      const [value, ttlMs] = [values[at], ttls[at] ?? -1];
+      const expiry = String(Math.min(nowMs + ttlMs, EXPIRY_MS_MAX));
+      if (typeof value !== 'string' || ttlMs === 0 || ttlMs === -2)
+        writes.push(['HDEL', key, name]);
+      else if (ttlMs > 0) writes.push(['HSETEX', key, 'PXAT', expiry, 'FIELDS', '1', name, value]);
+      else writes.push(['HSET', key, name, value]);
     }
   }
   return writes;
