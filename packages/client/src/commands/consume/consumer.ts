@@ -1,4 +1,5 @@
 /** A member of a consumer group: it supplies jobs until it is stopped, whatever fails meanwhile. */
+import { setMaxListeners } from 'node:events';
 import { watchSignal } from '../../api/callers.js';
 import type { ValueFormat } from '../../api/values.js';
 import { CasheError } from '../../core/error.js';
@@ -61,6 +62,8 @@ export class Consumer implements JobOwner {
     ) {
       throw invalid('deadLetter must be another stream');
     }
+    // In an outage, every running job waits on these.
+    setMaxListeners(0, this.stopping, this.ended);
     this.#ports = ports;
     this.#options = options;
     this.#isUnattended = isUnattended;

@@ -11,6 +11,8 @@ export interface Lease {
   confirmedMs: number;
   /** Set once the entry is neither in the stream nor pending, so that this is its last copy. */
   isOrphan: boolean;
+  /** Whether the application has got the entry. */
+  isStarted: boolean;
 }
 
 /** A consumer that is ending waits only this long for each of its last requests. */
@@ -42,7 +44,13 @@ export class Leases {
 
   hold(entry: Delivered): Lease {
     const confirmedMs = this.#time.nowMs();
-    const lease = { entry, lost: new AbortController(), confirmedMs, isOrphan: false };
+    const lease = {
+      entry,
+      lost: new AbortController(),
+      confirmedMs,
+      isOrphan: false,
+      isStarted: false,
+    };
     this.#held.set(entry.id, lease);
     this.#schedule();
     return lease;
@@ -120,9 +128,10 @@ export class Leases {
     const isDeleted = await this.#group.isDeleted(lease.entry);
     if (!this.#holds(lease)) return;
     const wasClaimable = missedMs - lease.confirmedMs >= this.#claimAfterMs;
-    if (isDeleted && !wasClaimable) lease.isOrphan = true;
-    else this.#lose(lease);
-    if (isDeleted && wasClaimable) this.#report(lostError(lease.entry), lease.entry.id);
+    lease.isOrphan = isDeleted && !wasClaimable;
+    if (lease.isOrphan) return;
+    this.#lose(lease);
+    if (isDeleted && !lease.isStarted) this.#report(lostError(lease.entry), lease.entry.id);
   }
 
   #lose(lease: Lease): void {

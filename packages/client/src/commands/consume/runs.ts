@@ -32,6 +32,7 @@ export class Runs {
 
   /** At the time limit, calls `onTimeout` and then aborts the entry's signal. */
   begin(lease: Lease, onTimeout: (error: CasheError) => void): void {
+    lease.isStarted = true;
     const timeoutMs = this.#timeoutMs;
     const timeOut = (): void => {
       const message = `entry ${lease.entry.id} was not processed within ${timeoutMs} ms`;
