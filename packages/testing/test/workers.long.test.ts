@@ -103,7 +103,7 @@ describe('consume', () => {
     expect((await take(entries)).id).toBe('3-0');
   });
 
-  it('yields entries that can be stored and cloned, while those of work can be spread', async () => {
+  it('yields entries that can be stored and cloned, and work yields whole ones', async () => {
     await add('a');
     const entry = await take(commands.consume('jobs', member('c')));
     const { ack, ...data } = entry;
