@@ -61,8 +61,9 @@ export interface TargetShard {
  * records that the target has committed.
  *
  * In either group, `clean` records that all keys of slots it does not own have been deleted.
+ * `stop` makes it reject the further steps of a cancelled split or merge.
  */
-export type SlotStep = 'take' | 'open' | 'drop' | 'give' | 'keep' | 'gone' | 'clean';
+export type SlotStep = 'take' | 'open' | 'drop' | 'give' | 'keep' | 'gone' | 'clean' | 'stop';
 
 /**
  * A change to sessions, membership, placement, slots, settings or the access policy. It has a log
@@ -132,8 +133,12 @@ export type ControlOp =
     }
   /** Records a `ShardChoice` for a cluster that has none, because an older release split it. */
   | { readonly kind: 'keepShards'; readonly shardsMin: number }
-  /** Records that all slots of the split or merge have migrated. */
-  | { readonly kind: 'endSplit'; readonly group: number }
+  /** Records that all slots of the split or merge have migrated, or with `cancelId` returned. */
+  | { readonly kind: 'endSplit'; readonly group: number; readonly cancelId?: number | undefined }
+  /** Stops the split or merge of `group`. The entry's index is the id of the cancellation. */
+  | { readonly kind: 'cancelSplit'; readonly group: number; readonly choice: ShardChoice }
+  /** Lets the slots return, because their source has stopped at or before `revision`. */
+  | { readonly kind: 'returnSlots'; readonly cancelId: number; readonly revision: number }
   /** `group` is the other group in the migration. Fields that a step does not use are 0. */
   | {
       readonly kind: 'moveSlots';

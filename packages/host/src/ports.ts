@@ -363,6 +363,9 @@ export type AdminCall =
   | { readonly kind: 'reportKeyUse'; readonly keyUse: KeyUse }
   /** The leader picks each shard that is given as 0. */
   | { readonly kind: 'mergeGroup'; readonly group: number; readonly into: number }
+  | { readonly kind: 'cancelReshard' }
+  /** A leaving node has drained its clients. */
+  | { readonly kind: 'reportDrained'; readonly nodeId: string }
   /**
    * Sent by a node that has observed a reason to block automatic splits. `holds` is a bit set of
    * `SplitHold`.
@@ -467,6 +470,7 @@ export type AdminResponse = { readonly kind: 'admin' } & (
   | { readonly result: 'splitting'; readonly groups: readonly number[] }
   | { readonly result: 'splitPlan'; readonly plan: SplitPlan }
   /** The merge is recorded and proceeds in the background. */
+  | { readonly result: 'cancelling'; readonly group: number }
   | { readonly result: 'merging'; readonly group: number; readonly into: number }
   /** The response to cordonMember and uncordonMember. */
   | { readonly result: 'cordonSet' }

@@ -4,6 +4,7 @@ export { rangeMoves } from './cluster/range-moves.js';
 export {
   hasOneShard,
   isResharded,
+  isReturning,
   mergeTarget,
   namedShard,
   retiredGroups,

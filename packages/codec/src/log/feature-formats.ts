@@ -60,4 +60,8 @@ export const FeatureFormat = {
   groupAccounts: 19,
   /** The meta group plans the memory budgets of all shards. */
   shardBudgets: 19,
+  /** A split or merge can be cancelled. */
+  cancellations: 19,
+  /** A leaving node reports when it has drained its clients. */
+  drainReports: 19,
 } as const;

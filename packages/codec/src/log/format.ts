@@ -78,6 +78,7 @@ export function formatVersionOf(control: ControlOp | undefined): number {
     return cordoned === undefined && zone === undefined ? 1 : PLACES_FORMAT;
   }
   if (control?.kind === 'placeReplica' || control?.kind === 'dropReplica') return PLACES_FORMAT;
+  if (control !== undefined && isForCancellations(control)) return FeatureFormat.cancellations;
   if (control !== undefined && isForMerges(control)) return FeatureFormat.merges;
   if (control?.kind === 'splitGroup' && control.isAutomatic) return AUTO_SPLIT_FORMAT;
   if (control?.kind === 'moveKeys' && movesCompactCollections(control.keys)) {
@@ -93,6 +94,12 @@ export function formatVersionOf(control: ControlOp | undefined): number {
   const { changes } = control;
   const changed = changeableSettings.filter((name) => changes[name] !== undefined);
   return Math.max(formatOfChanges(changed), formatOfValues(changed, changes));
+}
+
+function isForCancellations(control: ControlOp): boolean {
+  if (control.kind === 'endSplit') return control.cancelId !== undefined;
+  if (control.kind === 'moveSlots') return control.step === 'stop';
+  return control.kind === 'cancelSplit' || control.kind === 'returnSlots';
 }
 
 function isForMerges(control: ControlOp): boolean {

@@ -9,7 +9,7 @@ import { size } from '../ui/format.js';
 import { SplitDialog } from './split-dialog.js';
 
 export type Action =
-  | { readonly kind: 'backup' }
+  | { readonly kind: 'backup' | 'cancel' }
   | { readonly kind: 'cordon' | 'drain'; readonly node: NodeOverview }
   | { readonly kind: 'transfer' | 'split'; readonly shard: ShardOverview };
 
@@ -24,6 +24,8 @@ export function ActionDialog({ action, ...props }: ActionProps & { action: Actio
   switch (action.kind) {
     case 'backup':
       return <Backup {...props} />;
+    case 'cancel':
+      return <Cancel {...props} />;
     case 'cordon':
       return <Cordon {...props} node={action.node} />;
     case 'drain':
@@ -58,6 +60,19 @@ function Transfer({ api, shard, onClose }: ActionProps & { shard: ShardOverview 
           ))}
         </select>
       </label>
+    </Dialog>
+  );
+}
+
+function Cancel({ api, onClose }: ActionProps): VNode {
+  return (
+    <Dialog
+      title="Undo the split or merge"
+      action="Undo"
+      onClose={onClose}
+      confirm={() => api.json('cluster/cancel', { method: 'POST' })}
+    >
+      <p>The slots that have moved return to their shard while the cluster keeps serving.</p>
     </Dialog>
   );
 }

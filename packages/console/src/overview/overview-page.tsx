@@ -23,7 +23,7 @@ export function OverviewPage(props: { api: Api; overview: Overview | undefined }
       {overview && (
         <>
           <Charts overview={overview} />
-          {overview.moves.length > 0 && <Moves overview={overview} />}
+          {overview.moves.length > 0 && <Moves overview={overview} act={setAction} />}
           <Nodes overview={overview} act={setAction} />
           <Shards overview={overview} act={setAction} />
         </>
@@ -42,7 +42,8 @@ function summaryOf(overview: Overview): string {
   ].join(' · ');
 }
 
-function Moves({ overview: { moves, progress } }: { overview: Overview }): VNode {
+function Moves(props: { overview: Overview; act(action: Action): void }): VNode {
+  const { moves, progress } = props.overview;
   const bar = (done: number, total: number, what: string): VNode | false =>
     total > 0 && (
       <label>
@@ -59,6 +60,11 @@ function Moves({ overview: { moves, progress } }: { overview: Overview }): VNode
           <li key={move}>{move}</li>
         ))}
       </ul>
+      {progress && progress.slots_to_move > 0 && (
+        <button type="button" onClick={() => props.act({ kind: 'cancel' })}>
+          Undo split or merge
+        </button>
+      )}
     </Card>
   );
 }

@@ -298,6 +298,7 @@ const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
   'getSettings',
   'holdSplits',
   'reportKeyUse',
+  'reportDrained',
 ]);
 
 const VIEWING: readonly AccessPermission[] = ['node', 'read', 'write', 'admin'];
@@ -398,6 +399,7 @@ function adminDenial(principal: string): AccessRejection {
  */
 function isNodeCall(principal: string, call: AdminCall, tlsOn: boolean): boolean {
   if (['getSettings', 'holdSplits', 'reportKeyUse'].includes(call.kind)) return true;
+  if (call.kind === 'reportDrained') return principal === `node/${call.nodeId}`;
   if (call.kind !== 'addMember' && call.kind !== 'removeMember') return false;
   if (principal === `node/${call.nodeId}`) return true;
   // Without TLS a joining node cannot authenticate, and the peer port accepts any node.

@@ -51,6 +51,8 @@ export function changesOf(call: AdminCall, state: StateBefore): Changes | undefi
       return { [`group ${call.group}`]: { from: 'one group', to: call.into || 'several' } };
     case 'mergeGroup':
       return { merge: { from: call.group || 'any shard', to: call.into || 'a neighbour' } };
+    case 'cancelReshard':
+      return { 'split or merge': { from: 'running', to: 'cancelled' } };
     case 'removeMember':
       return { id: { from: 'member', to: call.replace ? 'free' : 'kept out' } };
     case 'readmitMember':

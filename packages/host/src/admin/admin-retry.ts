@@ -121,6 +121,8 @@ function afterUnknown(call: AdminCall, response: AdminResponse): AdminResponse {
   const gone = response.code === Code.NOT_FOUND;
   if (call.kind === 'removeMember' && gone) return { kind: 'admin', result: 'removed' };
   if (call.kind === 'readmitMember' && gone) return { kind: 'admin', result: 'readmitted' };
+  // The earlier attempt may have cancelled it, or it may have finished.
+  if (call.kind === 'cancelReshard' && gone) return { ...response, outcome: Outcome.UNKNOWN };
   // No leader responded, so the outcome of the earlier attempt is still unknown.
   const isUnresolved = response.code === Code.UNAVAILABLE || RETRYABLE.has(response.code);
   return isUnresolved ? { ...response, outcome: Outcome.UNKNOWN } : response;

@@ -15,13 +15,16 @@ import { rejection, unknown } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import { Admission } from '../membership/admission.js';
 import { AutoRemove } from '../membership/auto-remove.js';
+import { DrainWaits } from '../membership/client-drain.js';
 import { setCordon } from '../membership/cordon.js';
 import { startLeaderTransfer } from '../membership/leader-transfer.js';
 import { memberViews } from '../membership/member-views.js';
 import { nextMembershipStep, takeMembershipStep } from '../membership/membership.js';
 import { nodeToDrop } from '../membership/membership-plan.js';
+import { Cancellations } from '../placement/cancellations.js';
 import type { ReportedGroup } from '../placement/group-heartbeats.js';
 import { KeyUseRecorder } from '../placement/key-learning.js';
+import type { NodeMemory } from '../placement/large-slots.js';
 import { Merges } from '../placement/merges.js';
 import { Placement } from '../placement/placement.js';
 import { hostsOf } from '../placement/replica-hosts.js';
@@ -69,6 +72,9 @@ interface AdminParts {
   readonly supportsAutoSplit: boolean;
   readonly wasBootstrappedOpen: boolean;
   readonly splitAfterMs: number;
+  readonly memory: NodeMemory;
+  /** How long a leaving node may drain its clients. Undefined if nodes have none to drain. */
+  readonly drainMs: number | undefined;
   /** The current number of groups. */
   readonly groupCount: number;
   /** The replicas running on this node. */
@@ -93,6 +99,8 @@ export class Admin {
   readonly #autoRemove: AutoRemove;
   readonly #splits: Splits;
   readonly #merges: Merges;
+  readonly #cancellations: Cancellations;
+  readonly #drains: DrainWaits | undefined;
   readonly #keyUse: KeyUseRecorder;
   #waits: Wait[] = [];
   readonly #waitQuotas = new Quotas('clusterWaits', () => WAITS_MAX);
@@ -114,6 +122,9 @@ export class Admin {
     this.#autoRemove = new AutoRemove(meta, parts);
     this.#splits = new Splits(parts, meta);
     this.#merges = new Merges(parts, meta);
+    this.#cancellations = new Cancellations(parts, meta);
+    if (parts.drainMs !== undefined)
+      this.#drains = new DrainWaits(meta, parts.clock, parts.drainMs);
     this.#keyUse = new KeyUseRecorder(meta, parts.clock);
   }
 
@@ -163,6 +174,11 @@ export class Admin {
       this.#splits.start(call, deadlineMs, done);
     } else if (call.kind === 'mergeGroup') {
       this.#merges.start(call, deadlineMs, done);
+    } else if (call.kind === 'cancelReshard') {
+      this.#cancellations.start(deadlineMs, done);
+    } else if (call.kind === 'reportDrained') {
+      this.#drains?.drained(call.nodeId);
+      this.#desiredState.execute({ kind: 'getSettings' }, caller, done);
     } else if (call.kind === 'holdSplits' || call.kind === 'reportKeyUse') {
       if (call.kind === 'holdSplits') this.#splits.hold(call.holds);
       else this.#keyUse.add(call.keyUse);
@@ -193,6 +209,7 @@ export class Admin {
     this.#keyUse.step();
     this.#splits.step(this.#placement.waitsFor.length > 0);
     this.#merges.step(this.#placement.waitsFor.length > 0);
+    this.#cancellations.step();
     this.#dropNode();
   }
 
@@ -235,12 +252,13 @@ export class Admin {
   }
 
   /**
-   * The nodes that still have shard replicas. A node leaves the meta group last, because its
-   * process then exits and the shards may need its vote until they have removed it.
+   * The nodes that still have shard replicas or clients. A node leaves the meta group last, because
+   * its process then exits and the shards may need its vote until they have removed it.
    */
   #held(nodes: readonly NodeRecord[]): ReadonlySet<ReplicaId> {
     const hosts = nodes.filter((node) => this.#isHost(node));
-    return new Set(hosts.map((node) => node.replicaId));
+    const draining = this.#meta.leads ? (this.#drains?.awaited() ?? []) : [];
+    return new Set([...hosts.map((node) => node.replicaId), ...draining]);
   }
 
   #isHost({ nodeUid }: NodeRecord): boolean {

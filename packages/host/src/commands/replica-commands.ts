@@ -148,8 +148,11 @@ export class ReplicaCommands {
     const { defaultTtlMs, valueBytesMax, splitHolds, autoSplit } = store.settings();
     const { map } = store.slots.state;
     // A span relies on the slots of its parts to tell which depend on each other.
+    // The meta group has all slots again after a cancelled first split.
     const isSharded =
-      group === 0 ? store.groups().count > 1 : isSpan || !ownsEverything(store.slots);
+      group === 0
+        ? store.groups().split !== undefined || store.groups().slots[0] !== 0
+        : isSpan || !ownsEverything(store.slots);
     const isHeld = autoSplit === 'on' || (splitHolds & SplitHold.SPANNED_SLOTS) !== 0;
     const environment: Environment = {
       view,

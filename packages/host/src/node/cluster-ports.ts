@@ -7,6 +7,7 @@ import type { SettingsRule } from '../admin/desired-state.js';
 import type { CommandPorts } from '../command-ports.js';
 import type { ApplyObserver } from '../context/replica-context.js';
 import type { HostConfig } from '../host-config.js';
+import type { ClientDrain } from '../membership/client-drain.js';
 import type { Clock, Logger, Scheduler, Transport } from '../ports.js';
 import type { NodeCalls } from '../requests/node-calls.js';
 import type { SnapshotStore, Wal } from '../storage-ports.js';
@@ -49,6 +50,8 @@ export interface ClusterPorts {
   /** Returns a random number between 0 and 1. */
   readonly random: () => number;
   readonly fatal: (error: Error) => void;
+  /** If absent, a leaving node is removed without waiting for its clients. */
+  readonly clientDrain?: ClientDrain;
   /** Called once this node has been removed from the cluster. */
   readonly onRemoved: () => void;
   /**

@@ -26,6 +26,7 @@ import { Admin } from '../admin/admin.js';
 import type { ReplicaView } from '../context/replica-context.js';
 import { SizeLimits } from '../context/size-limits.js';
 import { Host } from '../loop/host.js';
+import { DRAINED_REPORT_MS, DrainReporter } from '../membership/client-drain.js';
 import { memberViews, partNow } from '../membership/member-views.js';
 import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
 import { KeyLearner } from '../placement/key-learning.js';
@@ -77,6 +78,7 @@ export class Cluster {
   readonly #migration: SlotMigration;
   readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
+  readonly #drain: DrainReporter | undefined;
   readonly #keyLearner: KeyLearner;
   readonly #hellos: HelloCache;
   readonly #rebalancer: LeaderRebalancer;
@@ -137,6 +139,12 @@ export class Cluster {
       const call = { kind: 'holdSplits', holds } as const;
       ports.calls.admin(call, byNode(identity.nodeId), HOLD_REPORT_MS, () => undefined);
     });
+    this.#drain =
+      ports.clientDrain &&
+      new DrainReporter(this.#meta(), ports.clock, ports.clientDrain, () => {
+        const call = { kind: 'reportDrained', nodeId: identity.nodeId } as const;
+        ports.calls.admin(call, byNode(identity.nodeId), DRAINED_REPORT_MS, () => undefined);
+      });
     this.#rebalancer = new LeaderRebalancer({
       self: identity.replicaId,
       peers: this.#peers,
@@ -151,6 +159,8 @@ export class Cluster {
         genesisRecord: identity.genesisRecord,
         membershipMs: ports.config.membershipMs,
         splitAfterMs: ports.config.splitAfterMs,
+        memory: ports.commands ?? {},
+        drainMs: ports.clientDrain?.timeoutMs,
         tickMs: ports.config.tickMs,
         tlsOn: ports.access.tlsOn,
         settingsError: ports.settingsError,
@@ -512,6 +522,7 @@ export class Cluster {
 
   onTick(): void {
     this.#holds.tick();
+    this.#drain?.tick();
     this.#keyLearner.tick();
     this.#ports.pageMemory?.trim();
     this.#admin.tick();

@@ -2,7 +2,7 @@
  * Starts merges on the meta group's leader, on request or after nodes have left. From then on a
  * merge runs like a split: slot-migration.ts moves the data, and splits.ts records the end.
  */
-import { Code, type ControlOp } from '@cashe/codec';
+import { Code, type ControlOp, SLOT_COUNT } from '@cashe/codec';
 import { isResharded, shardsOf, slotsPerNode } from '@cashe/store';
 import { outdatedMember, upgradeFirst } from '../context/version-gate.js';
 import { type Rejection, rejection } from '../control/rejection.js';
@@ -10,6 +10,7 @@ import { runControl } from '../control/run-control.js';
 import type { AdminResponse, Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { type ReportedGroup, settledReport } from './group-heartbeats.js';
+import { largeSlotError, type NodeMemory } from './large-slots.js';
 import { type MergeShard, planMerge } from './merge-plan.js';
 import { hostsOf } from './replica-hosts.js';
 import { shardsMin, shardsWanted } from './shard-choice.js';
@@ -26,6 +27,9 @@ interface MergeParts {
   readonly log: Logger;
   /** How long the members must be unchanged before an automatic split or merge. */
   readonly splitAfterMs: number;
+  readonly memory: NodeMemory;
+  /** The replicas running on this node. */
+  readonly replicas: () => Iterable<Replica>;
   readonly reported: (group: number) => ReportedGroup | undefined;
 }
 
@@ -116,6 +120,10 @@ export class Merges {
       const remedy = 'delete keys, or raise cache.max_bytes or cache.capacity';
       return rejection(Code.RESOURCE_EXHAUSTED, `${merge}, ${effect}: ${remedy}`);
     }
+    const shard = [...this.#parts.replicas()].find((one) => one.group === source.group)?.store;
+    const all = { first: 0, end: SLOT_COUNT };
+    const tooLarge = largeSlotError(this.#parts.memory, shard, all, store.slots.keys.groups);
+    if (tooLarge !== undefined) return rejection(Code.RESOURCE_EXHAUSTED, tooLarge);
     const choice = {
       shardsMin: Math.min(shardsMin(store), shards.length - 1),
       nodesMax: isAutomatic ? 0 : this.#staying().length,

@@ -24,6 +24,15 @@ export interface MoveSizePorts {
 
 type Target = Pick<StateMachine, 'settings' | 'stats'>;
 
+export function isReserved(copiedBytes: number, shard: Pick<Target, 'settings'>): boolean {
+  return copiedBytes <= shard.settings().bytesMax * RESERVED_PART;
+}
+
+/** How much more may be copied on a node that has this much free memory. */
+export function copyBytesMax(freeBytes: number): number {
+  return freeBytes - FREE_BYTES_MIN;
+}
+
 export class MoveSize {
   readonly #ports: MoveSizePorts;
   #slots = SLOTS_MAX;
@@ -32,6 +41,12 @@ export class MoveSize {
 
   constructor(ports: MoveSizePorts) {
     this.#ports = ports;
+  }
+
+  /** Forgets the copies that did not fit, because other slots will move next. */
+  reset(): void {
+    this.#slots = SLOTS_MAX;
+    this.#retryAtMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Returns the most slots that a move which begins now may take, or 0 if none may begin. */
@@ -48,8 +63,7 @@ export class MoveSize {
     const { clock, freeBytes, log } = this.#ports;
     if (freeBytes === undefined) return false;
     const copiedBytes = target.stats().bytes - this.#bytesBefore;
-    if (copiedBytes <= target.settings().bytesMax * RESERVED_PART) return false;
-    if (freeBytes() >= FREE_BYTES_MIN) return false;
+    if (isReserved(copiedBytes, target) || copyBytesMax(freeBytes()) >= 0) return false;
     this.#slots = Math.ceil((end - first) / 2);
     if (end - first === 1) {
       this.#retryAtMs = clock.nowMs() + RETRY_MS;

@@ -187,7 +187,9 @@ function finish(view: PlacementView, future: PlannedPlacement, waits: Set<string
     if (isChanging) add(describeChange(view, group));
   });
   const groupsPerNode = Math.max(1, ...view.hosted);
-  const isSettled = waits.size === 0 && view.splitting === undefined;
+  // After a cancelled first split no shard has slots, and the next split starts from these limits.
+  const hasShards = view.groups.length > view.retiredCount;
+  const isSettled = waits.size === 0 && view.splitting === undefined && hasShards;
   // With all moves done, match the per-shard cache limits to the fullest node. This normally raises
   // them, but can lower them slightly after a manual move.
   return isSettled && groupsPerNode !== view.groupsPerNode

@@ -113,6 +113,7 @@ export class PlacementView {
   readonly isSmall: boolean;
   readonly groupsPerNode: number;
   readonly splitting: number | undefined;
+  readonly retiredCount: number;
   /** Each node's used capacity, in the unit of `groupsPerNode`, including leaving replicas. */
   readonly hosted: number[];
   /** Each node's load, excluding leaving replicas. */
@@ -134,6 +135,7 @@ export class PlacementView {
     this.isSmall = staying <= input.replicationFactor;
     this.groupsPerNode = input.groupsPerNode;
     this.splitting = input.splitting;
+    this.retiredCount = input.retired?.length ?? 0;
     this.hosted = this.hosts.map(() => 0);
     this.load = this.hosts.map(() => 0);
     this.groups = Array.from({ length: input.groupCount - 1 }, (_, at) => {

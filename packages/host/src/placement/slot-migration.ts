@@ -9,39 +9,17 @@
  * See docs/internals/sharding.md#shards-and-slots.
  */
 import { bytesOfBinary, Code, type ControlOp, encodeLibraries, type SlotStep } from '@cashe/codec';
-import type { KeyWalk, NodeRecord, SlotPart, StateMachine } from '@cashe/store';
-import type { Replica } from '../replica/replica.js';
+import type { KeyWalk, NodeRecord, StateMachine } from '@cashe/store';
+import { type Job, type MovingReplica, nextJob } from './migration-job.js';
 import { MoveSize, type MoveSizePorts } from './move-size.js';
 import { hostsOf } from './replica-hosts.js';
 import { SplitBudget } from './split-budget.js';
-import { currentPart } from './split-leaders.js';
-
-/** The part of Replica that this module uses. */
-type MovingReplica = Pick<
-  Replica,
-  | 'group'
-  | 'term'
-  | 'isSettled'
-  | 'leads'
-  | 'store'
-  | 'proposeControl'
-  | 'clusterClock'
-  | 'commands'
->;
 
 interface MigrationParts extends MoveSizePorts {
   /** Returns this node's replica of a group. */
   readonly replicaOf: (group: number) => MovingReplica | undefined;
   /** The size of all log entries that this node has applied. */
   readonly appliedBytes: () => number;
-}
-
-interface Job {
-  readonly source: MovingReplica;
-  readonly target: MovingReplica;
-  readonly part: SlotPart;
-  /** See `Split.id`. */
-  readonly reshard: number | undefined;
 }
 
 interface Step {
@@ -120,12 +98,14 @@ export class SlotMigration {
   step(): boolean {
     const writtenBytes = Math.max(0, this.#parts.appliedBytes() - this.#seenBytes);
     this.#seenBytes += writtenBytes;
-    const job = this.#job();
-    if (this.#walk !== undefined && (job === undefined || !isGoingOn(this.#walk))) this.#stop();
+    const job = nextJob(this.#parts.replicaOf);
+    if (this.#walk !== undefined && !(isWanted(this.#walk, job) && isGoingOn(this.#walk)))
+      this.#stop();
     if (job === undefined || this.#isWaiting) return false;
     if (this.#walk === undefined) return this.#begin(job);
-    this.#budget.rebalance(job.source, job.target);
     const walk = this.#walk;
+    // Returned keys are in both shards until they are swept, and would be counted twice.
+    if (job.kind === 'move' || walk.attempt !== 0) this.#budget.rebalance(...partnersOf(job));
     const earned =
       walk.walk.takeArrivals() / ARRIVALS_PER_STEP +
       Math.floor(writtenBytes / APPLIED_BYTES_PER_STEP);
@@ -143,24 +123,6 @@ export class SlotMigration {
     for (const replica of replicas) if (replica.isSettled) this.#budget.release(replica, groups);
   }
 
-  /**
-   * The next slot range to migrate, if this node leads its source and target.
-   */
-  #job(): Job | undefined {
-    const { replicaOf } = this.#parts;
-    const split = replicaOf(0)?.store.groups().split;
-    const source = split && replicaOf(split.group);
-    if (split === undefined || source?.isSettled !== true) return undefined;
-    const part = currentPart(split, source.store.slots.state);
-    const target = part && replicaOf(part.group);
-    if (part === undefined || target?.isSettled !== true) return undefined;
-    // This node's meta group may lag, and show a job that a later one has undone.
-    const isOutdated = [source, target].some(({ store }) => {
-      return (store.slots.state.reshard?.id ?? 0) > (split.id ?? 0);
-    });
-    return isOutdated ? undefined : { source, target, part, reshard: split.id };
-  }
-
   /** Cleans up after any earlier attempt, then starts migrating the next range. */
   #begin(job: Job): boolean {
     const { part, reshard, source, target } = job;
@@ -176,13 +138,17 @@ export class SlotMigration {
     }
     if (hasOthers) return this.#sweep(target);
     if (hasStrays) return this.#sweep(source);
+    if (job.kind === 'stop') {
+      this.#size.reset();
+      return this.#take(source, 'stop', { ...nothing, reshard });
+    }
     // Once a slot has left, DBSIZE would have to finish the count of the keys in one step.
     if (source.store.changingKeys() === undefined) return false;
     // The source decides by its own key groups which keys a slot has.
     if (this.#isBehind(source) || this.#isBehind(target) || this.#awaitsReplicas(job)) return false;
     const first = map.indexOf(source.group, part.first);
     if (first < 0 || first >= part.end) {
-      this.#budget.finish(source, target);
+      this.#budget.finish(...partnersOf(job));
       return false;
     }
     if (theirs[first] === target.group) {
@@ -192,7 +158,7 @@ export class SlotMigration {
       return this.#take(source, 'give', again);
     }
     const members = this.#parts.replicaOf(0)?.store.nodes() ?? [];
-    if (!this.#budget.prepare(source, target, members)) return false;
+    if (!this.#budget.prepare(...partnersOf(job), members)) return false;
     const slots = this.#yields(job) ? 0 : this.#size.begin(target.store);
     if (slots === 0) return false;
     const last = theirs.indexOf(target.group, first);
@@ -217,7 +183,8 @@ export class SlotMigration {
   }
 
   /** Whether a reused shard is still on other nodes than the source, which have no room for it. */
-  #awaitsReplicas({ reshard, source, target }: Job): boolean {
+  #awaitsReplicas({ kind, reshard, source, target }: Job): boolean {
+    if (kind === 'return') return false;
     const meta = this.#parts.replicaOf(0)?.store;
     if (reshard === undefined || meta === undefined || target.store.slots.count > 0) return false;
     const nowMs = this.#parts.clock.nowMs();
@@ -251,11 +218,11 @@ export class SlotMigration {
     { attempt, end, first }: { attempt: number; end: number; first: number },
   ): void {
     const { map } = from.store.slots.state;
-    const isWanted =
+    const isWalked =
       attempt === 0
         ? (slot: number) => map[slot] !== from.group
         : (slot: number) => slot >= first && slot < end;
-    const walk = from.store.walkKeys({ isWanted, keysOnly: attempt === 0 });
+    const walk = from.store.walkKeys({ isWanted: isWalked, keysOnly: attempt === 0 });
     const terms = [from.term, into.term] as const;
     const begun = { walk, from, into, store: from.store, terms, attempt, first, end };
     this.#walk = { ...begun, givenAtMs: 0, portions: 0, inFlight: 0, hasFailed: false };
@@ -363,6 +330,16 @@ function newerLibraries(source: StateMachine | undefined, target: StateMachine) 
   const table = source?.keyView(0).libraries;
   const isNewer = table !== undefined && table.version > target.keyView(0).libraries.version;
   return isNewer ? bytesOfBinary(encodeLibraries(table)) : undefined;
+}
+
+/** The source of the split or merge keeps the account of both budgets, also while slots return. */
+function partnersOf({ kind, source, target }: Job): [MovingReplica, MovingReplica] {
+  return kind === 'return' ? [target, source] : [source, target];
+}
+
+/** A cancellation ends a copy, but not the deletion of keys. */
+function isWanted({ attempt }: Walk, job: Job | undefined): boolean {
+  return job !== undefined && (attempt === 0 || job.kind !== 'stop');
 }
 
 const nothing = { attempt: 0, end: 0, first: 0, group: 0 };

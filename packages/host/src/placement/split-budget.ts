@@ -32,7 +32,8 @@ export class SplitBudget {
     if (this.#inFlight > 0) return false;
     if (!arePartners(source, target)) {
       const slots = budgetOf(source.store);
-      const control = setBudget(slots, target.group, slots + budgetOf(target.store));
+      // A source that has given up everything gets slots back if that is cancelled.
+      const control = setBudget(Math.max(1, slots), target.group, slots + budgetOf(target.store));
       if (outdatedMember(members, control) !== undefined) return true;
       this.#propose(source, control);
       return false;
@@ -98,6 +99,7 @@ export class SplitBudget {
 
 /** Returns the new shard's part of `pool`. The planner divides it as if no key could be evicted. */
 export function finalBudget(pool: number, part: Demand, rest: Demand): number {
+  if (part.slots === 0) return 0;
   // A pool of one slot cannot be divided, so each shard gets one.
   if (rest.slots === 0 || pool === 1) return pool;
   const bySlots = Math.round((pool * part.slots) / (part.slots + rest.slots));

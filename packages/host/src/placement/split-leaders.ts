@@ -26,11 +26,18 @@ interface LeaderTransfer {
   readonly to: ReplicaId;
 }
 
-/** The split's next slot range that has not finished migrating, or undefined if all have. */
+/** The split's next slot range that has not finished migrating or returning, or undefined if all have. */
 export function currentPart(split: Split, slots: SlotState): SlotPart | undefined {
   const { giving, grant, hasStrays, map } = slots;
   const partner = split.parts.find(({ group }) => group === grant?.partner);
   if (partner !== undefined) return partner;
+  if (split.cancelId !== undefined) {
+    const isAway = (owner: number): boolean => owner !== split.group;
+    return (
+      split.parts.find(({ group }) => group === giving?.group) ??
+      split.parts.find(({ end, first }) => map.subarray(first, end).some(isAway))
+    );
+  }
   return split.parts.find(({ end, first, group }) => {
     const isInProgress = giving?.group === group || hasStrays;
     return isInProgress || map.subarray(first, end).includes(split.group);

@@ -17,8 +17,10 @@ import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/st
 import { rejection } from '../control/rejection.js';
 import type { AdminResponse, SplitPlan, SplitRequest } from '../ports.js';
 import { isRemedied } from './key-learning.js';
+import { largeSlotError, type NodeMemory } from './large-slots.js';
 
 type Meta = Pick<StateMachine, 'groups' | 'nodes' | 'settings' | 'slots'>;
+type Shard = Pick<StateMachine, 'sampleKeys' | 'settings' | 'slots'>;
 
 /** More learned names than this suggest ids that were not recognized. */
 const NAMES_MAX = 16;
@@ -30,12 +32,27 @@ export function keyGroupsFor(meta: Meta, { ignoreLearned }: SplitRequest): KeyGr
   return joinKeyGroups(groups, groupsToApply(decodeKeyUse(meta.settings().keyUse)));
 }
 
+/** Returns the error if the split would stall at a slot that is too large to copy. */
+export function copyError(
+  meta: Meta,
+  shard: Shard | undefined,
+  request: SplitRequest,
+  memory: NodeMemory,
+): string | undefined {
+  const range = shardsOf(meta.groups()).find(({ group }) => group === request.group)!;
+  // Every shard but the meta group keeps the start of its range.
+  const kept = Math.floor((range.end - range.first) / request.into);
+  const moving = { ...range, first: range.first + (request.group === 0 ? 0 : kept) };
+  return largeSlotError(memory, shard, moving, keyGroupsFor(meta, request));
+}
+
 /** `shard` is the state of the request's group. */
 export function planSplit(
   meta: Meta,
-  shard: Pick<StateMachine, 'sampleKeys'>,
+  shard: Shard,
   request: SplitRequest,
   wallMs: number,
+  memory: NodeMemory = {},
 ): AdminResponse {
   const { group } = request;
   const range = shardsOf(meta.groups()).find((one) => one.group === group)!;
@@ -73,6 +90,7 @@ export function planSplit(
   const sizes = { shards, keyGroups: [...byGroup.values()] };
   const use = decodeKeyUse(meta.settings().keyUse);
   const ignored = use.groups.patterns.filter((patterns) => !rules.keepsTogether(patterns));
+  const tooLarge = copyError(meta, shard, { ...request, into }, memory);
   const plan = {
     group,
     ...sizes,
@@ -82,6 +100,7 @@ export function planSplit(
       ...ignored.map((one) => `commands on the keys ${groupText(one)}`),
     ],
     warnings: [
+      ...(tooLarge === undefined ? [] : [`the split cannot start: ${tooLarge}`]),
       ...skewWarnings(sizes),
       ...nameWarnings(use.groups),
       ...holdWarnings(meta),

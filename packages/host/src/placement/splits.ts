@@ -27,10 +27,11 @@ import type { AdminResponse, Clock, Logger, MoveProgress, SplitRequest } from '.
 import type { Replica } from '../replica/replica.js';
 import { isMoving, type ReportedGroup, settledReport } from './group-heartbeats.js';
 import { JoinWait, waitingJoiners } from './joining-nodes.js';
+import type { NodeMemory } from './large-slots.js';
 import { hostsOf } from './replica-hosts.js';
 import { shardsMin } from './shard-choice.js';
 import { HoldRecorder } from './split-holds.js';
-import { keyGroupsFor, planSplit, withheldWarnings } from './split-plan.js';
+import { copyError, keyGroupsFor, planSplit, withheldWarnings } from './split-plan.js';
 
 interface SplitCall extends SplitRequest {
   readonly isAutomatic?: true;
@@ -46,6 +47,9 @@ interface SplitParts {
   readonly supportsAutoSplit: boolean;
   readonly wasBootstrappedOpen: boolean;
   readonly splitAfterMs: number;
+  readonly memory: NodeMemory;
+  /** The replicas running on this node. */
+  readonly replicas: () => Iterable<Replica>;
   readonly reported: (group: number) => ReportedGroup | undefined;
 }
 
@@ -67,6 +71,8 @@ export class Splits {
   /** The nodes that could host shards at the last check, and since when that set is unchanged. */
   #hosts = '';
   #sinceMs = 0;
+  /** Whether the split that is due cannot start, because a slot is too large to copy. */
+  #lacksRoom = false;
 
   /** `meta` is this node's replica of the meta group. */
   constructor(parts: SplitParts, meta: Replica) {
@@ -90,10 +96,14 @@ export class Splits {
   get waitsFor(): readonly string[] {
     const { split } = this.#meta.store.groups();
     if (split === undefined) {
-      const next = this.#nextGroup();
+      const next = this.#comingGroup();
       return next === undefined ? [] : [`group ${next} will be split to use the new nodes`];
     }
     const { all, moved } = this.#progress(split);
+    if (split.cancelId !== undefined) {
+      const change = mergeTarget(this.#meta.store.groups()) === undefined ? 'split' : 'merge';
+      return [`the ${change} of group ${split.group} is cancelled: ${moved} slots have to return`];
+    }
     return [`${describeMigration(this.#meta.store.groups())}: ${moved} of ${all} slots have moved`];
   }
 
@@ -112,14 +122,14 @@ export class Splits {
     }
     this.#holds.step();
     const { split } = this.#meta.store.groups();
-    const isComing = (split?.group ?? this.#nextGroup()) === 0;
+    const isComing = (split?.group ?? this.#comingGroup()) === 0 && split?.cancelId === undefined;
     const { clock, wasBootstrappedOpen } = this.#parts;
     // Do not delay the snapshot for joining nodes if access has been restricted since bootstrap.
     // Until it arrives they know only the initial access policy, which allows everything.
     const wasClosed = wasBootstrappedOpen && !isOpenPolicy(this.#meta.store.access());
     this.#joiningNodes.step(isComing && !wasClosed, clock.nowMs());
     if (!this.#meta.isSettled) return;
-    if (split !== undefined) this.#end(split);
+    if (split !== undefined && split.cancelId === undefined) this.#end(split);
     this.#grow(isMoving || split !== undefined);
   }
 
@@ -135,6 +145,7 @@ export class Splits {
     const nowMs = clock.nowMs();
     if (known !== this.#hosts) {
       this.#hosts = known;
+      this.#lacksRoom = false;
       this.#sinceMs = nowMs;
     }
     if (isBusy || nowMs - this.#sinceMs < splitAfterMs) return;
@@ -142,6 +153,11 @@ export class Splits {
     if (group === undefined) return;
     this.#sinceMs = nowMs;
     this.start({ group, into: 0, isAutomatic: true }, nowMs + RECORD_MS, (response) => {
+      const isTooLarge =
+        response.result === 'rejected' && response.code === Code.RESOURCE_EXHAUSTED;
+      if (isTooLarge && !this.#lacksRoom)
+        log.warn('a group is not split', { group, reason: response.message });
+      this.#lacksRoom = isTooLarge;
       if (response.result === 'rejected') {
         log.info('automatic split rejected', { group, reason: response.message });
       } else if (known === this.#hosts) {
@@ -150,6 +166,10 @@ export class Splits {
         this.#sinceMs = nowMs - splitAfterMs;
       }
     });
+  }
+
+  #comingGroup(): number | undefined {
+    return this.#lacksRoom ? undefined : this.#nextGroup();
   }
 
   #nextGroup(): number | undefined {
@@ -210,6 +230,13 @@ export class Splits {
       done(rejection(Code.BUSY, `${message}: retry later`));
       return;
     }
+    const shard = [...this.#parts.replicas()].find((one) => one.group === group)?.store;
+    const request = { ...call, group, into: this.#partCount(call) };
+    const tooLarge = copyError(store, shard, request, this.#parts.memory);
+    if (tooLarge !== undefined) {
+      done(rejection(Code.RESOURCE_EXHAUSTED, tooLarge));
+      return;
+    }
     const keyGroups = keyGroupsFor(store, call).text;
     if (keyGroups !== store.slots.keys.groups.text) {
       const regroup = { kind: 'changeSettings', changes: { keyGroups }, revision: 0 } as const;
@@ -239,13 +266,19 @@ export class Splits {
     if (error !== undefined) return rejection(Code.INVALID_ARGUMENT, error);
     const shard = [...replicas].find((one) => one.group === group && one.isSettled);
     if (!shard) return rejection(Code.NOT_LEADER, `this node does not lead group ${group}`);
-    return planSplit(store, shard.store, { ...request, group }, this.#parts.clock.wallMs());
+    const { clock, memory } = this.#parts;
+    return planSplit(store, shard.store, { ...request, group }, clock.wallMs(), memory);
+  }
+
+  #partCount({ into }: Pick<SplitRequest, 'into'>): number {
+    const isFirst = shardsOf(this.#meta.store.groups()).length === 1;
+    return into || (isFirst ? Math.max(2, this.#ableNodes().length) : 2);
   }
 
   #controlFor({ group, isAutomatic, ...call }: SplitCall, nodeUids: readonly string[]): ControlOp {
     const { store } = this.#meta;
     const shards = shardsOf(store.groups()).length;
-    const into = call.into || (shards === 1 ? Math.max(2, this.#ableNodes().length) : 2);
+    const into = this.#partCount(call);
     const plain = { kind: 'splitGroup', group, into, nodeUids } as const;
     // The `isAutomatic` flag lets the state machine reject the split if automatic splits have been
     // disabled. Omit the flag while any member runs a release that cannot decode it. That is safe,

@@ -90,6 +90,7 @@ function actions(io: Io): Actions {
     move: async (group, from, to, options) => (await cluster()).move(group, from, to, options),
     split: async (group, into, options) => (await cluster()).split(group, into, options),
     merge: async (request, options) => (await cluster()).merge(request, options),
+    cancel: async (options) => (await cluster()).cancel(options),
     transfer: async (id, options) => (await cluster()).transfer(id, options),
     top: async (options) => (await import('./commands/top/top.js')).top(await admin(), io, options),
     backup: async (file, options) => (await backups()).backup(file, options),

@@ -8,6 +8,7 @@ import { attemptStop } from './stop-steps.js';
 
 /** The grace period for peer connections to close at shutdown. */
 const PEER_GRACE_MS = 500;
+const DRAIN_POLL_MS = 10;
 
 export async function shutDown(node: NodeServices, reason: ExitReason): Promise<void> {
   const { state } = node;
@@ -23,21 +24,39 @@ export async function shutDown(node: NodeServices, reason: ExitReason): Promise<
     await transferLeaderships(state.cluster.host, { isConnected, deadlineMs, log: node.log });
   }
   // Every step runs even if an earlier step fails, so `closed` always resolves.
-  node.http?.stopAccepting();
-  node.subscriptions.close();
-  const leftMs = (): number => Math.max(0, deadlineMs - realClock.nowMs());
-  await attemptStop(node.log, 'calls', async () => {
-    // Drain Redis connections first. Their commands run in sessions that the node keeps on behalf
-    // of clients, and draining gRPC closes those sessions.
-    if (node.redis !== undefined) await node.redis.server.drain(leftMs());
-    await node.grpc.drain(leftMs());
-  });
+  await attemptStop(node.log, 'calls', () => drainClients(node, deadlineMs));
   await attemptStop(node.log, 'replicas', () => stopHost(node, reason));
   await attemptStop(node.log, 'ports', () => node.closePorts(PEER_GRACE_MS));
   await attemptStop(node.log, 'storage', () => node.storage.close());
   node.material?.close();
   node.access.close();
   node.log.info('stopped', { reason: reason.kind });
+}
+
+async function drainClients(node: NodeServices, deadlineMs: number): Promise<void> {
+  node.http?.stopAccepting();
+  node.subscriptions.close();
+  const leftMs = (): number => Math.max(0, deadlineMs - realClock.nowMs());
+  // Drain Redis connections first. Their commands run in sessions that the node keeps on behalf
+  // of clients, and draining gRPC closes those sessions.
+  if (node.redis !== undefined) await node.redis.server.drain(leftMs());
+  await node.grpc.drain(leftMs());
+}
+
+/**
+ * Drains the clients of a node that is about to be removed. It does not wait for the call that
+ * asked for that, which may have come through this node.
+ */
+export function drainBeforeRemoval(node: NodeServices, done: () => void): void {
+  node.log.info('draining clients before leaving the cluster');
+  const deadlineMs = realClock.nowMs() + node.options.drainMs;
+  node.grpc.announceStop();
+  void attemptStop(node.log, 'calls', () => drainClients(node, deadlineMs));
+  const timer = realScheduler.every(DRAIN_POLL_MS, () => {
+    if (!node.grpc.isDrained && realClock.nowMs() < deadlineMs) return;
+    timer.cancel();
+    done();
+  });
 }
 
 /**

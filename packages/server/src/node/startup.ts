@@ -30,6 +30,7 @@ import { keepRecordCurrent } from './membership.js';
 import { LEDGER_CHECK_MS } from './memory-ledger.js';
 import type { NodeState } from './node-state.js';
 import type { NodeServices } from './services.js';
+import { drainBeforeRemoval } from './shutdown.js';
 import { warnOfSmallHeap } from './start-warnings.js';
 
 /** The timeout of the RPC that tells a former member where its recovered cluster runs. */
@@ -151,6 +152,10 @@ export class Startup {
       roomBytes: addresses.roomBytes,
       random: Math.random,
       fatal: (error) => this.#life.fail(error),
+      clientDrain: {
+        timeoutMs: options.drainMs,
+        run: (done) => drainBeforeRemoval(this.#node, done),
+      },
       onRemoved: this.#life.onRemoved,
     });
     if (this.#state.stopping.signal.aborted) return;

@@ -150,6 +150,10 @@ function adminKind(call: AdminCall): AdminKind {
       const { group, into } = call;
       return { $case: call.kind, value: { group, into } };
     }
+    case 'cancelReshard':
+      return { $case: call.kind, value: {} };
+    case 'reportDrained':
+      return { $case: call.kind, value: call.nodeId };
     case 'holdSplits':
       return { $case: 'holdSplits', value: call.holds };
     case 'transferLeadership': {
@@ -191,6 +195,10 @@ function adminCall(kind: AdminKind): AdminCall {
     case 'splitGroup':
     case 'mergeGroup':
       return { kind: kind.$case, ...kind.value };
+    case 'cancelReshard':
+      return { kind: kind.$case };
+    case 'reportDrained':
+      return { kind: kind.$case, nodeId: kind.value };
     case 'holdSplits':
       return { kind: 'holdSplits', holds: kind.value };
     case 'transferLeadership':
@@ -254,6 +262,8 @@ function adminResponseKind(reply: AdminResponse): AdminResponseKind | undefined 
       return { $case: 'planSplit', value: reply.plan };
     case 'merging':
       return { $case: 'mergeGroup', value: { group: reply.group, into: reply.into } };
+    case 'cancelling':
+      return { $case: 'cancelReshard', value: { group: reply.group } };
     case 'transferred': {
       const { group, term, nodeId, clientAddress } = reply;
       const leader: GroupLeader = { group, term, nodeId, clientAddress };
@@ -287,6 +297,8 @@ function adminResponseOf(wire: ForwardedAdminAnswer): AdminResponse {
       return { kind: 'admin', result: 'splitting', groups: kind.value.groups };
     case 'mergeGroup':
       return { kind: 'admin', result: 'merging', ...kind.value };
+    case 'cancelReshard':
+      return { kind: 'admin', result: 'cancelling', ...kind.value };
     case 'transferLeadership': {
       const { leader } = kind.value;
       if (leader === undefined) throw new CodecError('the transfer response names no leader');

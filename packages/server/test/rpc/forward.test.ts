@@ -272,6 +272,7 @@ describe('a forwarded admin call', () => {
       { kind: 'splitGroup', group: 0, into: 3 },
       { kind: 'admin', result: 'splitting', groups: [1, 2, 3] },
     ],
+    [{ kind: 'cancelReshard' }, { kind: 'admin', result: 'cancelling', group: 2 }],
     [
       { kind: 'mergeGroup', group: 2, into: 0 },
       { kind: 'admin', result: 'merging', group: 2, into: 1 },

@@ -18,10 +18,12 @@ import { GROUPS_MAX } from '../limits.js';
 import type { GroupsState, RangeMove, SlotPart, Split } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica } from '../types.js';
 import { withMoves } from './range-moves.js';
-import { isResharded, retiredGroups, shardsOf, splitRanges } from './shards.js';
+import { isResharded, isReturning, retiredGroups, shardsOf, splitRanges } from './shards.js';
 
 type SplitGroup = Extract<ControlOp, { kind: 'splitGroup' }>;
 type MergeGroup = Extract<ControlOp, { kind: 'mergeGroup' }>;
+type CancelSplit = Extract<ControlOp, { kind: 'cancelSplit' }>;
+type ReturnSlots = Extract<ControlOp, { kind: 'returnSlots' }>;
 
 export class GroupTable {
   state: GroupsState;
@@ -114,11 +116,33 @@ export class GroupTable {
     return { split: { group: source, parts, id }, moves: withMoves(this.state, added) };
   }
 
-  end(group: number): ControlResponse {
+  cancel({ choice, group }: CancelSplit, index: number): ControlResponse {
+    const { split } = this.state;
+    if (split?.group !== group)
+      return { code: Code.NOT_FOUND, message: 'the split or merge has ended' };
+    if (split.cancelId !== undefined) return controlDone;
+    this.state = { ...this.state, split: { ...split, cancelId: index }, choice };
+    return controlDone;
+  }
+
+  /** Records each part as moving back whole, because this group does not know how far it came. */
+  returnSlots({ cancelId: id, revision }: ReturnSlots): ControlResponse {
+    const { split } = this.state;
+    if (split?.cancelId !== id || isReturning(split)) return rejected('no cancellation is waiting');
+    const added = split.parts.map(({ end, first, group }): RangeMove => {
+      return { id, source: group, target: split.group, first, end, revision };
+    });
+    this.state = { ...this.state, split: { ...split, id }, moves: withMoves(this.state, added) };
+    return controlDone;
+  }
+
+  end(group: number, cancelId: number | undefined): ControlResponse {
     const { slots, split } = this.state;
     if (split?.group !== group) return rejected(`group ${group} is not being split`);
+    if (split.cancelId !== cancelId) return rejected('the split or merge has been cancelled');
     const map = slots.slice();
-    for (const part of split.parts) map.fill(part.group, part.first, part.end);
+    const moved = cancelId === undefined ? split.parts : [];
+    for (const part of moved) map.fill(part.group, part.first, part.end);
     this.state = { ...this.state, slots: map, split: undefined };
     return controlDone;
   }
@@ -136,6 +160,7 @@ export class GroupTable {
     for (const { end, first, group } of split?.parts ?? []) {
       for (const number of [group, first, end]) hash.word(number);
     }
+    if (split?.cancelId !== undefined) hash.integer(split.cancelId);
     for (const number of moves.flatMap(numbersOfMove)) hash.integer(number);
     for (const number of choice ? [choice.shardsMin, choice.nodesMax] : []) hash.word(number);
   }

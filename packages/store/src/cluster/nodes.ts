@@ -16,7 +16,8 @@ type NodeControl = Extract<
   {
     kind:
       | ('addNode' | 'updateNode' | 'removeNode' | 'barNode')
-      | ('placeReplica' | 'dropReplica' | 'splitGroup' | 'mergeGroup' | 'keepShards' | 'endSplit');
+      | ('placeReplica' | 'dropReplica' | 'splitGroup' | 'mergeGroup' | 'keepShards')
+      | ('cancelSplit' | 'returnSlots' | 'endSplit');
   }
 >;
 type AddNode = Extract<ControlOp, { kind: 'addNode' }>;
@@ -59,8 +60,12 @@ export class NodeTable {
         return this.groups.merge(control, index);
       case 'keepShards':
         return this.groups.keepShards(control.shardsMin);
+      case 'cancelSplit':
+        return this.groups.cancel(control, index);
+      case 'returnSlots':
+        return this.groups.returnSlots(control);
       case 'endSplit':
-        return this.groups.end(control.group);
+        return this.groups.end(control.group, control.cancelId);
       default:
         return unreachable(control);
     }

@@ -1,5 +1,5 @@
 /** Questions about the meta group's table of groups. */
-import type { GroupsState, SlotPart } from '../slots/types.js';
+import type { GroupsState, SlotPart, Split } from '../slots/types.js';
 
 type SlotRange = Pick<SlotPart, 'first' | 'end'>;
 
@@ -21,6 +21,11 @@ export function retiredGroups({ count, moves, slots, split }: GroupsState): numb
 export function mergeTarget({ slots, split }: GroupsState): number | undefined {
   const target = split?.parts[0]?.group;
   return target !== undefined && slots.includes(target) ? target : undefined;
+}
+
+/** Whether the slots of a cancelled split or merge are moving back. */
+export function isReturning({ cancelId, id }: Split): boolean {
+  return cancelId !== undefined && id === cancelId;
 }
 
 /** Whether a split or merge has ever started. */

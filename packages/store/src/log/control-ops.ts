@@ -47,6 +47,7 @@ const stepNumbers = {
   keep: StepNumber.KEEP,
   gone: StepNumber.GONE,
   clean: StepNumber.CLEAN,
+  stop: StepNumber.STOP,
 } as const satisfies Record<SlotStep, StepNumber>;
 const steps = Object.keys(stepNumbers) as readonly SlotStep[];
 
@@ -122,6 +123,10 @@ function fromMessage({ $case: kind, value }: ControlMessage): ControlOp {
         throw new CodecError('MergeGroupCommand: a field is missing');
       return { kind, ...value, choice, into };
     }
+    case 'cancelSplit':
+      if (value.choice === undefined)
+        throw new CodecError('CancelSplitCommand: the choice is missing');
+      return { kind, ...value, choice: value.choice };
     case 'moveSlots': {
       const step = steps.find((one) => stepNumbers[one] === value.step);
       if (step === undefined) throw new CodecError('MoveSlotsCommand: unknown step');

@@ -173,7 +173,7 @@ export class SlotTable implements SlotsView {
   apply(control: MoveSlots, index: number, revision: number): ControlResponse {
     const { reshard: id = 0, step } = control;
     const latest = this.#state.reshard ?? { id: 0, revision: 0 };
-    const begins = step === 'take' || step === 'give';
+    const begins = step === 'take' || step === 'give' || step === 'stop';
     const isOutdated = begins && id < latest.id;
     const state = isOutdated ? undefined : this.#after(control, index);
     if (state === undefined) {
@@ -219,6 +219,8 @@ export class SlotTable implements SlotsView {
       case 'gone':
         if (giving?.attempt !== attempt) return undefined;
         return { ...state, giving: undefined, hasStrays: true };
+      case 'stop':
+        return isIdle && !hasStrays ? state : undefined;
       case 'clean':
         return isIdle ? { ...state, hasStrays: false, room: this.count } : undefined;
     }

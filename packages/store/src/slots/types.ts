@@ -126,6 +126,8 @@ export interface Split {
   readonly parts: readonly SlotPart[];
   /** From the cluster's first merge on: the index of the meta group's entry that started it. */
   readonly id?: number;
+  /** The index of the entry that cancelled it. That becomes its `id` once the slots may return. */
+  readonly cancelId?: number;
 }
 
 /** A range of slots that a split or merge has moved, or is moving. */

@@ -1,7 +1,8 @@
 /**
  * The snapshot messages that format 11 added for splits: a group's slot state (field 12) and group
  * 0's table of groups (field 13). Both are omitted until a split happens. Format 16 added the
- * grant to the slot state, and format 18 what merges need to both.
+ * grant to the slot state, and format 18 what merges need to both. Format 19 added the id of a
+ * cancellation to the table.
  */
 import { CodecError, createReader, packSlots, type ShardChoice, unpackSlots } from '@cashe/codec';
 import { numbersOfMove } from '../cluster/group-table.js';
@@ -85,6 +86,7 @@ export function writeGroups(writer: Writer, groups: GroupsState): void {
   }
   for (const move of moves) writer.packed(5, numbersOfMove(move));
   if (choice !== undefined) writer.packed(6, [choice.shardsMin, choice.nodesMax]);
+  if (split?.cancelId !== undefined) writer.packed(7, [split.cancelId]);
   writer.end();
 }
 
@@ -107,6 +109,8 @@ export function readGroups(body: Uint8Array): GroupsState {
     else if (tag === 0x32) {
       const [shardsMin = 0, nodesMax = 0] = readNumbers(reader, 2);
       choice = { shardsMin, nodesMax };
+    } else if (tag === 0x3a && split !== undefined) {
+      split = { ...split, cancelId: readNumbers(reader, 1)[0]! };
     } else throw unknownField('groups', tag);
   }
   const groups = { count, slots: unpackSlots(slots), later, split, ...(choice && { choice }) };

@@ -254,6 +254,7 @@ function headerOf(source: ScanSource, mayWriteEarly: boolean): SnapshotHeader {
       isInitial(source) ? 1 : SLOTS_FORMAT,
       source.slots.state.grant === undefined ? 1 : COMMANDS_FORMAT,
       (source.slots.state.reshard ?? source.groups().choice) ? FeatureFormat.merges : 1,
+      source.groups().split?.cancelId === undefined ? 1 : FeatureFormat.cancellations,
       formatOfNodes(source.nodes()),
       formatOfAccess(source.access()),
       source.staged.parts.length > 0 ? LARGE_FORMAT : 1,

@@ -214,6 +214,8 @@ function adminCalls(nodeId: string): readonly AdminKind[] {
     moveReplica,
     splitGroup,
     mergeGroup,
+    cancelReshard: {},
+    reportDrained: nobody.nodeId,
     planSplit: { group: 0, into: 2 },
     reportKeyUse: '[0,"fuzz:* *part*","","eval: example"]',
     transferLeadership,

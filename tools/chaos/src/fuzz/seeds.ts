@@ -124,6 +124,7 @@ function clusterSeeds({ nodeId }: SeedFacts): readonly MethodSeed[] {
     moveReplica,
     splitGroup,
     mergeGroup,
+    cancelReshard: {},
     planSplit: { group: 0, into: 2 },
     transferLeadership,
     getAccess: {},

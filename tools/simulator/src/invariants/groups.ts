@@ -25,6 +25,8 @@ export interface WatchedGroup {
 }
 
 export class Groups {
+  /** Set once the operator has tried to cancel a split or merge. */
+  mayReturnSlots = false;
   readonly #all: WatchedGroup[] = [];
   readonly meta: WatchedGroup;
   readonly commands: CommandLedger = new CommandLedger();
@@ -86,9 +88,9 @@ export class Groups {
     return this.#all[group] as WatchedGroup;
   }
 
-  /** The groups that store keys. With more than one group, the meta group stores none. */
+  /** The groups that store keys. The meta group is one only if it is alone or gets slots back. */
   get withKeys(): readonly WatchedGroup[] {
-    return this.count === 1 ? this.all : this.all.slice(1);
+    return this.count === 1 || this.mayReturnSlots ? this.all : this.all.slice(1);
   }
 
   get elections(): number {

@@ -6,8 +6,8 @@ export const mergeMutants: readonly Mutant[] = [
     name: 'merge-undone-by-old-table',
     breaks: 'a node with an outdated meta group repeats a split that a merge has undone',
     test: 'is not undone by a node whose meta group still shows the split before it',
-    find: 'return isOutdated ? undefined : { source, target, part, reshard: split.id };',
-    put: 'return { source, target, part, reshard: split.id };',
+    find: 'return isOutdated ? undefined : job;',
+    put: 'return job;',
   },
   {
     name: 'merge-takes-old-steps',

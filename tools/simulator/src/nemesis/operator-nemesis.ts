@@ -19,7 +19,7 @@ import { SPAN_PREFIX } from '../reference/span-history.js';
 import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 
-type Change = 'settings' | 'access' | 'split' | 'merge' | 'regroup';
+type Change = 'settings' | 'access' | 'split' | 'merge' | 'cancel' | 'regroup';
 
 const CALL_MS = 3_000;
 const KEY_BYTES = 4;
@@ -43,6 +43,8 @@ export class OperatorNemesis {
     if (accessGapMs > 0) this.#repeat('access', accessGapMs);
     if (splitGapMs > 0) this.#repeat('split', splitGapMs);
     if (splitGapMs > 0 && mergeGapMs > 0) this.#repeat('merge', mergeGapMs);
+    const { cancelGapMs = 0 } = this.#world.swarm;
+    if (cancelGapMs > 0) this.#repeat('cancel', cancelGapMs);
     if (regroupGapMs > 0) this.#repeat('regroup', regroupGapMs);
   }
 
@@ -82,6 +84,10 @@ export class OperatorNemesis {
     if (change === 'access') return this.#access(random);
     if (change === 'regroup') return this.#regroup(random);
     const { groups, swarm } = this.#world;
+    if (change === 'cancel') {
+      groups.mayReturnSlots = true;
+      return { kind: 'cancelReshard' };
+    }
     const { count } = groups;
     const shards = groups.all.filter(({ ledger }) => ledger.hasSlots).map(({ group }) => group);
     if (change === 'merge') {

@@ -183,6 +183,8 @@ export class ReferenceSlots {
     } else if (step === 'gone' && giving?.attempt === attempt) {
       this.#giving = undefined;
       this.#hasStrays = true;
+    } else if (step === 'stop' && isFree && !this.#hasStrays && reshard >= this.#reshard) {
+      this.#reshard = reshard;
     } else if (step === 'clean' && isFree) {
       this.#hasStrays = false;
       this.room = this.count();

@@ -78,6 +78,8 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly splitGapMs: number;
   /** Mean time between manual merges, or 0 for none. */
   readonly mergeGapMs: number;
+  /** The mean time between cancellations of a split or merge. Only tests set it. */
+  readonly cancelGapMs?: number;
   /** The initial `cluster.key_groups`, and the mean time between changes of it, or 0 for none. */
   readonly keyGroups: string;
   readonly regroupGapMs: number;

@@ -100,6 +100,15 @@ export interface Admin {
     options?: AdminCallOptions,
   ): Promise<messages.MergeGroupResponse>;
   /**
+   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
+   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
+   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   */
+  cancelReshard(
+    request?: Input<messages.CancelReshardRequest>,
+    options?: AdminCallOptions,
+  ): Promise<messages.CancelReshardResponse>;
+  /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
    * wait during the attempt. If the voter does not take over within an election timeout, the call
    * fails with ABORTED (not committed) and the leader stays in place.
@@ -185,6 +194,7 @@ export function createAdmin(load: () => Promise<AdminInvoker>): Admin {
     splitGroup: unary('SplitGroup'),
     planSplit: unary('PlanSplit'),
     mergeGroup: unary('MergeGroup'),
+    cancelReshard: unary('CancelReshard'),
     transferLeadership: unary('TransferLeadership'),
     getAccess: unary('GetAccess'),
     setAccess: unary('SetAccess'),

@@ -69,6 +69,8 @@ export {
   type PlannedKeyGroup,
   type MergeGroupRequest,
   type MergeGroupResponse,
+  type CancelReshardRequest,
+  type CancelReshardResponse,
   type TransferLeadershipRequest,
   type TransferLeadershipResponse,
   type GetAccessRequest,

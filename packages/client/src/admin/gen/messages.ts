@@ -837,6 +837,16 @@ export interface MergeGroupResponse {
   into: number;
 }
 
+/** CancelReshardRequest is empty, because only one split or merge runs at a time. */
+export interface CancelReshardRequest {
+}
+
+/** CancelReshardResponse describes the split or merge that is being undone. */
+export interface CancelReshardResponse {
+  /** The shard that gets its slots back. */
+  group: number;
+}
+
 /** TransferLeadershipRequest names a group and its next leader. */
 export interface TransferLeadershipRequest {
   group: number;

@@ -329,6 +329,11 @@ export const messageSchemas: MessageSchemas = {
     {"number":1,"name":"group","kind":"uint32"},
     {"number":2,"name":"into","kind":"uint32"},
   ],
+  CancelReshardRequest: [
+  ],
+  CancelReshardResponse: [
+    {"number":1,"name":"group","kind":"uint32"},
+  ],
   TransferLeadershipRequest: [
     {"number":1,"name":"group","kind":"uint32"},
     {"number":2,"name":"nodeId","kind":"string"},
@@ -516,6 +521,7 @@ export const methodSchemas: Readonly<Record<string, MethodSchema>> = {
   SplitGroup: {"path":"/cashe.v1.Cluster/SplitGroup","request":"SplitGroupRequest","response":"SplitGroupResponse","effect":"write"},
   PlanSplit: {"path":"/cashe.v1.Cluster/PlanSplit","request":"PlanSplitRequest","response":"PlanSplitResponse","effect":"write"},
   MergeGroup: {"path":"/cashe.v1.Cluster/MergeGroup","request":"MergeGroupRequest","response":"MergeGroupResponse","effect":"write"},
+  CancelReshard: {"path":"/cashe.v1.Cluster/CancelReshard","request":"CancelReshardRequest","response":"CancelReshardResponse","effect":"write"},
   TransferLeadership: {"path":"/cashe.v1.Cluster/TransferLeadership","request":"TransferLeadershipRequest","response":"TransferLeadershipResponse","effect":"write"},
   GetAccess: {"path":"/cashe.v1.Cluster/GetAccess","request":"GetAccessRequest","response":"GetAccessResponse","effect":"read"},
   SetAccess: {"path":"/cashe.v1.Cluster/SetAccess","request":"SetAccessRequest","response":"SetAccessResponse","effect":"write"},

@@ -50,6 +50,8 @@ export interface ClusterApi {
   splitGroup(request: SplitGroupRequest): Promise<readonly number[]>;
   planSplit(request: SplitGroupRequest): Promise<PlanSplitResponse>;
   mergeGroup(request: MergeGroupRequest): Promise<MergeGroupResponse>;
+  /** Returns the shard that gets its slots back. */
+  cancelReshard(): Promise<number>;
   getAccess(): Promise<{ readonly revision: number; readonly policy: AccessPolicy }>;
   /** Resolves to the new revision. A token without a hash keeps its current hash. */
   setAccess(policy: AccessPolicy, expectedRevision: number): Promise<number>;
@@ -111,6 +113,7 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
     planSplit: (request) => call((admin) => admin.planSplit(request, once)),
     splitGroup: async (request) => (await call((admin) => admin.splitGroup(request, once))).groups,
     mergeGroup: (request) => call((admin) => admin.mergeGroup(request, once)),
+    cancelReshard: async () => (await call((admin) => admin.cancelReshard({}, once))).group,
     transferLeadership: async (nodeId, group) =>
       (await call((admin) => admin.transferLeadership({ group, nodeId }, once))).leader,
     getAccess: async () => {

@@ -65,6 +65,8 @@ export interface Actions
     request: { group: number; into: number; shards: number },
     options: CallOptions,
   ): Promise<number>;
+  /** Undoes the split or merge in progress. */
+  cancel(options: CallOptions): Promise<number>;
   /** Checks a data directory that no node is using. */
   verify(directory: string): Promise<number>;
 }

@@ -99,6 +99,9 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
     );
   addSplit(program, actions, finish);
   addMerge(program, actions, finish);
+  withCallOptions(program.command('cancel'), callTimeoutMs)
+    .description('undo the split or merge in progress')
+    .action((options: CallOptions) => finish(actions.cancel(callOptions(options))));
   withCallOptions(program.command('transfer'), callTimeoutMs)
     .description('transfer leadership to another voter')
     .argument('[id]', 'node id (default: the most up-to-date voter)')

@@ -3,6 +3,8 @@ import { CodecError } from '@cashe/codec';
 import {
   type AddMemberRequest,
   type AddMemberResponse,
+  type CancelReshardRequest,
+  type CancelReshardResponse,
   type ChangeSettingsRequest,
   type ChangeSettingsResponse,
   type ConfigureNodeRequest,
@@ -110,6 +112,7 @@ export class ClusterService {
       planSplit: receiving(clusterDefinition.planSplit),
       splitGroup: receiving(clusterDefinition.splitGroup),
       mergeGroup: receiving(clusterDefinition.mergeGroup),
+      cancelReshard: receiving(clusterDefinition.cancelReshard),
       transferLeadership: receiving(clusterDefinition.transferLeadership),
       getAccess: receiving(clusterDefinition.getAccess),
       setAccess: receiving(clusterDefinition.setAccess),
@@ -136,6 +139,7 @@ export class ClusterService {
       planSplit: unary.handle('planSplit', this.#planSplit),
       splitGroup: unary.handle('splitGroup', this.#splitGroup),
       mergeGroup: unary.handle('mergeGroup', this.#mergeGroup),
+      cancelReshard: unary.handle('cancelReshard', this.#cancelReshard),
       transferLeadership: unary.handle('transferLeadership', this.#transferLeadership),
       getAccess: unary.handle('getAccess', this.#getAccess),
       setAccess: unary.handle('setAccess', this.#setAccess),
@@ -239,6 +243,14 @@ export class ClusterService {
   ) => {
     const { group, into } = await call.send(mergeGroupCall(request), 'merging');
     return { group, into };
+  };
+
+  readonly #cancelReshard: UnaryHandler<CancelReshardRequest, CancelReshardResponse> = async (
+    _,
+    call,
+  ) => {
+    const { group } = await call.send({ kind: 'cancelReshard' }, 'cancelling');
+    return { group };
   };
 
   readonly #transferLeadership: UnaryHandler<

@@ -229,6 +229,11 @@ export class GrpcServer {
     return this.#drained;
   }
 
+  /** Whether `drain` has begun, and no client waits for anything but the removal of a member. */
+  get isDrained(): boolean {
+    return this.#drained !== undefined && this.#sessions.count === 0 && !this.#dispatcher.isServing;
+  }
+
   /** Closes everything immediately; in-flight calls get no response. */
   forceClose(): void {
     this.#health.stop();

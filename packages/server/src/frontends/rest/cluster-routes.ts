@@ -45,6 +45,12 @@ export function addClusterRoutes(scope: FastifyInstance, options: RouteParts): v
   scope.post('/cluster/split/plan', { schema: clusterSchemas.planSplit }, planned);
   const merged = served.handle('mergeGroup', routes.merge);
   scope.post('/cluster/merge', { schema: merge, preValidation: bodyOptional }, merged);
+  const cancelled = served.handle('cancelReshard', routes.cancel);
+  scope.post(
+    '/cluster/cancel',
+    { schema: clusterSchemas.cancel, preValidation: bodyOptional },
+    cancelled,
+  );
   const moved = served.handle('transferLeadership', routes.transfer);
   scope.post('/cluster/transfer', { schema: transfer, preValidation: bodyOptional }, moved);
 }
@@ -167,6 +173,16 @@ class ClusterRoutes {
     const { group, into } = await call.send(mergeGroupCall(merge), 'merging');
     reply.header('cashe-outcome', 'committed');
     return jsonOf('MergeGroupResponse', { group, into });
+  };
+
+  readonly cancel = async (
+    _request: FastifyRequest,
+    reply: FastifyReply,
+    call: CallContext,
+  ): Promise<unknown> => {
+    const { group } = await call.send({ kind: 'cancelReshard' }, 'cancelling');
+    reply.header('cashe-outcome', 'committed');
+    return jsonOf('CancelReshardResponse', { group });
   };
 
   readonly transfer = async (

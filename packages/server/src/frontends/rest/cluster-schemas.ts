@@ -49,6 +49,7 @@ interface ClusterSchemas {
   readonly split: Schema;
   readonly planSplit: Schema;
   readonly merge: Schema;
+  readonly cancel: Schema;
   readonly transfer: Schema;
 }
 
@@ -196,6 +197,24 @@ export const clusterSchemas: ClusterSchemas = {
     body: requestSchema('MergeGroupRequest', { group: groupFrom(0), into: groupFrom(0) }),
     response: {
       200: jsonResponse('The two shards.', responseSchema('MergeGroupResponse'), outcomeHeader),
+      ...otherErrors,
+    },
+  },
+  cancel: {
+    operationId: 'cancelReshard',
+    summary: 'Undoes the split or merge in progress',
+    description:
+      'Responds once that is recorded. The slots that have moved then return online, and the ' +
+      'member list reports the progress.',
+    querystring: timeoutQuery,
+    body: body({}, []),
+    response: {
+      200: jsonResponse(
+        'The shard that gets its slots back.',
+        responseSchema('CancelReshardResponse'),
+        outcomeHeader,
+      ),
+      404: errorResponse('No split or merge is running (NOT_FOUND).'),
       ...otherErrors,
     },
   },

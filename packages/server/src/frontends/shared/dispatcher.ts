@@ -66,6 +66,7 @@ const kinds = {
   moveReplica: 'change',
   splitGroup: 'change',
   mergeGroup: 'change',
+  cancelReshard: 'change',
   transferLeadership: 'change',
   setAccess: 'change',
   changeSettings: 'change',
@@ -127,6 +128,7 @@ export class Dispatcher {
   readonly #node: CallNode;
   readonly #quotas: Quotas;
   readonly #open = new OpenCalls();
+  #openRemovals = 0;
   #blocking: BlockingCommands | undefined;
   #idleListener: (() => void) | undefined;
 
@@ -188,6 +190,11 @@ export class Dispatcher {
     return this.#open.size;
   }
 
+  /** Whether calls are in flight besides removals of members, which may wait for this node. */
+  get isServing(): boolean {
+    return this.#open.size > this.#openRemovals;
+  }
+
   /**
    * Runs `work` under the call quota and deadline. If the promise rejects, `failureOf` converts the
    * error to a failure for the client.
@@ -214,6 +221,7 @@ export class Dispatcher {
     const call = new CallContext(received, remainingMs, span, this.#node);
     let open: OpenCall | undefined;
     let code = 'OK';
+    if (verb === 'removeMember') this.#openRemovals += 1;
     try {
       return await new Promise<Reply>((resolve, reject) => {
         open = this.#open.add(reject);
@@ -227,6 +235,7 @@ export class Dispatcher {
       throw isHarmless ? new CallError({ ...failure, outcome: 'notCommitted' }) : error;
     } finally {
       if (open !== undefined) this.#open.remove(open);
+      if (verb === 'removeMember') this.#openRemovals -= 1;
       this.#quotas.give(origin, 1);
       span?.end(code);
       this.reporters?.calls(frontend).responded(verb, code, realClock.nowMs() - startedMs);

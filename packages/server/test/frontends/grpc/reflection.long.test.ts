@@ -73,6 +73,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
     expect(methods.stdout.trim().split('\n').sort()).toEqual([
       'cashe.v1.Cluster/AddMember',
       'cashe.v1.Cluster/Backup',
+      'cashe.v1.Cluster/CancelReshard',
       'cashe.v1.Cluster/ChangeSettings',
       'cashe.v1.Cluster/ConfigureNode',
       'cashe.v1.Cluster/CordonMember',

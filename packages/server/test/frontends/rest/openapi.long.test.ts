@@ -87,6 +87,7 @@ describe('the OpenAPI document', () => {
       'patch /v1/cluster/settings',
       'post /v1/batch',
       'post /v1/cluster/backup',
+      'post /v1/cluster/cancel',
       'post /v1/cluster/members',
       'post /v1/cluster/members/{id}/cordon',
       'post /v1/cluster/members/{id}/readmit',
@@ -243,6 +244,9 @@ const planned: Prepare = (fixture) => {
 const merging: Prepare = (fixture) => {
   fixture.calls.adminResponse = { kind: 'admin', result: 'merging', group: 2, into: 1 };
 };
+const cancelling: Prepare = (fixture) => {
+  fixture.calls.adminResponse = { kind: 'admin', result: 'cancelling', group: 1 };
+};
 const splitting: Prepare = (fixture) => {
   fixture.calls.adminResponse = { kind: 'admin', result: 'splitting', groups: [1, 2] };
 };
@@ -319,6 +323,8 @@ const requests: readonly Request[] = [
   ['post /v1/cluster/split', '/v1/cluster/split', json({ group: 0, into: 2 }), splitting],
   ['post /v1/cluster/split/plan', '/v1/cluster/split/plan', json({ group: 0 }), planned],
   ['post /v1/cluster/merge', '/v1/cluster/merge', json({ group: 2 }), merging],
+  ['post /v1/cluster/cancel', '/v1/cluster/cancel', {}, cancelling],
+  ['post /v1/cluster/cancel', '/v1/cluster/cancel', {}, noMember],
   ['get /v1/cluster/settings', '/v1/cluster/settings', {}, settingsAre],
   ['patch /v1/cluster/settings', '/v1/cluster/settings', json({ eviction: 'lru' })],
   ['get /v1/cluster/access', '/v1/cluster/access', {}, accessIs],

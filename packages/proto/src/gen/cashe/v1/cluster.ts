@@ -590,6 +590,16 @@ export interface MergeGroupResponse {
   into: number;
 }
 
+/** CancelReshardRequest is empty, because only one split or merge runs at a time. */
+export interface CancelReshardRequest {
+}
+
+/** CancelReshardResponse describes the split or merge that is being undone. */
+export interface CancelReshardResponse {
+  /** The shard that gets its slots back. */
+  group: number;
+}
+
 /** TransferLeadershipRequest names a group and its next leader. */
 export interface TransferLeadershipRequest {
   group: number;
@@ -5067,6 +5077,125 @@ export const MergeGroupResponse: MessageFns<MergeGroupResponse> = {
     const message = createBaseMergeGroupResponse();
     message.group = object.group ?? 0;
     message.into = object.into ?? 0;
+    return message;
+  },
+};
+
+function createBaseCancelReshardRequest(): CancelReshardRequest {
+  return {};
+}
+
+export const CancelReshardRequest: MessageFns<CancelReshardRequest> = {
+  encode(_: CancelReshardRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CancelReshardRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCancelReshardRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(_: any): CancelReshardRequest {
+    return {};
+  },
+
+  toJSON(_: CancelReshardRequest): unknown {
+    const obj: any = {};
+    return obj;
+  },
+
+  create(base?: DeepPartial<CancelReshardRequest>): CancelReshardRequest {
+    return CancelReshardRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<CancelReshardRequest>): CancelReshardRequest {
+    const message = createBaseCancelReshardRequest();
+    return message;
+  },
+};
+
+function createBaseCancelReshardResponse(): CancelReshardResponse {
+  return { group: 0 };
+}
+
+export const CancelReshardResponse: MessageFns<CancelReshardResponse> = {
+  encode(message: CancelReshardResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CancelReshardResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCancelReshardResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CancelReshardResponse {
+    return { group: isSet(object.group) ? globalThis.Number(object.group) : 0 };
+  },
+
+  toJSON(message: CancelReshardResponse): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CancelReshardResponse>): CancelReshardResponse {
+    return CancelReshardResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CancelReshardResponse>): CancelReshardResponse {
+    const message = createBaseCancelReshardResponse();
+    message.group = object.group ?? 0;
     return message;
   },
 };

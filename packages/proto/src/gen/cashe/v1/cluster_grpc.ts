@@ -21,6 +21,8 @@ import {
   AddMemberResponse,
   BackupRequest,
   BackupResponse,
+  CancelReshardRequest,
+  CancelReshardResponse,
   ChangeSettingsRequest,
   ChangeSettingsResponse,
   ConfigureNodeRequest,
@@ -226,6 +228,21 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): MergeGroupResponse => MergeGroupResponse.decode(value),
   },
   /**
+   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
+   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
+   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   */
+  cancelReshard: {
+    path: "/cashe.v1.Cluster/CancelReshard" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CancelReshardRequest): Buffer => Buffer.from(CancelReshardRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CancelReshardRequest => CancelReshardRequest.decode(value),
+    responseSerialize: (value: CancelReshardResponse): Buffer =>
+      Buffer.from(CancelReshardResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CancelReshardResponse => CancelReshardResponse.decode(value),
+  },
+  /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
    * wait during the attempt. If the voter does not take over within an election timeout, the call
    * fails with ABORTED (not committed) and the leader stays in place.
@@ -383,6 +400,12 @@ export type ClusterServer = UntypedServiceImplementation & {
    * runs at a time. Requires the admin permission.
    */
   splitGroup: handleUnaryCall<SplitGroupRequest, SplitGroupResponse>;
+  /**
+   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
+   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
+   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   */
+  cancelReshard: handleUnaryCall<CancelReshardRequest, CancelReshardResponse>;
   /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
    * wait during the attempt. If the voter does not take over within an election timeout, the call
@@ -660,6 +683,26 @@ export interface ClusterClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: MergeGroupResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
+   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
+   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   */
+  cancelReshard(
+    request: CancelReshardRequest,
+    callback: (error: ServiceError | null, response: CancelReshardResponse) => void,
+  ): ClientUnaryCall;
+  cancelReshard(
+    request: CancelReshardRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CancelReshardResponse) => void,
+  ): ClientUnaryCall;
+  cancelReshard(
+    request: CancelReshardRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CancelReshardResponse) => void,
   ): ClientUnaryCall;
   /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes

@@ -27,6 +27,7 @@ type ClusterActions = Pick<
   | 'move'
   | 'split'
   | 'merge'
+  | 'cancel'
   | 'transfer'
 >;
 
@@ -81,6 +82,11 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
     split: (group, into, { ignoreLearned, ...options }) =>
       split(open, io, { group, into, ...(ignoreLearned && { ignoreLearned }) }, options),
     merge: (request, options) => merge(open, io, request, options),
+    cancel: async (options) => {
+      const group = await withNode(open, options, (api) => api.cancelReshard());
+      await io.write(`keys return to group ${group}: see cashe groups for progress\n`);
+      return exitCodes.ok;
+    },
     transfer: async (id, options) => {
       const leader = await withNode(open, options, (api) =>
         api.transferLeadership(id ?? '', options.group),

@@ -49,6 +49,8 @@ export interface Messages {
   PlannedKeyGroup: proto.PlannedKeyGroup;
   MergeGroupRequest: proto.MergeGroupRequest;
   MergeGroupResponse: proto.MergeGroupResponse;
+  CancelReshardRequest: proto.CancelReshardRequest;
+  CancelReshardResponse: proto.CancelReshardResponse;
   TransferLeadershipRequest: proto.TransferLeadershipRequest;
   TransferLeadershipResponse: proto.TransferLeadershipResponse;
   GetAccessRequest: proto.GetAccessRequest;
@@ -422,6 +424,11 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
   MergeGroupResponse: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gives up its slots."},
     {"name":"into","jsonName":"into","kind":"uint32","description":"The shard that receives them."},
+  ],
+  CancelReshardRequest: [
+  ],
+  CancelReshardResponse: [
+    {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gets its slots back."},
   ],
   TransferLeadershipRequest: [
     {"name":"group","jsonName":"group","kind":"uint32"},

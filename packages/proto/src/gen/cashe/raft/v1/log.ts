@@ -23,6 +23,8 @@ export const SlotStep = {
   GONE: 6,
   /** CLEAN - The source has deleted all keys of slots that it no longer owns. */
   CLEAN: 7,
+  /** STOP - The group begins no further step of a cancelled split or merge. Format 19. */
+  STOP: 8,
 } as const;
 
 export type SlotStep = typeof SlotStep[keyof typeof SlotStep];
@@ -36,6 +38,7 @@ export namespace SlotStep {
   export type KEEP = typeof SlotStep.KEEP;
   export type GONE = typeof SlotStep.GONE;
   export type CLEAN = typeof SlotStep.CLEAN;
+  export type STOP = typeof SlotStep.STOP;
 }
 
 export function slotStepFromJSON(object: any): SlotStep {
@@ -64,6 +67,9 @@ export function slotStepFromJSON(object: any): SlotStep {
     case 7:
     case "SLOT_STEP_CLEAN":
       return SlotStep.CLEAN;
+    case 8:
+    case "SLOT_STEP_STOP":
+      return SlotStep.STOP;
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum SlotStep");
   }
@@ -87,6 +93,8 @@ export function slotStepToJSON(object: SlotStep): string {
       return "SLOT_STEP_GONE";
     case SlotStep.CLEAN:
       return "SLOT_STEP_CLEAN";
+    case SlotStep.STOP:
+      return "SLOT_STEP_STOP";
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum SlotStep");
   }
@@ -203,6 +211,12 @@ export interface EntryHeader {
     | //
     /** Records the operator's choice for a cluster that an older release split (group 0). Format 18. */
     { $case: "keepShards"; value: KeepShardsCommand }
+    | //
+    /** Cancels the split or merge in progress (group 0). Format 19. */
+    { $case: "cancelSplit"; value: CancelSplitCommand }
+    | //
+    /** Starts returning the slots of a cancelled split or merge (group 0). Format 19. */
+    { $case: "returnSlots"; value: ReturnSlotsCommand }
     | undefined;
   /**
    * Makes the entry a round: the leader evaluated its batches against the state after this index.
@@ -475,6 +489,23 @@ export interface TargetShard {
 /** EndSplitCommand records that a split or merge is complete. */
 export interface EndSplitCommand {
   group: number;
+  /** Set if all slots have returned after the CancelSplitCommand at this index. Format 19. */
+  cancelId?: number | undefined;
+}
+
+/** CancelSplitCommand stops a split or merge. This entry's index is the id of the cancellation. */
+export interface CancelSplitCommand {
+  /** The group that was giving up slots. */
+  group: number;
+  /** Replaces the recorded choice. */
+  choice: ShardChoice | undefined;
+}
+
+/** ReturnSlotsCommand records that the source of a cancelled split or merge gives up no more slots. */
+export interface ReturnSlotsCommand {
+  cancelId: number;
+  /** A revision that the source had after it stopped. */
+  revision: number;
 }
 
 /** MoveSlotsCommand is one step of a slot migration. */
@@ -998,6 +1029,12 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "keepShards":
         KeepShardsCommand.encode(message.command.value, writer.uint32(250).fork()).join();
         break;
+      case "cancelSplit":
+        CancelSplitCommand.encode(message.command.value, writer.uint32(282).fork()).join();
+        break;
+      case "returnSlots":
+        ReturnSlotsCommand.encode(message.command.value, writer.uint32(290).fork()).join();
+        break;
     }
     if (message.evaluatedAfter !== 0) {
       writer.uint32(192).uint64(message.evaluatedAfter);
@@ -1211,6 +1248,22 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             message.command = { $case: "keepShards", value: KeepShardsCommand.decode(reader, reader.uint32()) };
             continue;
           }
+          case 35: {
+            if (tag !== 282) {
+              break;
+            }
+
+            message.command = { $case: "cancelSplit", value: CancelSplitCommand.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 36: {
+            if (tag !== 290) {
+              break;
+            }
+
+            message.command = { $case: "returnSlots", value: ReturnSlotsCommand.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 24: {
             if (tag !== 192) {
               break;
@@ -1349,6 +1402,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         ? { $case: "keepShards", value: KeepShardsCommand.fromJSON(object.keepShards) }
         : isSet(object.keep_shards)
         ? { $case: "keepShards", value: KeepShardsCommand.fromJSON(object.keep_shards) }
+        : isSet(object.cancelSplit)
+        ? { $case: "cancelSplit", value: CancelSplitCommand.fromJSON(object.cancelSplit) }
+        : isSet(object.cancel_split)
+        ? { $case: "cancelSplit", value: CancelSplitCommand.fromJSON(object.cancel_split) }
+        : isSet(object.returnSlots)
+        ? { $case: "returnSlots", value: ReturnSlotsCommand.fromJSON(object.returnSlots) }
+        : isSet(object.return_slots)
+        ? { $case: "returnSlots", value: ReturnSlotsCommand.fromJSON(object.return_slots) }
         : undefined,
       evaluatedAfter: isSet(object.evaluatedAfter)
         ? globalThis.Number(object.evaluatedAfter)
@@ -1419,6 +1480,10 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       obj.mergeGroup = MergeGroupCommand.toJSON(message.command.value);
     } else if (message.command?.$case === "keepShards") {
       obj.keepShards = KeepShardsCommand.toJSON(message.command.value);
+    } else if (message.command?.$case === "cancelSplit") {
+      obj.cancelSplit = CancelSplitCommand.toJSON(message.command.value);
+    } else if (message.command?.$case === "returnSlots") {
+      obj.returnSlots = ReturnSlotsCommand.toJSON(message.command.value);
     }
     if (message.evaluatedAfter !== 0) {
       obj.evaluatedAfter = Math.round(message.evaluatedAfter);
@@ -1548,6 +1613,18 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "keepShards": {
         if (object.command?.value !== undefined && object.command?.value !== null) {
           message.command = { $case: "keepShards", value: KeepShardsCommand.fromPartial(object.command.value) };
+        }
+        break;
+      }
+      case "cancelSplit": {
+        if (object.command?.value !== undefined && object.command?.value !== null) {
+          message.command = { $case: "cancelSplit", value: CancelSplitCommand.fromPartial(object.command.value) };
+        }
+        break;
+      }
+      case "returnSlots": {
+        if (object.command?.value !== undefined && object.command?.value !== null) {
+          message.command = { $case: "returnSlots", value: ReturnSlotsCommand.fromPartial(object.command.value) };
         }
         break;
       }
@@ -4149,13 +4226,16 @@ export const TargetShard: MessageFns<TargetShard> = {
 };
 
 function createBaseEndSplitCommand(): EndSplitCommand {
-  return { group: 0 };
+  return { group: 0, cancelId: undefined };
 }
 
 export const EndSplitCommand: MessageFns<EndSplitCommand> = {
   encode(message: EndSplitCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.group !== 0) {
       writer.uint32(8).uint32(message.group);
+    }
+    if (message.cancelId !== undefined) {
+      writer.uint32(16).uint64(message.cancelId);
     }
     return writer;
   },
@@ -4181,6 +4261,14 @@ export const EndSplitCommand: MessageFns<EndSplitCommand> = {
             message.group = reader.uint32();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.cancelId = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4194,13 +4282,23 @@ export const EndSplitCommand: MessageFns<EndSplitCommand> = {
   },
 
   fromJSON(object: any): EndSplitCommand {
-    return { group: isSet(object.group) ? globalThis.Number(object.group) : 0 };
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      cancelId: isSet(object.cancelId)
+        ? globalThis.Number(object.cancelId)
+        : isSet(object.cancel_id)
+        ? globalThis.Number(object.cancel_id)
+        : undefined,
+    };
   },
 
   toJSON(message: EndSplitCommand): unknown {
     const obj: any = {};
     if (message.group !== 0) {
       obj.group = Math.round(message.group);
+    }
+    if (message.cancelId !== undefined) {
+      obj.cancelId = Math.round(message.cancelId);
     }
     return obj;
   },
@@ -4211,6 +4309,183 @@ export const EndSplitCommand: MessageFns<EndSplitCommand> = {
   fromPartial(object: DeepPartial<EndSplitCommand>): EndSplitCommand {
     const message = createBaseEndSplitCommand();
     message.group = object.group ?? 0;
+    message.cancelId = object.cancelId ?? undefined;
+    return message;
+  },
+};
+
+function createBaseCancelSplitCommand(): CancelSplitCommand {
+  return { group: 0, choice: undefined };
+}
+
+export const CancelSplitCommand: MessageFns<CancelSplitCommand> = {
+  encode(message: CancelSplitCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    if (message.choice !== undefined) {
+      ShardChoice.encode(message.choice, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CancelSplitCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCancelSplitCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.choice = ShardChoice.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CancelSplitCommand {
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      choice: isSet(object.choice) ? ShardChoice.fromJSON(object.choice) : undefined,
+    };
+  },
+
+  toJSON(message: CancelSplitCommand): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    if (message.choice !== undefined) {
+      obj.choice = ShardChoice.toJSON(message.choice);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CancelSplitCommand>): CancelSplitCommand {
+    return CancelSplitCommand.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CancelSplitCommand>): CancelSplitCommand {
+    const message = createBaseCancelSplitCommand();
+    message.group = object.group ?? 0;
+    message.choice = (object.choice !== undefined && object.choice !== null)
+      ? ShardChoice.fromPartial(object.choice)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReturnSlotsCommand(): ReturnSlotsCommand {
+  return { cancelId: 0, revision: 0 };
+}
+
+export const ReturnSlotsCommand: MessageFns<ReturnSlotsCommand> = {
+  encode(message: ReturnSlotsCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cancelId !== 0) {
+      writer.uint32(8).uint64(message.cancelId);
+    }
+    if (message.revision !== 0) {
+      writer.uint32(16).uint64(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReturnSlotsCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReturnSlotsCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.cancelId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReturnSlotsCommand {
+    return {
+      cancelId: isSet(object.cancelId)
+        ? globalThis.Number(object.cancelId)
+        : isSet(object.cancel_id)
+        ? globalThis.Number(object.cancel_id)
+        : 0,
+      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
+    };
+  },
+
+  toJSON(message: ReturnSlotsCommand): unknown {
+    const obj: any = {};
+    if (message.cancelId !== 0) {
+      obj.cancelId = Math.round(message.cancelId);
+    }
+    if (message.revision !== 0) {
+      obj.revision = Math.round(message.revision);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReturnSlotsCommand>): ReturnSlotsCommand {
+    return ReturnSlotsCommand.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReturnSlotsCommand>): ReturnSlotsCommand {
+    const message = createBaseReturnSlotsCommand();
+    message.cancelId = object.cancelId ?? 0;
+    message.revision = object.revision ?? 0;
     return message;
   },
 };

@@ -9,6 +9,8 @@ import {
   AddMemberResponse,
   BackupRequest,
   BackupResponse,
+  CancelReshardRequest,
+  CancelReshardResponse,
   ChangeSettingsRequest,
   CordonMemberRequest,
   CordonMemberResponse,
@@ -671,6 +673,12 @@ export interface ForwardedAdmin {
     | //
     /** What a node has learned about its commands, as in CacheSettings.key_use. Format 18. */
     { $case: "reportKeyUse"; value: string }
+    | //
+    /** Format 19. */
+    { $case: "cancelReshard"; value: CancelReshardRequest }
+    | //
+    /** The id of a leaving node that has drained its clients. Format 19. */
+    { $case: "reportDrained"; value: string }
     | undefined;
   /**
    * Cancels the request numbered `transmission`, because its client has gone. No other field is
@@ -719,6 +727,7 @@ export interface ForwardedAdminAnswer {
     | { $case: "moveReplica"; value: MoveReplicaResponse }
     | { $case: "splitGroup"; value: SplitGroupResponse }
     | { $case: "mergeGroup"; value: MergeGroupResponse }
+    | { $case: "cancelReshard"; value: CancelReshardResponse }
     | { $case: "planSplit"; value: PlanSplitResponse }
     | undefined;
 }
@@ -5989,6 +5998,12 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "reportKeyUse":
         writer.uint32(410).string(message.kind.value);
         break;
+      case "cancelReshard":
+        CancelReshardRequest.encode(message.kind.value, writer.uint32(346).fork()).join();
+        break;
+      case "reportDrained":
+        writer.uint32(354).string(message.kind.value);
+        break;
     }
     if (message.callerLeft !== false) {
       writer.uint32(112).bool(message.callerLeft);
@@ -6178,6 +6193,22 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
             message.kind = { $case: "reportKeyUse", value: reader.string() };
             continue;
           }
+          case 43: {
+            if (tag !== 346) {
+              break;
+            }
+
+            message.kind = { $case: "cancelReshard", value: CancelReshardRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 44: {
+            if (tag !== 354) {
+              break;
+            }
+
+            message.kind = { $case: "reportDrained", value: reader.string() };
+            continue;
+          }
           case 14: {
             if (tag !== 112) {
               break;
@@ -6291,6 +6322,14 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
         ? { $case: "reportKeyUse", value: globalThis.String(object.reportKeyUse) }
         : isSet(object.report_key_use)
         ? { $case: "reportKeyUse", value: globalThis.String(object.report_key_use) }
+        : isSet(object.cancelReshard)
+        ? { $case: "cancelReshard", value: CancelReshardRequest.fromJSON(object.cancelReshard) }
+        : isSet(object.cancel_reshard)
+        ? { $case: "cancelReshard", value: CancelReshardRequest.fromJSON(object.cancel_reshard) }
+        : isSet(object.reportDrained)
+        ? { $case: "reportDrained", value: globalThis.String(object.reportDrained) }
+        : isSet(object.report_drained)
+        ? { $case: "reportDrained", value: globalThis.String(object.report_drained) }
         : undefined,
       callerLeft: isSet(object.callerLeft)
         ? globalThis.Boolean(object.callerLeft)
@@ -6351,6 +6390,10 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       obj.planSplit = PlanSplitRequest.toJSON(message.kind.value);
     } else if (message.kind?.$case === "reportKeyUse") {
       obj.reportKeyUse = message.kind.value;
+    } else if (message.kind?.$case === "cancelReshard") {
+      obj.cancelReshard = CancelReshardRequest.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "reportDrained") {
+      obj.reportDrained = message.kind.value;
     }
     if (message.callerLeft !== false) {
       obj.callerLeft = message.callerLeft;
@@ -6475,6 +6518,18 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "reportKeyUse": {
         if (object.kind?.value !== undefined && object.kind?.value !== null) {
           message.kind = { $case: "reportKeyUse", value: object.kind.value };
+        }
+        break;
+      }
+      case "cancelReshard": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "cancelReshard", value: CancelReshardRequest.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "reportDrained": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "reportDrained", value: object.kind.value };
         }
         break;
       }
@@ -6705,6 +6760,9 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
       case "mergeGroup":
         MergeGroupResponse.encode(message.kind.value, writer.uint32(338).fork()).join();
         break;
+      case "cancelReshard":
+        CancelReshardResponse.encode(message.kind.value, writer.uint32(346).fork()).join();
+        break;
       case "planSplit":
         PlanSplitResponse.encode(message.kind.value, writer.uint32(402).fork()).join();
         break;
@@ -6856,6 +6914,14 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
             message.kind = { $case: "mergeGroup", value: MergeGroupResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 43: {
+            if (tag !== 346) {
+              break;
+            }
+
+            message.kind = { $case: "cancelReshard", value: CancelReshardResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 50: {
             if (tag !== 402) {
               break;
@@ -6930,6 +6996,10 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
         ? { $case: "mergeGroup", value: MergeGroupResponse.fromJSON(object.mergeGroup) }
         : isSet(object.merge_group)
         ? { $case: "mergeGroup", value: MergeGroupResponse.fromJSON(object.merge_group) }
+        : isSet(object.cancelReshard)
+        ? { $case: "cancelReshard", value: CancelReshardResponse.fromJSON(object.cancelReshard) }
+        : isSet(object.cancel_reshard)
+        ? { $case: "cancelReshard", value: CancelReshardResponse.fromJSON(object.cancel_reshard) }
         : isSet(object.planSplit)
         ? { $case: "planSplit", value: PlanSplitResponse.fromJSON(object.planSplit) }
         : isSet(object.plan_split)
@@ -6976,6 +7046,8 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
       obj.splitGroup = SplitGroupResponse.toJSON(message.kind.value);
     } else if (message.kind?.$case === "mergeGroup") {
       obj.mergeGroup = MergeGroupResponse.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "cancelReshard") {
+      obj.cancelReshard = CancelReshardResponse.toJSON(message.kind.value);
     } else if (message.kind?.$case === "planSplit") {
       obj.planSplit = PlanSplitResponse.toJSON(message.kind.value);
     }
@@ -7064,6 +7136,12 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
       case "mergeGroup": {
         if (object.kind?.value !== undefined && object.kind?.value !== null) {
           message.kind = { $case: "mergeGroup", value: MergeGroupResponse.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "cancelReshard": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "cancelReshard", value: CancelReshardResponse.fromPartial(object.kind.value) };
         }
         break;
       }
