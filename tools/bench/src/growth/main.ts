@@ -11,6 +11,7 @@ import { connect } from '@cashe/client';
 import type { GroupStatus } from '@cashe/proto';
 import { leadersOf } from '../cluster/balance.js';
 import type { ClusterProcess } from '../cluster/cluster-process.js';
+import { waitUntil } from '../cluster/wait-until.js';
 import {
   parseCommand,
   runCommand,
@@ -48,6 +49,7 @@ Redis pipelines for both values of cluster.pipeline_order. Needs Linux and redis
 const initialNodes = 3;
 /** Memory limit per node. */
 const maxBytes = 16 * 2 ** 20;
+const statusMsMax = 60_000;
 const idleMs = 1_000;
 const fillStep = 2_000;
 
@@ -85,10 +87,12 @@ async function run(args: readonly string[]): Promise<number> {
     const costs: Cost[][] = [];
     for (const size of options.sizes) {
       await loaded.growTo(size);
-      const { length: shards } = await leadersOf(loaded.cluster);
+      const { length: shards } = await waitUntil('the leaders', statusMsMax, () =>
+        leadersOf(loaded.cluster),
+      );
       costs.push(await measure(loaded, options));
       const held = options.countsEntries ? await entriesHeld(loaded.cluster) : undefined;
-      say(`${size} nodes: ${shards} shards${held ? `, ${grouped(held)} entries held` : ''}`);
+      say(`${size} nodes: shard count ${shards}${held ? `, ${grouped(held)} entries held` : ''}`);
     }
     say(`\nThe busiest node's µs per op, and the ratio to the first size:`);
     say(tableOf(options, costs, 0));
