@@ -20,6 +20,7 @@ import { ScriptReach } from '../../../src/frontends/redis/script-reach.js';
 import { NodeShards } from '../../../src/frontends/shared/commands/node-shards.js';
 
 const KEYS = Array.from({ length: 8 }, (_, at) => `k${at}`);
+const SCRIPT = ['EVALSHA', 'a'.repeat(40), '1'];
 
 beforeEach(() => void jest.useFakeTimers({ doNotFake: ['queueMicrotask', 'hrtime'] }));
 afterEach(() => void jest.useRealTimers());
@@ -104,10 +105,10 @@ const key = fc.constantFrom(...KEYS);
 const oneKeyUnit = fc.oneof(
   key.map((one) => [['APPEND', one]]),
   key.map((one) => [['HGET', one]]),
-  key.map((one) => [['EVALSHA', 'a'.repeat(40), '1', one]]),
+  key.map((one) => [[...SCRIPT, one]]),
 );
 const anyUnit = fc.oneof(
-  { weight: 6, arbitrary: oneKeyUnit },
+  { weight: 30, arbitrary: oneKeyUnit },
   fc.tuple(key, key).map((keys) => keys.map((one) => ['APPEND', one])),
   fc.tuple(key, key).map((keys) => [['SMOVE', ...keys]]),
   fc.constant([['PUBLISH', 'news']]),
@@ -123,7 +124,7 @@ const stepsOf = (unit, ...others) =>
     fc.oneof(
       { weight: 4, arbitrary: fc.record({ units: fc.array(unit, { maxLength: 6 }) }) },
       { weight: 4, arbitrary: fc.record({ at: fc.nat(9), count: fc.nat(4) }) },
-      fc.record({ layout: fc.constantFrom(...layouts) }),
+      { weight: 2, arbitrary: fc.record({ layout: fc.constantFrom(...layouts) }) },
       ...others,
     ),
     { minLength: 10, maxLength: 40 },
@@ -132,6 +133,7 @@ const stepsOf = (unit, ...others) =>
 async function play(steps, check = (_connection) => undefined) {
   const one = connection();
   const keysOfUnits = [];
+  for (let run = 0; run < 16; run++) one.port.scriptReach.stayed({ commands: [SCRIPT] });
   for (const { at, count, isPerKey, layout, units } of steps) {
     for (const commands of units ?? []) {
       const numbered = commands.map((args) => [...args, `${keysOfUnits.length}`]);
@@ -199,7 +201,7 @@ it('sends one request to each shard, and does not wait for a shard that hangs', 
 
 it('lets no command overtake a script until that has often stayed in its shard', async () => {
   const { add, drain, inFlight, keyIn, pipeline, port } = connection();
-  const script = ['EVALSHA', 'a'.repeat(40), '1', keyIn(1), '0'];
+  const script = [...SCRIPT, keyIn(1), '0'];
   const concurrentRequests = async () => {
     add(script);
     add(['SET', keyIn(2), '1']);
