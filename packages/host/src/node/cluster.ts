@@ -549,7 +549,9 @@ export class Cluster {
     this.#replicas.follow(this.#meta().store);
     for (const replica of this.host.replicas.values()) this.#reportShard(replica);
     this.#colocateSplitLeaders();
-    this.#migration.releaseAbandoned(this.host.replicas.values());
+    this.#migration.tendBudgets(this.host.replicas.values(), (group) =>
+      this.#groupHeartbeats.of(group),
+    );
   }
 
   /**

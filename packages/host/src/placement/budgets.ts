@@ -88,9 +88,9 @@ export class Budgets {
     if (perNode === undefined || perNode <= now) {
       const plan = shards && !isLate && this.#plan(meta, shards, now);
       if (plan) return plan;
-      // An unacknowledged budget may be higher than the placement planner assumes.
-      if (perNode !== undefined)
-        return perNode < now && canPlan(meta) && !isCurrent ? 'wait' : 'go';
+      // Budgets may be about to rise: by an unacknowledged plan, or by a loan during an upgrade.
+      const mayRise = canPlan(meta) ? !isCurrent : !isLate && assigned(meta, reported) < SLOT_COUNT;
+      if (perNode !== undefined) return perNode < now && mayRise ? 'wait' : 'go';
       return (isBalanced && isCurrent && this.#planUnevenNodes(meta, shards)) || 'go';
     }
     // All limits are about to fall by the same factor.
@@ -154,7 +154,7 @@ export class Budgets {
     const isFull = shards.some(
       (one) => Math.max(one.usedSlots + one.growthSlots, one.wantedSlots) > one.budget,
     );
-    const isAssigned = shards.reduce((sum, { budget }) => sum + budget, 0) === SLOT_COUNT;
+    const isAssigned = assigned(meta, this.#parts.reported) === SLOT_COUNT;
     if (!isFull || !isAssigned || average > nodeBudget(meta) * (31 / 32)) return undefined;
     return this.#plan(meta, shards, average);
   }
@@ -194,6 +194,11 @@ export class Budgets {
     this.#plannedAtMs = this.#parts.clock.nowMs();
     return { slotsPerNode: perNode, shardBudgets: encodeShardBudgets(revision, budgets) };
   }
+}
+
+function assigned(meta: Meta, reported: Reports): number {
+  const reports = shardsOf(meta.groups()).flatMap(({ group }) => reported(group) ?? []);
+  return reports.reduce((sum, { budgetSlots, slots }) => sum + (budgetSlots || slots), 0);
 }
 
 /** Counts the same memory in slots that are smaller by `factor`. */

@@ -41,7 +41,7 @@ export function shardsByNode(meta: Meta): number[][] {
 
 /** Estimates how far the planner could raise the shard's budget. */
 export function reachOf(group: number, meta: Meta, reported: Reports): Reach {
-  if (group === 0 || !canPlan(meta) || meta.groups().split !== undefined) return noReach;
+  if (group === 0 || meta.groups().split !== undefined) return noReach;
   const perNode = nodeBudget(meta);
   const least = leastBudget(meta.settings(), perNode);
   const nodes = shardsByNode(meta).filter((groups) => groups.includes(group));
@@ -57,6 +57,12 @@ export function reachOf(group: number, meta: Meta, reported: Reports): Reach {
     );
     return perNode - Math.max(0, ...loads);
   };
+  if (!canPlan(meta)) {
+    const lent = leftBy(({ budgetSlots, slots, usedSlots }) =>
+      Math.min(budgetSlots || slots, Math.max(slots / 4, 3 * usedSlots)),
+    );
+    return meta.settings().keyGroups === '' ? noReach : { free: 0, evictable: lent };
+  }
   return {
     free: leftBy(({ usedSlots }) => usedSlots),
     evictable: leftBy(({ demand }) => demand?.pinnedSlots),

@@ -13,6 +13,7 @@ import type { KeyWalk, NodeRecord, StateMachine } from '@cashe/store';
 import { type Job, type MovingReplica, nextJob } from './migration-job.js';
 import { MoveSize, type MoveSizePorts } from './move-size.js';
 import { hostsOf } from './replica-hosts.js';
+import type { Reports } from './shard-memory.js';
 import { SplitBudget } from './split-budget.js';
 
 interface MigrationParts extends MoveSizePorts {
@@ -117,10 +118,14 @@ export class SlotMigration {
     return false;
   }
 
-  /** Called periodically. See `SplitBudget.release`. */
-  releaseAbandoned(replicas: Iterable<MovingReplica>): void {
-    const groups = this.#parts.replicaOf(0)!.store.groups();
-    for (const replica of replicas) if (replica.isSettled) this.#budget.release(replica, groups);
+  /** Called periodically. Makes the changes of budgets that neither a migration nor a plan can. */
+  tendBudgets(replicas: Iterable<MovingReplica>, reported: Reports): void {
+    const meta = this.#parts.replicaOf(0)!.store;
+    for (const replica of replicas) {
+      if (!replica.isSettled) continue;
+      this.#budget.release(replica, meta.groups());
+      this.#budget.lend(replica, meta, reported);
+    }
   }
 
   /** Cleans up after any earlier attempt, then starts migrating the next range. */

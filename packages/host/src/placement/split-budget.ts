@@ -5,11 +5,13 @@
  * See docs/internals/sharding.md#memory.
  */
 import { Code, type ControlOp } from '@cashe/codec';
-import type { GroupsState, NodeRecord } from '@cashe/store';
+import type { GroupsState, NodeRecord, StateMachine } from '@cashe/store';
 import { outdatedMember } from '../context/version-gate.js';
 import { budgetOf } from '../replica/loan-wait.js';
 import type { Replica } from '../replica/replica.js';
 import { divideMemory } from './budget-plan.js';
+import type { Reports } from './shard-memory.js';
+import { upgradeLoan } from './upgrade-loans.js';
 
 type Party = Pick<Replica, 'group' | 'store' | 'proposeControl'>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
@@ -86,6 +88,16 @@ export class SplitBudget {
     const { grant } = source.store.slots.state;
     if (!grant?.partner || split !== undefined || this.#inFlight > 0) return;
     if (slots.includes(grant.partner)) this.#propose(source, setBudget(grant.slots));
+  }
+
+  /** See upgrade-loans.ts. */
+  lend(shard: Party, meta: StateMachine, reported: Reports): void {
+    const slots = upgradeLoan(
+      { group: shard.group, budget: budgetOf(shard.store) },
+      meta,
+      reported,
+    );
+    if (slots !== undefined && this.#inFlight === 0) this.#propose(shard, setBudget(slots));
   }
 
   #propose(replica: Party, control: SetBudget, done?: () => void): void {

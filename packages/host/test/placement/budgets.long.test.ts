@@ -173,6 +173,17 @@ describe('data that cannot be evicted', () => {
   });
 });
 
+it('lets a key group borrow while a member runs the previous release', async () => {
+  const { sim, fill, peak } = await start(
+    { eviction: 'noeviction', keyGroups: 'job:*' },
+    { nodes: 3 },
+  );
+  await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FORMAT_VERSION - 1);
+  expect(partOf(await fill('job:', 0.5))).toBeGreaterThanOrEqual(0.5);
+  expect(sim.leader().replica.store.settings().shardBudgets).toBe('');
+  expect(peak()).toBeLessThanOrEqual(1);
+});
+
 describe('a cache under lru', () => {
   it('evicts nothing while other shards are empty', async () => {
     const { fill, lost } = await start({});
