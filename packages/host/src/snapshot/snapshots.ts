@@ -121,6 +121,7 @@ export class Snapshots implements ReplicaSnapshots {
   get history(): SnapshotHistory {
     return {
       count: this.#takenCount,
+      sentCount: this.#transfers.count,
       failuresInARow: this.#failuresInARow,
       last: this.#lastTaken,
       runningMs: this.#taking ? this.#context.clock.nowMs() - this.#takingSinceMs : undefined,

@@ -61,6 +61,8 @@ export function isNewReplica({ appliedIndex = 0, learner, matchIndex }: Progress
 }
 
 export class SnapshotTransfers {
+  /** The transfers that have started. */
+  count = 0;
   readonly #replica: ReplicaView;
   readonly #context: ReplicaContext;
   readonly #ports: TransferPorts;
@@ -191,6 +193,7 @@ export class SnapshotTransfers {
       const { clusterClock, group } = this.#replica;
       const { to } = transfer.message;
       const index = reader.meta.lastIncludedIndex;
+      this.count += 1;
       log.info('snapshot transfer started', { group, to, index });
       const clusterTime = clusterClock.published(clock.nowMs());
       const message = { ...transfer.message, snapshot: reader.meta, clusterTime };

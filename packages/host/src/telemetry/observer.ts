@@ -26,6 +26,8 @@ export interface HostObserver {
 /** The snapshots that one replica has taken since it was started. */
 export interface SnapshotHistory {
   readonly count: number;
+  /** How often it has begun to send one to another replica. */
+  readonly sentCount: number;
   /** The attempts that have failed since the last one that succeeded. */
   readonly failuresInARow: number;
   /** The Unix time in ms at which the last snapshot was complete, and how long it took. */

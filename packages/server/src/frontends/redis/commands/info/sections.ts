@@ -19,6 +19,7 @@ export const infoSections: Readonly<Record<string, (source: InfoSource) => Secti
     redis_mode: source.port.modeAt(source.tcpPort),
     ...server(source),
     tcp_port: source.tcpPort,
+    listener0: `name=${source.port.isTls ? 'tls' : 'tcp'},port=${source.tcpPort}`,
   }),
   Clients: clients,
   Memory: (source) => ({ ...memory(source), ...portMemory(source) }),
@@ -60,6 +61,7 @@ function server({ facts, node }: NodeSource): Section {
     cashe_node_id: node.nodeId,
     os: `${type()} ${release()} ${machine()}`,
     arch_bits: /64|s390x/.test(process.arch) ? 64 : 32,
+    monotonic_clock: 'libuv hrtime',
     multiplexing_api: process.platform === 'linux' ? 'epoll' : 'libuv',
     process_id: process.pid,
     process_supervised: 'no',
@@ -112,6 +114,7 @@ function clients({ connections, facts, port }: InfoSource): Section {
 
 function keyStats({ node }: NodeSource): Section {
   return {
+    sync_full: sum(node, ({ snapshots }) => snapshots.sentCount),
     expired_subkeys: sum(node, ({ stats }) => stats.fieldExpiries ?? 0),
     expired_keys: sum(node, ({ stats }) => stats.expiries),
     evicted_keys: sum(node, ({ stats }) => stats.evictions),
