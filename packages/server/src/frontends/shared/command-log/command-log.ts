@@ -10,7 +10,7 @@ import type { Relay, RelayHandler } from '../../../wire/relay.js';
 import { monitorLine, slowLogArgs } from './command-text.js';
 import { NewsQueue } from './news-queue.js';
 
-export interface CommandLogListener {
+interface CommandLogListener {
   /** Gets a line of MONITOR. */
   called(line: Bytes): void;
   /** `args` have been shortened. */
