@@ -50,7 +50,7 @@ export interface NodeMemory {
   readonly bytes: number;
   /** True if the limit is for this node alone, so that all of it is available to the node. */
   readonly isOwn: boolean;
-  /** The machine's RAM, if `bytes` is the lower limit of a parent cgroup, which others may share. */
+  /** The machine's RAM, if `bytes` is the lower limit of a parent cgroup, which may be shared. */
   readonly machineBytes?: number;
 }
 
@@ -74,8 +74,8 @@ export function memoryWithin(
 }
 
 /**
- * The memory that the default cache size assumes. A parent's limit can only lower it: on Kubernetes,
- * all pods have a parent with nearly the machine's RAM.
+ * The memory that the default cache size assumes. A parent's limit can only lower it: on
+ * Kubernetes, all pods have a parent with nearly the machine's RAM.
  */
 function defaultShare({ bytes, isOwn, machineBytes = bytes }: NodeMemory): number {
   return isOwn ? bytes : Math.min(bytes, machineBytes / DEFAULT_PART);

@@ -55,6 +55,6 @@ export function warnOfFewMappings(
   log.warn('vm.max_map_count is too low for the heap that this node may need', {
     mappingsMax,
     heapBytesMax,
-    remedy: `on the host, run sysctl -w vm.max_map_count=${Math.max(SUGGESTED_MAPPINGS, 2 * needed)}`,
+    remedy: `on the host: sysctl -w vm.max_map_count=${Math.max(SUGGESTED_MAPPINGS, 2 * needed)}`,
   });
 }

@@ -24,7 +24,7 @@ export interface SlowEntry {
 }
 
 const NO_CLIENT: Origin = { principal: '', address: '' };
-/** The report of a slow command and the reply to its client arrive within this time of each other. */
+/** The report of a slow command and the reply to its client arrive at most this far apart. */
 const MATCH_MS = 2_000;
 /** Limits on the commands of slow requests that are remembered: in all, and per request. */
 const SENDERS_MAX = 4096;

@@ -1,4 +1,4 @@
-/** What one member has yet to learn about this node's commands. One message is in flight at most. */
+/** What one member has yet to learn about this node's commands, sent one message at a time. */
 import type { Bytes } from '@cashe/codec';
 import type { CommandNews, SlowCommand } from '@cashe/proto';
 import { monitorLine } from './command-text.js';
