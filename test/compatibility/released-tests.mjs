@@ -1,7 +1,7 @@
 // Runs a release's own tests of the SDK and the Redis port, from git history, against this
 // checkout. They notice changes of behaviour that today's tests were edited to accept.
 //
-//   node test/compatibility/released-tests.mjs [--changed] [--release=0.4.0] [PATH_PATTERN...]
+//   node test/compatibility/released-tests.mjs [--changed] [--release=0.4.0] [--workers=N] [PATH...]
 //
 // The default is the previous release. `--changed` leaves out the files that this checkout still
 // has unchanged, with all their support files, because the other test runs include those.
@@ -18,11 +18,13 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     changed: { type: 'boolean' },
+    workers: { type: 'string' },
     release: { type: 'string', default: Object.keys(commits).at(-1) },
   },
 });
 
-const packages = ['client', 'keyv', 'server', 'testing'];
+/** Those with public tests, and those whose support files these import. */
+const packages = ['client', 'commands', 'host', 'keyv', 'server', 'store', 'testing'];
 /** The tests that use the product as a program does. The others test modules, which may change. */
 const publicTests = [
   /^packages\/(testing|keyv)\/test\//,
@@ -44,11 +46,22 @@ function extract(commit, home) {
   return folders.flatMap((folder) => filesIn(folder).map((file) => join(folder, file)));
 }
 
+/** Support files that assemble a node from its modules must match today's modules. */
+function linkWiring(home, files) {
+  for (const file of files.filter((one) => /(?<!\.test)\.ts$/.test(one))) {
+    const importsModules = /'[./]+\/src\//.test(fs.readFileSync(join(home, file), 'utf8'));
+    if (!importsModules || !fs.existsSync(join(root, file))) continue;
+    fs.rmSync(join(home, file));
+    fs.symlinkSync(join(root, file), join(home, file));
+  }
+}
+
 /** Whether the file, or a file of the tests that it imports, differs in this checkout. */
 function hasChanged(home, file) {
   const files = new Set([file]);
   for (const path of files) {
     if (!fs.existsSync(join(root, path))) return true;
+    if (fs.lstatSync(join(home, path)).isSymbolicLink()) continue;
     const text = fs.readFileSync(join(home, path), 'utf8');
     if (text !== fs.readFileSync(join(root, path), 'utf8')) return true;
     for (const [, imported] of text.matchAll(/ from '(\.[^']*)\.js'/g)) {
@@ -64,7 +77,8 @@ function runJest(home, files) {
   const escaped = titles.map((title) => title.replace(/[^\w ]/g, '\\$&'));
   const filter = titles.length === 0 ? [] : [`--testNamePattern=^(?!.*(${escaped.join('|')})$)`];
   const paths = files.map((file) => join(home, file));
-  const args = ['--ci', `--roots=${home}`, ...filter, '--runTestsByPath', ...paths];
+  const workers = values.workers === undefined ? [] : [`--maxWorkers=${values.workers}`];
+  const args = ['--ci', `--roots=${home}`, ...filter, ...workers, '--runTestsByPath', ...paths];
   const options = { cwd: root, stdio: 'inherit' };
   return spawnSync('npm', ['run', 'jest', '--silent', '--', ...args], options).status ?? 1;
 }
@@ -75,9 +89,11 @@ if (commit === undefined) throw new Error(`releases.json has no release ${values
 fs.mkdirSync(join(root, '.tsbuild'), { recursive: true });
 const home = fs.mkdtempSync(join(root, '.tsbuild/released-'));
 try {
-  const all = extract(commit, home)
+  const extracted = extract(commit, home);
+  linkWiring(home, extracted);
+  const all = extracted
     .filter((file) => file.endsWith('.test.ts') && publicTests.some((one) => one.test(file)))
-    .filter((file) => positionals.length === 0 || positionals.some((one) => file.match(one)));
+    .filter((file) => positionals.length === 0 || positionals.some((one) => file.includes(one)));
   if (all.length === 0) throw new Error(`release ${values.release} has no such test`);
   const files = all.filter((file) => !values.changed || hasChanged(home, file));
   console.log(`Running ${files.length} of ${all.length} test files of release ${values.release}`);
