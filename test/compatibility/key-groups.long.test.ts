@@ -15,7 +15,8 @@ beforeAll(async () => {
   cluster = await ClusterProcess.start({ size: 1 });
   other = await connect({ endpoints: cluster.endpoints, timeoutMs });
   await splitWithGroups(other);
-  await expect(other.commands.sunion(KEYS[0], KEYS[2])).rejects.toThrow('CROSSSLOT');
+  // The client routes by the groups once it has used them.
+  expect(await other.commands.sunion(KEYS[0], KEYS[2])).toHaveLength(0);
 });
 beforeEach(() => other.commands.flushall());
 afterAll(async () => {

@@ -1,6 +1,6 @@
 // Key groups as an operator meets them: the plan, the split, SDKs of every release, and a backup.
 import { join } from 'node:path';
-import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
+import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { slotOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -11,15 +11,13 @@ const timeoutMs = 100_000;
 const names = (prefix: string, length: number) =>
   Array.from({ length }, (_, at) => `${prefix}${at}`);
 const clusters: ClusterProcess[] = [];
-const metricsAddresses: string[] = [];
 const run = async (args: string[], cluster = clusters[0]) =>
   (await command([...args, `--endpoint=${cluster.endpoints[0]}`])).text;
 const open = (cluster = clusters[0]) => connect({ endpoints: cluster.endpoints, timeoutMs });
 
 beforeAll(async () => {
   for (const groups of [1, 3]) {
-    metricsAddresses.push(`127.0.0.1:${(await freePorts(1))[0]}`);
-    const args = [`--groups=${groups}`, `--metricsaddr=${metricsAddresses.at(-1)}`];
+    const args = [`--groups=${groups}`];
     clusters.push(await ClusterProcess.start({ size: 1, args }));
   }
 }, timeoutMs);
@@ -62,13 +60,11 @@ it('a split keeps together what the plan shows, under a watch and a blocked pop'
   expect(await commands.dbsize()).toBe(399);
 }, 200_000);
 
-it('a later command gets the group that fixes it, and is counted', async () => {
+it('a later command works without a group, and with one that is added for it', async () => {
   await using cashe = await open();
   const move = () => cashe.commands.rpoplpush('todo', 'doing');
-  await expect(move()).rejects.toThrow("add the key group 'todo doing' to cluster.key_groups");
-  expect(await (await fetch(`http://${metricsAddresses[0]}/metrics`)).text()).toMatch(
-    /^cashe_cross_slot_errors_total.* 1$/m,
-  );
+  await cashe.commands.rpush('todo', 'job');
+  expect([await move(), await cashe.commands.rpop('doing')]).toEqual(['job', 'job']);
   expect(await run(['config', 'set', 'cluster.key_groups', 'job:*, a*b'])).toContain(
     'invalid pattern a*b',
   );

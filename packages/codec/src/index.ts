@@ -198,6 +198,7 @@ export {
   type CommandRequest,
   type CommandResult,
   type CommandUnit,
+  type Crossing,
   commandRequestBytes,
   decodeCommandRequest,
   decodeCommandResult,

@@ -140,10 +140,10 @@ export interface CommandContext {
   readonly libraries: LibraryTable;
   /** `table` must have a higher version. */
   setLibraries(table: LibraryTable): void;
-  /** Whether the keys are divided among shards, so that a command can use only one slot. */
+  /** Whether the keys are divided among shards. */
   readonly isSharded: boolean;
-  /** Notes for the split plan that the command would fail; see `KeyObserver`. */
-  needsOneShard(failure: string): void;
+  /** Stops the unit unless it sees all keys. `error` is for a caller that cannot make it so. */
+  needsAllShards(error: Bytes): void;
   database(index: number): Keyspace;
   /** Selects a database for the rest of the transaction or script. */
   select(index: number): void;

@@ -32,8 +32,10 @@ export {
   type RequestBudget,
   type ReserveClaim,
 } from './evaluate/evaluator.js';
+export { groupAdvice } from './evaluate/key-scope.js';
 export { fansOut, firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
+export { STALE_EFFECTS, StagedUnit, type Staging } from './evaluate/staged-unit.js';
 export { takes } from './evaluate/taking.js';
 export {
   exceedsTime,
@@ -51,7 +53,7 @@ export {
   publishesEvents,
   type StoreEvent,
 } from './keyspace-events.js';
-export { LOGGED_READ_BYTES_MAX, STEPS_MAX, STEPS_PER_MS } from './limits.js';
+export { LOGGED_READ_BYTES_MAX, STEPS_MAX, STEPS_PER_EDIT, STEPS_PER_MS } from './limits.js';
 export { Crc64 } from './rdb/crc64.js';
 export { PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
 export { openPayload } from './rdb/payload.js';

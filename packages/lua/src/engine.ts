@@ -79,6 +79,10 @@ export class LuaEngine implements ScriptEngine {
     return this.#scripts.has(digest);
   }
 
+  sourceOf(digest: Bytes): Bytes | undefined {
+    return this.#scripts.use(digest)?.source;
+  }
+
   flush(): void {
     this.#scripts.clear();
   }

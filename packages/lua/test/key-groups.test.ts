@@ -21,10 +21,12 @@ function observed(groups = '') {
   return { server, seen };
 }
 
-function sharded(groups = '') {
+/** The shard owns only the slot of `own`. */
+function sharded(groups = '', own = 'tag') {
   const server = new ModelServer();
   const keySlots = { groups: KeyGroups.parse(groups), isChanging: (key) => key === 'changing' };
-  server.environment = { scripts, keySlots, ownsSlot: () => true };
+  const ownsSlot = (slot) => slot === keySlots.groups.slotOf(own, 0);
+  server.environment = { scripts, keySlots, ownsSlot };
   return server;
 }
 
@@ -64,7 +66,7 @@ describe('with one shard', () => {
     expect(seen).toEqual(['c d', 'tag item']);
   });
 
-  it('commands that no group can help are reported', () => {
+  it('only the commands that cannot span shards are reported as failures', () => {
     const { server, seen } = observed();
     server.run('mset', 'x', 1, 'y', 1);
     server.run('keys', '*');
@@ -74,11 +76,9 @@ describe('with one shard', () => {
     server.run('swapdb', 0, 2);
     server.run('function', 'list');
     server.send([transaction('SCRIPT LOAD return')]);
+    server.run('eval', "return redis.call('flushdb')", 0);
     expect([...new Set(seen)]).toEqual([
-      'keys in a script or transaction: it covers all shards',
-      'eval lists no key in KEYS: it used a%1B',
-      'swapdb: it is not allowed with several shards',
-      'script in a script or transaction: it covers all shards',
+      'flushdb in a script or transaction: it covers all shards',
     ]);
   });
 });
@@ -86,15 +86,15 @@ describe('with one shard', () => {
 describe('with several shards', () => {
   it('CROSSSLOT names the group that makes the script work', () => {
     const call = ['eval', setBoth, 1, 'cart:1', 'stock:2'];
-    const server = sharded();
+    const server = sharded('', 'cart:1');
     expect(server.run(...call)).toEqual(errorWith(/^CROSSSLOT .* key group 'cart:\* stock:\*' to/));
     expect(server.keys.size).toBe(0);
-    expect(sharded('cart:* stock:*').run(...call)).toBe(1);
-    expect(sharded().run('rename', '1', '2')).toEqual(errorWith(/key group 'db=0'/));
+    expect(sharded('cart:* stock:*', 'cart:1').run(...call)).toBe(1);
+    expect(sharded('', '1').run('rename', '1', '2')).toEqual(errorWith(/key group 'db=0'/));
   });
 
   it('CROSSSLOT names every database that keys without a pattern need', () => {
-    const server = sharded('db=0');
+    const server = sharded('db=0', '1');
     server.run('set', '1', 1);
     expect(server.run('move', '1', 2)).toEqual(errorWith(/key group 'db=0 db=2'/));
   });
@@ -111,14 +111,14 @@ describe('with several shards', () => {
     expect(count).toBe(1);
   });
 
-  it('only a script that is written for a cluster can catch a delete in another slot', () => {
+  it('only a script that is written for a cluster can catch a delete in another shard', () => {
     expect(sharded().run('eval', leavesRest, 1, 'tag')).toBeNull();
     expect(sharded('tag item').run('eval', leavesRest, 1, 'tag')).toBe(1);
     expect(sharded().run('eval', tryDelete, 1, 'tag')).toEqual(errorWith(/^CROSSSLOT/));
   });
 
   it('no key is written to the shard of another database, or while its group changes', () => {
-    const server = sharded('db=1');
+    const server = sharded('db=1', 'a');
     server.run('set', 'a', 1);
     expect(server.run('move', 'a', 1)).toEqual(errorWith(/^CROSSSLOT/));
     expect(server.run('move', 'a', 2)).toBe(1);

@@ -93,7 +93,7 @@ export class TestCommands {
         const request = requestOf(op);
         if (skipped.skips(request)) return { code: Code.OK, group: 0, result: '', changes: [] };
         const evaluated = this.#evaluate(evaluator, request, caller, bytesLeft);
-        skipped.evaluated(request, evaluated.replies);
+        skipped.evaluated(request, evaluated);
         bytesLeft -= evaluated.bytes;
         const result = encodeCommandResult(evaluated);
         return { code: Code.OK, group: 0, result, changes: evaluated.changes };

@@ -36,6 +36,7 @@ export class TestWaiters {
       nowMs: clusterTimeMs,
       leads: () => true,
       owns: () => true,
+      layout: () => '',
       mayRead: () => true,
       lookup: (key) => store.keyView(clusterTimeMs(), undefined).lookup(key, false),
       namesWaiters: () => true,

@@ -20,11 +20,13 @@ export {
   WAIT_LIMITS,
   type WaitPlan,
 } from './blocking/blocked-command.js';
+export { type PollPorts, Polls, type WaitPart } from './blocking/polls.js';
 export { createCommands } from './commands.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
 export { awaitApplied } from './routing/across-shards.js';
-export { mayRunAcross, runUnit, spansShards } from './routing/driver.js';
+export { crossingOf } from './routing/crossing.js';
+export { runAcrossShards, runUnit, spansShards } from './routing/driver.js';
 export { KnownOwners } from './routing/known-owners.js';
 export { sendUnit, type UnitSettings } from './routing/send-unit.js';
 export type { CommandTraits, Routing, Shards } from './routing/shards.js';

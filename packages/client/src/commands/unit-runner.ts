@@ -6,7 +6,6 @@ import {
   type Bytes,
   COORDINATOR_KEY,
   type CommandUnit,
-  decodeCommandResult,
   errorTextOf,
   type Op,
   opFor,
@@ -30,11 +29,18 @@ import { warnerOf } from '../platform/warnings.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
+import { CrossedScripts } from './crossed-scripts.js';
 import { lacksCoordinator } from './routing/across-shards.js';
-import { mayRunAcross, runUnit } from './routing/driver.js';
+import { runUnit } from './routing/driver.js';
 import { JoinedWrites } from './routing/joined-writes.js';
 import { KnownOwners } from './routing/known-owners.js';
-import { hasReply, type ResendAfter, type ScriptSource, sendUnit } from './routing/send-unit.js';
+import {
+  hasCrossing,
+  hasReply,
+  type ResendAfter,
+  type ScriptSource,
+  sendUnit,
+} from './routing/send-unit.js';
 import { keysIn, type Shards } from './routing/shards.js';
 
 export interface CommandPorts {
@@ -76,8 +82,6 @@ export interface Attempt {
 const INLINE_SCRIPT_BYTES_MAX = 1024;
 /** Maximum entries in the client's record of which scripts each shard has loaded. */
 const LOADED_SCRIPTS_MAX = 4096;
-/** A larger result is not a CROSSSLOT error, so it need not be decoded to find out. */
-const CROSS_SLOT_RESULT_BYTES_MAX = 1024;
 
 const allSlots: readonly number[] = Array.from({ length: SLOT_COUNT }, (_, slot) => slot);
 
@@ -86,13 +90,16 @@ type Submit = Parameters<typeof sendUnit>[1];
 
 /** What the ops of one command or transaction share. */
 interface Run {
+  readonly unit: CommandUnit;
   readonly deadline: Deadline;
   readonly trace: CallSpan | undefined;
   readonly options: UnitOptions;
   /** When a write needs further ops after its first reply, which later calls must wait for. */
-  continues: 'always' | 'ifCrossSlot' | 'never';
+  readonly continues: 'always' | 'ifCrossing' | 'never';
   /** The places that are kept for those ops. */
   readonly places: OpCall[];
+  /** Replaces the result of the op in flight; see `CrossedScripts`. */
+  substitute?: Uint8Array | undefined;
 }
 
 export class UnitRunner {
@@ -103,6 +110,7 @@ export class UnitRunner {
   /** The scripts that the current leaders have run for this client, as `SHARD DIGEST`. */
   readonly #loaded = new Set<string>();
   readonly #revisions = new Map<number, number>();
+  readonly #crossed = new CrossedScripts();
   readonly #joined = new JoinedWrites();
   #ranges: readonly SlotRange[];
   #owners: KnownOwners;
@@ -134,6 +142,11 @@ export class UnitRunner {
     return closing.signal;
   }
 
+  /** The shard that has the slot, as far as this client knows. */
+  shardOf(slot: number): number {
+    return this.#owners.shardOf(slot);
+  }
+
   get isSharded(): boolean {
     return this.#ranges.length > 1;
   }
@@ -157,14 +170,13 @@ export class UnitRunner {
     const pauses = options.timeoutMs === undefined ? this.#ports.pauses : undefined;
     const deadline = { deadlineMs, pauses, pop: isWrite ? attempt : undefined };
     const trace = startSpan?.('execute', unit.commands.length);
-    const mayContinue = isWrite && (isGlobal || mayRunAcross(unit, { traitsOf: infoOf }));
-    const continues = !mayContinue
+    const continues = !isWrite
       ? 'never'
       : isGlobal && !unit.isTransaction
         ? 'always'
-        : 'ifCrossSlot';
-    const run: Run = { deadline, trace, options, continues, places: [] };
-    const send = (request: SentUnit, slot: number, submit: Submit): Promise<Reply> => {
+        : 'ifCrossing';
+    const run: Run = { unit, deadline, trace, options, continues, places: [] };
+    const send = (request: SentUnit, slot: number | undefined, submit: Submit): Promise<Reply> => {
       if (script === undefined) return sendUnit({ ...request, database, protocol: 3 }, submit);
       return this.#withScript(script, slot, (isLoaded) =>
         sendUnit({ ...request, database, protocol: 3, scripts: [script], isLoaded }, submit),
@@ -177,16 +189,21 @@ export class UnitRunner {
       owners: this.#owners,
       revisions: this.#revisions,
       coordinate: (whole) => {
-        const slots = [...new Set(keysIn(whole, shards).map(shards.slotOf))];
+        const listed = [...new Set(keysIn(whole, shards).map(shards.slotOf))];
+        const slots = isGlobal ? allSlots : listed.length > 0 ? listed : [0];
         const order = {
-          isUnordered: !isWrite,
+          isUnordered: !isWrite || isUnordered,
           keys: usesOthers ? undefined : keys.map(nameOf),
           slots,
         };
         const request = { unit: whole, routingKey: COORDINATOR_KEY, isReadOnly: false };
-        return send(request, slots[0] ?? 0, (op, resendAfter) =>
-          this.#submit(op, { ...order, place: run.places[0], resendAfter }, run),
-        );
+        return send(request, undefined, (op, resendAfter) => {
+          const sent = this.#submit(op, { ...order, place: run.places[0], resendAfter }, run);
+          // The op now holds its own place, and may share its span with later ones. Only MSET has
+          // another way to go on.
+          if (!infos[0]?.fansOut) for (const place of run.places.splice(0)) core.leavePlace(place);
+          return sent;
+        });
       },
       run: (part, slot) => {
         const routingKey = this.#routingKeys.ofSlot(slot);
@@ -197,7 +214,9 @@ export class UnitRunner {
         const slots = isGlobal && isWrite ? allSlots : severalOf(usedSlots);
         const place = run.places.find((kept) => kept.slots.includes(slot));
         const submit = (op: Op, resend: ResendAfter) => {
-          const resendAfter = isUnordered || isReadOnly ? undefined : resend;
+          const isScript = usesOthers && !isGlobal && !part.isTransaction;
+          const ordered = isScript ? this.#following(resend, slot, run) : resend;
+          const resendAfter = isUnordered || isReadOnly ? undefined : ordered;
           return this.#submit(op, { isUnordered, keys: onlyKeys, place, resendAfter, slots }, run);
         };
         const sent = waiterId === undefined ? part : unitOf(asWoken(waiterId, part.commands[0]!));
@@ -206,11 +225,7 @@ export class UnitRunner {
     };
     const mayJoin = isWrite && shards.isSharded && !isGlobal && attempt === undefined;
     try {
-      const reply = await (mayJoin
-        ? this.#joined.run(unit, shards, () => {
-            run.continues = 'ifCrossSlot';
-          })
-        : runUnit(unit, shards));
+      const reply = await (mayJoin ? this.#joined.run(unit, shards) : runUnit(unit, shards));
       trace?.ended(undefined);
       return reply;
     } catch (error) {
@@ -223,34 +238,45 @@ export class UnitRunner {
   }
 
   /**
-   * Runs a script. A large source is included only until the shard's leader is known to have it.
+   * Runs a script. A large source is included only until the leader is known to have it.
+   * Without a slot, that is the coordinator.
    */
   async #withScript(
     { digest, source }: ScriptSource,
-    slot: number,
+    slot: number | undefined,
     send: (isLoaded: boolean) => Promise<Reply>,
   ): Promise<Reply> {
     if (source.length <= INLINE_SCRIPT_BYTES_MAX) return send(false);
-    const name = `${this.#owners.shardOf(slot)} ${digest}`;
+    const name = `${slot === undefined ? 0 : this.#owners.shardOf(slot)} ${digest}`;
     const reply = await send(this.#loaded.has(name));
     if (this.#loaded.size >= LOADED_SCRIPTS_MAX) this.#loaded.clear();
     if (errorTextOf(reply) === undefined) this.#loaded.add(name);
     return reply;
   }
 
+  #following(resend: ResendAfter, slot: number, run: Run): ResendAfter {
+    const since = this.#crossed.count;
+    return (result) => {
+      run.substitute = this.#crossed.substitute(run.unit, slot, since, result);
+      return run.substitute === undefined ? resend(result) : undefined;
+    };
+  }
+
   #submit(op: Op, order: Order, run: Run): Promise<Uint8Array> {
-    const { continues, deadline, options, places, trace } = run;
+    const { continues, deadline, options, places, trace, unit } = run;
     const { signal, attempt } = options;
     const { core } = this.#ports;
     let unwatch: (() => void) | undefined;
     return new Promise<Uint8Array>((resolve, reject) => {
       if (signal?.aborted) throw abortedError(signal, undefined);
       if (attempt?.aborted !== undefined) throw attempt.aborted;
-      const received = (bytes: Uint8Array = new Uint8Array(0)): void => {
-        const isCrossSlot = order.slots !== undefined && isRejectedAsCrossSlot(bytes);
+      const received = (result: Uint8Array = new Uint8Array(0)): void => {
+        const bytes = run.substitute ?? result;
+        run.substitute = undefined;
+        const isCrossing = hasCrossing(bytes, unit);
         // The op succeeded even if its command did not run. The core orders calls by what has run.
-        if (isCrossSlot || !hasReply(bytes)) call.outcome = 'notCommitted';
-        const hasMore = continues === 'always' || (continues === 'ifCrossSlot' && isCrossSlot);
+        if (isCrossing || !hasReply(bytes)) call.outcome = 'notCommitted';
+        const hasMore = continues === 'always' || (continues === 'ifCrossing' && isCrossing);
         if (hasMore && order.place === undefined) places.push(core.keepPlace(call));
         // The received bytes are valid only during the callback.
         resolve(new Uint8Array(bytes));
@@ -291,11 +317,6 @@ function keysOf({ commands }: CommandUnit): Bytes[] {
 /** Returns the distinct slots if there is more than one. */
 function severalOf(slots: readonly number[]): readonly number[] | undefined {
   return slots.every((slot) => slot === slots[0]) ? undefined : [...new Set(slots)];
-}
-
-function isRejectedAsCrossSlot(result: Uint8Array): boolean {
-  if (result.length > CROSS_SLOT_RESULT_BYTES_MAX) return false;
-  return /^-(EXECABORT .*)?CROSSSLOT/.test(decodeCommandResult(result).replies[0] ?? '');
 }
 
 /** Returns a key as the key-value methods name it. They cannot name one that is not UTF-8. */

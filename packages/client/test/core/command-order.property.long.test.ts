@@ -146,7 +146,7 @@ class Run {
       const exception = { index, message: '', revision: owner, code: Code.OK };
       const request = kind === 'execute' ? decodeCommandRequest(value) : undefined;
       if (owner !== group) {
-        if (request !== undefined) skipped.evaluated(request, []);
+        if (request !== undefined) skipped.evaluated(request);
         return { ...exception, code: Code.WRONG_GROUP };
       }
       if (request === undefined) {
@@ -156,7 +156,7 @@ class Run {
       const isSkipped = skipped.skips(request) || this.#random.below(4) === 0;
       const ownsAll = this.#coordinates && key === COORDINATOR_KEY;
       const replies = isSkipped ? [] : [encodeReply(this.#evaluate(group, request, ownsAll), 3)];
-      skipped.evaluated(request, replies);
+      skipped.evaluated(request, { replies, hasForeignKey: replies[0]?.startsWith('-CROSSSLOT') });
       const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts: [] }));
       return { ...exception, result };
     });

@@ -41,6 +41,11 @@ export class NewEffect extends DecodedEffect {
     this.#length = fieldBytes(key.length) + heads + argument.length + value.length + numbers;
   }
 
+  /** The effect's strings, until `moveTo` is called. */
+  get strings(): { readonly key: Bytes; readonly argument: Bytes; readonly value: Bytes } {
+    return { key: this.#key, argument: this.#argument, value: this.#value };
+  }
+
   get encodedBytes(): number {
     return fieldBytes(this.#length);
   }

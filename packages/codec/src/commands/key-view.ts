@@ -99,6 +99,8 @@ export interface KeyView {
    * scan is returned at least once. Keys whose names do not start with `prefix` may be left out.
    */
   scan(database: number, cursor: number, count: number, prefix?: Bytes): KeyPage;
+  /** The cursor at which a scan reaches the key. It is the same in every shard. */
+  cursorOf?(key: Bytes): number;
   /** The database's number of keys, in O(1) time. It may include expired keys not yet removed. */
   size(database: number): number;
   /**

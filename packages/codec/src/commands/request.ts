@@ -53,7 +53,27 @@ export interface CommandResult {
    * SHA-1 digests of the unknown scripts that the first unevaluated command or transaction needs.
    */
   readonly missingScripts: readonly Bytes[];
+  /**
+   * Set if the last reply's unit needs keys of other shards. It has changed nothing, and its reply
+   * is the error for a caller that cannot run it across shards.
+   */
+  readonly crossing?: Crossing | undefined;
 }
+
+/**
+ * The shard that a unit has reached, and the start and exclusive end of each range of its slots.
+ */
+export interface Crossing {
+  readonly shard: number;
+  readonly bounds: readonly number[];
+}
+
+/**
+ * Released SDKs reject a result with an unknown field, and ignore the missing scripts of one that
+ * has a reply. So a crossing travels among those, behind this mark.
+ */
+const CROSSING_MARK = '@';
+const CROSSING = /^@\d+( \d+ \d+)*$/;
 
 const none: readonly Bytes[] = Object.freeze([]);
 
@@ -192,11 +212,12 @@ function readCommand(reader: FieldReader): CommandArgs {
   return args;
 }
 
-export function encodeCommandResult({ replies, missingScripts }: CommandResult): Bytes {
+export function encodeCommandResult({ replies, missingScripts, crossing }: CommandResult): Bytes {
   let message = '';
   for (const reply of replies) message += bytesField(1, reply);
   for (const digest of missingScripts) message += bytesField(2, digest);
-  return message;
+  if (crossing === undefined) return message;
+  return message + bytesField(2, CROSSING_MARK + [crossing.shard, ...crossing.bounds].join(' '));
 }
 
 /** The result shares no memory with `bytes`. Throws a CodecError if they are malformed. */
@@ -209,7 +230,14 @@ export function decodeCommandResult(bytes: Uint8Array): CommandResult {
     else if (tag === 0x12) missingScripts = appended(missingScripts, reader.bytes());
     else throw unknownField('CommandResult', tag);
   }
-  return { replies, missingScripts };
+  if (missingScripts === none || !CROSSING.test(missingScripts[0]!)) {
+    return { replies, missingScripts };
+  }
+  const [shard = 0, ...bounds] = missingScripts[0]!
+    .slice(CROSSING_MARK.length)
+    .split(' ')
+    .map(Number);
+  return { replies, missingScripts: none, crossing: { shard, bounds } };
 }
 
 /**

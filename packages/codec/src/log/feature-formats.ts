@@ -64,4 +64,6 @@ export const FeatureFormat = {
   cancellations: 19,
   /** A leaving node reports when it has drained its clients. */
   drainReports: 19,
+  /** Shards serve the fetches of a coordinator, so any unit can span them. */
+  gathering: 19,
 } as const;

@@ -5,6 +5,8 @@ import {
   type KeyGroups,
   type KeyView,
   LARGE_FORMAT,
+  type NewEffect,
+  type StoredValue,
   type UsedKey,
 } from '@cashe/codec';
 import type { EventClass } from '../command.js';
@@ -27,6 +29,11 @@ export interface Environment {
    * while the cluster has one shard. If undefined, such use is not detected.
    */
   readonly onSpannedSlots: (() => void) | undefined;
+  /** Set on the coordinator, whose view has the keys of all shards. */
+  readonly gathering?: {
+    /** Called for each COPY effect, because it may cross shards. `charge` counts work. */
+    copied(effect: NewEffect, value: StoredValue, charge: (steps: number) => void): void;
+  };
   /** The default is no key groups. */
   readonly keySlots?: {
     readonly groups: KeyGroups;
@@ -35,7 +42,7 @@ export interface Environment {
   };
   /** Set while the cluster has one shard. */
   readonly keyObserver?: KeyObserver | undefined;
-  /** Called when a command or script fails for lack of a key group. */
+  /** Called when a command or script needs another shard for lack of a key group. */
   readonly onCrossSlot?: () => void;
   /** Called after a unit with so many keys that repeating it would take long. */
   readonly onManyKeys?: () => void;

@@ -46,8 +46,9 @@ import { OverlayKeyspace } from './keyspace.js';
 import { MemoryRoom } from './memory-room.js';
 import type { KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
-import { ownedBounds } from './owned-slots.js';
+import { ForeignKey, ownedBounds } from './owned-slots.js';
 import { inSmallerLayout, reserveCommand, smallestCommand } from './restoring.js';
+import { replay, StagedUnit } from './staged-unit.js';
 import { takes } from './taking.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 
@@ -79,6 +80,7 @@ export class OutputTooLarge {}
 
 /** MONITOR shows this much of the calls of one unit's scripts. They are held until it commits. */
 const SHOWN_BYTES_MAX = 16 * 1024 * 1024;
+const NON_LOCAL_KEY = 'ERR Script attempted to access a non local key in a cluster node';
 
 export class Evaluation implements CommandContext, KeyspaceUser {
   readonly environment: Environment;
@@ -120,6 +122,11 @@ export class Evaluation implements CommandContext, KeyspaceUser {
    */
   #isPerShard = false;
   #isReading = false;
+  /**
+   * A script of the current unit has met this. It gets an error reply instead, because an exception
+   * would make the interpreter start afresh.
+   */
+  #foreignKey: ForeignKey | undefined;
   #edited: OpenCollection[] = [];
   /** While events are wanted: the current command's keys that did not exist when it began. */
   #absent: Set<Bytes> | undefined;
@@ -198,6 +205,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
     this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
     this.#edited.length = 0;
+    this.#foreignKey = undefined;
+    if (unit instanceof StagedUnit) return replay(unit, this);
     if (!isTransaction) {
       const args = commands[0]!;
       const command = resolveCommand(args);
@@ -222,6 +231,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   #runWhole(command: Command, args: CommandArgs, isReadOnly: boolean): Reply {
     this.#beginCommand(command);
     const reply = this.#run(command, args, isReadOnly);
+    if (this.#foreignKey !== undefined) throw this.#foreignKey;
     this.#keys.endCommand();
     return reply;
   }
@@ -257,6 +267,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   #isCurrent({ key, group, consumer, id, deliveries }: Delivery): boolean {
     const options = { protocol: this.protocol, isReadOnly: true, isInternal: true };
     const listed = this.call(['xpending', key, group, id, id, '1', consumer], options);
+    if (this.#foreignKey !== undefined) throw this.#foreignKey;
     const [entry = null] = isArrayReply(listed) ? listed : [];
     return isArrayReply(entry) && String(entry[3]) === deliveries;
   }
@@ -268,8 +279,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const space = token.indexOf(' ');
     const stored = token.slice(space + 2);
     this.charge(STEPS_PER_COMMAND);
-    // Fail with CROSSSLOT if the watched key is in another shard. Its token could never match here,
-    // and the client would retry the aborted transaction forever.
+    // Stop if the watched key is in another shard. Its token could never match here, and the client
+    // would retry the aborted transaction forever.
     this.useKey(keyOfStored(stored), databaseOfStored(stored));
     if (!this.environment.watches.isUnchanged(stored, token.slice(0, space))) return false;
     if (!this.mayRead(keyOfStored(stored))) return false;
@@ -294,9 +305,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       return errorReply('ERR Write commands are not allowed from read-only scripts.');
     }
     const isOptional = isProtected && command.name === 'del' && args.length === 2;
-    if (isOptional && !this.#keys.tryKey(args[1]!, this.keyspace.index)) {
+    if (this.#foreignKey || (isOptional && !this.#keys.tryKey(args[1]!, this.keyspace.index))) {
       this.charge(STEPS_PER_COMMAND);
-      return errorReply('ERR Script attempted to access a non local key in a cluster node');
+      return errorReply(NON_LOCAL_KEY);
     }
     if (this.environment.describeCall !== undefined && !options.isInternal) this.#show(args);
     const outer = this.protocol;
@@ -304,6 +315,11 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.protocol = protocol;
     try {
       return this.#run(command, args, this.#caller.isReadOnly);
+    } catch (error) {
+      if (!(error instanceof ForeignKey)) throw error;
+      this.#foreignKey = error;
+      this.#edited.length = 0;
+      return errorReply(NON_LOCAL_KEY);
     } finally {
       this.protocol = outer;
     }
@@ -374,7 +390,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const { authorizer } = this.#caller;
     const { isSharded } = this;
     const isScript = command.group === 'scripting';
-    if (command.isGlobal && !this.#isPerShard) this.#coverAllShards(command);
+    if (command.isGlobal && !this.#isPerShard) this.#coverAllShards(command, writes);
     // Some commands return before they have used all their keys, as BRPOP may.
     const mayHaveSeveral =
       command.keys.find !== undefined || command.keys.first !== command.keys.last;
@@ -402,16 +418,21 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return keys.filter((key) => authorizer.allows('read', key) || authorizer.allows('write', key));
   }
 
-  #coverAllShards({ group, name }: Command): void {
-    if (this.isSharded) {
-      if (group === 'scripting') return;
-      throw new LimitError(`CROSSSLOT '${name}' covers all shards, so it cannot be atomic`);
+  /** Flushes and changes of functions are the only writes that a span cannot carry. */
+  #coverAllShards({ group, name }: Command, writes: boolean): void {
+    const needsOneShard = writes && name !== 'swapdb';
+    const error = `CROSSSLOT '${name}' covers all shards, so it cannot be atomic`;
+    if (!this.isSharded && needsOneShard) {
+      this.#keys.coversAllShards(`${name} in a script or transaction: it covers all shards`);
+    } else if (group !== 'scripting' || this.environment.gathering !== undefined) {
+      if (needsOneShard) throw new LimitError(error);
+      this.needsAllShards(error);
     }
-    this.needsOneShard(`${name} in a script or transaction: it covers all shards`);
   }
 
-  needsOneShard(failure: string): void {
-    this.#keys.needsOneShard(failure);
+  needsAllShards(error: Bytes): void {
+    if (!this.isSharded) this.#keys.coversAllShards();
+    else if (this.environment.gathering === undefined) throw new ForeignKey(error);
   }
 
   useKey(key: Bytes, database: number): void {
@@ -494,6 +515,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   #check(pendingSteps: number): void {
     const steps = this.stepsUsed + pendingSteps;
     this.#checkedMs ??= this.#limit.nowMs?.();
+    if (this.#foreignKey !== undefined) throw this.#foreignKey;
     if (this.overlay.outputBytes > this.outputBytesMax) throw new OutputTooLarge();
     this.#limit.check(this.#unit as CommandUnit, steps - this.#firstStep, pendingSteps);
     this.#checkStep = steps + STEPS_PER_CHECK;

@@ -8,22 +8,24 @@ import {
   type CommandRequest,
   type CommandResult,
   type CommandUnit,
+  type Crossing,
   type EffectList,
   encodeReply,
   errorReply,
+  FeatureFormat,
   isArrayReply,
   limitSource,
   type Reply,
 } from '@cashe/codec';
 import { isWrite } from '../command.js';
-import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
+import { CommandError, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX, STEPS_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
 import { type Environment, hasOldMember, type Publication } from './environment.js';
 import { Evaluation, type KeyChange, OutputTooLarge, type RequestContext } from './evaluation.js';
-import { ForeignSlot } from './key-scope.js';
 import { Overlay, type Savepoint } from './overlay.js';
+import { ForeignKey, misrouted, ownedBounds } from './owned-slots.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 
 export interface RequestBudget {
@@ -53,12 +55,16 @@ export interface EvaluatedRequest extends CommandResult {
   readonly bytes: number;
   /** Evaluation stopped before a command or transaction that needs a long run. */
   readonly needsLongRun: boolean;
+  /** The last reply is the error of a unit that needs another shard, even without `crossing`. */
+  readonly hasForeignKey?: boolean;
 }
 
 export interface ReserveClaim {
   /** Whether the unit has taken something from a queue. */
   readonly hasTaken: boolean;
-  /** If it has used the reserve only for `mayTakeElsewhere`, the error that it gets without that. */
+  /**
+   * If it has used the reserve only for `mayTakeElsewhere`, the error that it gets without that.
+   */
   readonly errorUnlessTaken: Bytes;
 }
 
@@ -74,11 +80,10 @@ const REQUEST_BYTES_TARGET = 4 * 1024 * 1024;
 /** A large reply or change is copied several times after evaluation, which counts as its work. */
 const ENCODED_BYTES_PER_STEP = 80;
 const ENCODED_ITEMS_PER_STEP = 2;
-const MISROUTED =
-  "CROSSSLOT the keys are in another shard than the command: list all of a script's keys in KEYS";
 /** A result lists at most this many missing scripts. */
 const MISSING_SCRIPTS_MAX = 16;
 const DIGEST_BYTES = 42;
+const BOUND_BYTES = 8;
 const ABORTED_STEPS = 2000;
 /** The minimum cost of hashing and caching a script source, in steps of the work budget. */
 const STEPS_PER_SOURCE = 20;
@@ -149,10 +154,12 @@ export class Evaluator {
     let bytes = 0;
     let replyBytes = 0;
     let needsLongRun = false;
+    let hasForeignKey = false;
+    let crossing: Crossing | undefined;
     for (const source of request.scripts) if (!budget.isOverdue()) this.#load(source);
     if (budget.workLimit?.beginRequest?.(request) === false) {
       needsLongRun = waitsForLongRun(units[0]!, units.length, caller);
-      return { replies, missingScripts, changes, bytes, needsLongRun };
+      return { replies, missingScripts, changes, bytes, needsLongRun, hasForeignKey, crossing };
     }
     this.#evaluation.begin(caller, request.database, protocol, budget.workLimit ?? shortLimit);
     for (const unit of units) {
@@ -169,9 +176,10 @@ export class Evaluator {
         needsLongRun = waitsForLongRun(unit, units.length, caller);
         break;
       }
-      if (reply === undefined && replies.length > 0) break;
-      if (reply === undefined && !mayRunAcross(unit)) this.#environment.onCrossSlot?.();
-      reply ??= encodeReply(errorReply(MISROUTED), protocol);
+      if (reply === misrouted && replies.length > 0) break;
+      if (reply === misrouted && !mayRunAcross(unit)) this.#environment.onCrossSlot?.();
+      const isForeign = typeof reply !== 'string';
+      if (typeof reply !== 'string') reply = encodeReply(errorReply(reply.message), protocol);
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
       const isDeferred = isLarge && !caller.isReadOnly && !isPart && isReadOnlyUnit(unit);
@@ -204,9 +212,12 @@ export class Evaluator {
       replies.push(reply);
       const change = overlay.finishChange(savepoint);
       if (change !== undefined) changes.push(change);
-      // A transaction, or a command such as MSET, had keys in other shards. The caller sends it
-      // another way, and the commands after it must not run before that.
-      if (reply.startsWith('-CROSSSLOT') && mayRunAcross(unit)) break;
+      if (!isForeign) continue;
+      // The caller sends the unit another way, and those after it must not run before that.
+      hasForeignKey = true;
+      crossing = this.#crossing();
+      bytes += BOUND_BYTES * (2 + (crossing?.bounds.length ?? 0));
+      break;
     }
     return {
       replies,
@@ -214,6 +225,8 @@ export class Evaluator {
       changes,
       bytes: bytes + missingScripts.length * DIGEST_BYTES,
       needsLongRun,
+      hasForeignKey,
+      crossing,
     };
   }
 
@@ -222,24 +235,33 @@ export class Evaluator {
     return this.#overlay.publications.splice(0);
   }
 
+  /** Undefined while a member's release cannot run every unit across shards. */
+  #crossing(): Crossing | undefined {
+    const { group = 0, outdatedMember, ownsSlot } = this.#environment;
+    if (ownsSlot === undefined || outdatedMember?.(FeatureFormat.gathering)) return undefined;
+    return { shard: group, bounds: ownedBounds(ownsSlot) };
+  }
+
+  /** Whether the last unit may use the consumers' reserve. */
+  get mayUseReserve(): boolean {
+    return this.#evaluation.hasTaken || this.#evaluation.isRestoring;
+  }
+
   savepoint(): Savepoint {
     return this.#overlay.savepoint();
   }
 
-  /** Discards the writes since the savepoint. Nothing more may be evaluated afterwards. */
+  /** Discards the writes since the savepoint. The memory that they have reserved stays reserved. */
   rollBack(savepoint: Savepoint): void {
     this.#overlay.rollBack(savepoint);
   }
 
-  /**
-   * Returns the encoded reply of a command or transaction, or undefined if its keys belong to
-   * another group.
-   */
+  /** Returns the encoded reply of a command or transaction, or what has stopped it. */
   #run(
     unit: CommandUnit,
     savepoint: Savepoint,
     budget: RequestBudget,
-  ): Bytes | NeedsLongRun | undefined {
+  ): Bytes | NeedsLongRun | ForeignKey {
     const bytesMax = budget.unitBytesMax;
     const evaluation = this.#evaluation;
     const { keyspace, protocol } = evaluation;
@@ -262,16 +284,15 @@ export class Evaluator {
       return reply;
     } catch (error) {
       this.#overlay.rollBack(savepoint);
-      if (error instanceof ForeignSlot) return undefined;
-      if (error instanceof NeedsLongRun) return error;
+      if (error instanceof ForeignKey || error instanceof NeedsLongRun) return error;
       if (error instanceof OutputTooLarge || isStringTooLong(error)) {
         return encodeReply(errorReply(tooLarge(bytesMax, this.#environment)), protocol);
       }
       // Stopping a script resets the interpreter, which its step count does not show.
-      if (error instanceof LimitError && !error.message.startsWith(CROSS_SLOT)) {
+      if (error instanceof LimitError) {
         evaluation.stepsUsed += ABORTED_STEPS;
+        return encodeReply(errorReply(error.message), protocol);
       }
-      if (error instanceof LimitError) return encodeReply(errorReply(error.message), protocol);
       // A bug in a command must not crash the leader: the client's retry would crash the next
       // leader too.
       return encodeReply(errorReply(`ERR internal error: ${describe(error)}`), protocol);

@@ -1,7 +1,7 @@
 /**
- * Follows the keys that each command or script uses. With several shards they must share a slot.
- * With one shard, those that would not are reported, so that a split can keep them together. See
- * docs/internals/sharding.md#key-groups.
+ * Follows the keys that each command or script uses. With several shards, it stops a unit that
+ * needs another shard's. With one shard, it reports those in different slots, so that a split can
+ * keep them together. See docs/internals/sharding.md#key-groups.
  */
 import {
   type Bytes,
@@ -10,19 +10,12 @@ import {
   groupText,
   hashTag,
   type KeyGroups,
-  maskedKey,
   noKeyGroups,
   type UsedKey,
 } from '@cashe/codec';
 import { CROSS_SLOT, LimitError } from '../errors.js';
 import type { Environment, KeyObserver } from './environment.js';
-import { otherShardsError } from './owned-slots.js';
-
-/**
- * Thrown if the first key of a command or transaction is in a slot that another group owns. The
- * caller then sends it to that group.
- */
-export class ForeignSlot {}
+import { ForeignKey, misrouted, otherShardsError } from './owned-slots.js';
 
 /** A command's further keys are learned from its next call. */
 const APART_KEYS_MAX = 128;
@@ -40,7 +33,6 @@ export class KeyScope {
   #name = '';
   /** The command's keys may be in different slots, as those of MGET may. */
   #fansOut = false;
-  #isUnrouted = false;
   /** The first key of the command, its database, and with several shards its slot. */
   #key: Bytes | undefined;
   #database = 0;
@@ -54,8 +46,11 @@ export class KeyScope {
   #hasHashTag = false;
   /** The keys that are not together with the command's first. */
   #apart: UsedKey[] | undefined;
+  /** Whether one of them is in another shard. */
+  #hasForeignKey = false;
   /** Those of them that the script can do without; see `tryKey`. */
   #optional: UsedKey[] | undefined;
+  #hasSkippedKey = false;
 
   constructor(environment: Environment) {
     this.#environment = environment;
@@ -74,20 +69,20 @@ export class KeyScope {
     this.#fansOut = fansOut;
     this.#key = undefined;
     this.#lastKey = undefined;
-    this.#isUnrouted = false;
     this.#prefix = undefined;
     this.#hasHashTag = false;
     this.#apart = undefined;
+    this.#hasForeignKey = false;
     this.#optional = undefined;
+    this.#hasSkippedKey = false;
   }
 
-  /** Uses the keys that a command lists, before it runs. Throws if they are in several slots. */
+  /** Uses the keys that a command lists, before it runs. Throws if one is in another shard. */
   declare(keys: readonly Bytes[], database: number, isScript: boolean): void {
     // Scripts get an empty string in place of a key that they will not need.
     for (const key of keys) {
       if (key !== '' || !isScript || this.#key === undefined) this.#add(key, database);
     }
-    if (isScript) this.#isUnrouted = keys.length === 0;
     this.#check();
   }
 
@@ -97,9 +92,9 @@ export class KeyScope {
   }
 
   /**
-   * For a key that a script deletes under `pcall`. Returns false if it is in another slot. Scripts
+   * For a key that a script deletes under `pcall`. Returns false if it is in another shard. Scripts
    * that are written for Redis Cluster, such as Symfony's, leave such keys to their client. They
-   * are recognized by a key whose hash tag is their first key. Any other script fails at its end.
+   * are recognized by a key whose hash tag is their first key. Any other script stops at its end.
    */
   tryKey(key: Bytes, database: number): boolean {
     const apart = this.#apart;
@@ -107,29 +102,31 @@ export class KeyScope {
     this.#add(key, database);
     this.#optional = this.#apart;
     this.#apart = apart;
-    if (this.#environment.ownsSlot === undefined) return true;
+    if (!this.#hasForeignKey) return true;
     this.#lastKey = undefined;
-    return this.#groups.slotOf(key, database) === this.#slot;
+    this.#hasForeignKey = false;
+    this.#hasSkippedKey = true;
+    return false;
   }
 
-  /** Notes that no group can help the command, so that its further keys do not create one. */
-  needsOneShard(failure: string): void {
-    this.#environment.keyObserver?.needsOneShard(failure);
+  /**
+   * Notes that no group can help the command, so that its further keys do not create one. `failure`
+   * is set if it cannot run across shards either.
+   */
+  coversAllShards(failure?: string): void {
+    if (failure !== undefined) this.#environment.keyObserver?.needsOneShard(failure);
     this.#fansOut = true;
   }
 
   endCommand(): void {
     if (this.#optional !== undefined && !this.#hasHashTag) {
       this.#apart = [...(this.#apart ?? []), ...this.#optional];
+      this.#hasForeignKey = this.#hasSkippedKey;
       this.#check();
     }
     const { keyObserver } = this.#environment;
     if (keyObserver === undefined || this.#key === undefined) return;
     if (this.#apart !== undefined) keyObserver.usedTogether(this.#name, this.#spanned());
-    if (this.#isUnrouted) {
-      const key = maskedKey(this.#key);
-      keyObserver.needsOneShard(`${this.#name} lists no key in KEYS: it used ${key}`);
-    }
   }
 
   #add(key: Bytes, database: number): void {
@@ -159,12 +156,15 @@ export class KeyScope {
     if (this.#key === undefined || this.#fansOut) {
       this.#slot = slot;
       if (ownsSlot(slot)) return;
-      if (this.#unitKey === undefined) throw new ForeignSlot();
+      if (this.#unitKey === undefined) throw misrouted;
       throw otherShardsError(this.#environment.group ?? 0, ownsSlot);
     }
-    // Two slots of this shard fail too, or programs would work by luck until the next split.
-    if (slot !== this.#slot) this.#setApart(hashTag(key), database);
-    else this.#hasHashTag ||= hashTag(key) === this.#key && key !== this.#key;
+    if (slot === this.#slot) {
+      this.#hasHashTag ||= hashTag(key) === this.#key && key !== this.#key;
+      return;
+    }
+    this.#setApart(hashTag(key), database);
+    this.#hasForeignKey ||= !ownsSlot(slot);
   }
 
   #observe(key: Bytes, database: number, { groups }: KeyObserver): void {
@@ -205,10 +205,15 @@ export class KeyScope {
   }
 
   #check(): void {
-    if (this.#apart === undefined || this.#environment.ownsSlot === undefined) return;
+    if (!this.#hasForeignKey) return;
     this.#environment.onCrossSlot?.();
-    const family = familyOf(this.#spanned(), this.#groups);
-    const group = family === undefined ? databasesOf(this.#spanned()) : groupText(family);
-    throw new LimitError(`${CROSS_SLOT}: add the key group '${group}' to cluster.key_groups`);
+    throw new ForeignKey(`${CROSS_SLOT}: ${groupAdvice(this.#spanned(), this.#groups)}`);
   }
+}
+
+/** Tells a user how to keep these keys in one shard. */
+export function groupAdvice(keys: readonly UsedKey[], groups: KeyGroups): Bytes {
+  const family = familyOf(keys, groups);
+  const group = family === undefined ? databasesOf(keys) : groupText(family);
+  return `add the key group '${group}' to cluster.key_groups`;
 }

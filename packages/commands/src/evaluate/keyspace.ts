@@ -157,7 +157,17 @@ export class OverlayKeyspace implements Keyspace {
     if (old instanceof PatchedValue) this.#overlay.holdCopy(old.dataBytes);
     this.#overlay.grow(stringBytes(old) - stringBytes(this.#overlay.lookup(target, false)));
     this.#store(target, copyOf(old));
-    this.#overlay.record(EffectKind.COPY, stored, target, '', 0, 0);
+    this.#recordCopy(stored, target, old);
+  }
+
+  #recordCopy(from: Bytes, to: Bytes, value: StoredValue): void {
+    const user = this.#user;
+    this.#overlay.record(EffectKind.COPY, from, to, '', 0, 0);
+    user.environment.gathering?.copied(
+      this.#overlay.effects.at(-1)!,
+      value,
+      user.charge.bind(user),
+    );
   }
 
   tag(key: Bytes, tags: readonly string[]): boolean {
@@ -231,13 +241,13 @@ export class OverlayKeyspace implements Keyspace {
       this.#store(to, this.#moved(value));
       if (displaced === undefined) {
         overlay.set(from, null);
-        overlay.record(EffectKind.COPY, from, to, '', 0, 0);
+        this.#recordCopy(from, to, value);
         overlay.record(EffectKind.DELETE, from, '', '', 0, 0);
       } else {
         this.#store(from, this.#moved(displaced));
-        overlay.record(EffectKind.COPY, to, spare, '', 0, 0);
-        overlay.record(EffectKind.COPY, from, to, '', 0, 0);
-        overlay.record(EffectKind.COPY, spare, from, '', 0, 0);
+        this.#recordCopy(to, spare, displaced);
+        this.#recordCopy(from, to, value);
+        this.#recordCopy(spare, from, displaced);
       }
     }
     if (moves.some(({ displaced }) => displaced))
@@ -263,7 +273,9 @@ export class OverlayKeyspace implements Keyspace {
       for (const from of page.keys) {
         const to = this.#stored(keyOfStored(from), target);
         const displaced = isTargetEmpty ? undefined : overlay.lookup(to, false);
-        moves.push({ from, to, value: overlay.lookup(from, false)!, displaced });
+        // The coordinator may not have fetched the key yet.
+        const value = overlay.lookup(from, false);
+        if (value !== undefined) moves.push({ from, to, value, displaced });
       }
       cursor = page.cursor;
     } while (cursor !== 0);

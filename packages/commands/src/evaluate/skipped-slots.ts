@@ -3,14 +3,9 @@
  * slots are skipped too, and the client resends them all. See
  * docs/internals/requests.md#order-of-calls.
  */
-import {
-  type Bytes,
-  type CommandRequest,
-  type KeyGroups,
-  noKeyGroups,
-  slotOfBinary,
-} from '@cashe/codec';
+import { type CommandRequest, type KeyGroups, noKeyGroups, slotOfBinary } from '@cashe/codec';
 import { waiterIdOf } from '../woken.js';
+import type { EvaluatedRequest } from './evaluator.js';
 import { listedKeys } from './listed-keys.js';
 
 export class SkippedSlots {
@@ -25,14 +20,18 @@ export class SkippedSlots {
   skips(request: CommandRequest): boolean {
     if (this.#slots.size === 0) return false;
     const isBehind = slotsOf(request, this.#groups).some((slot) => this.#slots.has(slot));
-    if (isBehind) this.evaluated(request, []);
+    if (isBehind) this.evaluated(request);
     return isBehind;
   }
 
-  evaluated(request: CommandRequest, replies: readonly Bytes[]): void {
+  /** Without a result, none of the request's units has run. */
+  evaluated(
+    request: CommandRequest,
+    result?: Pick<EvaluatedRequest, 'hasForeignKey' | 'replies'>,
+  ): void {
     const { units } = request;
-    // After CROSSSLOT, the client sends a command such as MSET again in parts.
-    if (replies.length === units.length && !replies.at(-1)?.startsWith('-CROSSSLOT')) return;
+    // The client sends a unit that needs other shards again, in parts or to the coordinator.
+    if (result?.replies.length === units.length && !result.hasForeignKey) return;
     // The attempt of a blocking command may take effect after later calls.
     if (units.some((unit) => waiterIdOf(unit) !== undefined)) return;
     for (const slot of slotsOf(request, this.#groups)) this.#slots.add(slot);

@@ -12,9 +12,7 @@ function indexOf(text: Bytes, ordinal: string): number {
 }
 
 function swap(context: CommandContext, args: CommandArgs): Reply {
-  // The shards could not swap their keys at the same moment.
-  if (context.isSharded) throw new CommandError('ERR SWAPDB is not allowed with several shards');
-  context.needsOneShard('swapdb: it is not allowed with several shards');
+  context.needsAllShards('ERR SWAPDB is not allowed with several shards');
   const indexes = [indexOf(args[1]!, 'first'), indexOf(args[2]!, 'second')] as const;
   const [one, other] = [context.database(indexes[0]), context.database(indexes[1])];
   if (one.index !== other.index) one.swap(other.index);

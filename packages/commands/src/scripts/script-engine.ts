@@ -38,6 +38,7 @@ export interface ScriptEngine {
    */
   load(source: Bytes, context?: ScriptContext): Bytes;
   has(digest: Bytes): boolean;
+  sourceOf?(digest: Bytes): Bytes | undefined;
   flush(): void;
   /** Runs a loaded script. An error in the script is returned as a reply, and its writes stay. */
   run(call: ScriptCall, context: ScriptContext): Reply;

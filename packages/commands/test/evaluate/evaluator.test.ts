@@ -238,14 +238,13 @@ describe('slots', () => {
   const environment = { ownsSlot: (slot) => slot !== slotOfBinary('foreign') };
   const crossSlot = errorWith(/^CROSSSLOT/);
 
-  it('must be equal in a command that moves data, but not in a whole transaction', () => {
+  it("may differ, but must all be the shard's own", () => {
     const server = serverWith({ environment });
-    expect(round(server, 'RENAME a b', transaction('SET a 1', 'SET foreign 1'))).toEqual([
-      crossSlot,
-      crossSlot,
-    ]);
+    expect(round(server, 'RENAME a foreign', 'SET a 1')).toEqual([crossSlot]);
+    expect(round(server, transaction('SET a 1', 'SET foreign 1'))).toEqual([crossSlot]);
     expect(server.keys.size).toBe(0);
     expect(round(server, 'MSETNX a 1 b 1', transaction('INCR a', 'INCR b'))).toEqual([1, [2, 2]]);
+    expect(round(server, 'RENAMENX a c')).toEqual([1]);
   });
 
   it('may differ within the shard for a command that fans out', () => {

@@ -1,4 +1,5 @@
 // What the comparison with Redis cannot see: permissions, shards and orders that Redis leaves open.
+import { slotOfBinary } from '@cashe/codec';
 import { commandNamed, keysOf } from '../../src/index.js';
 import { errorWith, granting } from '../support/expectations.js';
 import { ModelServer } from '../support/model-server.js';
@@ -28,9 +29,9 @@ describe('SORT', () => {
     expect(run(`sort_ro mine ${option} mine*`)).toHaveLength(1);
   });
 
-  it('reads only keys of its own slot in a sharded cluster', () => {
+  it('reads only keys of its own shard in a sharded cluster', () => {
     const { server, run } = serverWith('rpush {a} 1', 'mset {a}1 near b1 far');
-    server.environment = { ownsSlot: () => true };
+    server.environment = { ownsSlot: (slot) => slot !== slotOfBinary('b1') };
     expect(run('sort {a} get {a}*')).toEqual(['near']);
     expect(run('sort {a} get b*')).toEqual(errorWith('CROSSSLOT'));
   });

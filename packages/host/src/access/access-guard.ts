@@ -162,11 +162,13 @@ export class AccessGuard {
 
   /**
    * Returns an error message unless the principal may open a session, which needs write permission.
+   * The coordinator also runs the reads that span shards, so there read permission is enough.
    */
-  checkOpen(origin: Origin): string | undefined {
+  checkOpen(origin: Origin, isCoordinator = false): string | undefined {
     const { principal } = origin;
     const permissions = this.#dataPermissionsOf(principal);
     if (permissions === undefined || permissions.allowsSome('write')) return undefined;
+    if (isCoordinator && permissions.allowsSome('read')) return undefined;
     this.#audit.record({ origin, action: 'session', target: '', ops: 0, outcome: 'denied' });
     return denial(principal, 'write on some prefix');
   }
@@ -356,7 +358,7 @@ function missingFor(
   if (isEvaluated) {
     // The evaluator checks the keys of each Redis command. DBSIZE and scripts may name no key, so a
     // read-only command also needs permission on some prefix. A write needs no such check, because
-    // opening its session already required write permission.
+    // opening its session already required it.
     const mayUseKeys = permissions.allowsSome('read') || permissions.allowsSome('write');
     return permission === 'write' || mayUseKeys ? undefined : 'read or write on some prefix';
   }

@@ -68,13 +68,13 @@ export class ReplicaCommands {
   readonly keyFeed: KeyFeed;
   #wasSettled = false;
   readonly waiters: Waiters;
+  readonly watches: WatchRegistry;
   /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
   staleStepsLeft: number = STALE_STEPS_PER_TICK;
   /** When this replica last evaluated a unit with thousands of keys. */
   manyKeysAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #replica: CommandsOwner;
   readonly #context: ReplicaContext;
-  readonly #watches: WatchRegistry;
   readonly #backlog = {
     fillsCache: false,
     awaitsMemory: (added: Usage) => this.#replica.awaitsMemory(added),
@@ -91,11 +91,12 @@ export class ReplicaCommands {
     this.versions = new ReadVersions(replica);
     this.keyChanges = new KeyChanges(() => replica.store);
     this.keyFeed = new KeyFeed(replica, this.keyChanges);
-    this.#watches = new WatchRegistry(replica, this.keyChanges, context.config.payloadBytesDefault);
+    this.watches = new WatchRegistry(replica, this.keyChanges, context.config.payloadBytesDefault);
     this.waiters = new Waiters({
       nowMs: () => this.nowMs(),
       leads: () => replica.leads,
       owns: (key, database) => this.ownsKey(key, database),
+      layout: () => this.#layout(),
       mayRead: (origin, key) => replica.access.authorizer(origin)?.allows('read', key) ?? true,
       lookup: (key) => {
         const clusterTimeMs = replica.clusterClock.stamp(this.nowMs());
@@ -143,6 +144,17 @@ export class ReplicaCommands {
   }
 
   evaluatorOf(view: KeyView, isSpan = false): Evaluator {
+    return new Evaluator(this.#environmentOf(view, isSpan));
+  }
+
+  /** Returns the coordinator's evaluator for a view of all shards. */
+  gatheringEvaluator(own: Partial<Environment> & Pick<Environment, 'view'>): Evaluator {
+    const keySlots = { groups: this.#replica.store.slots.keys.groups, isChanging: () => false };
+    const backlog = { fillsCache: false };
+    return new Evaluator({ ...this.#environmentOf(own.view, true), keySlots, backlog, ...own });
+  }
+
+  #environmentOf(view: KeyView, isSpan: boolean): Environment {
     const { group, store } = this.#replica;
     const { commandLog, pubsub, scripts } = this.#context.commands;
     const { defaultTtlMs, valueBytesMax, splitHolds, autoSplit } = store.settings();
@@ -154,7 +166,7 @@ export class ReplicaCommands {
         ? store.groups().split !== undefined || store.groups().slots[0] !== 0
         : isSpan || !ownsEverything(store.slots);
     const isHeld = autoSplit === 'on' || (splitHolds & SplitHold.SPANNED_SLOTS) !== 0;
-    const environment: Environment = {
+    return {
       view,
       group,
       layout: this.#layout,
@@ -168,7 +180,7 @@ export class ReplicaCommands {
       onCrossSlot: this.#countCrossSlot,
       onManyKeys: this.#noteManyKeys,
       scripts,
-      watches: this.#watches,
+      watches: this.watches,
       backlog: this.#backlog,
       wantsEvents: pubsub?.wantsEvents === true,
       describeCall: commandLog?.describeCall,
@@ -177,7 +189,6 @@ export class ReplicaCommands {
       random: this.#context.random,
       looked: this.#looked,
     };
-    return new Evaluator(environment);
   }
 
   /**
@@ -236,14 +247,14 @@ export class ReplicaCommands {
     const { count } = this.#replica.store.slots;
     // A merge may return the slots, and their keys may have changed in the other shard.
     if (count < this.#slotCount)
-      this.#watches.retain((key) => this.ownsKey(keyOfStored(key), databaseOfStored(key)));
+      this.watches.retain((key) => this.ownsKey(keyOfStored(key), databaseOfStored(key)));
     this.#slotCount = count;
   }
 
   tick(nowMs: number): void {
     const { pubsub } = this.#context.commands;
     this.staleStepsLeft = STALE_STEPS_PER_TICK;
-    this.#watches.tick(nowMs);
+    this.watches.tick(nowMs);
     this.waiters.tick(nowMs);
     this.versions.expire(nowMs);
     this.keyFeed.tick(nowMs);
@@ -256,7 +267,7 @@ export class ReplicaCommands {
   }
 
   stepDown(): void {
-    this.#watches.clear();
+    this.watches.clear();
     this.versions.expire(Infinity);
     this.keyFeed.end();
     if (this.#context.commands.pubsub?.wantsEvents === true) this.reportGap();

@@ -311,7 +311,7 @@ export class Round {
     const isLarge = span === undefined && op.valueEnd - op.valueStart >= STALLING_BYTES_MIN;
     if (owner !== undefined) {
       const request = skipped === undefined || isLarge ? undefined : requestOf(op);
-      if (request !== undefined) skipped?.evaluated(request, []);
+      if (request !== undefined) skipped?.evaluated(request);
       return rejected(Code.WRONG_GROUP, owner);
     }
     if (budget.isOverdue()) return leftUndone;
@@ -325,10 +325,14 @@ export class Round {
     const keyOwner = this.#leader.commands.otherOwnerOf(op, request);
     if (keyOwner !== undefined) {
       // A client that ignores key groups would fail the skipped commands on the slot's other keys.
-      if (!write.batch.ignoresKeyGroups) skipped?.evaluated(request, []);
+      if (!write.batch.ignoresKeyGroups) skipped?.evaluated(request);
       return rejected(Code.WRONG_GROUP, keyOwner);
     }
     if (skipped?.skips(request)) return leftUndone;
+    if (span === undefined && this.#span?.defersOthers) {
+      skipped?.evaluated(request);
+      return leftUndone;
+    }
     const early = this.#early;
     this.#isParked = early?.mayEvaluate(request) === false;
     if (this.#isParked) return leftUndone;
@@ -341,8 +345,11 @@ export class Round {
       this.#deferLongCommand(write, request, evaluated.replies.length, budget);
     else if (mayRunLong && this.#longRun?.unit !== undefined) budget.renew();
     if (this.#isParked) return leftUndone;
-    skipped?.evaluated(request, evaluated.replies);
-    if (this.#reservations.enqueues(write.origin, request, evaluated.replies)) {
+    skipped?.evaluated(request, evaluated);
+    if (
+      span === undefined &&
+      this.#reservations.enqueues(write.origin, request, evaluated.replies)
+    ) {
       caller.admits ??= this.#admitsOf(write.origin);
     }
     this.#leader.commands.makeRoomFor(evaluated.bytes);

@@ -9,8 +9,10 @@ import {
   CodecError,
   type CommandWait,
   type DecodedOp,
+  databaseOfStored,
   decodeCommandWait,
   encodeCommandWait,
+  keyOfStored,
   type Origin,
   type ReadBatch,
   type ReadResponse,
@@ -36,6 +38,8 @@ interface WaiterPorts {
   leads(): boolean;
   /** Whether this group owns the key's slot. `key` does not include the database number. */
   owns(key: Bytes, database: number): boolean;
+  /** Changes when slots or key groups do. */
+  layout(): Bytes;
   mayRead(origin: Origin, key: Bytes): boolean;
   lookup(storedKey: Bytes): StoredValue | undefined;
   /** Whether every member's release names the waiter in the attempt that follows a wake-up. */
@@ -70,8 +74,6 @@ interface Waiter {
   /** Until it has, `origin` is that of its attempt, which may be a proxy session's. */
   hasPolled: boolean;
   readonly consumes: boolean;
-  readonly firstKey: Bytes;
-  readonly database: number;
   readonly queues: readonly KeyQueue[];
   poll: Poll | undefined;
   /** When the poll ends or, between polls, when the waiter is forgotten. */
@@ -109,6 +111,7 @@ export class Waiters {
   readonly #queues = new Map<Bytes, Map<string, KeyQueue>>();
   readonly #changed = new Set<KeyQueue>();
   #checkedMs = 0;
+  #layout: Bytes = '';
   #tickedMs = Number.POSITIVE_INFINITY;
   #stalledMs = 0;
 
@@ -226,8 +229,11 @@ export class Waiters {
     this.#checkedMs = nowMs;
     const graceNowMs = this.graceNowMs();
     const late: Waiter[] = [];
+    const layout = this.#ports.layout();
+    const hasMoved = layout !== this.#layout;
+    this.#layout = layout;
     for (const waiter of this.#waiters.values()) {
-      if (!this.#ports.owns(waiter.firstKey, waiter.database)) {
+      if (hasMoved && !waiter.queues.every((queue) => this.#owns(queue))) {
         this.#fail(waiter, Code.WRONG_GROUP, MOVED);
       } else if (nowMs >= waiter.untilMs) {
         if (waiter.poll === undefined) this.#remove(waiter);
@@ -281,8 +287,6 @@ export class Waiters {
       origin,
       hasPolled: false,
       consumes,
-      firstKey: keys[0]!,
-      database,
       queues,
       poll: undefined,
       untilMs: 0,
@@ -324,6 +328,10 @@ export class Waiters {
     };
     this.#queues.set(storedKey, queues.set(name, queue));
     return queue;
+  }
+
+  #owns({ storedKey }: KeyQueue): boolean {
+    return this.#ports.owns(keyOfStored(storedKey), databaseOfStored(storedKey));
   }
 
   #exists({ storedKey, type }: KeyQueue): boolean {

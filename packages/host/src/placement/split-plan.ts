@@ -24,6 +24,9 @@ type Shard = Pick<StateMachine, 'sampleKeys' | 'settings' | 'slots'>;
 
 /** More learned names than this suggest ids that were not recognized. */
 const NAMES_MAX = 16;
+/** The recorded commands that cannot run across shards. */
+const NEEDS_ONE_SHARD = /^(flushdb|flushall|function) in a script or transaction:/;
+const SPANS_SHARDS = 'slower across shards, and an error in SDKs before 0.6.0';
 
 /** The key groups that the cluster would have after the split. */
 export function keyGroupsFor(meta: Meta, { ignoreLearned }: SplitRequest): KeyGroups {
@@ -91,16 +94,20 @@ export function planSplit(
   const use = decodeKeyUse(meta.settings().keyUse);
   const ignored = use.groups.patterns.filter((patterns) => !rules.keepsTogether(patterns));
   const tooLarge = copyError(meta, shard, { ...request, into }, memory);
+  const spanning = [
+    ...use.failures.filter((one) => !isRemedied(one, rules)),
+    ...ignored.map((one) => `commands on the keys ${groupText(one)}`),
+  ];
+  const canSpan = meta.nodes().every((node) => node.formatVersionMax >= FeatureFormat.gathering);
+  const fails = (command: string): boolean => !canSpan || NEEDS_ONE_SHARD.test(command);
   const plan = {
     group,
     ...sizes,
     observedMs: use.sinceMs === 0 ? 0 : Math.max(1, Math.floor(wallMs - use.sinceMs)),
-    failures: [
-      ...use.failures.filter((one) => !isRemedied(one, rules)),
-      ...ignored.map((one) => `commands on the keys ${groupText(one)}`),
-    ],
+    failures: spanning.filter(fails),
     warnings: [
       ...(tooLarge === undefined ? [] : [`the split cannot start: ${tooLarge}`]),
+      ...spanning.filter((one) => !fails(one)).map((one) => `${SPANS_SHARDS}: ${one}`),
       ...skewWarnings(sizes),
       ...nameWarnings(use.groups),
       ...holdWarnings(meta),

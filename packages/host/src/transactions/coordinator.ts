@@ -8,6 +8,7 @@ import {
   compareSpans,
   FeatureFormat,
   isCoordinated,
+  NO_LIBRARIES,
   type SlotMap,
   type SpanId,
   STALLING_BYTES_MIN,
@@ -15,20 +16,17 @@ import {
   unpackSlots,
 } from '@cashe/codec';
 import { CROSS_SLOT, listedKeys } from '@cashe/commands';
-import { requestOf } from '../commands/replica-commands.js';
 import type { ReplicaContext } from '../context/replica-context.js';
 import type { QueuedWrite } from '../writes/writes.js';
 import { CUT_MS, CUTS_MAX } from './backup-cuts.js';
 import { Division, type SlotOwners } from './division.js';
 import { ExpectedFailures } from './expected-failures.js';
-import {
-  decoded,
-  decodeVote,
-  encodeCall,
-  encodeId,
-  POSITIONS_MAX,
-  type SpanCall,
-} from './messages.js';
+import { GatheringChoice } from './gathering/choice.js';
+import { FETCH_BYTES_TARGET } from './gathering/fetch-items.js';
+import { Freeze } from './gathering/freeze.js';
+import { Gathering } from './gathering/gathering.js';
+import { decoded, decodeVote, encodeCall, encodeId, type SpanCall } from './messages.js';
+import { type SharedRequest, sharedRequests } from './shared-requests.js';
 import { Span } from './span.js';
 import {
   isIdle,
@@ -41,8 +39,6 @@ import {
 
 /** A span takes no further batch once it has this many bytes. */
 const SPAN_BYTES_TARGET: number = 256 * 1024;
-/** The pipelines of a span share this many units, which bounds how long it holds the shards. */
-const PIPELINED_UNITS_MAX = 2048;
 /** How long a shard may take to respond. It doubles after each timeout, for a slow cluster. */
 const TIMEOUT_MS_MIN = 500;
 const TIMEOUT_MS_MAX = 8_000;
@@ -57,8 +53,9 @@ const REST_MARGIN_MS_MAX = 50;
 interface Run {
   readonly span: Span;
   readonly startedMs: number;
-  readonly bytes: number;
-  phase: 'dividing' | 'preparing' | 'prepared' | 'deciding' | 'finishing';
+  bytes: number;
+  gathering?: Gathering;
+  phase: 'dividing' | 'gathering' | 'preparing' | 'prepared' | 'deciding' | 'finishing';
   /** The shards whose responses the phase waits for, and until when. */
   readonly awaited: Set<number>;
   untilMs: number;
@@ -74,7 +71,13 @@ export class Coordinator implements SpanRole {
   readonly #context: ReplicaContext;
   readonly #log: SpanLog;
   #run: Run | undefined;
+  readonly #choice = new GatheringChoice();
   readonly #failures = new ExpectedFailures();
+  /** During the first split, the meta group is also a shard. */
+  readonly #freeze: Freeze;
+  /** Other commands have spoiled the last span that read the meta group's keys. */
+  #wasOvertaken = false;
+  readonly #cache = { libraries: NO_LIBRARIES };
   #count = 0;
   /** A node that stops may still lead, although it no longer follows its last span. */
   #abandonedTerm = 0;
@@ -92,10 +95,13 @@ export class Coordinator implements SpanRole {
     this.#replica = replica;
     this.#context = context;
     this.#log = log;
+    this.#freeze = new Freeze(replica, context, log);
   }
 
   get holdsLog(): boolean {
-    return this.#run?.phase === 'prepared' && !isIdle(this.#replica, this.#log);
+    return this.#run?.phase === 'prepared'
+      ? !isIdle(this.#replica, this.#log)
+      : this.#freeze.holdsLog;
   }
 
   needsSpan({ ops }: QueuedWrite): boolean {
@@ -104,14 +110,22 @@ export class Coordinator implements SpanRole {
 
   takeSpan(): Span | undefined {
     if (this.#run?.phase !== 'prepared' || this.holdsLog) return undefined;
+    const { gathering, span } = this.#run;
+    if (gathering?.fetches.frozen.has(0)) {
+      const isIntact = this.#freeze.stateFor(span.id) !== undefined;
+      span.ownKeys = !isIntact ? 'changed' : this.#wasOvertaken ? 'priority' : 'unchanged';
+    }
+    this.#freeze.end(span.id);
     this.#run.phase = 'deciding';
-    return this.#run.span;
+    return span;
   }
 
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void {
     if (call.kind === 'cut' && this.#cutters.length < CUTS_MAX) {
       this.#cutters.push({ deadlineMs, respond });
       this.#context.wake();
+    } else if (call.kind === 'fetch' && this.#run?.phase === 'gathering') {
+      this.#freeze.receive(call, deadlineMs, respond);
     } else if (call.kind === 'inquire' && this.#isDecided(call.id)) {
       respond(this.#replica.store.spans.committedIn(call.id, call.group));
     } else {
@@ -132,6 +146,8 @@ export class Coordinator implements SpanRole {
 
   step(): void {
     this.observe();
+    this.#freeze.step();
+    this.#run?.gathering?.step();
     if (this.#run !== undefined || this.#replica.store.groups().count === 1) return;
     for (const { respond } of this.#cutters.splice(0)) respond(encodeId(this.#cut()));
     if (this.#log.writes.hasQueued && this.#nowMs >= this.#restUntilMs) this.#begin();
@@ -145,7 +161,9 @@ export class Coordinator implements SpanRole {
     if (run === undefined) return;
     const { awaited, phase, span } = run;
     const isLate = this.#nowMs >= run.untilMs;
-    if (phase === 'preparing' && (isLate || (awaited.size === 0 && span.size > 0))) {
+    if (phase === 'gathering') {
+      this.#freeze.expire();
+    } else if (phase === 'preparing' && (isLate || (awaited.size === 0 && span.size > 0))) {
       if (awaited.size > 0) this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
       if (span.learnsFailures()) this.#finish(run);
       else this.#enter(run, 'prepared');
@@ -162,7 +180,9 @@ export class Coordinator implements SpanRole {
 
   abandon(): void {
     this.#abandonedTerm = this.#run?.span.id.term ?? this.#abandonedTerm;
+    this.#run?.gathering?.abandon();
     this.#run = undefined;
+    this.#freeze.end();
     this.#unreachable.clear();
     for (const { respond } of this.#cutters.splice(0)) respond(undefined);
   }
@@ -229,40 +249,83 @@ export class Coordinator implements SpanRole {
       this.#enter(run, 'prepared');
       return;
     }
-    this.#divide(span, writes);
+    const requests = sharedRequests(writes);
+    const owners = ownersIn(this.#replica, this.#currentRoutes());
+    const divided = requests.map(({ countMax, request }) =>
+      this.#divisionsOf(request, countMax, owners),
+    );
+    const needsGathering = this.#choice.needsGathering(requests, divided);
+    const { gathering } = FeatureFormat;
+    if (
+      needsGathering &&
+      this.#context.members().every((one) => one.formatVersionMax >= gathering)
+    ) {
+      this.#gather(run, requests, owners);
+      return;
+    }
+    for (const [at, request] of requests.entries()) span.add(request, divided[at]!);
+    this.#requestVotes(run);
+  }
+
+  #gather(run: Run, requests: readonly SharedRequest[], owners: SlotOwners): void {
+    const { span } = run;
+    const gathering = new Gathering({
+      id: span.id,
+      replica: this.#replica,
+      context: this.#context,
+      cache: this.#cache,
+      owners,
+      isUnreachable: (group) => this.#isUnreachable(group),
+      call: (group, call, done) => this.#fetch(group, call, done),
+      learn: (group, slots) => this.#learn(group, slots),
+      done: (bytes) => {
+        for (const [at, { missingScripts, plans }] of gathering.sources.entries()) {
+          span.add(requests[at]!, plans, missingScripts);
+        }
+        run.bytes = bytes;
+        this.#requestVotes(run);
+      },
+    });
+    span.isGathered = true;
+    run.gathering = gathering;
+    this.#enter(run, 'gathering');
+    for (const { countMax, request, write } of requests)
+      gathering.add(request, write.origin, countMax);
+    gathering.step();
+  }
+
+  #fetch(group: number, call: SpanCall, done?: Respond): void {
+    const startedMs = this.#nowMs;
+    const timeoutMs = this.#timeoutMs + transferMs(FETCH_BYTES_TARGET);
+    this.#context.callLeader(group, encodeCall(call), timeoutMs, (response) => {
+      if (done === undefined) return;
+      if (response === undefined && group > 0) this.#unreachable.set(group, 0);
+      if (response === undefined && this.#nowMs - startedMs > this.#timeoutMs / 2) {
+        this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
+      }
+      done(response);
+      this.#context.wake();
+    });
+  }
+
+  #requestVotes(run: Run): void {
+    const { span } = run;
     this.#enter(run, 'preparing');
     if (span.size === 0) run.untilMs = this.#nowMs + RETRY_MS;
     const cuts = this.#cuts.filter(({ untilMs }) => untilMs > run.startedMs).map(({ id }) => id);
     for (const [group, parts] of span.parts) {
-      this.#call(run, group, { kind: 'prepare', id: span.id, parts, cuts }, (response) => {
-        const vote = decoded(response, decodeVote);
-        if (vote === undefined) return;
-        span.voted(group, vote.results);
-        if (vote.slots.length > 0) this.#learn(group, decoded(vote.slots, unpackSlots));
-      });
-    }
-  }
-
-  #divide(span: Span, writes: readonly QueuedWrite[]): void {
-    const requests = writes.flatMap((write) =>
-      write.ops.flatMap((op) => {
-        if (op === undefined || !isCoordinated(op)) return [];
-        op.request = requestOf(op);
-        return op.request === undefined ? [] : { write, op, request: op.request };
-      }),
-    );
-    // Each request gets an equal share of the units that shorter ones leave.
-    const counts = requests.map(({ request }) => request.units.length).sort((a, b) => a - b);
-    let left = PIPELINED_UNITS_MAX;
-    let share = 1;
-    for (const [at, count] of counts.entries()) {
-      share = Math.max(share, Math.floor(left / (counts.length - at)));
-      left -= Math.min(count, share);
-    }
-    const owners = ownersIn(this.#replica, this.#currentRoutes());
-    for (const { write, op, request } of requests) {
-      const countMax = Math.min(share, POSITIONS_MAX - span.size);
-      span.add(write, op, request, this.#divisionsOf(request, countMax, owners));
+      const frozenIndex = run.gathering?.fetches.frozen.get(group)?.index;
+      this.#call(
+        run,
+        group,
+        { kind: 'prepare', id: span.id, parts, cuts, frozenIndex },
+        (response) => {
+          const vote = decoded(response, decodeVote);
+          if (vote === undefined) return;
+          span.voted(group, vote.results);
+          if (vote.slots.length > 0) this.#learn(group, decoded(vote.slots, unpackSlots));
+        },
+      );
     }
   }
 
@@ -277,8 +340,7 @@ export class Coordinator implements SpanRole {
         const home = owners.groupOf(key === undefined ? 0 : owners.slotOf(key, request.database));
         division = new Division(request, unit, { ...owners, home });
       }
-      const missing = [...division.parts.keys()].filter((group) => this.#unreachable.has(group));
-      for (const group of missing) this.#probe(group);
+      const missing = [...division.parts.keys()].filter((group) => this.#isUnreachable(group));
       if (missing.length > 0) break;
       divisions.push(division);
     }
@@ -303,6 +365,12 @@ export class Coordinator implements SpanRole {
     }
   }
 
+  #isUnreachable(group: number): boolean {
+    if (!this.#unreachable.has(group)) return false;
+    this.#probe(group);
+    return true;
+  }
+
   #probe(group: number): void {
     if (this.#nowMs < (this.#unreachable.get(group) ?? 0)) return;
     this.#unreachable.set(group, this.#nowMs + 2 * RETRY_MS);
@@ -315,14 +383,18 @@ export class Coordinator implements SpanRole {
   /** Sends the outcome that the log has. A shard that misses it inquires. */
   #finish(run: Run): void {
     const { id, parts, voters } = run.span;
+    const frozen = [...(run.gathering?.fetches.called ?? [])].filter((group) => group > 0);
+    this.#freeze.end(id);
+    if (run.span.ownKeys !== undefined) this.#wasOvertaken = run.span.ownKeys === 'changed';
     this.#enter(run, 'finishing');
-    for (const group of parts.keys()) {
+    for (const group of new Set([...parts.keys(), ...frozen])) {
       const committed = this.#replica.store.spans.committedIn(id, group);
       run.committed = Math.max(run.committed, committed.length);
       this.#call(run, group, { kind: 'finish', id, committed }, (response) => {
         run.hasDelayedWrites ||= response === 1;
       });
-      if (!voters.includes(group)) run.awaited.delete(group);
+      const isFrozen = !parts.has(group) && run.gathering?.fetches.frozen.has(group);
+      if (!voters.includes(group) && !isFrozen) run.awaited.delete(group);
     }
   }
 

@@ -5,6 +5,7 @@ import {
   type CommandRequest,
   type CommandUnit,
   DATABASE_COUNT,
+  encodeReply,
   errorTextOf,
   isArrayReply,
   type Reply,
@@ -12,9 +13,12 @@ import {
   watchedKeyOf,
 } from '@cashe/codec';
 import { type Command, keysOf, resolveCommand, takes } from '@cashe/commands';
+import type { Plan, ShardPart } from './plan.js';
 
-/** Stands for the slots of a script that declares no key. */
+/** Stands for the slots of a command that may use any keys of its shard. */
 export const ANY_SLOT: number = SLOT_COUNT;
+/** The commands that may use keys which they do not list, or use them in another database. */
+const OPEN = /^(eval|fcall|sort|copy|move)/;
 
 export interface SlotOwners {
   /** The group that runs the commands without keys. */
@@ -30,20 +34,22 @@ interface Piece {
   readonly positions?: readonly number[] | undefined;
 }
 
-export interface Part extends CommandUnit {
-  readonly group: number;
+interface Part extends ShardPart {
   readonly commands: CommandArgs[];
   readonly watches: Bytes[];
   readonly slots: Set<number>;
   /** Undefined for a SELECT that the division has added. */
   readonly pieces: (Piece | undefined)[];
   database: number;
-  /** Whether it has a command that may take from a queue, and so open the consumers' reserve. */
   mayTake: boolean;
 }
 
-export class Division {
+export class Division implements Plan {
   readonly parts: Map<number, Part> = new Map();
+  /** A command lists keys of several shards, and cannot be divided. */
+  isSpread = false;
+  /** A command may need other shards than its arguments show. */
+  maySpread = false;
   readonly #request: CommandRequest;
   readonly #unit: CommandUnit;
   readonly #owners: SlotOwners;
@@ -71,7 +77,6 @@ export class Division {
     return [...this.parts.values()].some((other) => other !== part && other.mayTake);
   }
 
-  /** Returns the reply of the whole transaction if the part's reply stops it from taking effect. */
   failureIn(part: Part, reply: Reply): { readonly reply: Reply } | undefined {
     if (!part.isTransaction) {
       // A script that fails keeps its writes.
@@ -87,8 +92,7 @@ export class Division {
     return error === undefined ? undefined : { reply: error };
   }
 
-  /** None of the replies may be a failure. */
-  join(replies: ReadonlyMap<Part, Reply>): Reply {
+  join(replies: ReadonlyMap<Part, Reply>): Bytes {
     const joined = new Array<Reply>(this.#unit.commands.length).fill(null);
     for (const [{ isTransaction, pieces }, reply] of replies) {
       const items = isTransaction ? (reply as readonly Reply[]) : [reply];
@@ -97,7 +101,8 @@ export class Division {
         joined[piece.at] = this.#merged(joined[piece.at] ?? null, items[index] ?? null, piece);
       }
     }
-    return this.#unit.isTransaction ? joined : (joined[0] ?? null);
+    const whole = this.#unit.isTransaction ? joined : (joined[0] ?? null);
+    return encodeReply(whole, this.#request.protocol);
   }
 
   #merged(before: Reply, item: Reply, { at, positions }: Piece): Reply {
@@ -115,23 +120,30 @@ export class Division {
     const command = resolveCommand(args);
     const { groupOf, home } = this.#owners;
     if (typeof command === 'string' || command.isGlobal) {
+      if (typeof command !== 'string')
+        this.isSpread ||= this.#unit.isTransaction || command.name === 'swapdb';
       this.#append(this.#partOf(home), args, { at });
       return;
     }
     const isScript = command.group === 'scripting';
-    const key = keysOf(command, args).find((one) => one !== '' || !isScript);
+    const [key, ...others] = keysOf(command, args).filter((one) => one !== '' || !isScript);
+    const isOpen = OPEN.test(command.name);
+    this.maySpread ||= isOpen;
     const mayTake = isScript || takes(command.name, !this.#hasWrite);
     this.#hasWrite ||= command.access === 'write';
     if (key === undefined) {
       const part = this.#partOf(isScript ? groupOf(0) : home);
       part.mayTake ||= mayTake;
-      if (isScript) part.slots.add(ANY_SLOT);
+      if (isScript) part.slots.add(0).add(ANY_SLOT);
       this.#append(part, args, { at });
       if (command.name === 'select') this.#select(part, args[1]!);
     } else if (command.fansOut || (command.name === 'msetnx' && !this.#unit.isTransaction)) {
       this.#addPieces(command, args, at);
     } else {
       const part = this.#partWith(key, this.#database);
+      const slots = others.map((other) => this.#owners.slotOf(other, this.#database));
+      this.isSpread ||= slots.some((slot) => groupOf(slot) !== part.group);
+      if (isOpen || slots.length > 0) part.slots.add(ANY_SLOT);
       part.mayTake ||= mayTake;
       this.#append(part, args, { at });
     }

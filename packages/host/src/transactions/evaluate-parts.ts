@@ -1,10 +1,10 @@
 /** Evaluates a shard's parts of a span in order, each of which sees the writes of those before. */
-import { encodeEffectList, packSlots } from '@cashe/codec';
-import { type Evaluator, isReadOnlyUnit, LOGGED_READ_BYTES_MAX } from '@cashe/commands';
+import { type CommandUnit, encodeEffectList, packSlots } from '@cashe/codec';
+import { type Evaluator, isReadOnlyUnit, LOGGED_READ_BYTES_MAX, StagedUnit } from '@cashe/commands';
 import { Reservations } from '../commands/reservations.js';
 import { BatchBudget } from '../commands/work-budget.js';
 import type { LongRun } from '../pauses/long-runs.js';
-import { Division } from './division.js';
+import { Division, type SlotOwners } from './division.js';
 import type { PartRequest, PartResult, Vote } from './messages.js';
 import { ownersIn, type SpanReplica } from './span-role.js';
 
@@ -34,14 +34,14 @@ export function evaluateParts(
   parts: readonly PartRequest[],
   run: LongRun | undefined,
 ): EvaluatedParts | PartRequest {
-  const { access, commands, group, limits, store } = replica;
+  const { access, commands, limits, store } = replica;
   const owners = ownersIn(replica);
   const changes = new Array<Uint8Array>((parts.at(-1)?.positions.at(-1) ?? -1) + 1).fill(noEffects);
   const published = new Map<number, readonly [number, number]>();
   const results = new Map<number, PartResult>();
   const reservations = new Reservations(commands.waiters);
   const shared = new BatchBudget(evaluator, commands, limits.roundBytesMax, Infinity);
-  let slots: readonly number[] = [];
+  let hasForeignKey = false;
   for (const part of parts) {
     const { isPipelined, origin, positions } = part;
     const consumers = new Set(part.consumers);
@@ -53,12 +53,9 @@ export function evaluateParts(
     let bytes = 0;
     for (const [at, unit] of part.request.units.entries()) {
       if (bytes > PIPELINED_BYTES_TARGET || (results.size > 0 && shared.isOverdue())) break;
-      const divided = new Division(part.request, unit, owners).parts;
-      const own = divided.get(group);
-      if (own === undefined || divided.size > 1) {
-        if (slots.length === 0) slots = packSlots(store.slots.state.map);
-        break;
-      }
+      const used = unit instanceof StagedUnit ? [] : ownSlotsOf(part, unit, owners);
+      hasForeignKey ||= used === undefined;
+      if (used === undefined) break;
       // Large replies are not worth logging, because reads can be sent again as a query.
       budget.replyBytesLeft =
         isPipelined && isReadOnlyUnit(unit) ? LOGGED_READ_BYTES_MAX - bytes : Infinity;
@@ -72,9 +69,11 @@ export function evaluateParts(
         true,
       );
       if (evaluated.needsLongRun && run === undefined && !isPipelined) return part;
+      hasForeignKey ||= evaluated.crossing !== undefined;
+      if (evaluated.crossing !== undefined) break;
       const { missingScripts, replies } = evaluated;
       const hasWritten = evaluated.changes.length > 0;
-      const result = { replies, missingScripts, slots: [...own.slots], hasWritten };
+      const result = { replies, missingScripts, slots: used, hasWritten };
       results.set(position, { ...result, ...evaluator.reserveClaim });
       commands.makeRoomFor(evaluated.bytes);
       shared.bytesLeft -= evaluated.bytes;
@@ -85,5 +84,17 @@ export function evaluateParts(
     }
   }
   const votes = parts.flatMap(({ positions }) => positions.map((at) => results.get(at) ?? skipped));
+  const slots = hasForeignKey ? packSlots(store.slots.state.map) : [];
   return { changes, published, results: votes, slots };
+}
+
+/** The slots that the unit may use, or undefined if it lists a key of another shard. */
+function ownSlotsOf(
+  part: PartRequest,
+  unit: CommandUnit,
+  owners: SlotOwners,
+): number[] | undefined {
+  const { parts } = new Division(part.request, unit, owners);
+  const own = parts.get(owners.home);
+  return own === undefined || parts.size > 1 ? undefined : [...own.slots];
 }

@@ -9,13 +9,12 @@ import {
   type CommandResult,
   decodeCommandRequest,
   encodeCommandRequest,
-  isArrayReply,
   type Origin,
   type Reply,
   type SpanId,
-  textOfBinary,
 } from '@cashe/codec';
 import type { ReserveClaim } from '@cashe/commands';
+import { bytesOf, countOf, listOf, malformed, textOf } from './message-fields.js';
 
 /** One shard's parts of one client request. */
 export interface PartRequest {
@@ -35,14 +34,28 @@ export interface PrepareCall {
   readonly parts: readonly PartRequest[];
   /** The cuts of the backups in progress. */
   readonly cuts: readonly SpanId[];
+  /** Set if the parts are effects that the coordinator has evaluated against this applied index. */
+  readonly frozenIndex?: number | undefined;
+}
+
+/** The first freezes the shard. One without items only prolongs a freeze. */
+export interface FetchCall {
+  readonly kind: 'fetch';
+  readonly id: SpanId;
+  /** The cluster time at which the coordinator evaluates. */
+  readonly timeMs: number;
+  /** Each is a `FetchItem`. */
+  readonly items: readonly Reply[];
 }
 
 /**
  * `prepare` returns a `Vote`. `finish` returns 1 if other writes have waited for the shard.
+ * `fetch` returns the shard's `FrozenState`, its slot map, and the results of the first items.
  * `inquire` returns the committed positions, and `cut` the id of a new cut.
  */
 export type SpanCall =
   | PrepareCall
+  | FetchCall
   | { readonly kind: 'finish'; readonly id: SpanId; readonly committed: readonly number[] }
   | { readonly kind: 'inquire'; readonly id: SpanId; readonly group: number }
   | { readonly kind: 'cut' };
@@ -71,24 +84,29 @@ export function encodeCall(call: SpanCall): Reply {
   const head = [call.kind, encodeId(call.id)];
   if (call.kind === 'finish') return [...head, call.committed];
   if (call.kind === 'inquire') return [...head, call.group];
+  if (call.kind === 'fetch') return [...head, call.items, call.timeMs];
   const parts = call.parts.map(({ consumers, positions, isPipelined, origin, request }) => {
     const names = [origin.principal, origin.address].map(binaryOfText);
     const encoded = binaryOf(encodeCommandRequest(request));
     return [positions, ...names, encoded, isPipelined ? 1 : 0, consumers];
   });
-  return [...head, parts, call.cuts.map(encodeId)];
+  const frozen = call.frozenIndex === undefined ? [] : [call.frozenIndex];
+  return [...head, parts, call.cuts.map(encodeId), ...frozen];
 }
 
 /** Like all decoders here, it throws a CodecError if the message is malformed. */
 export function decodeCall(message: Reply): SpanCall {
-  const [kind, id, body, cuts] = listOf(message);
+  const [kind, id, body, rest, frozen] = listOf(message);
   if (kind === 'cut') return { kind };
   if (kind === 'finish') return { kind, id: decodeId(id), committed: decodePositions(body) };
   if (kind === 'inquire') return { kind, id: decodeId(id), group: countOf(body) };
+  if (kind === 'fetch')
+    return { kind, id: decodeId(id), items: listOf(body), timeMs: countOf(rest) };
   if (kind !== 'prepare') throw malformed();
   const parts = listOf(body).map(decodePart);
   decodePositions(parts.flatMap(({ positions }) => positions));
-  return { kind, id: decodeId(id), parts, cuts: listOf(cuts).map(decodeId) };
+  const frozenIndex = frozen === undefined ? undefined : countOf(frozen);
+  return { kind, id: decodeId(id), parts, cuts: listOf(rest).map(decodeId), frozenIndex };
 }
 
 function decodePart(part: Reply): PartRequest {
@@ -185,27 +203,4 @@ export function decoded<Message, Value>(
     if (error instanceof CodecError) return undefined;
     throw error;
   }
-}
-
-function listOf(value: Reply | undefined): readonly Reply[] {
-  if (value === undefined || !isArrayReply(value)) throw malformed();
-  return value;
-}
-
-function countOf(value: Reply | undefined): number {
-  if (typeof value !== 'number' || value < 0) throw malformed();
-  return value;
-}
-
-function bytesOf(value: Reply | undefined): Bytes {
-  if (typeof value !== 'string') throw malformed();
-  return value;
-}
-
-function textOf(value: Reply | undefined): string {
-  return textOfBinary(bytesOf(value)) ?? '';
-}
-
-function malformed(): CodecError {
-  return new CodecError('a message of two-phase commit is malformed');
 }

@@ -17,6 +17,8 @@ import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
 import { clockEntry, type EntryStamp } from '../writes/writes.js';
 import type { BackupCuts } from './backup-cuts.js';
 import { evaluateParts } from './evaluate-parts.js';
+import { Freeze } from './gathering/freeze.js';
+import { stagedParts } from './gathering/staged-plan.js';
 import {
   decoded,
   decodePositions,
@@ -60,6 +62,7 @@ export class Participant implements SpanRole {
   readonly #context: ReplicaContext;
   readonly #log: SpanLog;
   readonly #cuts: BackupCuts;
+  readonly #freeze: Freeze;
   #preparing: Preparing | undefined;
   #finishing: Caller | undefined;
   #decision: SpanDecision | undefined;
@@ -79,10 +82,11 @@ export class Participant implements SpanRole {
     this.#context = context;
     this.#log = log;
     this.#cuts = cuts;
+    this.#freeze = new Freeze(replica, context, log);
   }
 
   get holdsLog(): boolean {
-    return this.#isHeld || this.#wantsLog;
+    return this.#isHeld || this.#wantsLog || this.#freeze.holdsLog;
   }
 
   get #isHeld(): boolean {
@@ -107,10 +111,15 @@ export class Participant implements SpanRole {
     const latest = this.#preparing?.id ?? this.#replica.store.spans.latest;
     if (call.kind === 'prepare' && compareSpans(call.id, latest) > 0) {
       this.#vote(undefined);
+      if (call.frozenIndex === undefined) this.#freeze.end(call.id);
       this.#preparing = { id: call.id, call, deadlineMs, respond };
+    } else if (call.kind === 'fetch' && compareSpans(call.id, latest) > 0) {
+      this.#vote(undefined);
+      this.#freeze.receive(call, deadlineMs, respond);
     } else if (call.kind === 'finish') {
       if (compareSpans(call.id, latest) === 0) this.#vote(undefined);
-      if (!this.#learn(call.id, call.committed)) respond(0);
+      const hasDelayedWrites = this.#freeze.end(call.id) && this.#log.writes.hasQueued;
+      if (!this.#learn(call.id, call.committed)) respond(hasDelayedWrites ? 1 : 0);
       else {
         this.#acknowledge(undefined);
         this.#finishing = { id: call.id, deadlineMs, respond };
@@ -145,7 +154,8 @@ export class Participant implements SpanRole {
     if (!this.holdsLog || this.#logging !== undefined) return;
     const { prepared } = this.#replica.store.spans;
     if (prepared === undefined) {
-      if (isIdle(this.#replica, this.#log)) this.#prepare(this.#preparing as Preparing);
+      if (this.#preparing === undefined) this.#freeze.step();
+      else if (isIdle(this.#replica, this.#log)) this.#prepare(this.#preparing);
     } else if (this.#decision !== undefined && compareSpans(this.#decision, prepared) === 0) {
       this.#attribute(this.#decision);
       this.#append(this.#decision, this.#log.stamp(HINT_BYTES));
@@ -157,6 +167,7 @@ export class Participant implements SpanRole {
   observe(): void {
     const step = this.#logging;
     if (step !== undefined && isIdle(this.#replica, this.#log)) this.#logged(step);
+    if (this.#preparing === undefined) this.#freeze.expire();
     this.#reportHold();
     if (this.#preparing === undefined && this.#finishing === undefined) return;
     const nowMs = this.#context.pauses.deadlineClockMs();
@@ -165,6 +176,7 @@ export class Participant implements SpanRole {
   }
 
   abandon(): void {
+    this.#freeze.end();
     this.#vote(undefined);
     this.#acknowledge(undefined);
     if (this.#logging?.kind === 'decision') this.#replica.commands.reportGap();
@@ -175,16 +187,27 @@ export class Participant implements SpanRole {
   #prepare(preparing: Preparing): void {
     const { clusterClock, commands, store } = this.#replica;
     const { call, ticket } = preparing;
+    const frozen = this.#freeze.stateFor(call.id);
+    // The coordinator's results hold only for the state that it has fetched.
+    if (frozen?.index !== call.frozenIndex) {
+      this.#vote(undefined);
+      return;
+    }
     if (clusterClock.isProvisional) {
       // It is not known which keys have expired until the entry that restarts TTLs is applied.
       this.#log.append(clockEntry(this.#log.stamp(0)));
       return;
     }
-    if (ticket === undefined ? this.#log.isBraked() : ticket.run === undefined) return;
+    if (ticket === undefined ? !frozen && this.#log.isBraked() : ticket.run === undefined) return;
     if (!this.#cuts.mayPass(call.cuts)) return;
-    const stamp = this.#log.stamp(0);
+    const parts = frozen ? decoded(call.parts, stagedParts) : call.parts;
+    if (parts === undefined) {
+      this.#vote(undefined);
+      return;
+    }
+    const stamp = { ...this.#log.stamp(0), ...(frozen && { clusterTimeMs: frozen.clusterTimeMs }) };
     const evaluator = commands.evaluator(stamp.clusterTimeMs, this.#log.hints, true);
-    const evaluated = evaluateParts(this.#replica, evaluator, call.parts, ticket?.run);
+    const evaluated = evaluateParts(this.#replica, evaluator, parts, ticket?.run);
     if ('origin' in evaluated) {
       this.#requestLongRun(preparing, evaluated.origin);
       return;
@@ -201,6 +224,7 @@ export class Participant implements SpanRole {
     preparing.vote = encodeVote(evaluated, isCompact);
     const evaluatedAfter = store.appliedIndex;
     this.#append({ kind: 'prepare', ...call.id, evaluatedAfter, changes }, stamp, format);
+    this.#freeze.end(call.id);
   }
 
   /** Each committed position with effects will take one revision. */

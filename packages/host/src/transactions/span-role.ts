@@ -15,6 +15,7 @@ export interface SpanReplica extends ReplicaView {
   readonly commands: ReplicaCommands;
   readonly limits: DerivedLimits;
   readonly longWrites: LongWrites;
+  readonly lookups: { hits: number; misses: number };
 }
 
 export interface SpanLog {

@@ -25,18 +25,25 @@ import type {
 import { requestOf } from '../commands/replica-commands.js';
 import type { DecidingSpan } from '../commands/round-spans.js';
 import type { QueuedWrite } from '../writes/writes.js';
-import { ANY_SLOT, type Division, type Part } from './division.js';
+import { ANY_SLOT } from './division.js';
 import type { ExpectedFailures } from './expected-failures.js';
 import { decoded, type PartRequest, type PartResult } from './messages.js';
+import type { Plan, ShardPart } from './plan.js';
+
+export interface CoordinatedRequest {
+  readonly write: QueuedWrite;
+  readonly op: DecodedOp;
+  readonly request: CommandRequest;
+}
 
 interface Transaction {
   readonly position: number;
   readonly write: QueuedWrite;
   readonly request: CommandRequest;
-  readonly division: Division;
+  readonly plan: Plan;
   /** The replies of the parts that their shards have evaluated. */
-  readonly replies: Map<Part, Reply>;
-  readonly results: Map<Part, PartResult>;
+  readonly replies: Map<ShardPart, Reply>;
+  readonly results: Map<ShardPart, PartResult>;
   isCommitted: boolean;
 }
 
@@ -64,6 +71,17 @@ export class Span implements DecidingSpan {
   readonly voters: number[] = [];
   /** If set, the error that every transaction gets. */
   rejection: Bytes | undefined;
+  /** Set if the coordinator has evaluated the transactions, so that their parts are effects. */
+  isGathered = false;
+  /**
+   * Set if they have read the meta group's own keys, as during the first split. They commit only
+   * while no other write has intervened. With `priority`, the round's other commands wait for that.
+   */
+  ownKeys: 'unchanged' | 'priority' | 'changed' | undefined;
+  /** The number of the round's effects that are this span's. */
+  #ownEffects = 0;
+  /** For a request whose next unit cannot run without these scripts. */
+  readonly #missingScripts = new Map<DecodedOp, readonly Bytes[]>();
   readonly #ownsSlot: (slot: number) => boolean;
   readonly #transactions: Transaction[] = [];
   readonly #byOp = new Map<DecodedOp, readonly Transaction[]>();
@@ -84,37 +102,55 @@ export class Span implements DecidingSpan {
     return this.#transactions.length;
   }
 
-  /** Adds the request's first units, one for each division. */
-  add(write: QueuedWrite, op: DecodedOp, request: CommandRequest, divisions: Division[]): void {
-    const byGroup = new Map<number, { positions: number[]; consumers: number[]; units: Part[] }>();
+  get defersOthers(): boolean {
+    return this.ownKeys === 'priority' && this.#next < this.size;
+  }
+
+  /** Adds the request's first units, one for each plan. */
+  add(
+    { write, op, request }: CoordinatedRequest,
+    plans: readonly Plan[],
+    missingScripts: readonly Bytes[] = [],
+  ): void {
+    if (missingScripts.length > 0) this.#missingScripts.set(op, missingScripts);
+    const byGroup = new Map<
+      number,
+      { positions: number[]; consumers: number[]; units: ShardPart[] }
+    >();
     const first = this.size;
-    for (const division of divisions) {
+    for (const plan of plans) {
       const position = this.size;
       const [replies, results] = [new Map(), new Map()];
       this.#transactions.push({
         position,
         write,
         request,
-        division,
+        plan,
         replies,
         results,
         isCommitted: false,
       });
-      const rejecting = this.#failures.groupOf(op, position - first) ?? -1;
-      for (const [group, part] of division.parts) {
-        if (group !== rejecting && division.parts.has(rejecting)) continue;
+      const rejecting = this.isGathered ? -1 : (this.#failures.groupOf(op, position - first) ?? -1);
+      for (const [group, part] of plan.parts) {
+        if (group !== rejecting && plan.parts.has(rejecting)) continue;
         const own = byGroup.get(group) ?? { positions: [], consumers: [], units: [] };
         own.positions.push(position);
-        if (division.mayTakeBeside(part)) own.consumers.push(position);
+        if (plan.mayTakeBeside(part)) own.consumers.push(position);
         own.units.push(part);
         if (group !== 0) byGroup.set(group, own);
       }
     }
     this.#byOp.set(op, this.#transactions.slice(first));
-    const isPipelined = request.units.length > 1;
+    const isPipelined = request.units.length > 1 && !this.isGathered;
+    const scripts = this.isGathered ? [] : request.scripts;
     for (const [group, { units, ...lists }] of byGroup) {
       const parts = this.parts.get(group) ?? [];
-      parts.push({ ...lists, isPipelined, origin: write.origin, request: { ...request, units } });
+      parts.push({
+        ...lists,
+        isPipelined,
+        origin: write.origin,
+        request: { ...request, units, scripts },
+      });
       this.parts.set(group, parts);
     }
   }
@@ -123,8 +159,8 @@ export class Span implements DecidingSpan {
     this.voters.push(group);
     const positions = this.parts.get(group)?.flatMap((part) => part.positions) ?? [];
     for (const [at, position] of positions.entries()) {
-      const { division, replies, results } = this.#transactions[position]!;
-      const [part, result] = [division.parts.get(group)!, votes[at]];
+      const { plan, replies, results } = this.#transactions[position]!;
+      const [part, result] = [plan.parts.get(group)!, votes[at]];
       const reply = decoded(result?.replies[0], decodeReply);
       if (result !== undefined) results.set(part, result);
       if (reply !== undefined) replies.set(part, reply);
@@ -136,12 +172,13 @@ export class Span implements DecidingSpan {
    * will decide more with what it has learned. One failure alone costs a second span either way.
    */
   learnsFailures(): boolean {
+    if (this.isGathered) return false;
     let spoilers = 0;
     let spoiled = 0;
     for (const transaction of this.#transactions) {
       const { replies, results } = transaction;
       const parts = [...results.values()];
-      if (parts.some((result) => this.#isTainted(result))) spoiled += 1;
+      if (parts.some(({ slots }) => this.#isTainted(slots))) spoiled += 1;
       const isUnexpected = replies.size === 1 && results.size < shardCountOf(transaction);
       if (rejectingShardOf(transaction) === undefined && !isUnexpected) continue;
       if (parts.some(({ hasWritten }) => hasWritten)) spoilers += 1;
@@ -184,10 +221,10 @@ export class Span implements DecidingSpan {
       all.bytes += bytes;
       left.bytesLeft -= bytes;
       left.replyBytesLeft -= replies[0]!.length + RESULT_BYTES;
-      if (Math.min(left.bytesLeft, left.replyBytesLeft) < SMALL_REPLY_BYTES) break;
-      if (budget.isOverdue()) break;
+      if (Math.min(left.bytesLeft, left.replyBytesLeft) < SMALL_REPLY_BYTES) return all;
+      if (budget.isOverdue()) return all;
     }
-    return all;
+    return { ...all, missingScripts: this.#missingScripts.get(op) ?? [] };
   }
 
   #decide(
@@ -200,12 +237,15 @@ export class Span implements DecidingSpan {
     while (this.#next < transaction.position) this.#drop(this.#transactions[this.#next++]!);
     this.#next++;
     const savepoint = evaluator.savepoint();
+    if (this.ownKeys !== undefined && savepoint.effectCount > this.#ownEffects)
+      this.ownKeys = 'changed';
     const result =
       this.#outcomeOf(transaction) ?? this.#commit(transaction, evaluator, caller, budget);
     if (!transaction.isCommitted) {
       evaluator.rollBack(savepoint);
       this.#drop(transaction);
     }
+    this.#ownEffects += evaluator.savepoint().effectCount - savepoint.effectCount;
     return result;
   }
 
@@ -220,17 +260,19 @@ export class Span implements DecidingSpan {
 
   /** Returns the result of a transaction that the shards' votes do not allow to commit. */
   #outcomeOf(transaction: Transaction): EvaluatedRequest | undefined {
-    const { division, replies, request, results } = transaction;
+    const { plan, replies, request, results } = transaction;
+    if (this.#isTainted(plan.usedSlots ?? [])) return skipped;
     let isComplete = true;
-    for (const part of division.parts.values()) {
+    for (const part of plan.parts.values()) {
       const reply = replies.get(part);
       if (part.group === 0) {
-        isComplete &&= [...part.slots].every((slot) => this.#ownsSlot(slot % ANY_SLOT));
-      } else if (reply === undefined || this.#isTainted(results.get(part)!)) {
+        isComplete &&= this.ownKeys !== 'changed';
+        isComplete &&= [...part.slots].every((slot) => slot === ANY_SLOT || this.#ownsSlot(slot));
+      } else if (reply === undefined || this.#isTainted(results.get(part)!.slots)) {
         isComplete = false;
       } else {
-        const failure = division.failureIn(part, reply);
-        if (failure !== undefined) return resultOf(encodeReply(failure.reply, request.protocol));
+        const failure = plan.failureIn(part, reply);
+        if (failure !== undefined) return failed(failure, request);
       }
     }
     if (isComplete) return undefined;
@@ -245,18 +287,19 @@ export class Span implements DecidingSpan {
     caller: RequestContext,
     budget: RequestBudget,
   ): EvaluatedRequest {
-    const { division, replies, request } = transaction;
-    const own = division.parts.get(0);
-    const claims = new Map<Part, ReserveClaim>(transaction.results);
+    const { plan, replies, request } = transaction;
+    const own = plan.parts.get(0);
+    const claims = new Map<ShardPart, ReserveClaim>(transaction.results);
     const context = own && isTaking(claims) ? { ...caller, mayTakeElsewhere: true } : caller;
     const evaluated = own
-      ? evaluator.evaluate(division.requestOf(own), context, budget, true)
+      ? evaluator.evaluate(plan.requestOf(own), context, budget, true)
       : skipped;
     if (own !== undefined) {
       const reply = decoded(evaluated.replies[0], decodeReply);
+      if (evaluated.crossing !== undefined) return skipped;
       if (reply === undefined) return { ...evaluated, needsLongRun: false };
-      const failure = division.failureIn(own, reply);
-      if (failure !== undefined) return resultOf(encodeReply(failure.reply, request.protocol));
+      const failure = plan.failureIn(own, reply);
+      if (failure !== undefined) return failed(failure, request);
       replies.set(own, reply);
       claims.set(own, evaluator.reserveClaim);
     }
@@ -264,7 +307,7 @@ export class Span implements DecidingSpan {
     if (unfit !== undefined && !isTaking(claims)) {
       return resultOf(encodeReply(errorReply(unfit.errorUnlessTaken), request.protocol));
     }
-    const reply = encodeReply(division.join(replies), request.protocol);
+    const reply = plan.join(replies);
     const bytes = evaluated.bytes + reply.length + RESULT_BYTES;
     if (bytes > budget.unitBytesMax) return resultOf(tooLarge(budget.unitBytesMax));
     const isCached = reply.length <= (budget.keptReplyBytesMax ?? Number.POSITIVE_INFINITY);
@@ -275,30 +318,38 @@ export class Span implements DecidingSpan {
   }
 
   /** Later transactions on its slots have seen its writes, so they must run again. */
-  #drop({ results }: Transaction): void {
+  #drop({ plan, results }: Transaction): void {
+    for (const slot of plan.writtenSlots ?? []) this.#tainted.add(slot);
     for (const { hasWritten, slots } of results.values()) {
       if (hasWritten) for (const slot of slots) this.#tainted.add(slot);
     }
   }
 
-  #isTainted({ slots }: PartResult): boolean {
+  #isTainted(slots: Iterable<number>): boolean {
     const tainted = this.#tainted;
     if (tainted.size === 0) return false;
-    return tainted.has(ANY_SLOT) || slots.some((one) => one === ANY_SLOT || tainted.has(one));
+    return [...slots].some((one) => one === ANY_SLOT || tainted.has(one) || tainted.has(ANY_SLOT));
   }
 }
 
-function shardCountOf({ division: { parts } }: Transaction): number {
+function shardCountOf({ plan: { parts } }: Transaction): number {
   return parts.size - (parts.has(0) ? 1 : 0);
 }
 
-function rejectingShardOf({ division, replies }: Transaction): number | undefined {
-  return [...replies].find(([part, reply]) => division.failureIn(part, reply))?.[0].group;
+function rejectingShardOf({ plan, replies }: Transaction): number | undefined {
+  return [...replies].find(([part, reply]) => plan.failureIn(part, reply))?.[0].group;
 }
 
 /** Whether the transaction is a consumer's, so that each of its parts may use the reserve. */
-function isTaking(claims: ReadonlyMap<Part, ReserveClaim>): boolean {
+function isTaking(claims: ReadonlyMap<ShardPart, ReserveClaim>): boolean {
   return [...claims].some(([part, { hasTaken }]) => part.mayTake && hasTaken);
+}
+
+function failed(
+  failure: { reply: Reply } | 'stale',
+  { protocol }: CommandRequest,
+): EvaluatedRequest {
+  return failure === 'stale' ? skipped : resultOf(encodeReply(failure.reply, protocol));
 }
 
 function resultOf(reply: Bytes): EvaluatedRequest {

@@ -53,7 +53,7 @@ export function loggedResult(
   }
   unlogged.push({ session, sequence, index, result: bytesOfBinary(encoded) });
   const replies = result.replies.map((reply) => (reply.length > bytesMax ? lost(reply) : reply));
-  return encodeCommandResult({ replies, missingScripts: result.missingScripts });
+  return encodeCommandResult({ ...result, replies });
 }
 
 function lost({ length }: Bytes): Bytes {

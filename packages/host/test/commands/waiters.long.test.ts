@@ -322,12 +322,10 @@ describe('waiters keep waiting', () => {
     const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
     const all: Blocked[] = [];
     for (const key of keys) all.push(await clients.block(followers[0], `blpop ${key} 0`));
-    const across = await clients.block(followers[0], `blpop ${keys.join(' ')} 0`);
     await admin(sim, leader, { kind: 'splitGroup', group: 0, into: 2, ignoreLearned: true });
     await untilSplit(sim, 3);
     await sim.time.run(6000);
     expect(new Set(keys.map((key) => groupsOf(sim).slots[slotOfKey(key)])).size).toBe(2);
-    expect(across.reply).toEqual({ kind: 'error', text: expect.stringMatching(/^CROSSSLOT/) });
     for (const [at, key] of keys.entries()) {
       await writeAt(leader, `rpush ${key} x`);
       await served(all[at]!);

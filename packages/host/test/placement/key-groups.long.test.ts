@@ -1,6 +1,7 @@
 import { Code, opFor, slotOfKey } from '@cashe/codec';
 import { checkInvariants } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
+import { multi } from '../support/command-client.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -58,8 +59,11 @@ describe('learned key groups', () => {
     const planned = await plan();
     expect(planned).toMatchObject({
       keyGroups: [{ patterns: 'job:*', learned: true, keys: 30, slot: slotOfKey('job:') }],
-      failures: [expect.stringMatching(/^sunion on keys without a pattern: \* \*; .*db=0/)],
-      warnings: [expect.stringMatching(/gain little: the key group job:\* holds \d\d%/)],
+      failures: [],
+      warnings: [
+        expect.stringMatching(/^slower .*: sunion on keys without a pattern: \* \*; .*db=0/),
+        expect.stringMatching(/gain little: the key group job:\* holds \d\d%/),
+      ],
     });
     expect(planned.observedMs).toBeGreaterThan(1_000);
     expect(settings().keyGroups).toBe('');
@@ -75,7 +79,9 @@ describe('learned key groups', () => {
     await fill('job:', 20);
     await client.run('COPY job:0 job:1');
     await sim.time.run(1_000);
-    expect((await plan({ ignoreLearned: true })).failures).toEqual(['commands on the keys job:*']);
+    expect((await plan({ ignoreLearned: true })).warnings).toContainEqual(
+      expect.stringMatching(/^slower .*: commands on the keys job:\*$/),
+    );
     await halve({ ignoreLearned: true });
     expect(settings().keyGroups).toBe('');
     await sim.time.run(1_000);
@@ -86,17 +92,21 @@ describe('learned key groups', () => {
     expect((await keyCounts(sim)).sort()).toEqual([0, 20]);
   });
 
-  it('come with the commands that may still fail, until the operator helps them', async () => {
+  it('come with the commands that would span shards or fail', async () => {
     const { sim, client, plan, regroup } = await start({ nodes: 1 });
     for (const name of 'abcdefghi') await client.run(`SUNION user${name} cart${name}`);
     await client.run('SUNION 1 2');
+    await client.run(multi(['FLUSHDB']));
     await sim.time.run(1_000);
     expect(await plan()).toMatchObject({
-      failures: [expect.stringContaining('only the key group db=0')],
-      warnings: [expect.stringContaining('18 keys were learned by name')],
+      failures: [expect.stringMatching(/^flushdb in a script or transaction/)],
+      warnings: [
+        expect.stringContaining('only the key group db=0'),
+        expect.stringContaining('18 keys were learned by name'),
+      ],
     });
     await regroup('db=0');
-    expect((await plan()).failures).toEqual([]);
+    expect((await plan()).warnings.join()).not.toContain('only the key group');
   });
 
   it('are applied by an automatic split', async () => {

@@ -92,7 +92,7 @@ describe('KV.Execute', () => {
     [{ args: ['PING'], database: 16 }, /0 to 15/],
     [{ args: ['SELECT', '1'] }, /set database/],
     [{ args: ['GET'] }, /^ERR wrong number/],
-    [{ args: ['RENAME', '{a}', '{b}'] }, /^CROSSSLOT/],
+    [{ args: ['RENAME', '{a}', '{b}'] }, /^ERR no such key/],
   ])('rejects %j', async (request, details) => {
     await expect(execute(request)).rejects.toMatchObject({
       code: status.INVALID_ARGUMENT,

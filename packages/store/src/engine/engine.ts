@@ -41,7 +41,7 @@ import type { Changes } from './changes.js';
 import { Databases } from './databases.js';
 import { FieldTtlTable } from './field-ttl-table.js';
 import { KeyHashes } from './key-hashes.js';
-import { KeyIndex } from './key-index.js';
+import { cursorOfHash, KeyIndex } from './key-index.js';
 import type { KeyEvent, KeyListener } from './key-listener.js';
 import { Libraries } from './libraries.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
@@ -220,6 +220,11 @@ export class Engine {
     if (key.length > keyBuffer.length) return NONE;
     const end = writeBinary(key, keyBuffer, 0);
     return this.indexAt(keyBuffer, 0).find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
+  }
+
+  /** Requires a key that is stored. */
+  cursorOf(key: Bytes): number {
+    return cursorOfHash(this.hashes.at(this.keyBuffer, 0, writeBinary(key, this.keyBuffer, 0)));
   }
 
   traceOf(key: Bytes, exists: boolean): number {

@@ -290,6 +290,11 @@ function collectBucket(table: Table, first: number, position: number, found: num
   }
 }
 
+/** The cursor at which `scan` reaches a key with this hash. */
+export function cursorOfHash(hash: number): number {
+  return ((hash >>> TABLE_SHIFT) * HOMES_PER_TABLE + reversed(homeOf(hash))) * CURSORS_PER_POSITION;
+}
+
 /** Reverses the order of 16 bits. */
 function reversed(home: number): number {
   let bits = ((home & 0x5555) << 1) | ((home >>> 1) & 0x5555);

@@ -78,6 +78,10 @@ export class EngineView implements KeyView {
     return { keys, cursor: next };
   }
 
+  cursorOf(key: Bytes): number {
+    return this.engine.cursorOf(key);
+  }
+
   size(database: number): number {
     this.readsAllKeys();
     return this.engine.sizeOf(database);

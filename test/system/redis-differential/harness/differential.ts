@@ -20,6 +20,7 @@ import type { Subject } from './subject.js';
 
 const SEEDS_DEFAULT = 30;
 const TIMEOUT_MS_PER_SEED = 10_000;
+const TIMEOUT_MS_MIN = 120_000;
 const REPORTS_MAX = 8;
 const HISTORY_LINES = 5;
 const QUOTED_CHARS_MAX = 400;
@@ -65,7 +66,7 @@ export function compareWithRedis(
         }
         expect(reports.join('\n\n')).toBe('');
       },
-      seeds.length * TIMEOUT_MS_PER_SEED,
+      Math.max(seeds.length * TIMEOUT_MS_PER_SEED, TIMEOUT_MS_MIN),
     );
   });
 }

@@ -19,6 +19,8 @@ export interface Family {
   readonly excludes?: (args: CommandArgs) => boolean;
   /** Commands that could block are sent only in transactions, which never wait. */
   readonly mayBlock?: (args: CommandArgs) => boolean;
+  /** These commands are not sent in transactions. */
+  readonly runsAlone?: (args: CommandArgs) => boolean;
   /** Runs before each sequence, after FLUSHALL. */
   readonly setup?: readonly CommandArgs[];
   /** Keyspace events are compared unless this is set. */
@@ -37,7 +39,11 @@ export function sequenceOf(family: Family, draw: Draw): CommandArgs[] {
     family.mayBlock?.(args) ? [['MULTI'], args, ['EXEC']] : [args];
   return Array.from({ length: STEPS_PER_SEQUENCE }, () =>
     draw.chance(TRANSACTION_PROBABILITY)
-      ? [['MULTI'], ...draw.many(0, 5, command), ['EXEC']]
+      ? [
+          ['MULTI'],
+          ...draw.many(0, 5, command).filter((args) => !family.runsAlone?.(args)),
+          ['EXEC'],
+        ]
       : alone(command()),
   ).flat();
 }

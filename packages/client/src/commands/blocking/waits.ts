@@ -13,6 +13,7 @@ import {
 } from '@cashe/codec';
 import { abortedError, watchSignal } from '../../api/callers.js';
 import { CasheError } from '../../core/error.js';
+import type { Core } from '../../core/index.js';
 import type { OpCall } from '../../core/op-call.js';
 import type { Attempt, CommandPorts, UnitOptions, UnitRunner } from '../unit-runner.js';
 import {
@@ -24,6 +25,7 @@ import {
   pollResultOf,
   type WaitPlan,
 } from './blocked-command.js';
+import { Polls, type WaitPart } from './polls.js';
 
 type Result = Reply | Error;
 
@@ -124,9 +126,8 @@ class Wait implements BlockingPorts<Result>, Attempt {
   readonly #options: UnitOptions;
   readonly #command: BlockedCommand<Result>;
   readonly #isTooLarge: boolean;
-  #wait: CommandWait;
-  /** The group of the latest poll. */
-  #group: number | undefined;
+  readonly #wait: Omit<CommandWait, 'id'>;
+  readonly #polls: Polls;
   /** The latest op of the attempt in flight, and the number of its ops. */
   #call: OpCall | undefined;
   #callCount = 0;
@@ -138,14 +139,17 @@ class Wait implements BlockingPorts<Result>, Attempt {
     this.#options = { database, timeoutMs: options.timeoutMs };
     this.#command = new BlockedCommand(this, args, plan);
     this.#isTooLarge = exceedsWaitLimits(args, plan);
-    this.#wait = { ...awaited, id: shared.newId(), database, waitMs: WAIT_MS };
+    this.#wait = { ...awaited, database, waitMs: WAIT_MS };
+    this.#polls = new Polls(
+      {
+        newId: shared.newId,
+        shardOf: (key) => shared.runner.shardOf(this.#slotOf(key)),
+        send: (part, _failures, done) => this.#send(part, done),
+        leave: (part) => this.#poll(part, [], () => undefined),
+      },
+      plan.keys,
+    );
     this.outcomeDeadlineMs = this.nowMs() + (timeoutMs || Infinity) + OUTCOME_MS_MAX;
-  }
-
-  get #routingKey(): string {
-    const { core, routingKeys } = this.#shared;
-    const { database, keys } = this.#wait;
-    return routingKeys.ofSlot(core.keyGroups.current.slotOf(keys[0] ?? '', database));
   }
 
   start(): Promise<Result> {
@@ -173,7 +177,7 @@ class Wait implements BlockingPorts<Result>, Attempt {
   }
 
   leaderChanged(group: number): void {
-    if (group === this.#group) this.#command.leaderChanged();
+    if (this.#polls.isOn(group)) this.#command.leaderChanged();
   }
 
   submitted(call: OpCall): void {
@@ -221,31 +225,42 @@ class Wait implements BlockingPorts<Result>, Attempt {
 
   admit(): undefined {}
 
-  poll(_failures: number, done: (result: PollResult) => void): void {
-    if (this.#isTooLarge) {
-      done('rejected');
-      return;
-    }
-    this.#group = this.#shared.core.poll(this.#routingKey, this.#wait, (response) => {
+  poll(failures: number, done: (result: PollResult) => void): void {
+    if (this.#isTooLarge) done('rejected');
+    else this.#polls.poll(failures, done);
+  }
+
+  renewId(): void {
+    this.#polls.renew();
+  }
+
+  leave(): void {
+    this.#polls.leave();
+  }
+
+  #send(part: WaitPart, done: (result: PollResult) => void): void {
+    part.group = this.#poll(part, part.keys, (response) => {
       const result = typeof response === 'string' ? response : pollResultOf(response);
       if (typeof result === 'string') done(result);
       else done(UNREACHED.has(result.code) ? 'failed' : 'rejected');
     });
   }
 
-  renewId(): void {
-    this.#wait = { ...this.#wait, id: this.#shared.newId() };
+  #poll(part: WaitPart, keys: readonly Bytes[], done: Parameters<Core['poll']>[2]): number {
+    const { core, routingKeys } = this.#shared;
+    const routingKey = routingKeys.ofSlot(this.#slotOf(part.keys[0] ?? ''));
+    return core.poll(routingKey, { ...this.#wait, id: part.id, keys }, done);
   }
 
-  leave(): void {
-    this.#shared.core.poll(this.#routingKey, { ...this.#wait, keys: [] }, () => undefined);
+  #slotOf(key: Bytes): number {
+    return this.#shared.core.keyGroups.current.slotOf(key, this.#wait.database);
   }
 
   async #attempt(unit: CommandUnit): Promise<Reply> {
     const { core, runner } = this.#shared;
     const options = { ...this.#options, attempt: this };
     if (!this.#wait.consumes || !core.servesWaits()) return runner.run(unit, options);
-    const reply = await runner.run(unit, { ...options, waiterId: this.#wait.id });
+    const reply = await runner.run(unit, { ...options, waiterId: this.#polls.id });
     // During a rolling upgrade, a node may forward the attempt to a leader of an older release.
     const isUnknown = errorTextOf(reply)?.startsWith(`ERR unknown command '${WOKEN_COMMAND}'`);
     return isUnknown ? runner.run(unit, options) : reply;

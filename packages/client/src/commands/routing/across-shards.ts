@@ -1,11 +1,12 @@
 /**
- * Runs a transaction, or a command with many keys, whose keys are in several shards. See
+ * Runs a transaction or a command whose keys are in several shards. See
  * docs/internals/transactions.md.
  */
-import { type CommandArgs, type CommandUnit, errorReply, type Reply, unitOf } from '@cashe/codec';
+import { type CommandArgs, type CommandUnit, type Reply, unitOf } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 import { readAtomically } from './atomic-read.js';
-import { isCrossSlot, keysIn, type Shards } from './shards.js';
+import { CrossingReply, isCrossing } from './crossing.js';
+import { keysIn, type Shards } from './shards.js';
 import { runPerShard } from './split-keys.js';
 
 const NO_COORDINATOR =
@@ -24,7 +25,9 @@ export function lacksCoordinator(error: unknown): boolean {
 export async function runTransaction(unit: CommandUnit, shards: Shards): Promise<Reply> {
   const { commands, watches } = unit;
   const isRead = (args: CommandArgs): boolean =>
-    !shards.traitsOf(args).isWrite(args) && !/^select$/i.test(args[0]!);
+    !shards.traitsOf(args).isWrite(args) &&
+    !shards.traitsOf(args).isGlobal &&
+    !/^select$/i.test(args[0]!);
   if (watches.length > 0 || !commands.every(isRead)) return coordinate(unit, shards);
   return coordinateRead(unit, shards, (stamped) =>
     Promise.all(commands.map((args) => readCommand(args, stamped))),
@@ -40,14 +43,14 @@ export async function runManyKeys(unit: CommandUnit, shards: Shards): Promise<Re
   const reply = await readAtomically(shards, read, { mayCoordinate: true });
   if (reply !== undefined) return reply;
   const coordinated = await coordinateRead(unit, shards, read);
-  return isCrossSlot(coordinated) ? read(shards) : coordinated;
+  return isCrossing(coordinated) ? read(shards) : coordinated;
 }
 
 /** MSET stays atomic per shard until all members are upgraded, or if it exceeds one request. */
 async function runMset(unit: CommandUnit, shards: Shards): Promise<Reply> {
   try {
     const reply = await coordinate(unit, shards);
-    if (!isCrossSlot(reply)) return reply;
+    if (!isCrossing(reply)) return reply;
   } catch (error) {
     if (!isRejected(error, 'TOO_LARGE')) throw error;
   }
@@ -60,16 +63,16 @@ export async function awaitApplied(unit: CommandUnit, shards: Shards): Promise<v
   if (keys.length > 0) await runPerShard(['exists', ...keys], false, shards).catch(() => undefined);
 }
 
-async function coordinate(unit: CommandUnit, shards: Shards): Promise<Reply> {
+export async function coordinate(unit: CommandUnit, shards: Shards): Promise<Reply> {
   try {
     return await shards.coordinate(unit);
   } catch (error) {
-    if (lacksCoordinator(error)) return errorReply(NO_COORDINATOR);
+    if (lacksCoordinator(error)) return new CrossingReply(NO_COORDINATOR);
     throw error;
   }
 }
 
-/** The coordinator needs a session, and that needs the permission to write some key. */
+/** The coordinator needs a session, which release 0.5.0 opens only for a client that may write. */
 async function coordinateRead(
   unit: CommandUnit,
   shards: Shards,

@@ -11,6 +11,7 @@ import {
   type Reply,
   STAMP_COMMAND,
 } from '@cashe/codec';
+import { CrossingReply, isCrossing } from './crossing.js';
 import { ABORTED, itemsOf, keysIn, type Shards } from './shards.js';
 
 interface Stamp extends ReadStamp {
@@ -75,6 +76,7 @@ async function runPass(shards: Shards, read: Read, stampArgs: readonly string[])
     const error = errorTextOf(replies)?.replace(ABORTED, '');
     // While a member has a release without stamps, no transaction spans shards.
     if (error?.startsWith(`ERR unknown command '${STAMP_COMMAND}'`)) return shards.run(unit, slot);
+    if (isCrossing(replies)) return new CrossingReply(error ?? '', replies.crossing);
     if (error !== undefined) return errorReply(error);
     lacksVersions ||= replies === null;
     if (replies === null) return null;

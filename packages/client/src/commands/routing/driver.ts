@@ -2,10 +2,11 @@
  * The driver decides on which shards a unit (a command or transaction) runs. The SDK, Execute and
  * the Redis port all use it, each with its own `Shards`.
  */
-import { type CommandUnit, errorReply, type Reply } from '@cashe/codec';
-import { isAtomicWrite, runManyKeys, runTransaction } from './across-shards.js';
+import { type CommandArgs, type CommandUnit, errorReply, type Reply } from '@cashe/codec';
+import { coordinate, isAtomicWrite, runManyKeys, runTransaction } from './across-shards.js';
 import { runOnAllShards } from './all-shards.js';
-import { isCrossSlot, keysIn, type Routing, type Shards } from './shards.js';
+import { isCrossing } from './crossing.js';
+import { keysIn, type Routing, type Shards } from './shards.js';
 
 const GLOBAL_IN_TRANSACTION =
   'CROSSSLOT A command that covers all shards cannot run in a transaction of a sharded cluster';
@@ -13,9 +14,10 @@ const GLOBAL_IN_TRANSACTION =
 /** Runs any unit. Its first part is sent synchronously, so that units keep their order. */
 export async function runUnit(unit: CommandUnit, shards: Shards): Promise<Reply> {
   if (!spansShards(unit, shards)) {
+    // A script may use keys that it does not list, and the slot map may be outdated.
     const reply = await shards.run(unit, firstSlotOf(unit, shards));
-    if (!isCrossSlot(reply) || !mayRunAcross(unit, shards)) return reply;
-    shards.owners.learn(reply);
+    if (!isCrossing(reply)) return reply;
+    shards.owners.learn(reply.crossing);
   }
   return runAcrossShards(unit, shards);
 }
@@ -24,30 +26,37 @@ export async function runUnit(unit: CommandUnit, shards: Shards): Promise<Reply>
 export function spansShards(unit: CommandUnit, routing: Routing): boolean {
   if (unit.isTransaction && !routing.isSharded) return false;
   if (isGlobal(unit, routing)) return true;
-  if (!routing.isSharded || !mayRunAcross(unit, routing)) return false;
+  if (!routing.isSharded) return false;
   const keys = keysIn(unit, routing);
   if (keys.length < 2) return false;
-  const first = routing.owners.shardOf(routing.slotOf(keys[0]!));
-  return keys.some((key) => routing.owners.shardOf(routing.slotOf(key)) !== first);
+  const shardOf = (key: string): number => routing.owners.shardOf(routing.slotOf(key));
+  const first = shardOf(keys[0]!);
+  // Scripts get an empty string in place of a key that they will not need.
+  return keys.some((key) => key !== '' && shardOf(key) !== first);
 }
 
-/**
- * Whether `runAcrossShards` can run a unit that got CROSSSLOT. That reply may come from a split
- * that the caller does not know yet.
- */
-export function mayRunAcross(
-  { commands, isTransaction }: CommandUnit,
-  routing: Pick<Routing, 'traitsOf'>,
-): boolean {
-  return isTransaction || routing.traitsOf(commands[0]!).fansOut || isAtomicWrite(commands[0]!);
-}
-
-async function runAcrossShards(unit: CommandUnit, shards: Shards): Promise<Reply> {
+export async function runAcrossShards(unit: CommandUnit, shards: Shards): Promise<Reply> {
   const { commands, isTransaction } = unit;
-  if (!isGlobal(unit, shards)) return (isTransaction ? runTransaction : runManyKeys)(unit, shards);
-  if (isTransaction) return errorReply(GLOBAL_IN_TRANSACTION);
+  if (isTransaction) {
+    const writesAll = commands.some((args) => {
+      const { isGlobal, isWrite } = shards.traitsOf(args);
+      return isGlobal && isWrite(args) && !isSwap(args);
+    });
+    return writesAll ? errorReply(GLOBAL_IN_TRANSACTION) : runTransaction(unit, shards);
+  }
   const args = commands[0]!;
-  return runOnAllShards(args, shards.traitsOf(args).isWrite(args), shards);
+  const { fansOut, isGlobal, isWrite } = shards.traitsOf(args);
+  if (isSwap(args)) {
+    const reply = await shards.run(unit, 0);
+    return isCrossing(reply) ? coordinate(unit, shards) : reply;
+  }
+  if (isGlobal) return runOnAllShards(args, isWrite(args), shards);
+  return (fansOut || isAtomicWrite(args) ? runManyKeys : coordinate)(unit, shards);
+}
+
+/** The shards must swap their databases at the same moment. */
+function isSwap([name = '']: CommandArgs): boolean {
+  return /^swapdb$/i.test(name);
 }
 
 function isGlobal({ commands }: CommandUnit, routing: Routing): boolean {

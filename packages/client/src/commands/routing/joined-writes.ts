@@ -21,7 +21,7 @@ export class JoinedWrites {
   #pendingCount = 0;
 
   /** Runs a write that is not global. Its first part is sent synchronously. */
-  run(unit: CommandUnit, shards: Shards, beforeJoining: () => void): Promise<Reply> {
+  run(unit: CommandUnit, shards: Shards): Promise<Reply> {
     if (needsCoordinator(unit, shards)) return this.#lead(unit, shards);
     if (this.#pendingCount === 0) return runUnit(unit, shards);
     const slots = keysIn(unit, shards).map(shards.slotOf);
@@ -30,7 +30,6 @@ export class JoinedWrites {
     for (const slot of slots) {
       if (!this.#latest.get(slot)?.isPending) this.#latest.set(slot, followed);
     }
-    beforeJoining();
     return join(unit, shards);
   }
 

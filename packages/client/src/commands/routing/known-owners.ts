@@ -4,9 +4,7 @@
  * instance, which a late reply to an earlier command cannot change. See
  * docs/internals/transactions.md#while-slots-migrate.
  */
-import { errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
-
-const OWNED_SLOTS = /^CROSSSLOT [^:]*: shard (\d+) owns slots ([\d ,-]+)$/;
+import { type Crossing, SLOT_COUNT } from '@cashe/codec';
 
 export class KnownOwners {
   /** How often a slot's owner has been corrected. */
@@ -29,16 +27,11 @@ export class KnownOwners {
     this.changeCount++;
   }
 
-  /** Adopts the slots that a CROSSSLOT reply lists, and ignores any other reply. */
-  learn(reply: Reply): void {
-    const match = OWNED_SLOTS.exec(errorTextOf(reply) ?? '');
-    if (match === null) return;
-    const shard = Number(match[1]);
+  /** Adopts the slots that a shard has reported. */
+  learn({ bounds, shard }: Crossing): void {
+    if (shard < 0) return;
     const isOwned = new Uint8Array(SLOT_COUNT);
-    for (const range of match[2]!.split(',')) {
-      const [first = 0, last = first] = range.split('-').map(Number);
-      isOwned.fill(1, first, last + 1);
-    }
+    for (let at = 0; at < bounds.length; at += 2) isOwned.fill(1, bounds[at], bounds[at + 1]);
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
       if (isOwned[slot] === 1) this.set(slot, shard);
       else if (this.shardOf(slot) === shard) this.set(slot, -1 - shard);

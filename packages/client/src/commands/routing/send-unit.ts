@@ -9,11 +9,13 @@ import {
   decodeReply,
   ENTRY_BYTES_FLOOR,
   encodeCommandRequest,
+  errorTextOf,
   type Op,
   opFor,
   type Reply,
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
+import { CrossingReply, crossingOf } from './crossing.js';
 
 export interface ScriptSource {
   readonly digest: Bytes;
@@ -50,6 +52,7 @@ const ATTEMPTS_MAX = 10_000;
 
 /** The protobuf tag that starts an encoded CommandResult if it has a reply, so the command ran. */
 const REPLY_TAG = 0x0a;
+const MINUS = 0x2d;
 
 /** Returns the op to send next, or undefined if the encoded CommandResult has a reply. */
 export type ResendAfter = (result: Uint8Array) => Op | undefined;
@@ -82,8 +85,11 @@ export async function sendUnit(
   };
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const result = await submit(op, resendAfter);
-    if (resendAfter(result) === undefined)
-      return decodeReply(decodeCommandResult(result).replies[0]!);
+    if (resendAfter(result) !== undefined) continue;
+    const decoded = decodeCommandResult(result);
+    const reply = decodeReply(decoded.replies[0]!);
+    const crossing = crossingOf(decoded, unit);
+    return crossing === undefined ? reply : new CrossingReply(errorTextOf(reply) ?? '', crossing);
   }
   const message = 'the leader is too busy to run the command; try again later';
   throw new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
@@ -124,4 +130,12 @@ function inlined(
 
 export function hasReply(result: Uint8Array): boolean {
   return result[0] === REPLY_TAG;
+}
+
+/** Whether the encoded CommandResult says that the unit needs other shards. */
+export function hasCrossing(result: Uint8Array, unit: CommandUnit): boolean {
+  // Only an error can, so other results need not be decoded. Its length follows the tag.
+  const start = result.findIndex((byte, at) => at > 0 && byte < 0x80) + 1;
+  if (!hasReply(result) || result[start] !== MINUS) return false;
+  return crossingOf(decodeCommandResult(result), unit) !== undefined;
 }

@@ -19,7 +19,27 @@ const SHARD_CURSORS = 2 ** 32 + 1;
 const FINGERPRINTS = 2039;
 const CURSORS = SLOT_COUNT * FINGERPRINTS * SHARD_CURSORS;
 
+const COUNT_DEFAULT = 10;
+
+/** A page that ends one run goes on with the next, so that a small database takes one call. */
 export async function scanShards(args: CommandArgs, shards: Shards): Promise<Reply> {
+  const countAt = args.findLastIndex((arg, at) => at > 1 && at % 2 === 0 && /^count$/i.test(arg));
+  const count = countAt < 0 ? COUNT_DEFAULT : Number(args[countAt + 1]);
+  let found: readonly Reply[] = [];
+  for (let text = '', slot = -1; ; ) {
+    const reply = await scanRun(slot < 0 ? args : args.with(1, text), shards);
+    const [next, keys] = itemsOf(reply);
+    if (keys === undefined) return reply;
+    found = found.concat(itemsOf(keys));
+    text = String(next);
+    const nextSlot = Math.floor(Number(text) / SHARD_CURSORS / FINGERPRINTS);
+    const startsRun = nextSlot > slot && Number(text) % SHARD_CURSORS === 0;
+    if (text === '0' || !startsRun || found.length >= count) return [text, found];
+    slot = nextSlot;
+  }
+}
+
+async function scanRun(args: CommandArgs, shards: Shards): Promise<Reply> {
   const [name = '', text = '', ...options] = args;
   const cursor = /^\d+$/.test(text) ? Number(text) : CURSORS;
   // The cursor is malformed or out of range. Pass it to a shard, which validates it as Redis does.

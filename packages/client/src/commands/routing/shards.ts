@@ -87,10 +87,6 @@ export function itemsOf(reply: Reply): readonly Reply[] {
   return isArrayReply(reply) ? reply : [];
 }
 
-export function isCrossSlot(reply: Reply): boolean {
-  return errorTextOf(reply)?.startsWith('CROSSSLOT') === true;
-}
-
 /**
  * Converts the error of one shard in a multi-shard write to UNKNOWN_OUTCOME, because the write may
  * have taken effect on other shards.

@@ -2,14 +2,15 @@
 import {
   type Bytes,
   type CommandArgs,
+  type Crossing,
   errorTextOf,
   isArrayReply,
   type Reply,
   unitOf,
 } from '@cashe/codec';
+import { isCrossing } from './crossing.js';
 import type { KnownOwners } from './known-owners.js';
 import {
-  isCrossSlot,
   isUnknownOutcome,
   itemsOf,
   partlyApplied,
@@ -65,7 +66,7 @@ export async function runPerShard(
       failures.push(error);
       return;
     }
-    const smaller = isCrossSlot(reply) ? divided(items, reply, shards.owners) : [];
+    const smaller = isCrossing(reply) ? divided(items, reply.crossing, shards.owners) : [];
     if (smaller.length < 2) parts.push({ items, reply });
     else await Promise.all(smaller.map(run));
   };
@@ -88,11 +89,12 @@ function byShard(items: readonly Item[], owners: KnownOwners): Item[][] {
 }
 
 /**
- * Divides keys that got CROSSSLOT by the slots that the reply lists. They are halved instead if the
- * leader's release lists none, or if the caller does not know a key group that separates them.
+ * Divides keys of several shards by the slots that one of them has listed. They are halved instead
+ * if the leader's release lists none, or if the caller does not know a key group that separates
+ * them.
  */
-function divided(items: readonly Item[], reply: Reply, owners: KnownOwners): Item[][] {
-  owners.learn(reply);
+function divided(items: readonly Item[], crossing: Crossing, owners: KnownOwners): Item[][] {
+  owners.learn(crossing);
   const parts = byShard(items, owners);
   if (parts.length > 1) return parts;
   const keys = [...new Set([...items].sort((a, b) => a.slot - b.slot).map(({ key }) => key))];

@@ -68,6 +68,7 @@ export class Lanes {
     // The connection waits for a unit with a callback anyway, which may also change the database.
     if (unit.key === undefined || unit.isGlobal || unit.done !== undefined) return ALONE;
     if (unit.isScripting && !owner.port.scriptReach.areLocal(unit)) return ALONE;
+    if (unit.crosses) return ALONE;
     const lane = shardOfKey(unit.key, owner);
     if (unit.hasOneKey) return usesPatterns(unit.commands[0]!) ? ALONE : lane;
     // Scripts get an empty string in place of a key that they will not need.

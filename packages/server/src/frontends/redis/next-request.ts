@@ -99,7 +99,7 @@ export function usesPatterns(args: CommandArgs): boolean {
 }
 
 export function isSpread(unit: PendingUnit, { database, port }: PipelineOwner): boolean {
-  return unit.mayFanOut && spansShards(unit, port.shards.routing(database));
+  return unit.crosses || (unit.mayFanOut && spansShards(unit, port.shards.routing(database)));
 }
 
 function shardOf({ key }: PendingUnit, owner: PipelineOwner): number {

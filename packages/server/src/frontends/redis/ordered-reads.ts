@@ -2,12 +2,19 @@
  * Runs a pipeline's reads on all their shards at once, and keeps the replies that running them one
  * by one could have given. See docs/internals/transactions.md#pipelines.
  */
-import type { Routing } from '@cashe/client/commands';
-import { type Bytes, type CommandUnit, decodeReply, isArrayReply, unitOf } from '@cashe/codec';
+import { crossingOf, type Routing } from '@cashe/client/commands';
+import {
+  type Bytes,
+  type CommandResult,
+  type CommandUnit,
+  decodeReply,
+  isArrayReply,
+  unitOf,
+} from '@cashe/codec';
 import { listedKeys, unchangedCommand } from '@cashe/commands';
 
 /** Evaluates the units against one state of the key's shard, and returns their first replies. */
-type Query = (units: readonly CommandUnit[], key: Bytes) => Promise<readonly Bytes[]>;
+type Query = (units: readonly CommandUnit[], key: Bytes) => Promise<CommandResult>;
 
 /** The reads of one shard. */
 interface Part {
@@ -51,11 +58,15 @@ export class OrderedReads {
       sent: readonly CommandUnit[],
       skipped: number,
     ): Promise<void> => {
-      const replies = await query(sent, part.check[FIRST_KEY + skipped]!);
+      const result = await query(sent, part.check[FIRST_KEY + skipped]!);
+      const { replies } = result;
+      const crossing = replies.length === 1 ? crossingOf(result, sent[0]!) : undefined;
+      if (crossing !== undefined) owners.learn(crossing);
       const checked = replies.length > 0 ? decodeReply(replies[0]!) : null;
       part.unchangedEnd = 0;
-      if (!isArrayReply(checked)) return owners.learn(checked);
-      if (sent === part.units) part.replies = replies;
+      if (!isArrayReply(checked)) return;
+      // A read that needs other shards is left to the driver.
+      if (sent === part.units) part.replies = result.crossing ? replies.slice(0, -1) : replies;
       part.unchangedEnd = FIRST_KEY + skipped + Number(checked[0]);
       part.state = checked[1] as Bytes;
       this.#states.set(part.shard, part.state);
@@ -67,7 +78,8 @@ export class OrderedReads {
       await Promise.all(parts.map((part) => ask(part, part.units, 0)));
       let end = withLastRun(places, endOfUnchanged(places, 0));
       if (end < places.length && hasReply(places[end]!)) {
-        // The other replies hold at this instant if their keys have not changed since they were read.
+        // The other replies hold at this instant if their keys have not changed since they were
+        // read.
         await Promise.all(
           firstOfEachPart(places.slice(end)).map(({ keyStart, part }) => {
             const check = [unchangedCommand.name, part.state, ...part.check.slice(keyStart)];

@@ -29,6 +29,8 @@ export class PendingUnit implements CommandUnit {
   isReadOnly = true;
   /** The unit may have to run on several shards. */
   mayFanOut: boolean;
+  /** A shard has found that this unit, or an earlier call of its script, needs other shards. */
+  crosses = false;
   isGlobal = false;
   /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
@@ -70,12 +72,12 @@ export class PendingUnit implements CommandUnit {
   /** Adds a command whose arity has been checked. EVAL becomes EVALSHA. */
   add(command: Command, args: CommandArgs, cache: ScriptCache): void {
     if (isWrite(command, args)) this.isReadOnly = false;
-    if (command.fansOut || command.isGlobal || command.name === 'msetnx') this.mayFanOut = true;
+    const { find, first, last } = command.keys;
+    if (command.isGlobal || find !== undefined || first !== last) this.mayFanOut = true;
     if (command.isGlobal) this.isGlobal = true;
     // This node does not know the code of a function.
     if (command.group === 'pubsub' || command.name === 'fcall') this.mayPublish = true;
     if (this.key === undefined) {
-      const { find, first, last } = command.keys;
       this.hasOneKey = find === undefined && first > 0 && first === last && !this.isTransaction;
       if (find !== undefined) this.key = keysOf(command, args)[0];
       else if (first > 0) this.key = args[first];

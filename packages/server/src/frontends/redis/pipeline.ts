@@ -4,7 +4,7 @@
  * carries all the units that were waiting. A unit stays in the queue until its reply is written.
  * See docs/internals/transactions.md#pipelines.
  */
-import { mayRunAcross } from '@cashe/client/commands';
+import { crossingOf } from '@cashe/client/commands';
 import { type Bytes, type CommandResult, pushed } from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
 import { AcrossLimit } from './across-limit.js';
@@ -143,13 +143,14 @@ export class Pipeline implements RequestListener {
     for (const request of wave) request.send();
   }
 
-  onResult(request: RequestSender, { replies, missingScripts }: CommandResult): void {
+  onResult(request: RequestSender, result: CommandResult): void {
+    const { replies, missingScripts } = result;
     const { to, units } = request;
     if (replies.length > units.length) {
       this.onFailure(request, malformedResult('too many replies'));
       return;
     }
-    const admitted = this.#admitted(request, this.#withoutCrossSlot(request, replies));
+    const admitted = this.#admitted(request, this.#withoutCrossing(request, result));
     if (admitted.length < units.length) {
       const next = units[admitted.length]!;
       next.wasSkipped = true;
@@ -188,19 +189,25 @@ export class Pipeline implements RequestListener {
     this.#end(request, errors, failure.code);
   }
 
-  /**
-   * A unit that got CROSSSLOT changed nothing. If it was the last to be evaluated, it can run
-   * across shards without breaking the order.
-   */
-  #withoutCrossSlot({ to, units }: Request, replies: readonly Bytes[]): readonly Bytes[] {
-    if (replies.length === 0) return replies;
-    const last = units[replies.length - 1]!;
-    if (!last.mayFanOut || to !== 'shard') return replies;
-    const { database, port } = this.#owner;
-    if (!replies.at(-1)!.startsWith('-CROSSSLOT')) return replies;
-    if (!mayRunAcross(last, port.shards.routing(database))) return replies;
+  /** A unit that needs other shards has changed nothing, and was the last to be evaluated. */
+  #withoutCrossing({ to, units }: Request, result: CommandResult): readonly Bytes[] {
+    const { replies } = result;
+    const last = units[replies.length - 1];
+    if (to !== 'shard' || last === undefined || !crossingOf(result, last)) return replies;
     last.needsDriver = true;
+    if (last.isScripting && !last.isTransaction) this.#markCalls(last.commands[0]![1]);
     return replies.slice(0, -1);
+  }
+
+  /**
+   * The waiting calls of a script that has needed other shards probably do too, and share spans.
+   */
+  #markCalls(script: Bytes | undefined): void {
+    for (const unit of this.#units) {
+      if (!unit.isScripting || unit.isGlobal || unit.commands[0]![1] !== script) continue;
+      unit.crosses = true;
+      unit.lane = undefined;
+    }
   }
 
   /**

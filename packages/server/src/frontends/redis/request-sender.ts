@@ -2,7 +2,7 @@
  * Sends one request of a connection: reads to the local replica if possible, and others
  * through the principal's proxy session. A unit that needs several ops is left to the driver.
  */
-import { awaitApplied, runUnit, type Shards } from '@cashe/client/commands';
+import { awaitApplied, runAcrossShards, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
   type Bytes,
@@ -137,7 +137,10 @@ export class RequestSender implements Caller, Request {
 
   async #drive(unit: PendingUnit): Promise<CommandResult> {
     const shards = this.#shardsFor(unit);
-    const reply = encodeReply(await runUnit(unit, shards), this.#owner.protocol);
+    const reply = encodeReply(
+      await (unit.crosses ? runAcrossShards : runUnit)(unit, shards),
+      this.#owner.protocol,
+    );
     // Invalidate the client's cache first. Shards report only what they have applied.
     if (this.#owner.tracking && !unit.isReadOnly && this.#port.isSharded)
       await awaitApplied(unit, shards);
@@ -164,17 +167,17 @@ export class RequestSender implements Caller, Request {
     return { replies, missingScripts: none };
   }
 
-  #read(units: readonly CommandUnit[], key: Bytes): Promise<readonly Bytes[]> {
+  #read(units: readonly CommandUnit[], key: Bytes): Promise<CommandResult> {
     const request = this.#requestOf(units);
     return new Promise((resolve) => {
-      this.#query(request, (local) => resolve(local?.replies ?? this.#forward(request, key)));
+      this.#query(request, (local) => resolve(local ?? this.#forward(request, key)));
     });
   }
 
-  async #forward(request: CommandRequest, key: Bytes): Promise<readonly Bytes[]> {
+  async #forward(request: CommandRequest, key: Bytes): Promise<CommandResult> {
     const routingKey = this.#port.shards.routingKeyOf(key, request.database);
     const op = opFor.query(routingKey, encodeCommandRequest(request));
-    return decodeCommandResult(resultOf(await this.#run(op))).replies;
+    return decodeCommandResult(resultOf(await this.#run(op)));
   }
 
   #shardsFor({ scripts }: PendingUnit): Shards {

@@ -98,7 +98,7 @@ const counters: readonly GroupSeries[] = [
   },
   {
     name: 'cashe_cross_slot_errors_total',
-    help: 'Commands and scripts that got CROSSSLOT on this node for lack of a key group',
+    help: 'Commands and scripts that this node handed back because they need other shards',
     read: ({ crossSlots }) => crossSlots,
   },
   {

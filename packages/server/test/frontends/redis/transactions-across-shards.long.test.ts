@@ -138,11 +138,11 @@ it.each([
   expect(received).toHaveLength(sets.length + 1 + count);
 });
 
-it('rejects a command that moves data between shards, and changes nothing', async () => {
+it('runs a command that moves data between shards in a transaction', async () => {
   const client = sharded.connect();
   await client.call('MSET', A, 1, B, 1);
-  expect(await exec(client, `INCR ${B}`, `RENAME ${A} ${B}`)).toMatch(/^-CROSSSLOT/);
-  expect(await client.call('MGET', A, B)).toEqual(['1', '1']);
+  expect(await exec(client, `INCR ${B}`, `RENAME ${B} ${A}`)).toEqual([2, '+OK']);
+  expect(await client.call('MGET', A, B)).toEqual(['2', null]);
 });
 
 it('checks permissions in every shard, and serves a client that may only read', async () => {

@@ -7,9 +7,11 @@ import {
   type BlockingPorts,
   exceedsWaitLimits,
   type PollResult,
+  Polls,
   type Purpose,
   pollResultOf,
   WAIT_LIMITS,
+  type WaitPart,
   type WaitPlan,
 } from '@cashe/client/commands';
 import {
@@ -145,21 +147,27 @@ class Call implements BlockingPorts<Bytes> {
   readonly #shared: Shared;
   readonly #request: BlockingRequest;
   readonly #plan: WaitPlan | undefined;
-  #id: Bytes;
-  /** The group of the latest poll. */
-  #group: number | undefined;
+  readonly #polls: Polls;
 
   constructor(shared: Shared, request: BlockingRequest) {
     this.#shared = shared;
     this.#request = request;
     this.#plan = waitPlanOf(request.args);
-    this.#id = shared.newId();
+    this.#polls = new Polls(
+      {
+        newId: shared.newId,
+        shardOf: (key) => this.#shardOf(key),
+        send: (part, failures, done) => this.#send(part, failures, done),
+        leave: (part) => this.#leave(part),
+      },
+      this.#plan?.keys ?? [],
+    );
     this.timeoutReply = encodeReply(NULL_ARRAY, request.protocol);
     this.command = new BlockedCommand(this, request.args, this.#plan);
   }
 
   leaderChanged(group: number): void {
-    if (group === this.#group) this.command.leaderChanged();
+    if (this.#polls.isOn(group)) this.command.leaderChanged();
   }
 
   nowMs(): number {
@@ -194,7 +202,9 @@ class Call implements BlockingPorts<Bytes> {
       };
       this.#request.execute(sent, onReply, mayPop);
     };
-    send(mayName || purpose === 'reserved' ? unitOf(asWoken(this.#id, unit.commands[0]!)) : unit);
+    send(
+      mayName || purpose === 'reserved' ? unitOf(asWoken(this.#polls.id, unit.commands[0]!)) : unit,
+    );
   }
 
   admit(): Bytes | undefined {
@@ -210,13 +220,17 @@ class Call implements BlockingPorts<Bytes> {
   }
 
   poll(failures: number, done: (result: PollResult) => void): void {
+    this.#polls.poll(failures, done);
+  }
+
+  #send(part: WaitPart, failures: number, done: (result: PollResult) => void): void {
     const { calls } = this.#shared;
     // During a split, either of two groups may own the key.
-    if (this.#group === undefined || failures > 0) {
-      const groups = calls.groupsWith(this.#slot());
-      this.#group = groups[failures % groups.length] ?? 0;
+    if (part.group === undefined || failures > 0) {
+      const groups = calls.groupsWith(this.#slotOf(part.keys[0]!));
+      part.group = groups[failures % groups.length] ?? 0;
     }
-    calls.read(this.#batchOf(this.#plan!.keys, this.#group), this.#request.origin, (response) => {
+    calls.read(this.#batchOf(part, part.keys, part.group), this.#request.origin, (response) => {
       const result = pollResultOf(response);
       if (typeof result === 'string') {
         done(result);
@@ -231,15 +245,19 @@ class Call implements BlockingPorts<Bytes> {
   }
 
   renewId(): void {
-    this.#id = this.#shared.newId();
+    this.#polls.renew();
   }
 
   leave(): void {
-    const { calls, quotas, waiting } = this.#shared;
-    const { origin } = this.#request;
-    if (waiting.delete(this)) quotas.give(origin, this.#weight);
-    const group = this.#group ?? calls.groupsWith(this.#slot())[0] ?? 0;
-    calls.read(this.#batchOf([], group), origin, () => undefined);
+    const { quotas, waiting } = this.#shared;
+    if (waiting.delete(this)) quotas.give(this.#request.origin, this.#weight);
+    this.#polls.leave();
+  }
+
+  #leave(part: WaitPart): void {
+    const { calls } = this.#shared;
+    const group = part.group ?? calls.groupsWith(this.#slotOf(part.keys[0]!))[0] ?? 0;
+    calls.read(this.#batchOf(part, [], group), this.#request.origin, () => undefined);
   }
 
   done(reply: Bytes): void {
@@ -250,15 +268,22 @@ class Call implements BlockingPorts<Bytes> {
     return Math.ceil(this.#request.args.reduce((sum, arg) => sum + arg.length, 0) / BYTES_PER_CALL);
   }
 
-  #batchOf(keys: readonly Bytes[], group: number): ReadBatch {
+  #batchOf(part: WaitPart, keys: readonly Bytes[], group: number): ReadBatch {
     const { database } = this.#request;
-    const wait: CommandWait = { ...this.#plan!, id: this.#id, database, keys, waitMs: WAIT_MS };
-    return waitBatch(wait, this.#shared.routingKeys.ofSlot(this.#slot()), group, 0);
+    const wait: CommandWait = { ...this.#plan!, id: part.id, database, keys, waitMs: WAIT_MS };
+    return waitBatch(wait, this.#shared.routingKeys.ofSlot(this.#slotOf(part.keys[0]!)), group, 0);
   }
 
-  #slot(): number {
+  /** The owner of a slot in migration is unknown, so it counts as a shard of its own, below 0. */
+  #shardOf(key: Bytes): number {
+    const slot = this.#slotOf(key);
+    const groups = this.#shared.calls.groupsWith(slot);
+    return groups.length > 1 ? -1 - slot : (groups[0] ?? 0);
+  }
+
+  #slotOf(key: Bytes): number {
     const groups = this.#shared.calls.hello()?.keyGroups ?? noKeyGroups;
-    return groups.slotOf(this.#plan!.keys[0]!, this.#request.database);
+    return groups.slotOf(key, this.#request.database);
   }
 
   #error(text: string): Bytes {

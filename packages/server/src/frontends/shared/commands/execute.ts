@@ -63,8 +63,13 @@ export class CommandExecutor {
     const error = errorTextOf(reply);
     if (error === undefined) return { reply, isWrite };
     const routing = this.#shards.routing(input.database);
+    const { fansOut, isGlobal } = routing.traitsOf(input.args);
     const wasSplit =
-      isWrite && !unit.isTransaction && routing.isSharded && spansShards(unit, routing);
+      isWrite &&
+      !unit.isTransaction &&
+      (fansOut || isGlobal) &&
+      routing.isSharded &&
+      spansShards(unit, routing);
     const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
     throw new CallError({
       code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code,

@@ -1,0 +1,254 @@
+/**
+ * The keys of all shards, as far as a span has fetched them. What is missing is requested, and
+ * counts as absent until the next pass. See docs/internals/transactions.md#gathered-spans.
+ */
+import {
+  type Bytes,
+  type CollectionType,
+  databaseOfStored,
+  decodeLibraries,
+  type KeyPage,
+  type KeyView,
+  keyOfStored,
+  type LibraryTable,
+  type OrderedMap,
+  type Reply,
+  SLOT_COUNT,
+  type StoredValue,
+  textOfBinary,
+  valueTypes,
+} from '@cashe/codec';
+import { ANY_SLOT, type SlotOwners } from '../division.js';
+import { bytesOf, countOf, listOf, malformed } from '../message-fields.js';
+import { EditedElements } from './edited-elements.js';
+import { END_BYTES, NOT_OWNED } from './fetch-items.js';
+import { type ElementSource, FetchedElements } from './fetched-elements.js';
+import { FetchedScans } from './fetched-scans.js';
+import { FetchedString } from './fetched-string.js';
+import type { Fetches } from './fetches.js';
+
+/** What one unit has used. */
+export class Footprint {
+  readonly groups: Set<number> = new Set();
+  readonly slots: Set<number> = new Set();
+  /** Its first keys, for the advice in an error. */
+  readonly keys: Set<Bytes> = new Set();
+  /** It needs a shard that is down, or a slot that no shard serves at the moment. */
+  isBlocked = false;
+}
+
+interface FetchedKey {
+  readonly group: number;
+  readonly value: Omit<StoredValue, 'expireAtMs' | 'value'> | undefined;
+  /** As of the shard's freeze; 0 if the key does not expire. */
+  readonly ttlMs: number;
+}
+
+export interface ViewPorts {
+  readonly fetches: Fetches;
+  readonly owners: SlotOwners;
+  /** The coordinator's own view, for its time and for the rules that all shards share. */
+  readonly local: KeyView;
+  readonly bytesMax: number;
+  /** The newest table that the coordinator has fetched. It is kept between spans. */
+  readonly cache: { libraries: LibraryTable };
+  isUnreachable(group: number): boolean;
+}
+
+/** Wall clocks that differ by more are not trusted to lengthen a TTL. */
+const LAG_MS_MAX = 250;
+const ADVISED_KEYS_MAX = 128;
+
+export class FetchedView implements KeyView {
+  readonly nowMs: number;
+  readonly metUnloggedExpiry = false;
+  // Each shard checks its own memory when it prepares.
+  readonly chargeMax: number = Number.POSITIVE_INFINITY;
+  readonly bytesLeft: number = Number.POSITIVE_INFINITY;
+  readonly entriesLeft: number = Number.POSITIVE_INFINITY;
+  readonly evictsOnlyTtls = false;
+  readonly reserveBytes = 0;
+  readonly reserveEntries = 0;
+  readonly isFlushing = false;
+  /** The Unix time of the pass: that of the shard which was frozen last. */
+  wallMs = 0;
+  footprint: Footprint = new Footprint();
+  readonly #ports: ViewPorts;
+  readonly #fetches: Fetches;
+  readonly #scans: FetchedScans;
+  readonly #keys = new Map<Bytes, FetchedKey>();
+  /** The keys that a shard has said are not its own, each after the shard's number. */
+  readonly #refused = new Set<string>();
+  readonly #watches = new Map<string, boolean>();
+  readonly #sizes = new Map<number, readonly number[]>();
+  /** The shards that together own all slots, once that is known. */
+  #allGroups: readonly number[] | undefined;
+  #librariesGroup: number | undefined;
+
+  constructor(ports: ViewPorts) {
+    this.#ports = ports;
+    this.#fetches = ports.fetches;
+    this.#scans = new FetchedScans(ports.fetches);
+    this.nowMs = ports.local.nowMs;
+  }
+
+  /**
+   * How far the shard's frozen time is behind `wallMs`. TTLs are shifted by this, so that a Unix
+   * expiry reads the same here and in the shard.
+   */
+  lagOf(group: number): number {
+    return Math.min(this.wallMs - (this.#fetches.frozen.get(group)?.wallMs ?? 0), LAG_MS_MAX);
+  }
+
+  /** Returns the shard that has served the key, or undefined if none has yet. */
+  groupOf(key: Bytes): number | undefined {
+    return this.#find(key)?.group;
+  }
+
+  lookup(key: Bytes): StoredValue | undefined {
+    const { group = 0, ttlMs = 0, value } = this.#find(key) ?? {};
+    if (value === undefined) return undefined;
+    const expireAtMs = ttlMs === 0 ? 0 : this.nowMs + Math.max(1, ttlMs - this.lagOf(group));
+    return {
+      ...value,
+      expireAtMs,
+      get value(): Bytes {
+        return value.parts?.slice(0, value.dataBytes) ?? '';
+      },
+    };
+  }
+
+  isUnchanged(key: Bytes, stamp: Bytes): boolean {
+    this.#find(key);
+    const group = this.#keys.get(key)?.group ?? this.#routeOf(key);
+    const name = `${group} ${stamp} ${key}`;
+    const known = this.#watches.get(name);
+    if (known === undefined && this.#use(group)) {
+      this.#fetches.want(group, ['watch', key, stamp], 0, (result) => {
+        this.#watches.set(name, result === 1);
+      });
+    }
+    return known ?? true;
+  }
+
+  size(database: number): number {
+    let size = 0;
+    for (const group of this.#useAll()) size += this.#sizes.get(group)?.[database] ?? 0;
+    return size;
+  }
+
+  scan(database: number, cursor: number, count: number, prefix: Bytes = ''): KeyPage {
+    const shards = { groups: this.#useAll(), size: this.size(database) };
+    return this.#scans.scan(shards, database, cursor, count, prefix);
+  }
+
+  /** Every shard has the table, so any that the span needs anyway will do. */
+  get libraries(): LibraryTable {
+    const { cache, owners } = this.#ports;
+    const [used = owners.groupOf(0)] = [...this.footprint.groups].filter((one) => one !== 0);
+    const group = this.#librariesGroup ?? used;
+    if (this.#use(group) && this.#librariesGroup === undefined) {
+      const known = cache.libraries;
+      this.#fetches.want(group, ['libraries', known.version], 0, (result) => {
+        cache.libraries = result === null ? known : decodeLibraries(bytesOf(result));
+        this.#librariesGroup = group;
+      });
+    }
+    return cache.libraries;
+  }
+
+  emptyMap(type: CollectionType, isCompact: boolean): OrderedMap {
+    return this.#ports.local.emptyMap(type, isCompact);
+  }
+
+  chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number {
+    return this.#ports.local.chargeOf(key, dataBytes, hasTtl);
+  }
+
+  /** Returns false if the shard is not available. */
+  #use(group: number): boolean {
+    const { failed, frozen } = this.#fetches;
+    const isDown = !frozen.has(group) && (failed.has(group) || this.#ports.isUnreachable(group));
+    if (isDown) this.footprint.isBlocked = true;
+    else this.footprint.groups.add(group);
+    return !isDown;
+  }
+
+  #routeOf(key: Bytes): number {
+    const { groupOf, slotOf } = this.#ports.owners;
+    return groupOf(slotOf(keyOfStored(key), databaseOfStored(key)));
+  }
+
+  #find(key: Bytes): FetchedKey | undefined {
+    if (this.footprint.keys.size < ADVISED_KEYS_MAX) this.footprint.keys.add(key);
+    const known = this.#keys.get(key);
+    const group = known?.group ?? this.#routeOf(key);
+    if (!this.#use(group)) return undefined;
+    if (known !== undefined) return known;
+    if (this.#refused.has(`${group} ${key}`)) this.footprint.isBlocked = true;
+    else this.#fetches.want(group, ['key', key], 0, (result) => this.#add(group, key, result));
+    return undefined;
+  }
+
+  #add(group: number, key: Bytes, result: Reply): void {
+    if (result === NOT_OWNED) this.#refused.add(`${group} ${key}`);
+    else if (result === null) this.#keys.set(key, { group, value: undefined, ttlMs: 0 });
+    else this.#keys.set(key, this.#decode(group, key, result));
+  }
+
+  #decode(group: number, key: Bytes, result: Reply): FetchedKey {
+    const [numbers, names, content, ...runs] = listOf(result);
+    const [number = 0, ttlMs = 0, dataBytes = 0, revision = 0, flag] = listOf(numbers).map(countOf);
+    const type = valueTypes[number];
+    if (type === undefined) throw malformed();
+    const tags = listOf(names).map((name) => textOfBinary(bytesOf(name)) ?? '');
+    const common = {
+      type,
+      dataBytes,
+      hasExpiredFields: flag === 1,
+      metadata: () => ({ revision, tags }),
+    };
+    const fetches = this.#fetches;
+    const { bytesMax } = this.#ports;
+    const source: ElementSource = {
+      key,
+      get aheadBytesMax(): number {
+        return Math.max(END_BYTES, (bytesMax - fetches.bytes) / 4);
+      },
+      want: (item, bytes, done) => {
+        if (this.#use(group)) fetches.want(group, item, bytes, done);
+      },
+    };
+    if (type === 'string') {
+      const parts = content === null ? new FetchedString(dataBytes, source) : bytesOf(content);
+      return { group, ttlMs, value: { ...common, parts, elements: undefined } };
+    }
+    const base = new FetchedElements(countOf(content), dataBytes, source);
+    for (const run of runs) base.add(run);
+    const elements = new EditedElements(base, this.emptyMap(type, false));
+    return { group, ttlMs, value: { ...common, elements } };
+  }
+
+  /** Returns all shards, or none until they are frozen and known to own every slot. */
+  #useAll(): readonly number[] {
+    this.footprint.slots.add(ANY_SLOT);
+    if (this.#allGroups !== undefined) {
+      return this.#allGroups.every((group) => this.#use(group)) ? this.#allGroups : [];
+    }
+    const { groupOf } = this.#ports.owners;
+    const routes = Array.from({ length: SLOT_COUNT }, (_, slot) => groupOf(slot));
+    const groups = [...new Set(routes)];
+    const lacking = groups.filter((group) => !this.#use(group) || !this.#sizes.has(group));
+    for (const group of this.footprint.isBlocked ? [] : lacking) {
+      this.#fetches.want(group, ['sizes'], 0, (result) => {
+        this.#sizes.set(group, listOf(result).map(countOf));
+      });
+    }
+    if (lacking.length > 0) return [];
+    const { frozen } = this.#fetches;
+    if (routes.every((group, slot) => frozen.get(group)?.slots[slot] === group)) {
+      this.#allGroups = groups;
+    } else this.footprint.isBlocked = true;
+    return this.#allGroups ?? [];
+  }
+}

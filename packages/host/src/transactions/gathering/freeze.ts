@@ -1,0 +1,148 @@
+/**
+ * Keeps a shard unchanged while the coordinator fetches from it. Its leader drains its log, fixes
+ * its time and proposes nothing. Nothing is logged, so a freeze ends with its leader, or when the
+ * coordinator falls silent. See docs/internals/transactions.md#gathered-spans.
+ */
+import { compareSpans, packSlots, type Reply, type SpanId } from '@cashe/codec';
+import type { ReplicaContext } from '../../context/replica-context.js';
+import { clockEntry } from '../../writes/writes.js';
+import { decoded, type FetchCall } from '../messages.js';
+import { isIdle, type Respond, type SpanLog, type SpanReplica } from '../span-role.js';
+import { serveItems } from './fetch-items.js';
+
+/** A freeze ends after this long without a call. */
+export const FREEZE_MS = 1_000;
+
+export interface FrozenState {
+  /** The applied index, which identifies the state. */
+  readonly index: number;
+  readonly clusterTimeMs: number;
+  readonly wallMs: number;
+}
+
+interface Current {
+  readonly id: SpanId;
+  untilMs: number;
+  /** The first call, until the log is drained. */
+  waiting:
+    | { readonly call: FetchCall; readonly deadlineMs: number; readonly respond: Respond }
+    | undefined;
+  state: FrozenState | undefined;
+}
+
+export class Freeze {
+  readonly #replica: SpanReplica;
+  readonly #context: Pick<ReplicaContext, 'commands' | 'pauses' | 'wake'>;
+  readonly #log: SpanLog;
+  #current: Current | undefined;
+  /** No span up to this one may begin a freeze, because its fetches could meet two states. */
+  #latest: SpanId = { term: 0, number: 0 };
+
+  constructor(
+    replica: SpanReplica,
+    context: Pick<ReplicaContext, 'commands' | 'pauses' | 'wake'>,
+    log: SpanLog,
+  ) {
+    this.#replica = replica;
+    this.#context = context;
+    this.#log = log;
+  }
+
+  /**
+   * A long write whose turn has come, or a larger budget, goes before a freeze that has not begun.
+   */
+  get holdsLog(): boolean {
+    const current = this.#current;
+    if (current === undefined) return false;
+    return (
+      current.state !== undefined || !(this.#replica.longWrites.hasTurn || this.#log.isBraked())
+    );
+  }
+
+  /** Undefined unless the shard has been frozen for the span, and is unchanged since. */
+  stateFor(id: SpanId): FrozenState | undefined {
+    const current = this.#current;
+    if (current?.state === undefined || compareSpans(id, current.id) !== 0) return undefined;
+    const isIntact = current.state.index === this.#replica.store.appliedIndex;
+    return isIntact && isIdle(this.#replica, this.#log) ? current.state : undefined;
+  }
+
+  receive(call: FetchCall, deadlineMs: number, respond: Respond): void {
+    const { id } = call;
+    const untilMs = this.#context.pauses.unpausedClockMs() + FREEZE_MS;
+    const state = this.stateFor(id);
+    if (state !== undefined) {
+      this.#current!.untilMs = untilMs;
+      respond(this.#serve(call, state));
+    } else if (call.items.length > 0 && compareSpans(id, this.#latest) > 0) {
+      this.end(id);
+      this.#current = { id, untilMs, waiting: { call, deadlineMs, respond }, state: undefined };
+      this.#context.wake();
+    } else {
+      respond(undefined);
+    }
+  }
+
+  /** Called in each turn of a settled leader whose shard is not held. */
+  step(): void {
+    const current = this.#current;
+    if (current?.waiting === undefined || !this.holdsLog) return;
+    if (!isIdle(this.#replica, this.#log)) return;
+    const { clusterClock, commands, store } = this.#replica;
+    if (clusterClock.isProvisional) {
+      // It is not known which keys have expired until the entry that restarts TTLs is applied.
+      this.#log.append(clockEntry(this.#log.stamp(0)));
+      return;
+    }
+    const clusterTimeMs = Math.max(
+      clusterClock.stamp(commands.nowMs()),
+      store.stats().clusterTimeMs,
+    );
+    const wallMs = clusterTimeMs + commands.wallOffsetMs();
+    const { call, respond } = current.waiting;
+    current.waiting = undefined;
+    current.state = { index: store.appliedIndex, clusterTimeMs, wallMs };
+    current.untilMs = this.#context.pauses.unpausedClockMs() + FREEZE_MS;
+    respond(this.#serve(call, current.state));
+  }
+
+  /** Ends a freeze whose coordinator has fallen silent. */
+  expire(): void {
+    const current = this.#current;
+    if (current === undefined) return;
+    const { pauses } = this.#context;
+    const isLate = current.waiting
+      ? pauses.deadlineClockMs() >= current.waiting.deadlineMs
+      : pauses.unpausedClockMs() >= current.untilMs;
+    if (isLate) this.end();
+  }
+
+  /**
+   * Ends the freeze of this span or of an earlier one, or else any. Returns whether there was one.
+   */
+  end(id?: SpanId): boolean {
+    const current = this.#current;
+    if (id !== undefined && compareSpans(id, this.#latest) < 0) return false;
+    this.#latest = id ?? this.#latest;
+    if (current === undefined) return false;
+    this.#current = undefined;
+    current.waiting?.respond(undefined);
+    this.#context.wake();
+    return true;
+  }
+
+  #serve({ items, timeMs }: FetchCall, state: FrozenState): Reply | undefined {
+    const { commands, store } = this.#replica;
+    const results = decoded(items, () =>
+      serveItems(items, {
+        view: store.keyView(state.clusterTimeMs, this.#log.hints),
+        clockLeadMs: state.clusterTimeMs - timeMs,
+        scripts: this.#context.commands.scripts,
+        ownsKey: (key, database) => commands.ownsKey(key, database),
+        isUnchanged: (key, stamp) => commands.watches.isUnchanged(key, stamp),
+      }),
+    );
+    const numbers = [state.index, state.clusterTimeMs, state.wallMs];
+    return results && [numbers, packSlots(store.slots.state.map), results];
+  }
+}

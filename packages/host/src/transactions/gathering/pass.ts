@@ -1,0 +1,251 @@
+/**
+ * One evaluation of a span's units, in order, against what has been fetched. A unit that misses
+ * something runs on, as do those after it, so that one round trip can fetch what all of them lack.
+ */
+import {
+  type Bytes,
+  type CommandRequest,
+  type CommandUnit,
+  databaseOfStored,
+  EffectKind,
+  type EffectList,
+  encodeReply,
+  errorReply,
+  hashTag,
+  keyOfStored,
+  type Origin,
+} from '@cashe/codec';
+import {
+  type Authorizer,
+  type Evaluator,
+  groupAdvice,
+  LimitError,
+  NeedsLongRun,
+  type Publication,
+  STEPS_MAX,
+  type WorkLimit,
+} from '@cashe/commands';
+import { BatchBudget } from '../../commands/work-budget.js';
+import type { LongRun } from '../../pauses/long-runs.js';
+import type { SpanReplica } from '../span-role.js';
+import { EffectRoutes } from './effect-routes.js';
+import { FETCH_BYTES_TARGET } from './fetch-items.js';
+import { type FetchedView, Footprint } from './fetched-view.js';
+import type { Fetches } from './fetches.js';
+import { StagedPlan } from './staged-plan.js';
+
+/** One client request. Its units take effect in order, up to the first that gets no plan. */
+export interface Source {
+  readonly request: CommandRequest;
+  readonly origin: Origin;
+  readonly authorizer: Authorizer | undefined;
+  /** The sources that have yet to be loaded. */
+  scripts: readonly Bytes[];
+  missingScripts: readonly Bytes[];
+  readonly plans: StagedPlan[];
+}
+
+export interface Unit {
+  readonly source: Source;
+  readonly unit: CommandUnit;
+  /** Every pass draws the same numbers. Otherwise SPOP would miss other elements each time. */
+  readonly randoms: number[];
+}
+
+interface Finished extends Unit {
+  readonly reply: Bytes;
+  readonly effects: EffectList;
+  readonly publications: readonly Publication[];
+  readonly footprint: Footprint;
+  readonly mayUseReserve: boolean;
+}
+
+interface PassPorts {
+  readonly replica: SpanReplica;
+  readonly view: FetchedView;
+  readonly fetches: Fetches;
+  random(): number;
+}
+
+const COVERS_ALL = 'CROSSSLOT the command covers all shards, so it cannot be atomic';
+
+export class Pass {
+  /** The units before the first that has missed something or needs a long run. */
+  readonly finished: Finished[] = [];
+  /** That unit, if there is one. */
+  unfinished: (Unit & { readonly footprint: Footprint }) | undefined;
+  needsLongRun = false;
+  readonly #ports: PassPorts;
+  readonly #evaluator: Evaluator;
+  readonly #routes: EffectRoutes;
+  readonly #lookups = { hits: 0, misses: 0 };
+  #current: Unit | undefined;
+  #drawn = 0;
+
+  constructor(ports: PassPorts) {
+    const { fetches, replica, view } = ports;
+    const wallTimes = Array.from(fetches.frozen.values(), ({ wallMs }) => wallMs);
+    view.wallMs =
+      wallTimes.length > 0 ? Math.max(...wallTimes) : view.nowMs + replica.commands.wallOffsetMs();
+    this.#ports = ports;
+    this.#routes = new EffectRoutes(view);
+    this.#evaluator = replica.commands.gatheringEvaluator({
+      view,
+      wallOffsetMs: view.wallMs - view.nowMs,
+      ownsSlot: (slot) => view.footprint.slots.add(slot).size > 0,
+      watches: {
+        register: () => 'stale',
+        isUnchanged: (key, stamp) => view.isUnchanged(key, stamp),
+      },
+      random: () => (this.#current!.randoms[this.#drawn++] ??= ports.random()),
+      looked: (found) => void (found ? this.#lookups.hits++ : this.#lookups.misses++),
+      gathering: {
+        copied: (effect, value, charge) => {
+          const bytesMax = replica.commands.unitBytesMax;
+          if (this.#routes.copied(effect, value, charge, bytesMax)) return;
+          const { key, argument } = effect.strings;
+          throw new LimitError(movesTooMuch(replica, [key, argument]));
+        },
+      },
+    });
+  }
+
+  run(units: readonly Unit[], run: LongRun | undefined): void {
+    const { commands, limits } = this.#ports.replica;
+    const shared = new BatchBudget(this.#evaluator, commands, limits.roundBytesMax, Infinity);
+    const stopped = new Set<Source>();
+    for (const unit of units) {
+      const bytes = limits.roundBytesMax - shared.bytesLeft + this.#routes.copiedBytes;
+      const hasBegun = this.finished.length > 0 || this.unfinished !== undefined;
+      if (this.needsLongRun || (hasBegun && (bytes > FETCH_BYTES_TARGET || shared.isOverdue())))
+        break;
+      if (!stopped.has(unit.source) && !this.#evaluate(unit, shared, run)) stopped.add(unit.source);
+    }
+  }
+
+  /** Gives each finished unit its plan, and returns the size of their parts. */
+  stage(): number {
+    const { fetches, replica, view } = this.#ports;
+    const { groups } = replica.store.slots.keys;
+    const { format } = this.#evaluator;
+    let bytes = 0;
+    for (const { source, unit, reply, effects, publications, footprint, mayUseReserve } of this
+      .finished) {
+      const written = new Set<number>();
+      for (const key of writtenKeys(effects)) {
+        written.add(groups.slotOf(keyOfStored(key), databaseOfStored(key)));
+      }
+      const plan = new StagedPlan(source.request, reply, { used: footprint.slots, written });
+      const parts = this.#routes.divide(effects);
+      // The shards that were only read take part too, because their freeze may have been lost.
+      for (const group of publications.length > 0
+        ? [0, ...footprint.groups]
+        : [...footprint.groups]) {
+        if (plan.parts.has(group)) continue;
+        const frozenMs = fetches.frozen.get(group)?.clusterTimeMs ?? view.nowMs;
+        const shifts = { ttlShiftMs: view.lagOf(group), clockShiftMs: view.nowMs - frozenMs };
+        const rules = { ...shifts, format, mayUseReserve };
+        bytes += plan.addPart(group, parts.get(group) ?? [], rules);
+      }
+      plan.publishLater(publications);
+      source.plans.push(plan);
+      replica.commands.evaluated({ ...source.request, units: [unit] }, 1);
+    }
+    replica.lookups.hits += this.#lookups.hits;
+    replica.lookups.misses += this.#lookups.misses;
+    return bytes;
+  }
+
+  /** Returns false if the later units of its request must not run. */
+  #evaluate(current: Unit, shared: BatchBudget, run: LongRun | undefined): boolean {
+    const { fetches, replica, view } = this.#ports;
+    const { source, unit } = current;
+    const evaluator = this.#evaluator;
+    const { misses } = fetches;
+    const isCertain = this.unfinished === undefined;
+    const footprint = new Footprint();
+    const hasMissed = (): boolean => fetches.misses > misses || footprint.isBlocked;
+    const limit = replica.commands.workLimit(source.origin, isCertain ? run : undefined);
+    const guarded = untilMissed(limit, () => !isCertain || hasMissed());
+    const budget = new BatchBudget(
+      evaluator,
+      replica.commands,
+      shared.bytesLeft,
+      Infinity,
+      guarded,
+    );
+    const savepoint = evaluator.savepoint();
+    this.#current = current;
+    this.#drawn = 0;
+    view.footprint = footprint;
+    const request = { ...source.request, units: [unit], scripts: source.scripts };
+    const caller = { authorizer: source.authorizer, isReadOnly: false };
+    const evaluated = evaluator.evaluate(request, caller, budget, true);
+    let [reply] = evaluated.replies;
+    let [effects = []] = evaluated.changes;
+    source.scripts = [];
+    source.missingScripts = evaluated.missingScripts;
+    if (effects.some(({ kind }) => kind === EffectKind.FLUSH || kind === EffectKind.LIBRARIES)) {
+      evaluator.rollBack(savepoint);
+      [reply, effects] = [encodeReply(errorReply(COVERS_ALL), request.protocol), []];
+    }
+    // A write that has read nothing needs its shard too.
+    for (const key of writtenKeys(effects)) view.groupOf(key);
+    if (footprint.isBlocked) {
+      evaluator.rollBack(savepoint);
+      return false;
+    }
+    shared.bytesLeft -= evaluated.bytes;
+    this.needsLongRun = evaluated.needsLongRun && isCertain && !hasMissed();
+    if (hasMissed() || this.needsLongRun) this.unfinished ??= { ...current, footprint };
+    if (reply === undefined) return false;
+    if (this.unfinished === undefined) {
+      const publications = evaluator.publications.slice(savepoint.publicationCount);
+      const { mayUseReserve } = evaluator;
+      this.finished.push({ ...current, reply, effects, publications, footprint, mayUseReserve });
+    }
+    return true;
+  }
+}
+
+function writtenKeys(effects: EffectList): Set<Bytes> {
+  const keys = new Set<Bytes>();
+  for (const { kind, strings } of effects) {
+    keys.add(kind === EffectKind.COPY ? strings.argument : strings.key);
+  }
+  return keys;
+}
+
+/**
+ * A unit that has missed something may loop for ever on what it has assumed. So it goes on only for
+ * the short budget, or for as long again as it has run.
+ */
+function untilMissed(limit: WorkLimit, hasMissed: () => boolean): WorkLimit {
+  let certainSteps = 0;
+  return {
+    beginRequest: (request) => hasMissed() || (limit.beginRequest?.(request) ?? true),
+    beforeStall: () => limit.beforeStall?.(),
+    finished: () => limit.finished?.(),
+    check: (unit, steps, pendingSteps) => {
+      if (!hasMissed()) {
+        certainSteps = steps;
+        limit.check(unit, steps, pendingSteps);
+      } else if (steps > Math.max(STEPS_MAX, 2 * certainSteps)) throw new NeedsLongRun();
+    },
+  };
+}
+
+export function movesTooMuch(replica: SpanReplica, keys: Iterable<Bytes>): Bytes {
+  const limit = `${replica.commands.unitBytesMax} bytes (cache.max_reply_bytes)`;
+  return failure(`must move more than ${limit} between shards`, replica, keys);
+}
+
+/** `keys` are in their stored form. */
+export function failure(cause: string, { store }: SpanReplica, keys: Iterable<Bytes>): Bytes {
+  const used = Array.from(keys, (key) => {
+    return { tag: hashTag(keyOfStored(key)), database: databaseOfStored(key) };
+  });
+  const advice =
+    used.length < 2 ? 'work incrementally' : groupAdvice(used, store.slots.keys.groups);
+  return `ERR the command ${cause}, so nothing has changed: ${advice}`;
+}

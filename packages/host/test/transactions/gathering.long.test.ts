@@ -1,0 +1,246 @@
+// Commands on the keys of two shards. Three different nodes lead the meta group and the shards.
+import { COORDINATOR_KEY, decodeCommandResult, groupOfKey, opFor, unitOf } from '@cashe/codec';
+import { describe, expect, it, jest } from '@jest/globals';
+import { execute, multi, query, repliesOf } from '../support/command-client.js';
+import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
+import { HostClient } from '../support/host-client.js';
+import { admin } from '../support/splits.js';
+
+const MOVE = `LMOVE ${IN_1} ${IN_2} LEFT RIGHT`;
+const coordinated = (unit) => ({ ...execute(unit), key: COORDINATOR_KEY });
+
+async function start(options = {}) {
+  const { sim, one, two } = await grouped({ hasLargeBlocks: true, ...options });
+  for (const [group, node] of sim.nodes.entries()) {
+    await admin(sim, node, { kind: 'transferLeadership', group, nodeId: node.nodeId });
+    await sim.time.until(() => replicaOf(node, group).isSettled, 5_000, 'the transfer');
+  }
+  const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
+  await client.open(sim.nodes[0]);
+  const groupOf = (op) => groupOfKey(op.key, 3);
+  const clientOf = (op) => (groupOf(op) === 1 ? one : two);
+  const until = (done) => sim.time.until(done, 20_000, String(done));
+  const writeOp = async (op) => clientOf(op).write(await leaderOf(sim, groupOf(op)), [op]);
+  const send = (...units) => {
+    const sent = { response: undefined };
+    client.send(sim.nodes[0], units.map(coordinated), (response) => {
+      sent.response = response;
+    });
+    return sent;
+  };
+  /** Keeps the coordinator from going on with what it has fetched, until the result is called. */
+  const stallOnceFrozen = async (group) => {
+    await until(() => replicaOf(sim.nodes[group], group).spans.holdsLog);
+    const stalled = jest.spyOn(replicaOf(sim.nodes[0], 0).spans, 'step').mockReturnValue();
+    await sim.time.run(20);
+    return () => stalled.mockRestore();
+  };
+  return {
+    ...{ sim, client, until, send, writeOp, stallOnceFrozen },
+    write: async (command) => repliesOf(await writeOp(execute(command)))[0],
+    read: async (command) => {
+      const op = query(command);
+      return repliesOf(await clientOf(op).read(await leaderOf(sim, groupOf(op)), [op]))[0];
+    },
+    run: async (unit) => {
+      for (let attempt = 0; attempt < 50; attempt++) {
+        const response = await client.write(await leaderOf(sim, 0), [coordinated(unit)]);
+        const [reply] = repliesOf(response);
+        if (reply !== undefined) return reply;
+      }
+      return 'skipped';
+    },
+  };
+}
+
+async function fill(write, key, count, item = (at) => `item-${at}`) {
+  for (let first = 0; first < count; first += 2000) {
+    const items = Array.from({ length: Math.min(2000, count - first) }, (_, at) =>
+      item(first + at),
+    );
+    await write(unitOf(['RPUSH', key, ...items]));
+  }
+}
+
+describe('a command on the keys of two shards', () => {
+  it('gets a typed outcome from a shard, and changes nothing there', async () => {
+    const { read, write, writeOp } = await start();
+    await write(`RPUSH ${IN_1} x`);
+    const response = await writeOp(execute(MOVE, `DEL ${IN_1}`));
+    const { crossing, replies } = decodeCommandResult(response.exceptions[0].result);
+    expect(crossing).toEqual({ shard: 1, bounds: [0, 512] });
+    expect(replies).toEqual([expect.stringMatching(/^-CROSSSLOT .* add the key group/)]);
+    expect(await read(`LLEN ${IN_1}`)).toBe(1);
+  });
+
+  const faults = {
+    'the coordinator is cut off': (sim) => sim.isolate(sim.nodes[0], true),
+    'a participant is cut off': (sim) => sim.isolate(sim.nodes[2], true),
+    'the coordinator crashes': (sim) => sim.nodes[0].crash(),
+    'a participant crashes': (sim) => sim.nodes[1].crash(),
+  };
+
+  it.each(Object.keys(faults))(
+    'moves its element at most once if at any step %s',
+    async (fault) => {
+      const outcomes = new Set();
+      for (let delayMs = 1; !outcomes.has('replied') && delayMs < 100; delayMs += 3) {
+        const { sim, client, read, run, send, write } = await start();
+        const lists = async () => [await read(`LLEN ${IN_1}`), await read(`LLEN ${IN_2}`)];
+        await write(`RPUSH ${IN_1} x y`);
+        const sent = send(MOVE);
+        await sim.time.run(delayMs);
+        if (sent.response !== undefined) outcomes.add('replied');
+        faults[fault](sim);
+        await sim.time.run(1_200);
+        for (const node of sim.nodes) sim.isolate(node, false);
+        for (const node of sim.nodes) if (node.cluster === undefined) await node.start();
+        await sim.time.run(1_000);
+        const [source, target] = await lists();
+        expect([delayMs, source + target]).toEqual([delayMs, 2]);
+        outcomes.add(target);
+        const retry = await client.write(await leaderOf(sim, 0), [coordinated(MOVE)], {
+          sequence: 1,
+        });
+        const reply = repliesOf(retry)[0] ?? (await run(MOVE));
+        expect([delayMs, reply, await lists()]).toEqual([delayMs, 'x', [1, 1]]);
+      }
+      expect(outcomes).toEqual(new Set([0, 1, 'replied']));
+    },
+  );
+
+  it('frees a shard whose coordinator falls silent, and then commits nothing from it', async () => {
+    const { read, send, stallOnceFrozen, until, write } = await start();
+    await write(`SET ${IN_1} old`);
+    const sent = send(`COPY ${IN_1} ${IN_2}`);
+    const resume = await stallOnceFrozen(1);
+    expect(await write(`SET ${IN_1} new`)).toBe('OK');
+    resume();
+    await until(() => sent.response !== undefined);
+    expect(repliesOf(sent.response)).toEqual([]);
+    expect(await read(`GET ${IN_2}`)).toBe(null);
+  });
+
+  it('lets no write come between its fetch and its effects', async () => {
+    const { read, send, sim, stallOnceFrozen, write } = await start();
+    await write(`RPUSH ${IN_1} x y`);
+    const sent = send(MOVE);
+    const resume = await stallOnceFrozen(1);
+    sim.time.after(200, resume);
+    expect(await write(`LPOP ${IN_1}`)).toBe('y');
+    expect(repliesOf(sent.response)).toEqual(['x']);
+    expect(await read(`LRANGE ${IN_2} 0 -1`)).toEqual(['x']);
+  });
+
+  it('shares a span with others, each of which sees the writes before it', async () => {
+    const { read, send, sim, until, write } = await start();
+    await fill(write, IN_1, 1000);
+    const { raft } = replicaOf(sim.nodes[2], 2);
+    const { lastIndex } = raft.status();
+    const sent = send(...new Array(200).fill(MOVE));
+    await until(() => sent.response !== undefined);
+    const moved = await read(`LRANGE ${IN_2} 0 -1`);
+    expect(moved).toEqual(Array.from({ length: 200 }, (_, at) => `item-${at}`));
+    expect(raft.status().lastIndex - lastIndex).toBe(2);
+  });
+
+  it('fetches only the ends of long lists', async () => {
+    const { read, run, sim, write } = await start();
+    for (const key of [IN_1, IN_2]) await fill(write, key, 20_000);
+    let fetchedBytes = 0;
+    for (const group of [1, 2]) {
+      const { spans } = replicaOf(sim.nodes[group], group);
+      const receive = spans.receive.bind(spans);
+      jest.spyOn(spans, 'receive').mockImplementation((call, deadlineMs, respond) => {
+        receive(call, deadlineMs, (response) => {
+          fetchedBytes += JSON.stringify(response).length;
+          respond(response);
+        });
+      });
+    }
+    expect(await run(multi([MOVE, `LTRIM ${IN_1} 0 9`, `LINDEX ${IN_2} 10000`]))).toEqual([
+      'item-0',
+      'OK',
+      'item-10000',
+    ]);
+    expect(fetchedBytes).toBeLessThan(32 * 1024);
+    expect([await read(`LLEN ${IN_1}`), await read(`LINDEX ${IN_2} -1`)]).toEqual([10, 'item-0']);
+  });
+
+  it('renames a collection that needs a long run', async () => {
+    const { read, run, write } = await start();
+    await fill(write, IN_1, 27_000, (at) => `${at % 10}`);
+    expect(await run(`RENAME ${IN_1} ${IN_2}`)).toBe('OK');
+    expect([await read(`EXISTS ${IN_1}`), await read(`LLEN ${IN_2}`)]).toEqual([0, 27_000]);
+    expect(await read(`LINDEX ${IN_2} 26999`)).toBe('9');
+  });
+
+  it('carries TTLs and field TTLs to a shard with another cluster time', async () => {
+    const { read, run, sim, write } = await start();
+    const { clusterClock } = replicaOf(sim.nodes[2], 2);
+    clusterClock.observe(
+      3_600_000,
+      clusterClock.publishedTerm,
+      replicaOf(sim.nodes[2], 2).commands.nowMs(),
+    );
+    await write(`HSET ${IN_1} short 1 lasting 2`);
+    await write(`HPEXPIRE ${IN_1} 2000 FIELDS 1 short`);
+    await write(`PEXPIRE ${IN_1} 60000`);
+    const expiresAt = await read(`PEXPIRETIME ${IN_1}`);
+    expect(await run(`RENAME ${IN_1} ${IN_2}`)).toBe('OK');
+    expect(await read(`PEXPIRETIME ${IN_2}`)).toBe(expiresAt);
+    expect(await read(`HLEN ${IN_2}`)).toBe(2);
+    await sim.time.run(2_100);
+    expect(await read(`HKEYS ${IN_2}`)).toEqual(['lasting']);
+  });
+
+  it('carries tags', async () => {
+    const { read, run, writeOp, sim } = await start();
+    await writeOp({ ...opFor.set(IN_1, Buffer.from('1')), tags: ['page'] });
+    expect(await run(`RENAME ${IN_1} ${IN_2}`)).toBe('OK');
+    expect(await read(`GET ${IN_2}`)).toBe('1');
+    const view = replicaOf(sim.nodes[2], 2).store.keyView(0, undefined);
+    expect(view.lookup(IN_2, false).metadata().tags).toEqual(['page']);
+  });
+
+  it('changes nothing if it must move too much, and names the group that would help', async () => {
+    const { read, run, sim, write } = await start();
+    await fill(write, IN_1, 5000);
+    const { commands } = replicaOf(sim.nodes[0], 0);
+    jest.spyOn(commands, 'unitBytesMax', 'get').mockReturnValue(64 * 1024);
+    const error = new RegExp(`^ERR .* more than 65536 bytes .* group '${IN_1} ${IN_2}' to`);
+    expect(await run(`RENAME ${IN_1} ${IN_2}`)).toMatch(error);
+    expect(await run(`SORT ${IN_1} ALPHA BY ${IN_2}* LIMIT 0 1`)).toMatch(
+      /^ERR .* more than 65536/,
+    );
+    expect([await read(`LLEN ${IN_1}`), await read(`EXISTS ${IN_2}`)]).toEqual([5000, 0]);
+  });
+
+  it('changes nothing if a shard has no room, and commits nothing that has seen it', async () => {
+    const settings = { eviction: 'noeviction', entriesMax: 4 };
+    const { read, run, send, until, write } = await start({ settings });
+    for (const at of [1, 2]) await write(`SET {${IN_2}}${at} x`);
+    for (const key of [IN_1, `{${IN_1}}2`]) await write(`SET ${key} ${key}`);
+    const copy = `COPY ${IN_1} {${IN_1}}2 REPLACE`;
+    let replies = [];
+    // The shard first waits to see whether it gets more memory.
+    for (let attempt = 0; attempt < 50 && replies.length === 0; attempt++) {
+      const sent = send(multi([`COPY ${IN_1} ${IN_2}`, `APPEND ${IN_1} y`]), copy);
+      await until(() => sent.response !== undefined);
+      replies = repliesOf(sent.response);
+    }
+    expect(replies).toEqual([expect.stringMatching(/^OOM /)]);
+    expect(await read(`MGET ${IN_1} {${IN_1}}2`)).toEqual([IN_1, `{${IN_1}}2`]);
+    expect(await run(copy)).toBe(1);
+  });
+
+  it('checks WATCH in a shard that it does not otherwise use', async () => {
+    const { read, run, write } = await start();
+    const [token] = await read(`WATCH ${IN_2}`);
+    await write(`SET ${IN_1} x`);
+    const transaction = multi([`COPY ${IN_1} {${IN_1}}2 REPLACE`], [token]);
+    expect(await run(transaction)).toEqual([1]);
+    await write(`SET ${IN_2} changed`);
+    expect(await run(transaction)).toBe('aborted');
+  });
+});
