@@ -1,5 +1,5 @@
 import { balanced, ClusterProcess, nodeStatus, shrinkTo } from '@cashe/bench';
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { casheCommand } from './support/example-cluster.js';
 import { Project } from './support/projects.js';
 import { Scenario } from './support/scenario.js';
@@ -13,23 +13,30 @@ const project = new Project();
 let cluster: ClusterProcess;
 let applications: Scenario;
 
-beforeAll(async () => {
-  await project.installRedisLibraries();
+beforeAll(() => project.installRedisLibraries());
+
+async function start(size: number, ...flags: string[]): Promise<void> {
   cluster = await ClusterProcess.start({
-    args: ['--redisaddr=127.0.0.1:0', `--max-bytes=${CACHE_KIB}KiB`, '--eviction=volatile-lru'],
+    size,
+    args: [
+      '--redisaddr=127.0.0.1:0',
+      `--max-bytes=${CACHE_KIB}KiB`,
+      '--eviction=volatile-lru',
+      ...flags,
+    ],
     config: { limits: { call_deadline_ms: timeoutMs } },
   });
-  const { redisAddress } = await nodeStatus(cluster.node(1).clientAddress, timeoutMs);
+  const { redisAddress } = await nodeStatus(cluster.node(size >> 1).clientAddress, timeoutMs);
   const args = ['scaling/main.js', `redis://${redisAddress}`, process.env['SCENARIOS'] ?? ''];
   applications = new Scenario(project, process.execPath, args, caseMs);
-});
+}
 
-afterAll(async () => {
+afterEach(async () => {
   applications?.kill('SIGTERM');
   await applications?.outcome;
   await cluster?.stop('kill');
-  project.remove();
 });
+afterAll(() => project.remove());
 
 async function request(line: string): Promise<string> {
   applications.sendLine(line);
@@ -41,6 +48,7 @@ async function request(line: string): Promise<string> {
 it(
   'BullMQ, Celery, RQ, Django, Rails, Laravel, Symfony and Keyv work on 3, 6 and 3 nodes',
   async () => {
+    await start(3);
     await request('work');
     const heldByThree = Number(await request(`fill ${CACHE_KIB}`));
     expect(heldByThree).toBeGreaterThan(CACHE_KIB / 2);
@@ -63,6 +71,17 @@ it(
     applications.closeInput();
     expect(await applications.outcome).toMatchObject({ exit: 0, stderr: '' });
     await cluster.waitUntilEqual(timeoutMs);
+  },
+  caseMs,
+);
+
+it(
+  'they also work if they are first started on four shards without key groups',
+  async () => {
+    await start(1, '--groups=4');
+    await request('work');
+    applications.closeInput();
+    expect(await applications.outcome).toMatchObject({ exit: 0, stderr: '' });
   },
   caseMs,
 );

@@ -14,9 +14,9 @@ import { delaysOf, roundFlags } from '../rounds/options.js';
 
 const usage = `usage: npm run bench -- transactions [options]
 
-Measures a MULTI of two SETs on the Redis port of three nodes with two shards, and what a steady
-stream of transactions across the shards costs other writes. The cases alternate in rounds, each of
-which connects to the next node.
+Measures a MULTI and a script of two SETs on the Redis port of three nodes with two shards, and what
+a steady stream of transactions across the shards costs other writes. The cases alternate in rounds,
+each of which connects to the next node.
 
   --rounds N          default 6, after two that warm up
   --case-ms N         the duration of a case in each round; default 1000
@@ -40,6 +40,12 @@ function multi(secondGroup: number, connections: number): Load {
   return { request, reply: '+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n', connections };
 }
 
+function script(connections: number): Load {
+  const source = "redis.call('SET', KEYS[1], 1) return redis.call('SET', KEYS[2], 1)";
+  const request = `EVAL "${source}" 2 ${keyIn(1, 'a')} ${keyIn(2, 'b')}\n`;
+  return { request, reply: '+OK\r\n', connections };
+}
+
 function set(connections: number): Load {
   return { request: `SET ${keyIn(1, 'c')} 1\n`, reply: '+OK\r\n', connections };
 }
@@ -48,6 +54,7 @@ function set(connections: number): Load {
 const cases: readonly (readonly [string, Load, Load?])[] = [1, 50].flatMap((connections) => [
   ['`MULTI` in one shard', multi(1, connections)],
   ['`MULTI` across two', multi(2, connections)],
+  ['A script across two', script(connections)],
   ['`SET`', set(connections)],
   ['`SET` beside 10 connections of `MULTI` across two', set(connections), multi(2, 10)],
 ]);
