@@ -1,7 +1,7 @@
 /**
- * The text of `cluster.shard_budgets`, such as `17 1=300 2=724`: the settings revision that the plan
- * was made at, and each shard's budget in slots. A shard adopts a plan when the text changes, so the
- * revision makes a repeated plan count as new. See docs/internals/sharding.md#memory.
+ * The text of `cluster.shard_budgets`, such as `17 1=300 2=724`: the settings revision that the
+ * plan was made at, and each shard's budget in slots. A shard adopts a plan when the text changes,
+ * so the revision makes a repeated plan count as new. See docs/internals/sharding.md#memory.
  */
 import { CodecError } from '../errors.js';
 

@@ -87,11 +87,13 @@ export class MemoryRoom {
   /** The least room with which all units so far fit and the cache is never nearly full. */
   readonly needed = { bytes: 0, entries: 0 };
   /**
-   * Whether writes that may still abort have freed memory or used the reserve on trust, or the shard
-   * is about to get more.
+   * Whether writes that may still abort have freed memory or used the reserve on trust, or the
+   * shard is about to get more.
    */
   hasWithheld = false;
-  /** The latest unit's error if no other shard's part takes from a queue. Empty if it fits anyway. */
+  /**
+   * The latest unit's error if no other shard's part takes from a queue. Empty if it fits anyway.
+   */
   errorUnlessTaken: Bytes = '';
   #addedBytes = 0;
   #addedEntries = 0;

@@ -16,7 +16,7 @@ export interface BudgetShard extends MemoryDemand {
 }
 
 /** The budgets of these shards, given by index, may add up to `slots`. */
-export interface Limit {
+interface Limit {
   readonly shards: readonly number[];
   readonly slots: number;
 }

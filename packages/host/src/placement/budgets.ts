@@ -1,7 +1,7 @@
 /**
- * Runs budget-plan.ts on the meta group's leader. A plan is a change of settings, so it reaches each
- * shard together with the `cluster.slots_per_node` that it counts in, and the settings revision in a
- * shard's report acknowledges it. See docs/internals/sharding.md#memory.
+ * Runs budget-plan.ts on the meta group's leader. A plan is a change of settings, so it reaches
+ * each shard together with the `cluster.slots_per_node` that it counts in, and the settings
+ * revision in a shard's report acknowledges it. See docs/internals/sharding.md#memory.
  */
 import {
   decodeShardBudgets,
@@ -37,7 +37,9 @@ interface KnownShard extends BudgetShard {
   readonly perNode: number;
 }
 
-/** After this time, a shard that has not acknowledged a plan keeps its memory, and the rest go on. */
+/**
+ * After this time, a shard that has not acknowledged a plan keeps its memory, and the rest go on.
+ */
 const ACKNOWLEDGE_MS_MAX = 1_000;
 /** Plans and replica moves wait for each other at most this long. */
 const PLACEMENT_WAIT_MS_MAX = 5_000;

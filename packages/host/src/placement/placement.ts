@@ -74,8 +74,7 @@ export class Placement {
     if (next === 'go' && step !== undefined) this.#take(step);
     if (typeof next === 'string') return;
     const control = { kind: 'changeSettings', changes: next, revision: 0 } as const;
-    this.#isBusy = this.#meta.proposeControl(control, Infinity, ({ code }) => {
-      this.#isBusy = false;
+    this.#propose(control, ({ code }) => {
       this.#parts.log.debug('budgets planned', { ...next, code });
     });
   }
@@ -286,13 +285,19 @@ export class Placement {
     // A new replica's id is the index of this entry, so first pad the log until that index exceeds
     // the ids in use.
     if (control.kind === 'placeReplica' && !this.#meta.padLogForIds()) return;
-    // No deadline: a control op that timed out could still commit, concurrently with the next step.
-    this.#isBusy = this.#meta.proposeControl(control, Infinity, (result) => {
+    this.#propose(control, (result) => {
       const { code, message } = result;
-      this.#isBusy = false;
       done?.(result);
       if (code === Code.OK) this.#parts.log.info('placement', { ...step });
       else this.#parts.log.debug('placement step delayed', { ...step, code, message });
+    });
+  }
+
+  #propose(control: ControlOp, done: (result: ControlResult) => void): void {
+    // No deadline: a control op that timed out could still commit, concurrently with the next step.
+    this.#isBusy = this.#meta.proposeControl(control, Infinity, (result) => {
+      this.#isBusy = false;
+      done(result);
     });
   }
 }

@@ -1,4 +1,7 @@
-/** Views of the shards' memory, from the meta group's state and their reports. It is counted in slots. */
+/**
+ * Views of the shards' memory, from the meta group's state and their reports. It is counted in
+ * slots.
+ */
 import { FeatureFormat, type Settings, SLOT_COUNT, shardBytesMin } from '@cashe/codec';
 import { isResharded, type StateMachine, slotsPerNode } from '@cashe/store';
 import { noReach, type Reach } from '../replica/loan-wait.js';

@@ -81,8 +81,8 @@ export class SplitBudget {
   }
 
   /**
-   * Ends the partnership of a source whose split is over, which remains if single-node recovery lost
-   * its last entry. The shard would seem to migrate for ever.
+   * Ends the partnership of a source whose split is over, which remains if single-node recovery
+   * lost its last entry. The shard would seem to migrate for ever.
    */
   release(source: Party, { slots, split }: GroupsState): void {
     const { grant } = source.store.slots.state;

@@ -1,7 +1,7 @@
 /**
  * Lets a key group grow during a rolling upgrade from 0.5.0, when no plan can be logged yet. Each
- * leader follows that release's rule for its own shard: mostly empty shards lower their budgets, and
- * the fullest shard with a key group then takes what no shard has.
+ * leader follows that release's rule for its own shard: mostly empty shards lower their budgets,
+ * and the fullest shard with a key group then takes what no shard has.
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import { type StateMachine, shardsOf } from '@cashe/store';

@@ -1,7 +1,7 @@
 /**
  * Estimates how long ago a shard's coldest keys were used. A record has only a sequence number in
- * the LRU order, so the store notes at which cluster times it reached some of those numbers. None of
- * this is replicated state. See docs/internals/sharding.md#memory.
+ * the LRU order, so the store notes at which cluster times it reached some of those numbers. None
+ * of this is replicated state. See docs/internals/sharding.md#memory.
  */
 import type { Engine } from '../engine/engine.js';
 import { Counter } from '../engine/records.js';

@@ -249,10 +249,10 @@ function cordonedError(
 
 /**
  * Whether replicas are balanced across the uncordoned nodes. Every replica weighs 1 until the
- * cluster's first split, merge or plan of budgets. From then on, every replica weighs its shard's memory budget,
- * which is the number of its slots unless it lends or borrows memory. A node's load is the total
- * weight of its replicas. The cluster is unbalanced if node A has a replica of a group that node B
- * lacks, and A's load exceeds B's by more than 9/8 of that replica's weight.
+ * cluster's first split, merge or plan of budgets. From then on, every replica weighs its shard's
+ * memory budget, which is the number of its slots unless it lends or borrows memory. A node's load
+ * is the total weight of its replicas. The cluster is unbalanced if node A has a replica of a group
+ * that node B lacks, and A's load exceeds B's by more than 9/8 of that replica's weight.
  */
 function isEven(
   { replica }: SimulatedNode,

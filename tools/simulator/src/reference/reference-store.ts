@@ -125,7 +125,9 @@ export class ReferenceStore {
   /** What the import in progress has added to a group with a budget. It raises the limits. */
   #imported = { bytes: 0, entries: 0 };
   settingsRevision = 1;
-  /** Whether key groups and budgets may change. That depends on placement, which the model lacks. */
+  /**
+   * Whether key groups and budgets may change. That depends on placement, which the model lacks.
+   */
   mayRegroup = true;
   #prepared: SpanPrepare | undefined;
   #restartsLeases = false;
