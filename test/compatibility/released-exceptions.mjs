@@ -1,4 +1,11 @@
 // The tests of earlier releases that released-tests.mjs skips, by the end of their full titles.
 // A test belongs here only if it checks something that docs/guarantees.md#compatibility does not
 // promise, or a change that docs/upgrading.md describes.
-export const exceptions = {};
+export const exceptions = {
+  '0.4.0': [
+    {
+      title: 'says that it runs no scripts',
+      reason: 'It expects the error for a missing feature, which the test cluster has since 0.5.0.',
+    },
+  ],
+};
