@@ -5,7 +5,7 @@
 /** These become optional properties. Add new repeated fields and RPCs here. */
 const optional = {
   BackupStart: ['cache'],
-  ClusterServer: ['planSplit', 'mergeGroup'],
+  ClusterServer: ['planSplit', 'mergeGroup', 'cancelReshard'],
   EntryHeader: ['span', 'premises'],
   EntryPayload: ['part'],
   KVServer: ['subscribe'],
@@ -68,7 +68,8 @@ export function withRelaxedTypes(source) {
 /** Makes ts-proto's `encode` and `toJSON` treat a missing field like its default value. */
 export function withRelaxedEncoders(source) {
   return source.replace(/^export const (\w+): MessageFns<.*?^\};/gms, (functions, name) => {
-    const field = `message\\.(?:${[optional[name], released[name]].flat().filter(Boolean).join('|')})`;
+    const names = [...(optional[name] ?? []), ...(released[name] ?? [])];
+    const field = `message\\.(?:${names.join('|')})`;
     return functions
       .replace(new RegExp(String.raw`(?<=for \(const v of ${field})(?=\))`, 'g'), ' ?? []')
       .replace(new RegExp(String.raw`(${field})\.push\(`, 'g'), optional[name] ? '$1!.push(' : '$&')

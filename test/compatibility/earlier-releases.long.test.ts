@@ -15,7 +15,7 @@ const run = promisify(execFile);
 const unservable = [
   /\{ transaction: \(first\) =>/,
   /^\(x: proto\.(Cluster|KV)Server\) => .*x\.(planSplit|mergeGroup|subscribe)\b/,
-  /^\(x: \w+\.(CommandOp\) => x\.request|GetOverviewResponse\) => x\.nodes) satisfies /,
+  /^\(x: \w+\.(CommandOp|GetOverviewResponse|GroupNotice)\) => x\.(request|nodes|state) satisfies /,
 ];
 
 let scratch = '';

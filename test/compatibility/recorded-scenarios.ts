@@ -50,12 +50,12 @@ const interrupted = (isDecided: boolean): Scenario => ({
   async write(client) {
     await client.admin.splitGroup({ group: 0, into: 2 });
     await migrated(client);
-    for (const _ of range(5)) await countAcrossShards(client);
+    let committed = 0;
     const endless = async (): Promise<never> => {
-      for (;;) await countAcrossShards(client);
+      for (; ; committed++) await countAcrossShards(client);
     };
     endless().catch(() => {});
-    await new Promise((resolve) => setTimeout(resolve, 50 + 50 * Math.random()));
+    await waitUntil('some transactions', 60_000, async () => committed >= 5 || undefined);
   },
   isWanted: ([meta, ...shards]) =>
     shards.some((step) => step?.kind === 'prepare' && (step.number === meta?.number) === isDecided),

@@ -1,7 +1,7 @@
 // Runs a release's own tests of the SDK and the Redis port, from git history, against this
 // checkout. They notice changes of behaviour that today's tests were edited to accept.
 //
-//   node test/compatibility/released-tests.mjs [--changed] [--release=0.4.0] [--workers=N] [PATH...]
+//   node test/compatibility/released-tests.mjs [--changed] [--release=R] [--workers=N] [PATH...]
 //
 // The default is the previous release. `--changed` leaves out the files that this checkout still
 // has unchanged, with all their support files, because the other test runs include those.

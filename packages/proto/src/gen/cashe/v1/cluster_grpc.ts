@@ -401,12 +401,6 @@ export type ClusterServer = UntypedServiceImplementation & {
    */
   splitGroup: handleUnaryCall<SplitGroupRequest, SplitGroupResponse>;
   /**
-   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
-   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
-   * fails with NOT_FOUND if none is running. Requires the admin permission.
-   */
-  cancelReshard: handleUnaryCall<CancelReshardRequest, CancelReshardResponse>;
-  /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
    * wait during the attempt. If the voter does not take over within an election timeout, the call
    * fails with ABORTED (not committed) and the leader stays in place.
@@ -455,6 +449,12 @@ export type ClusterServer = UntypedServiceImplementation & {
    * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
    */
   mergeGroup?: handleUnaryCall<MergeGroupRequest, MergeGroupResponse>;
+  /**
+   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
+   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
+   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   */
+  cancelReshard?: handleUnaryCall<CancelReshardRequest, CancelReshardResponse>;
 };
 
 export interface ClusterClient extends Client {

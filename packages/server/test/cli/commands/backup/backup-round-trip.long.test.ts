@@ -322,7 +322,7 @@ it('restores what consumers had put into the reserve of a full cluster', async (
   }
 });
 
-it('restores a full cache whose collections were smaller in the layout of older releases', async () => {
+it('restores collections in the older layout where that is smaller', async () => {
   const long = (at: number): string => `${at}`.padEnd(70, 'x');
   const bytes = (...texts: string[]) => ({ fields: texts.map((text) => Buffer.from(text)) });
   const part = (type: string, ...fields: string[]) => ({
