@@ -32,7 +32,7 @@ function inPasses(stored, use) {
   for (let fetched = 0; ; ) {
     let result: unknown;
     try {
-      result = use(new EditedElements(base, emptyMap()));
+      result = use(new EditedElements(base, emptyMap(), emptyMap()));
     } catch (error) {
       if (!(error instanceof CommandError) && wanted.length === 0) throw error;
     }
@@ -56,6 +56,10 @@ function apply(first, steps) {
       return abandoned.deleteRange(0, abandoned.size);
     }
     if (kind === 'put') return [map.put(name(one), `new ${other}`), map.size];
+    if (kind === 'remove') {
+      const rank = map.rank(name(one));
+      return [map.deleteRange(rank, Math.min(map.size, rank + 1)), map.size];
+    }
     if (kind === 'delete') return [map.deleteRange(start, end), map.size];
     return kind === 'range' ? map.range(start, end) : [map.get(name(one)), map.rank(name(one))];
   });
@@ -64,7 +68,7 @@ function apply(first, steps) {
 
 describe('a collection that is fetched in parts', () => {
   it('behaves like the stored one under any edits', () => {
-    const kind = fc.constantFrom('put', 'put', 'delete', 'range', 'seek', 'fork');
+    const kind = fc.constantFrom('put', 'put', 'remove', 'delete', 'range', 'seek', 'fork');
     const steps = fc.array(fc.tuple(kind, fc.nat(250), fc.nat()), { maxLength: 40, size: 'max' });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 120 }), steps, (size, drawn) => {

@@ -225,7 +225,11 @@ export class FetchedView implements KeyView {
     }
     const base = new FetchedElements(countOf(content), dataBytes, source);
     for (const run of runs) base.add(run);
-    const elements = new EditedElements(base, this.emptyMap(type, false));
+    const elements = new EditedElements(
+      base,
+      this.emptyMap(type, false),
+      this.emptyMap(type, false),
+    );
     return { group, ttlMs, value: { ...common, elements } };
   }
 
