@@ -51,8 +51,7 @@ export class EngineView implements KeyView {
 
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined {
     const { engine } = this;
-    if (engine.spans.heldKeys?.has(key)) this.metUnloggedExpiry = true;
-    const record = engine.storedBinary(key);
+    const record = this.stored(key);
     if (record === NONE || !this.isLive(record)) return undefined;
     if (isUse) this.hints?.note(record, engine.records.counter(record, Counter.revision));
     const hasExpiredFields = engine.fieldTtls.firstMs(record) <= this.nowMs;
@@ -97,8 +96,7 @@ export class EngineView implements KeyView {
 
   changedAt(key: Bytes): number {
     const { engine } = this;
-    if (engine.spans.heldKeys?.has(key)) this.metUnloggedExpiry = true;
-    const record = engine.storedBinary(key);
+    const record = this.stored(key);
     if (record === NONE) return engine.traceOf(key, false);
     if (!this.isLive(record)) return engine.hiddenSince(record);
     if (engine.fieldTtls.firstMs(record) <= this.nowMs) return Infinity;
@@ -149,6 +147,13 @@ export class EngineView implements KeyView {
   get reserveEntries(): number {
     const { evictsAnyKey, settings } = this.engine.capacity;
     return evictsAnyKey ? 0 : reserveOf(settings.entriesMax, 1024);
+  }
+
+  /** Returns the key's record even if it has expired, or NONE. */
+  private stored(key: Bytes): number {
+    const { engine } = this;
+    if (engine.spans.heldKeys?.has(key)) this.metUnloggedExpiry = true;
+    return engine.storedBinary(key);
   }
 
   private isLive(record: number): boolean {
