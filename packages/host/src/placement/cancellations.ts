@@ -70,7 +70,7 @@ export class Cancellations {
     });
   }
 
-  /** A shard that reports the cancellation's id only returns slots, so an old report cannot mislead. */
+  /** A shard that has stopped only returns slots, so its old reports cannot mislead. */
   #next(split: Split, cancelId: number): ControlOp | undefined {
     const stopped = (group: number): Report | undefined => {
       const report = group === 0 ? this.#ownReport() : this.#parts.reported(group);

@@ -15,8 +15,8 @@ type Shard = Pick<StateMachine, 'sampleKeys' | 'settings' | 'slots'>;
 const MIB = 1024 * 1024;
 
 /**
- * Returns the error if one of the `moving` slots cannot be copied. `shard` is this node's replica of
- * their shard, if it has one; the other replicas are taken to have as much memory.
+ * Returns the error if one of the `moving` slots cannot be copied. `shard` is this node's replica
+ * of their shard, if it has one; the other replicas are taken to have as much memory.
  */
 export function largeSlotError(
   { freeBytes, makeRoom }: NodeMemory,
@@ -40,8 +40,9 @@ export function largeSlotError(
   const holder = group ? `the key group ${groupText(group.patterns)}` : `slot ${slot}`;
   const [size, room] = [Math.ceil(bytes / MIB), Math.floor(Math.max(0, bytesMax) / MIB)];
   const isLearned = group !== undefined && !shard.slots.keys.groups.keepsTogether(group.patterns);
+  const remedy = isLearned ? ', or ignore the learned groups' : '';
   return (
     `${holder} holds about ${size} MiB, which must be copied at once, but a node has only ` +
-    `${room} MiB free: delete keys or add memory${isLearned ? ', or ignore the learned groups' : ''}`
+    `${room} MiB free: delete keys or add memory${remedy}`
   );
 }

@@ -18,8 +18,8 @@ export type MovingReplica = Pick<
 
 export interface Job {
   /**
-   * After a cancellation, `stop` ends what `source` had begun; its `target` is the same shard unless
-   * slots are being handed off. `return` then moves slots to the shard that had them before.
+   * After a cancellation, `stop` ends what `source` had begun; its `target` is the same shard
+   * unless slots are being handed off. `return` then moves slots back to their former shard.
    */
   readonly kind: 'move' | 'stop' | 'return';
   readonly source: MovingReplica;

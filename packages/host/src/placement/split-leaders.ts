@@ -26,7 +26,7 @@ interface LeaderTransfer {
   readonly to: ReplicaId;
 }
 
-/** The split's next slot range that has not finished migrating or returning, or undefined if all have. */
+/** The split's next slot range that is still migrating or returning, or undefined if none is. */
 export function currentPart(split: Split, slots: SlotState): SlotPart | undefined {
   const { giving, grant, hasStrays, map } = slots;
   const partner = split.parts.find(({ group }) => group === grant?.partner);
