@@ -40,7 +40,7 @@ interface Case {
   readonly rounds: Measured[];
 }
 
-/** One shard, three in the default order, and three in order per key if the workload has a choice. */
+/** One shard, three in the default order, and three in order per key if that matters. */
 function casesOf(workload: Workload, one: LoadedCluster, three: LoadedCluster): Case[] {
   const hasChoice = workload.client !== 'SDK' && workload.isSingle !== true;
   const orders: Order[] = hasChoice ? ['connection', 'key'] : ['connection'];
