@@ -6,7 +6,7 @@ import { type OpenKv, withKv } from '../keys/kv-commands.js';
 import { Copier, type ImportSource } from './copier.js';
 import { clusterDestination, type Destination } from './destination.js';
 import { openFiles } from './file-import.js';
-import { withAbsoluteExpiries } from './follow/absolute-expiries.js';
+import { withAbsoluteExpiries } from './follow/expiries.js';
 import { FollowImport } from './follow/follow.js';
 import type { ImportFlags } from './import-command.js';
 import { ImportReport } from './import-report.js';

@@ -1,7 +1,7 @@
 /** Parses XADD and XTRIM as Redis logs and replicates them, which Cashe does not always accept. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
 
-export interface LoggedTrim {
+interface LoggedTrim {
   /** The command without its trim, and without the options that do not change its effect. */
   readonly plain: CommandArgs;
   /** `MAXLEN length`, `MINID id`, or nothing. */

@@ -1,5 +1,5 @@
 import { unitOf } from '@cashe/codec';
-import { withAbsoluteExpiries } from '../../../../src/cli/commands/import/follow/absolute-expiries.js';
+import { withAbsoluteExpiries } from '../../../../src/cli/commands/import/follow/expiries.js';
 import { statusLine } from '../../../../src/cli/commands/import/follow/status-line.js';
 import { timed } from '../../../../src/cli/commands/import/key-reader.js';
 

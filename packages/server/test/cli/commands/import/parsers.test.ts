@@ -9,7 +9,7 @@ import fc from 'fast-check';
 import { aofFilesOf, readCommand } from '../../../../src/cli/commands/import/aof/aof-files.js';
 import { openFiles } from '../../../../src/cli/commands/import/file-import.js';
 import { ChangedKeys } from '../../../../src/cli/commands/import/follow/changed-keys.js';
-import { ReplicaConnection } from '../../../../src/cli/commands/import/follow/replica-connection.js';
+import { ReplicaReader } from '../../../../src/cli/commands/import/follow/replica-reader.js';
 import { ImportReport } from '../../../../src/cli/commands/import/import-report.js';
 import { CommandError } from '../../../../src/cli/program/exit-codes.js';
 
@@ -43,7 +43,7 @@ const expectRefusal = (error) => {
 };
 
 async function replicated(text, bytes) {
-  const connection = new ReplicaConnection(Readable.from(chunksOf(text, bytes)));
+  const connection = new ReplicaReader(Readable.from(chunksOf(text, bytes)));
   const received = [];
   try {
     await connection.skipSnapshot();

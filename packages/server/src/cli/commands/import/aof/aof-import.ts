@@ -29,9 +29,10 @@ import { checkedParts, type KeyRecord, pagesOf } from '../rdb-pages.js';
 import { listOf, type Readable, RedisError } from '../redis-source.js';
 import { readCommand } from './aof-files.js';
 import { keyForms } from './key-forms.js';
+import type { Form } from './replay.js';
 import { streamForms } from './stream-forms.js';
 
-const FORMS = new Map(Object.entries({ ...keyForms, ...streamForms }));
+const FORMS: ReadonlyMap<string, Form> = new Map(Object.entries({ ...keyForms, ...streamForms }));
 
 export class AofImport implements ImportSource {
   readonly #keys = new ScratchKeys();

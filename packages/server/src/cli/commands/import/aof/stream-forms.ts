@@ -20,6 +20,12 @@ export const streamForms: Readonly<Record<string, Form>> = {
         remove(replay, args[1]!, id, policyOf(args.slice(3)));
     }
   },
+  XCLAIM(replay, args) {
+    // A rewrite stores each pending entry in this form, also one that the stream no longer has.
+    if (args.length !== 12 || args[10] !== 'JUSTID') return replay.runAll(args);
+    const [, key = '', group = '', consumer = '', , id = '', , time = '', , deliveries = ''] = args;
+    return replay.run('CASHE.XRESTORE', key, 'PENDING', group, consumer, id, time, deliveries);
+  },
   XNACK: release,
   // It only limits the idempotency records.
   XCFGSET: () => undefined,

@@ -9,7 +9,7 @@ const KEYS_MAX = 10_000_000;
 const WITHOUT_KEYS = /^(PING|REPLCONF|MULTI|EXEC|S?PUBLISH|SCRIPT|CLUSTER)$/;
 const FLUSHES = /^(FLUSHALL|SFLUSH|TRIMSLOTS|CLUSTER FLUSHSLOT)\b/i;
 
-export interface Changes {
+interface Changes {
   readonly keys: Map<number, Set<Bytes>>;
   /** The databases that have lost keys which no command has named. */
   readonly flushed: Set<number>;

@@ -23,7 +23,7 @@ const NOT_READY_MS = 3_600_000;
 const STOPPING_MS = 15_000;
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-export interface FollowOptions extends SourceOptions {
+interface FollowOptions extends SourceOptions {
   readonly verifiesAll: boolean;
   readonly prunes: boolean;
 }

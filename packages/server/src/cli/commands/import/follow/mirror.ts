@@ -147,7 +147,7 @@ export class Mirror {
       const filled = await this.#filledDatabases();
       const hasRestarted = runId !== (server.copiedRunId ?? runId);
       if (hasRestarted && counts.size === 0 && filled.length > 0) {
-        const message = `${nameOf(url)} has restarted without keys, so Cashe may have the only copy`;
+        const message = `${nameOf(url)} has restarted without keys, so Cashe keeps its copies`;
         throw new CommandError(exitCodes.refused, message);
       }
       for (const database of filled) this.#sweeps.add(database);

@@ -5,7 +5,7 @@ import { errorText } from '../../../../calls.js';
 import { CommandError, exitCodes } from '../../../program/exit-codes.js';
 import { dial, loginOf, NotReady, nameOf, TRANSIENT_REPLY } from '../redis-source.js';
 import type { RedisUrl } from '../redis-url.js';
-import { NOT_RESP, ReplicaConnection } from './replica-connection.js';
+import { NOT_RESP, ReplicaReader } from './replica-reader.js';
 
 const ACK_EVERY_MS = 1000;
 /**
@@ -42,7 +42,7 @@ export class ReplicaLink {
   /** Why there is no connection. Unless it is transient, the link has ended. */
   #problem: CommandError | undefined;
   #snapshotTimesMs: number[] = [];
-  #connection: ReplicaConnection | undefined;
+  #connection: ReplicaReader | undefined;
   #isClosed = false;
 
   constructor(url: RedisUrl, options: LinkOptions) {
@@ -84,7 +84,7 @@ export class ReplicaLink {
 
   async #run(): Promise<void> {
     for (; !this.#isClosed; await setTimeout(RETRY_MS)) {
-      const connection = new ReplicaConnection(dial(this.#url, this.#options.ca));
+      const connection = new ReplicaReader(dial(this.#url, this.#options.ca));
       this.#connection = connection;
       try {
         await this.#follow(connection);
@@ -103,7 +103,7 @@ export class ReplicaLink {
     }
   }
 
-  async #follow(connection: ReplicaConnection): Promise<never> {
+  async #follow(connection: ReplicaReader): Promise<never> {
     const reply = await this.#handshake(connection);
     const [status, id = this.id, offset] = reply.split(' ');
     this.#problem = undefined;
@@ -125,7 +125,7 @@ export class ReplicaLink {
   }
 
   /** Resolves to the reply to PSYNC. */
-  async #handshake(connection: ReplicaConnection): Promise<Bytes> {
+  async #handshake(connection: ReplicaReader): Promise<Bytes> {
     const name = nameOf(this.#url);
     const checked = async (reply: Promise<Bytes>): Promise<Bytes> => {
       const text = (await reply).slice(1, 200);
@@ -159,7 +159,7 @@ export class ReplicaLink {
   }
 
   /** The keys are read with commands, so the snapshot is only the price of the stream after it. */
-  async #skipSnapshot(connection: ReplicaConnection, offset: number): Promise<void> {
+  async #skipSnapshot(connection: ReplicaReader, offset: number): Promise<void> {
     const nowMs = performance.now();
     const recent = this.#snapshotTimesMs.filter((atMs) => nowMs - atMs < SNAPSHOTS_WITHIN_MS);
     this.#snapshotTimesMs = [...recent, nowMs];

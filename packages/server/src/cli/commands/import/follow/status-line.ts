@@ -8,7 +8,7 @@ const CONFIRMED_MS = 2000;
 const INDIRECTLY_CONFIRMED_MS = 15_000;
 
 /** Times are on the `performance.now()` clock. */
-export interface FollowState {
+interface FollowState {
   /** Why the last round failed, or proved nothing. */
   readonly problem: string | undefined;
   /** Cashe has every write that the primary had at this time. */

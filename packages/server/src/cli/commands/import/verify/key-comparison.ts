@@ -6,7 +6,7 @@ import { describeKey, pagesOf, type RedisKey } from '../key-reader.js';
 import { EXPIRY_MS_MAX, expiryOfItem, type Page, Skip } from '../page.js';
 import { type Readable, RedisError } from '../redis-source.js';
 
-export const MISSING = 'Cashe does not have the key';
+const MISSING = 'Cashe does not have the key';
 export const DELETED = 'Redis no longer has the key';
 const COUNTERS: Readonly<Record<string, string>> = {
   string: 'STRLEN',

@@ -22,7 +22,7 @@ const EXACT_KEYS_MAX = 100_000;
 const DIFFERENCES_MAX = 100_000;
 
 /** `counts` is cheap enough to repeat while the import runs. */
-export type Depth = 'counts' | 'sample' | 'all';
+type Depth = 'counts' | 'sample' | 'all';
 
 export class Verifier {
   readonly #source: LiveSource;

@@ -12,7 +12,7 @@ const MARK_BYTES = 40;
 const HEAD_BYTES = 1024;
 export const NOT_RESP = 'it does not speak the replication protocol';
 
-export class ReplicaConnection {
+export class ReplicaReader {
   readonly #socket: Duplex;
   readonly #chunks: AsyncIterator<Bytes>;
   #received: Bytes = '';
