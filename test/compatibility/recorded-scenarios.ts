@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
 import type { SpanStep } from '@cashe/codec';
+import type { Scheduler } from '@cashe/host';
 import type { Entry } from '@cashe/raft';
 import { decodeEntry } from '@cashe/store';
 import { inspectStorage } from '@cashe/wal';
-import { realScheduler } from '../../packages/server/src/system/real-time.js';
 import { casheCommand } from '../processes/support/server-process.js';
 import { type Contents, contentsOf } from './contents.js';
 import { withNode } from './fixtures.js';
@@ -103,7 +103,8 @@ const scenarios: Record<string, Scenario> = {
 };
 
 async function lastSteps(dataDir: string): Promise<(SpanStep | undefined)[]> {
-  const storage = await inspectStorage(dataDir, realScheduler);
+  // Reading entries needs no timers.
+  const storage = await inspectStorage(dataDir, { defer: setImmediate } as Scheduler);
   const steps: (SpanStep | undefined)[] = [];
   for (const { group, firstIndex, lastIndex } of storage.groupLogs) {
     for (let index = lastIndex; index >= firstIndex && steps[group] === undefined; index--) {
