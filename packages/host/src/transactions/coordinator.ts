@@ -405,10 +405,13 @@ export class Coordinator implements SpanRole {
     const isQuick = span.voters.length > 0 && durationMs < this.#timeoutMs / 4;
     if (isQuick) this.#timeoutMs = Math.max(this.#timeoutMs / 2, TIMEOUT_MS_MIN);
     if (span.size > 0) this.#context.observer?.span(durationMs, span.size, run.committed);
-    if (hasDelayedWrites) {
-      this.#restUntilMs = nowMs + durationMs + Math.min(durationMs / 2, REST_MARGIN_MS_MAX);
-    }
     this.#enter(run, 'finishing');
+    if (hasDelayedWrites) {
+      // A shard that has failed is left out from now on, so its delay will not repeat.
+      const hasFailed = [...span.parts.keys()].some((group) => this.#unreachable.has(group));
+      const usualMs = hasFailed ? Math.min(durationMs, TIMEOUT_MS_MIN) : durationMs;
+      this.#restUntilMs = nowMs + usualMs + Math.min(usualMs / 2, REST_MARGIN_MS_MAX);
+    }
     this.#run = undefined;
   }
 
