@@ -63,7 +63,7 @@ export interface ReserveClaim {
   /** Whether the unit has taken something from a queue. */
   readonly hasTaken: boolean;
   /**
-   * If it has used the reserve only for `mayTakeElsewhere`, the error that it gets without that.
+   * If it has used the reserve only for `mayTakeElsewhere`, the error it gets without that.
    */
   readonly errorUnlessTaken: Bytes;
 }

@@ -92,7 +92,7 @@ export class MemoryRoom {
    */
   hasWithheld = false;
   /**
-   * The latest unit's error if no other shard's part takes from a queue. Empty if it fits anyway.
+   * The latest unit's error if no other shard's part takes from a queue. Empty if it fits.
    */
   errorUnlessTaken: Bytes = '';
   #addedBytes = 0;

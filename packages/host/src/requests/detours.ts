@@ -1,7 +1,7 @@
 /**
  * Forwards calls to a group's leader, through a third node while the direct link is broken. A
- * detour is used only after a probe has come back over it, so a node that is cut off from all others
- * still rejects calls at once. See docs/internals/requests.md#broken-links.
+ * detour is used only after a probe has come back over it, so a node that is cut off from all
+ * others still rejects calls at once. See docs/internals/requests.md#broken-links.
  */
 import type { ReplicaId } from '@cashe/raft';
 import type {

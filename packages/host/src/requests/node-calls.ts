@@ -444,8 +444,8 @@ export class NodeCalls implements Calls {
   }
 
   /**
-   * Handles a call forwarded by another node. It is executed here or rejected, unless that node asks
-   * for it to be relayed to the leader.
+   * Handles a call forwarded by another node. It is executed here or rejected, unless that node
+   * asks for it to be relayed to the leader.
    */
   forwarded(
     call: ForwardedCall,

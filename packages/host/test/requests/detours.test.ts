@@ -17,7 +17,7 @@ async function start(options = {}) {
   return { sim, leader, follower, others, client };
 }
 
-it('serves every kind of call through a third node while the link to the leader is cut', async () => {
+it('serves every kind of call through a third node while the leader is cut off', async () => {
   const { sim, follower, client } = await start();
   await new HostClient(sim).open(follower);
   expect((await client.write(follower, [set('k', 'v')])).code).toBe(Code.OK);

@@ -76,8 +76,8 @@ export const spanMutants: readonly Mutant[] = [
     name: 'span-takes-no-detour',
     breaks: 'a shard stays held while the link between its leader and the coordinator is broken',
     test: 'frees the shard within a second, whichever step the link breaks in',
-    find: 'if (relay !== undefined) this.#sendThrough(relay, call, end);',
-    put: "if (relay !== undefined && call.origin.principal !== '') this.#sendThrough(relay, call, end);",
+    find: 'if (relay !== undefined) this.#sendThrough(',
+    put: "if (relay !== undefined && call.origin.principal !== '') this.#sendThrough(",
   },
   {
     name: 'span-reads-held-key',
