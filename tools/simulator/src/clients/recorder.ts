@@ -91,7 +91,7 @@ export class Recorder {
     // against a single log. The end-of-run history check still covers it.
     if (groups.isSplit) return;
     try {
-      checkCall(record, ledger, groups.hashLedgerOf(record.key));
+      checkCall(record, ledger, groups.hashLedgerOf(record.key), groups.meta.ledger);
     } catch (error) {
       if (!(error instanceof SimulationFailure)) throw error;
       this.#world.fail(error);

@@ -24,8 +24,13 @@ const DENIED: ReadonlySet<string> = new Set([
  * Checks one call's result. Call it as soon as the call returns, because it uses the current log
  * index as the end of the call.
  */
-export function checkCall(record: CallRecord, ledger: Ledger, hashLedger: Ledger): void {
-  if (DENIED.has(record.code)) checkDenied(record, ledger, hashLedger);
+export function checkCall(
+  record: CallRecord,
+  ledger: Ledger,
+  hashLedger: Ledger,
+  meta: Ledger,
+): void {
+  if (DENIED.has(record.code)) checkDenied(record, ledger, hashLedger, meta);
   if (record.code === CONDITION_FAILED) checkCondition(record, ledger);
   if (record.outcome !== 'committed') return;
   const { kind } = record;
@@ -95,12 +100,14 @@ export function checkNotCommitted(records: readonly CallRecord[], groups: Groups
  * because the replica may lag. For a write it may be older too, because the session may repeat an
  * earlier rejection. A shard checks its own copy of the policy before it redirects a call.
  */
-function checkDenied(record: CallRecord, ledger: Ledger, hashLedger: Ledger): void {
+function checkDenied(record: CallRecord, ledger: Ledger, hashLedger: Ledger, meta: Ledger): void {
   const { client, key, kind, isStale, fromIndex, hashFromIndex } = record;
   const right = opRule(kind).does;
   const [from, hashFrom] = right === 'write' || isStale ? [0, 0] : [fromIndex, hashFromIndex];
   if (ledger.access.denied(from, principalOf(client), right, key)) return;
   if (hashLedger.access.denied(hashFrom, principalOf(client), right, key)) return;
+  // The rogue client writes to any shard, which may have the meta group's policy before the owner.
+  if (right === 'write' && meta.access.denied(0, principalOf(client), right, key)) return;
   fail(`no access policy since index ${from} denies this call`, record);
 }
 
