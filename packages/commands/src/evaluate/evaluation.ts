@@ -206,7 +206,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
     this.#edited.length = 0;
     this.#foreignKey = undefined;
-    if (unit instanceof StagedUnit) return replay(unit, this);
+    if (unit instanceof StagedUnit) {
+      this.#keys.beginCommand('cashe.staged', true);
+      return replay(unit, this);
+    }
     if (!isTransaction) {
       const args = commands[0]!;
       const command = resolveCommand(args);

@@ -1,7 +1,16 @@
-import { NULL_ARRAY, OK_REPLY, slotOfBinary, unitOf } from '@cashe/codec';
-import { describe, expect, it } from '@jest/globals';
+import {
+  decodeEffects,
+  EffectKind,
+  encodeEffectList,
+  NewEffect,
+  NULL_ARRAY,
+  OK_REPLY,
+  slotOfBinary,
+  unitOf,
+} from '@cashe/codec';
+import { describe, expect, it, jest } from '@jest/globals';
 import * as fc from 'fast-check';
-import { Evaluator, isReadOnlyUnit } from '../../src/index.js';
+import { Evaluator, isReadOnlyUnit, StagedUnit } from '../../src/index.js';
 import { errorWith, granting, repliesOf, transaction, unit } from '../support/expectations.js';
 import { ModelServer } from '../support/model-server.js';
 
@@ -245,6 +254,19 @@ describe('slots', () => {
     expect(server.keys.size).toBe(0);
     expect(round(server, 'MSETNX a 1 b 1', transaction('INCR a', 'INCR b'))).toEqual([1, [2, 2]]);
     expect(round(server, 'RENAMENX a c')).toEqual([1]);
+  });
+
+  it("do not stop the coordinator's effects because an earlier request had a foreign one", () => {
+    const change = [new NewEffect(EffectKind.PUT, 'b', '', '1', 0, 0)];
+    const rules = { format: 0, mayUseReserve: false, ttlShiftMs: 0, clockShiftMs: 0 };
+    const staged = new StagedUnit({ ...rules, effects: decodeEffects(encodeEffectList(change)) });
+    const server = serverWith({ environment });
+    const spy = jest.spyOn(Evaluator.prototype, 'evaluate');
+    round(server, 'RENAME a foreign');
+    const [[evaluator], [[request, caller, budget]]] = [spy.mock.contexts, spy.mock.calls];
+    spy.mockRestore();
+    const result = evaluator.evaluate({ ...request, units: [staged] }, caller, budget, true);
+    expect(repliesOf(result)).toEqual([OK_REPLY]);
   });
 
   it('may differ within the shard for a command that fans out', () => {

@@ -312,6 +312,7 @@ export class Coordinator implements SpanRole {
     const { span } = run;
     this.#enter(run, 'preparing');
     if (span.size === 0) run.untilMs = this.#nowMs + RETRY_MS;
+    this.#thawUnused(run);
     const cuts = this.#cuts.filter(({ untilMs }) => untilMs > run.startedMs).map(({ id }) => id);
     for (const [group, parts] of span.parts) {
       const frozenIndex = run.gathering?.fetches.frozen.get(group)?.index;
@@ -326,6 +327,18 @@ export class Coordinator implements SpanRole {
           if (vote.slots.length > 0) this.#learn(group, decoded(vote.slots, unpackSlots));
         },
       );
+    }
+  }
+
+  /** A shard without a part need not wait, least of all for the retry of a span that has none. */
+  #thawUnused(run: Run): void {
+    const { id, parts } = run.span;
+    const call = encodeCall({ kind: 'finish', id, committed: [] });
+    for (const group of run.gathering?.fetches.called ?? []) {
+      if (group === 0 || parts.has(group)) continue;
+      this.#context.callLeader(group, call, this.#timeoutMs, (response) => {
+        run.hasDelayedWrites ||= response === 1;
+      });
     }
   }
 
@@ -383,18 +396,16 @@ export class Coordinator implements SpanRole {
   /** Sends the outcome that the log has. A shard that misses it inquires. */
   #finish(run: Run): void {
     const { id, parts, voters } = run.span;
-    const frozen = [...(run.gathering?.fetches.called ?? [])].filter((group) => group > 0);
     this.#freeze.end(id);
     if (run.span.ownKeys !== undefined) this.#wasOvertaken = run.span.ownKeys === 'changed';
     this.#enter(run, 'finishing');
-    for (const group of new Set([...parts.keys(), ...frozen])) {
+    for (const group of parts.keys()) {
       const committed = this.#replica.store.spans.committedIn(id, group);
       run.committed = Math.max(run.committed, committed.length);
       this.#call(run, group, { kind: 'finish', id, committed }, (response) => {
         run.hasDelayedWrites ||= response === 1;
       });
-      const isFrozen = !parts.has(group) && run.gathering?.fetches.frozen.has(group);
-      if (!voters.includes(group) && !isFrozen) run.awaited.delete(group);
+      if (!voters.includes(group)) run.awaited.delete(group);
     }
   }
 

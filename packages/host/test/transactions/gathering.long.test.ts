@@ -3,8 +3,10 @@ import { COORDINATOR_KEY, decodeCommandResult, groupOfKey, opFor, unitOf } from 
 import { describe, expect, it, jest } from '@jest/globals';
 import { execute, multi, query, repliesOf } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
-import { HostClient } from '../support/host-client.js';
-import { admin } from '../support/splits.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import { controlMoves } from '../support/move-sizes.js';
+import { admin, split } from '../support/splits.js';
 
 const MOVE = `LMOVE ${IN_1} ${IN_2} LEFT RIGHT`;
 const coordinated = (unit) => ({ ...execute(unit), key: COORDINATOR_KEY });
@@ -190,8 +192,23 @@ describe('a command on the keys of two shards', () => {
     expect(await run(`RENAME ${IN_1} ${IN_2}`)).toBe('OK');
     expect(await read(`PEXPIRETIME ${IN_2}`)).toBe(expiresAt);
     expect(await read(`HLEN ${IN_2}`)).toBe(2);
+    expect(await run(`COPY ${IN_2} ${IN_1}`)).toBe(1);
+    expect(await read(`HLEN ${IN_1}`)).toBe(2);
     await sim.time.run(2_100);
-    expect(await read(`HKEYS ${IN_2}`)).toEqual(['lasting']);
+    for (const key of [IN_1, IN_2]) expect(await read(`HKEYS ${key}`)).toEqual(['lasting']);
+  });
+
+  it('keeps a Unix expiry in a shard that was frozen earlier', async () => {
+    const { read, run, sim, write } = await start();
+    await write(`SET ${IN_2} x PX 60000`);
+    const expiresAt = await read(`PEXPIRETIME ${IN_2}`);
+    const { spans } = replicaOf(sim.nodes[2], 2);
+    const receive = spans.receive.bind(spans);
+    jest.spyOn(spans, 'receive').mockImplementationOnce((...call) => {
+      sim.time.after(100, () => receive(...call));
+    });
+    expect(await run(`RENAME ${IN_2} ${IN_1}`)).toBe('OK');
+    expect(await read(`PEXPIRETIME ${IN_1}`)).toBe(expiresAt);
   });
 
   it('carries tags', async () => {
@@ -242,5 +259,107 @@ describe('a command on the keys of two shards', () => {
     expect(await run(transaction)).toEqual([1]);
     await write(`SET ${IN_2} changed`);
     expect(await run(transaction)).toBe('aborted');
+  });
+});
+
+describe('a unit that shares its span', () => {
+  /** Sends each unit as a request of its own, and returns the replies to the first. */
+  async function firstOf({ send, until }, ...units) {
+    const sent = send(...units);
+    await until(() => sent.response !== undefined);
+    return repliesOf(sent.response);
+  }
+
+  it('does not fail for the time that another has waited for a shard', async () => {
+    const cluster = await start({ settings: { commandMsMax: 100 } });
+    const { sim, write } = cluster;
+    await write(`RPUSH ${IN_1} x`);
+    await write(`SET {${IN_1}}x found`);
+    jest.spyOn(replicaOf(sim.nodes[2], 2).spans, 'receive').mockReturnValue();
+    const sort = `SORT ${IN_1} BY nosort GET {${IN_1}}*`;
+    expect(await firstOf(cluster, sort, MOVE)).toEqual([['found']]);
+  });
+
+  it('does not fail for the bytes that another has fetched', async () => {
+    const cluster = await start();
+    const { sim, write } = cluster;
+    const link = (at) => `${at}`.padEnd(1000, '_');
+    const steps = Array.from({ length: 12 }, (_, at) => at);
+    const large = [1, 2, 3, 4].map((at) => `{${IN_2}}${at}`);
+    await write(`RPUSH ${IN_1} ${link(0)}`);
+    for (const at of steps) await write(`SET {${IN_1}}${link(at)} ${link(at + 1)}`);
+    for (const key of large) await write(`SET ${key} ${'x'.repeat(14_000)}`);
+    jest.spyOn(replicaOf(sim.nodes[0], 0).commands, 'unitBytesMax', 'get').mockReturnValue(65_536);
+    // Each step finds the next key, and so needs a pass of its own.
+    const chain = steps.map(() => `SORT ${IN_1} BY nosort GET {${IN_1}}* STORE ${IN_1}`);
+    const other = multi(large.map((key) => `STRLEN ${key}`));
+    expect(await firstOf(cluster, multi(chain), other)).toEqual([steps.map(() => 1)]);
+  });
+
+  it('gets its elements although their first request was dropped for a larger unit', async () => {
+    const cluster = await start();
+    const { sim, write } = cluster;
+    const members = Array.from({ length: 300 }, (_, at) => `member-${1000 + at}`);
+    await write(`SADD ${IN_1} ${members.join(' ')}`);
+    await fill(write, IN_2, 5000);
+    jest.spyOn(replicaOf(sim.nodes[0], 0).commands, 'unitBytesMax', 'get').mockReturnValue(262_144);
+    const sought = members.slice(100, 200);
+    const first = multi([`SMISMEMBER ${IN_1} ${sought.join(' ')}`]);
+    const replies = await firstOf(cluster, first, `RENAME ${IN_2} {${IN_1}}2`);
+    expect(replies).toEqual([[sought.map(() => 1)]]);
+  });
+});
+
+it('frees a frozen shard at once if the unit needs another that is down', async () => {
+  const { send, sim, until, write } = await start();
+  await write(`RPUSH ${IN_1} x`);
+  jest.spyOn(replicaOf(sim.nodes[2], 2).spans, 'receive').mockReturnValue();
+  const { spans } = replicaOf(sim.nodes[1], 1);
+  const sent = send(`SORT ${IN_1} BY {${IN_2}}*`);
+  await until(() => spans.holdsLog);
+  await until(() => !spans.holdsLog);
+  expect(sent.response).toBeUndefined();
+  await until(() => sent.response !== undefined);
+  expect(repliesOf(sent.response)).toEqual([]);
+});
+
+describe('a unit on keys that the meta group still has', () => {
+  const COPY = coordinated('COPY source target');
+
+  async function startSplit() {
+    const moves = controlMoves(() => 0);
+    const sim = await HostCluster.start({ nodes: 1 });
+    const node = await sim.waitForLeader();
+    const [client, other] = [new HostClient(sim), new HostClient(sim)];
+    for (const one of [client, other]) await one.open(node);
+    await split(sim, node, 0, 2);
+    const write = async (command) => repliesOf(await other.write(node, [execute(command)]))[0];
+    await write('SET source old');
+    return { sim, node, client, other, write, moves };
+  }
+
+  it('is skipped after a write of the same round, and goes first in the next span', async () => {
+    const { client, moves, node, write } = await startSplit();
+    const round = async (command) => {
+      const { exceptions } = await client.write(node, [execute(command), COPY]);
+      return exceptions.map(({ result }) => decodeCommandResult(result).replies);
+    };
+    expect(await round('SET source new')).toEqual([['+OK\r\n'], []]);
+    expect(await round('SET unrelated x')).toEqual([[], [':1\r\n']]);
+    expect(await write('GET target')).toBe('new');
+    moves.mockRestore();
+  });
+
+  it('is skipped if the freeze of the meta group has ended', async () => {
+    const { client, moves, node, other, sim, write } = await startSplit();
+    const stalled = jest.spyOn(node.replica.spans, 'takeSpan').mockReturnValue(undefined);
+    const responses = [];
+    client.send(node, [COPY], (response) => responses.push(response));
+    await sim.time.run(50);
+    await other.write(node, [set('source', 'new')]);
+    stalled.mockRestore();
+    await sim.time.until(() => responses.length > 0, 5_000, 'the response');
+    expect([repliesOf(responses[0]), await write('GET target')]).toEqual([[], null]);
+    moves.mockRestore();
   });
 });

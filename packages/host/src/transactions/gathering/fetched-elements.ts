@@ -109,9 +109,10 @@ export class FetchedElements {
       this.#wantRange(0, this.size);
       this.#wantsAll = true;
     }
-    // Once all elements are on their way, any one item will do to report the miss.
+    // Once all elements are on their way, any one item will do to report the miss. Its result
+    // ends the wait even if the span has dropped the others.
     if (this.#wantsAll) {
-      source.want(['range', source.key, 0, 0], 0, () => undefined);
+      source.want(['range', source.key, 0, 0], 0, (run) => this.add(run));
       return;
     }
     source.want(['seek', source.key, element], this.#elementBytes, (run) => {

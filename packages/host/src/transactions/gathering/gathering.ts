@@ -53,7 +53,8 @@ export class Gathering {
   readonly sources: Source[] = [];
   readonly #ports: GatheringPorts;
   readonly #view: FetchedView;
-  readonly #startedMs: number;
+  /** When the time limit began, on the unpaused clock, less the span's own long runs since. */
+  #startedMs: number;
   #units: Unit[] = [];
   #passes = 0;
   /** The unit that the last pass could not finish. */
@@ -67,9 +68,12 @@ export class Gathering {
   constructor(ports: GatheringPorts) {
     const { context, replica } = ports;
     this.#ports = ports;
-    this.#startedMs = context.clock.nowMs();
-    this.#keepAliveMs = context.pauses.unpausedClockMs() + KEEP_ALIVE_MS;
-    const local = replica.store.keyView(replica.clusterClock.stamp(this.#startedMs), undefined);
+    this.#startedMs = context.pauses.unpausedClockMs();
+    this.#keepAliveMs = this.#startedMs + KEEP_ALIVE_MS;
+    const local = replica.store.keyView(
+      replica.clusterClock.stamp(context.clock.nowMs()),
+      undefined,
+    );
     const bytesMax = replica.commands.unitBytesMax;
     this.#view = new FetchedView({ ...ports, fetches: this.fetches, local, bytesMax });
   }
@@ -142,6 +146,8 @@ export class Gathering {
         this.#awaited.delete(group);
         fetches.received(group, response);
         const frozen = fetches.frozen.get(group);
+        // The wait for a shard that has failed must not count against the units that go on.
+        if (frozen === undefined) this.#startedMs = this.#ports.context.pauses.unpausedClockMs();
         if (frozen !== undefined && !wasFrozen) this.#ports.learn(group, frozen.slots);
       });
     }
@@ -153,15 +159,12 @@ export class Gathering {
     const { context, replica } = this.#ports;
     const { fetches } = this;
     const msMax = TIME_FACTOR * context.longRuns.limitMs;
-    const isSlow = context.clock.nowMs() - this.#startedMs > msMax;
+    const isSlow = context.pauses.unpausedClockMs() - this.#startedMs > msMax;
     if (!isSlow && fetches.bytes + fetches.wantedBytes <= replica.commands.unitBytesMax)
       return false;
     const unfinished = this.#unfinished;
-    fetches.dropWanted();
     if (this.#units.length > 1 || unfinished === undefined) {
-      this.#units = this.#units.slice(0, 1);
-      fetches.bytes = 0;
-      context.wake();
+      this.#goOnWith(this.#units.slice(0, 1));
       return true;
     }
     const { keys } = unfinished.footprint;
@@ -174,11 +177,23 @@ export class Gathering {
     return true;
   }
 
+  /** Forgets what the other units have cost or asked for, so that this one cannot fail for that. */
+  #goOnWith(units: Unit[]): void {
+    const { context } = this.#ports;
+    this.#units = units;
+    this.fetches.dropWanted();
+    this.fetches.bytes = 0;
+    this.#startedMs = context.pauses.unpausedClockMs();
+    context.wake();
+  }
+
   #pass(run: LongRun | undefined): void {
     const { context, replica } = this.#ports;
     const { fetches } = this;
     const pass = new Pass({ replica, view: this.#view, fetches, random: context.random });
+    const sinceMs = context.clock.nowMs();
     pass.run(this.#units, run);
+    if (run !== undefined) this.#startedMs -= context.clock.nowMs() - sinceMs;
     const { finished, needsLongRun, unfinished } = pass;
     const isLate = ++this.#passes >= PASSES_TARGET || run !== undefined;
     this.#unfinished = unfinished;
@@ -186,7 +201,9 @@ export class Gathering {
       this.#end(pass.stage());
       return;
     }
-    if (isLate) this.#units = this.#units.filter(({ unit }) => unit === unfinished.unit);
+    if (isLate && this.#units.length > 1) {
+      this.#goOnWith(this.#units.filter(({ unit }) => unit === unfinished.unit));
+    }
     if (needsLongRun) this.#requestLongRun(unfinished.source.origin);
     else if (fetches.groups.length > 0) this.#fetch();
   }
