@@ -4,11 +4,15 @@ import { planOf } from '../src/run/run-plan.js';
 import { Simulation } from '../src/run/simulation.js';
 
 it.each([
-  ['three shards', { shardCount: 3, splitGapMs: 0, mergeGapMs: 0 }, ['cross-shard commits']],
+  [
+    'three shards',
+    { shardCount: 3, splitGapMs: 0, mergeGapMs: 0 },
+    ['cross-shard commits', 'gathered commits'],
+  ],
   [
     'shards that split and merge',
     { shardCount: 1, splitGapMs: 200, mergeGapMs: 200, keyGroups: 'k0 k2', regroupGapMs: 1_500 },
-    ['commits during splits', 'commits during merges'],
+    ['commits during splits', 'commits during merges', 'gathered during splits'],
   ],
 ])('keeps transactions across %s strictly serializable', async (_, shards, events) => {
   const cluster = {

@@ -27,6 +27,8 @@ export interface MultiKeyCall {
   readonly writes: readonly string[];
   /** What the call saw of each key, before its own write. */
   readonly reads: Map<string, string | null>;
+  /** A value that it must have stored, because it has derived that from what it read. */
+  stored?: { readonly key: string; readonly value: string };
   /** The transaction that ran before this one in the same pipeline. */
   follows?: string | undefined;
   returnedAt: number;
@@ -76,9 +78,11 @@ export function checkTransactions(
 }
 
 function checkWrites(
-  { id, outcome, writes }: MultiKeyCall,
+  { id, outcome, stored, writes }: MultiKeyCall,
   versions: Versions,
 ): string | undefined {
+  const own = stored && versions.get(stored.key)?.find(({ writer }) => writer === id);
+  if (own && own.value !== stored.value) return `stored ${own.value} instead of ${stored.value}`;
   const counts = writes.map((key) => versions.get(key)?.filter((one) => one.writer === id).length);
   const allowed = { committed: [1], notCommitted: [0], unknown: [0, 1] }[outcome];
   if (allowed.some((times) => counts.every((count = 0) => count === times))) return undefined;

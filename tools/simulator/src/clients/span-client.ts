@@ -1,12 +1,11 @@
 /**
- * Runs transactions, MSET, MSETNX and MGET over unrelated keys through the SDK's own driver, on the
- * core of a key-value client. `SpanHistory` checks what it sees.
+ * Runs transactions, scripts and multi-key commands over unrelated keys through the SDK's own
+ * driver, on the core of a key-value client. `SpanHistory` checks what it sees.
  */
 import { UnitRunner } from '@cashe/client/commands';
 import { type Caller, CasheError, type Core, type OpCall, slotRanges } from '@cashe/client/core';
 import {
   COORDINATOR_KEY,
-  type CommandArgs,
   type CommandUnit,
   decodeCommandResult,
   decodeReply,
@@ -20,16 +19,21 @@ import {
 } from '@cashe/codec';
 import type { MultiKeyCall } from '../checker/transactions.js';
 import type { SeededRandom } from '../environment/random.js';
-import { SPAN_PREFIX } from '../reference/span-history.js';
+import { digestOf } from '../node/sim-scripts.js';
+import { SOURCE_PREFIX, SPAN_PREFIX } from '../reference/span-history.js';
 import { fail, SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
+import { noteReads, type SpanUnit, SpanUnits } from './span-units.js';
 
 type Ports = ConstructorParameters<typeof UnitRunner>[0];
 type Listener = Parameters<Core['onStatus']>[0];
 
 const THINK_MS_MAX = 50;
 const TIMEOUTS_MS: readonly number[] = [100, 1_000, 3_000];
-const REJECTED = /^(OOM|NOPERM|EXECABORT .*NOPERM)/;
+const REJECTED = /^(OOM|NOPERM|EXECABORT .*NOPERM|ERR no such key)/;
+const SOURCE_TTL_MS = 2_000;
+/** The SDK sends a script of this size only to a leader that it does not expect to have it. */
+const SOURCE_BYTES = 1_100;
 const REGROUPING = /^(EXECABORT .*)?TRYAGAIN the key is joining or leaving/;
 
 export class SpanClient {
@@ -39,19 +43,24 @@ export class SpanClient {
   readonly #random: SeededRandom;
   readonly #core: Core;
   readonly #runner: UnitRunner;
+  readonly #units: SpanUnits;
   readonly #listeners: Listener[] = [];
   #ops: OpCall[] = [];
   #count = 0;
+  /** Whether the latest op went to the coordinator. */
+  #isCoordinated = false;
   #isStopped = false;
 
   constructor(world: World, name: string, core: Core) {
     this.#world = world;
     this.#name = name;
     this.#random = world.random.fork();
+    this.#units = new SpanUnits(this.#random, world.swarm);
     const own: Partial<Core> = {
       submit: (...given) => {
         const op = core.submit(...given);
         this.#ops.push(op);
+        this.#isCoordinated = given[1].key === COORDINATOR_KEY;
         return op;
       },
       onStatus: (listener) => {
@@ -112,11 +121,12 @@ export class SpanClient {
     if (this.#runner.isSharded && random.chance(0.1)) return this.#pipeline();
     const id = this.#nextId();
     const keys = this.#someKeys(2 + random.below(3));
-    const kind = random.pick(['MGET', 'MGET', 'MSET', 'MSETNX', 'MULTI', 'MULTI', 'WATCH']);
-    if (kind === 'MULTI' || kind === 'WATCH') return this.#transact(id, keys, kind === 'WATCH');
+    const kind = random.pick(['MGET', 'MGET', 'MSET', 'MSETNX', 'RENAME', 'UNIT', 'UNIT', 'UNIT']);
+    if (kind === 'UNIT') return this.#transact(id, keys, random.chance(0.25));
+    if (kind === 'RENAME') return this.#rename(id, keys[0] as string);
     const isRead = kind === 'MGET';
     const args = isRead ? keys : keys.flatMap((key) => [key, ` ${id}`]);
-    const call = this.#begin(id, isRead ? [] : keys);
+    const call = this.#begin(id, isRead ? [] : keys, !isRead);
     return this.#finish(call, unitOf([kind, ...args]), (reply) => {
       if (kind !== 'MSET') noteReads(call, keys, isRead ? reply : keys.map(() => null));
     });
@@ -134,21 +144,21 @@ export class SpanClient {
   /** Sends the coordinator several units, as the Redis port does. Only the first ones may run. */
   async #pipeline(): Promise<void> {
     const { spans } = this.#world.groups;
-    const calls = Array.from({ length: 2 + this.#random.below(4) }, () =>
-      this.#begin(this.#nextId(), this.#someKeys(1 + this.#random.below(2))),
+    const drawn = Array.from({ length: 2 + this.#random.below(4) }, () => {
+      const keys = this.#someKeys(1 + this.#random.below(2));
+      return this.#units.draw(this.#nextId(), keys, keys);
+    });
+    const calls = drawn.map(({ id, writes }) => this.#begin(id, writes));
+    const replies = await this.#coordinate(drawn.map(({ unit }) => unit)).catch(
+      (error: CasheError) => {
+        for (const call of calls) spans.end(call, error.outcome);
+        throw error;
+      },
     );
-    const units = calls.map(({ id, writes }) => {
-      const commands = [['MGET', ...writes], ...writes.map((key) => this.#write(key, ` ${id}`))];
-      return { commands, isTransaction: true, watches: [] };
-    });
-    const replies = await this.#coordinate(units).catch((error: CasheError) => {
-      for (const call of calls) spans.end(call, error.outcome);
-      throw error;
-    });
     let previous: string | undefined;
     for (const [at, call] of calls.entries()) {
       this.#settle(call, replies[at] ?? null, (reply) => {
-        noteReads(call, call.writes, (reply as readonly Reply[])[0] ?? null);
+        (drawn[at] as SpanUnit).note(call, reply);
         call.follows = previous;
         previous = call.id;
       });
@@ -186,28 +196,36 @@ export class SpanClient {
     const tokens = isWatching ? await this.#run(unitOf(['WATCH', ...watched])) : [];
     const before = isWatching ? await this.#run(unitOf(['MGET', ...watched])) : [];
     if (!isArrayReply(tokens) || !isArrayReply(before)) return;
-    const reads = isWatching ? writes : keys;
-    const commands = [['MGET', ...reads], ...writes.map((key) => this.#write(key, ` ${id}`))];
-    const call = this.#begin(id, writes);
-    const unit = { commands, isTransaction: true, watches: tokens.map(String) };
-    return this.#finish(call, unit, (reply) => {
-      const [values = null, ...results] = reply as readonly Reply[];
-      noteReads(call, reads, values);
+    const drawn = this.#units.draw(id, isWatching ? writes : keys, writes, tokens.map(String));
+    const call = this.#begin(id, drawn.writes);
+    return this.#finish(call, drawn.unit, (reply) => {
+      drawn.note(call, reply);
       noteReads(call, watched, before);
-      const failed = results.find((one) => errorTextOf(one) !== undefined);
-      if (failed !== undefined) fail(`${id} has the reply ${errorTextOf(failed)}`);
+      if (drawn.needsGathering) this.#countGathered();
     });
   }
 
-  #write(key: string, value: string): CommandArgs {
-    const { ttls, ttlsMs } = this.#world.swarm;
-    const random = this.#random;
-    if (random.chance(0.4)) return ['APPEND', key, value];
-    return ['SET', key, value, ...(random.chance(ttls) ? ['PX', `${random.pick(ttlsMs)}`] : [])];
+  /** Moves a new value from a key that no other call uses, so that values stay unique. */
+  async #rename(id: string, key: string): Promise<void> {
+    const source = SOURCE_PREFIX + id;
+    const stored = await this.#run(unitOf(['SET', source, ` ${id}`, 'PX', `${SOURCE_TTL_MS}`]));
+    if (errorTextOf(stored) !== undefined) return;
+    const name = this.#random.pick(['RENAME', 'RENAME', 'RENAMENX']);
+    const call = this.#begin(id, [key]);
+    await this.#finish(call, unitOf([name, source, key]), () => {
+      if (name === 'RENAMENX') call.reads.set(key, null);
+      this.#countGathered();
+    });
+    if (call.outcome !== 'committed') return;
+    if ((await this.#run(unitOf(['EXISTS', source]))) === 1) fail(`${id} has kept its source`);
   }
 
-  #begin(id: string, writes: readonly string[]): MultiKeyCall {
-    return this.#world.groups.spans.begin({ id, writes, isTransaction: writes.length > 0 });
+  #countGathered(): void {
+    if (this.#isCoordinated) this.#world.groups.coverage.gathered();
+  }
+
+  #begin(id: string, writes: readonly string[], isTransaction = true): MultiKeyCall {
+    return this.#world.groups.spans.begin({ id, writes, isTransaction });
   }
 
   async #finish(call: MultiKeyCall, unit: CommandUnit, saw: (reply: Reply) => void): Promise<void> {
@@ -221,7 +239,10 @@ export class SpanClient {
   }
 
   #settle(call: MultiKeyCall, reply: Reply, saw: (reply: Reply) => void): void {
-    const error = errorTextOf(reply);
+    // A transaction of one script has that script's error.
+    const error = errorTextOf(
+      isArrayReply(reply) && reply.length === 1 ? (reply[0] ?? null) : reply,
+    );
     const isRegrouping = this.#world.swarm.regroupGapMs > 0 && REGROUPING.test(error ?? '');
     if (error !== undefined && !REJECTED.test(error) && !isRegrouping) {
       fail(`${call.id} failed with ${error}`);
@@ -232,7 +253,14 @@ export class SpanClient {
   }
 
   #run(unit: CommandUnit): Promise<Reply> {
-    return this.#runner.run(unit, { timeoutMs: this.#random.pick(TIMEOUTS_MS) });
+    const timeoutMs = this.#random.pick(TIMEOUTS_MS);
+    const [name, text = '', ...args] = unit.commands[0] ?? [];
+    if (name !== 'EVAL' || unit.isTransaction || this.#random.chance(0.5)) {
+      return this.#runner.run(unit, { timeoutMs });
+    }
+    const source = text.padEnd(SOURCE_BYTES);
+    const script = { source, digest: digestOf(source) };
+    return this.#runner.run(unitOf(['EVALSHA', script.digest, ...args]), { timeoutMs, script });
   }
 
   /** Takes any node's slot map, which may be outdated. */
@@ -245,9 +273,4 @@ export class SpanClient {
     const topology = { members: [], leaders: [], replicas: [], slots: slotRanges(packSlots(map)) };
     for (const listener of this.#listeners) listener({ kind: 'topology', topology });
   }
-}
-
-function noteReads(call: MultiKeyCall, keys: readonly string[], values: Reply): void {
-  if (!isArrayReply(values) || values.length !== keys.length) fail(`${call.id} lacks values`);
-  for (const [at, key] of keys.entries()) call.reads.set(key, values[at] as string | null);
 }

@@ -6,6 +6,7 @@ import { coreMutants } from './core-mutants.js';
 import { earlyRoundMutants } from './early-round-mutants.js';
 import { edgeMutants } from './edge-mutants.js';
 import { fieldTtlMutants } from './field-ttl-mutants.js';
+import { gatheringMutants } from './gathering-mutants.js';
 import { groupMutants } from './group-mutants.js';
 import { hostMutants } from './host-mutants.js';
 import { installMutants } from './install-mutants.js';
@@ -41,6 +42,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...transactionMutants,
   ...spanMutants,
+  ...gatheringMutants,
   ...commandMutants,
   ...fieldTtlMutants,
   ...earlyRoundMutants,

@@ -53,8 +53,9 @@ export class Nemesis {
   /** Ends all faults: restarts stopped nodes and restores full connectivity. */
   heal(): void {
     this.#isOver = true;
-    const { network, nodes, swarm, traps } = this.#world;
+    const { network, nodes, swarm, traps, fetchTraps } = this.#world;
     traps.disarmAll();
+    fetchTraps.disarmAll();
     network.heal();
     network.conditions = { ...swarm.network, loss: 0, duplication: 0, delay: 0 };
     for (const node of nodes) {

@@ -20,19 +20,26 @@ export interface TrapEvent {
   readonly message: PeerMessage;
 }
 
-interface Trap {
-  matches(event: TrapEvent): boolean;
+/** The coordinator's fetch is about to leave, or the frozen shard's response to it. */
+export interface FetchEvent {
+  readonly step: 'freeze' | 'fetch';
+  readonly coordinator: SimulatedNode;
+  readonly shardLeader: SimulatedNode;
+}
+
+interface Trap<Event> {
+  matches(event: Event): boolean;
   /**
    * Injects the fault. It is called from within the node's own code, so it must not crash that node
    * synchronously.
    */
-  spring(event: TrapEvent): void;
+  spring(event: Event): void;
 }
 
-export class Traps {
-  #armed: Trap[] = [];
+export class Traps<Event = TrapEvent> {
+  #armed: Trap<Event>[] = [];
 
-  arm(trap: Trap): void {
+  arm(trap: Trap<Event>): void {
     this.#armed.push(trap);
     if (this.#armed.length > TRAPS_MAX) this.#armed.shift();
   }
@@ -41,7 +48,7 @@ export class Traps {
     this.#armed = [];
   }
 
-  notice(event: TrapEvent): void {
+  notice(event: Event): void {
     if (this.#armed.length === 0) return;
     const sprung = this.#armed.find((trap) => trap.matches(event));
     if (sprung === undefined) return;

@@ -10,7 +10,8 @@ import type {
 } from '@cashe/host';
 import { ReplicaMap } from '@cashe/host';
 import { classOf } from '../environment/message-class.js';
-import type { TrapEvent } from '../nemesis/traps.js';
+import { isFetch } from '../nemesis/span-fault.js';
+import type { FetchEvent, TrapEvent } from '../nemesis/traps.js';
 import type { World } from '../run/world.js';
 import { replicaIdIn } from './members.js';
 import type { SimulatedNode } from './simulated-node.js';
@@ -159,6 +160,11 @@ export class SimTransport implements Transport {
     const lost = (): void => undefined;
     const caller = new AbortController();
     const sent = call.kind === 'admin' ? { ...call, signal: caller.signal } : call;
+    const notice = (step: FetchEvent['step']): void => {
+      if (isFetch(call))
+        world.fetchTraps.notice({ step, coordinator: this.#node, shardLeader: target });
+    };
+    notice('freeze');
     let stillThere = (): boolean => false;
     let hasReplied = false;
     const arrive = (): void => {
@@ -168,6 +174,7 @@ export class SimTransport implements Transport {
         target.calls?.forwarded(sent, this.#node, (response) => {
           if (!stillThere()) return;
           hasReplied = true;
+          notice('fetch');
           const back = (): void => settle(response);
           world.network.send(target.nodeId, nodeId, back, lost, 'forwards');
         });

@@ -6,6 +6,9 @@ type ShardEvent =
   | 'merges'
   | 'regroupings'
   | 'cross-shard commits'
+  | 'gathered commits'
+  | 'gathered during splits'
+  | 'gathered during merges'
   | 'commits during splits'
   | 'commits during merges';
 
@@ -47,6 +50,12 @@ export class ShardCoverage {
       if (this.#running !== undefined) this.#count(`commits during ${this.#running}`);
     }
     this.#shards.set(transaction, shards.add(group));
+  }
+
+  /** Called when the coordinator has committed a script, a RENAME or a COPY. */
+  gathered(): void {
+    this.#count('gathered commits');
+    if (this.#running !== undefined) this.#count(`gathered during ${this.#running}`);
   }
 
   #count(event: ShardEvent): void {

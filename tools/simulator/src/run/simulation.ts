@@ -27,7 +27,7 @@ import { LeaderTransferNemesis } from '../nemesis/leader-transfer-nemesis.js';
 import { MembershipNemesis } from '../nemesis/membership-nemesis.js';
 import { Nemesis } from '../nemesis/nemesis.js';
 import { OperatorNemesis } from '../nemesis/operator-nemesis.js';
-import { Traps } from '../nemesis/traps.js';
+import { type FetchEvent, Traps } from '../nemesis/traps.js';
 import { currentLeader, replicaName, runningMembers } from '../node/members.js';
 import { SimNode } from '../node/sim-node.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
@@ -104,6 +104,7 @@ export class Simulation implements World {
   delays: Delays;
   readonly network: Network;
   readonly traps: Traps = new Traps();
+  readonly fetchTraps: Traps<FetchEvent> = new Traps();
   readonly history: History = new History();
   readonly nodes: SimNode[] = [];
   readonly founders: readonly Founder[];

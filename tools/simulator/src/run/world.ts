@@ -6,7 +6,7 @@ import type { Network } from '../environment/network.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { VirtualTime } from '../environment/virtual-time.js';
 import type { Groups } from '../invariants/groups.js';
-import type { Traps } from '../nemesis/traps.js';
+import type { FetchEvent, Traps } from '../nemesis/traps.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { SimulationFailure } from './failure.js';
 import type { Swarm } from './swarm.js';
@@ -22,6 +22,7 @@ export interface World {
   readonly nodes: readonly SimulatedNode[];
   readonly groups: Groups;
   readonly traps: Traps;
+  readonly fetchTraps: Traps<FetchEvent>;
   /**
    * Reports that the node ran a callback, so that its invariants are checked before the next event.
    */
