@@ -397,6 +397,7 @@ const control: fc.Arbitrary<ControlOp> = fc.oneof(
     isAutomatic: fc.constant(true),
   }),
   fc.record({ kind: kind('endSplit'), group: uint32 }),
+  fc.record({ kind: kind('returnSlots'), cancelId: uint64, revision: uint64 }),
   fc.record({
     kind: kind('moveSlots'),
     group: uint32,

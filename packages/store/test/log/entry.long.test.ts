@@ -89,6 +89,10 @@ function controlCase(control: ControlOp): GeneratedHeader['command'] {
       return asCase(control);
     case 'endSplit':
       return asCase(control);
+    case 'cancelSplit':
+      return asCase(control);
+    case 'returnSlots':
+      return asCase(control);
     case 'moveSlots': {
       const steps = ['take', 'open', 'drop', 'give', 'keep', 'gone', 'clean'];
       const step = (1 + steps.indexOf(control.step)) as SlotStep;
