@@ -4,6 +4,7 @@ export {
   Eviction,
   LogLevel,
   MemberRole,
+  PipelineOrder,
   Reads,
   Role,
   TtlAfterRestart,
