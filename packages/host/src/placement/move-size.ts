@@ -1,8 +1,7 @@
 /**
  * Chooses how many slots migrate at a time. Their keys exist in both shards meanwhile, so a node
  * exceeds its cache limits by their size. That is a sixteenth if the data is spread evenly, but one
- * hash tag or collection can be most of the cache. See
- * docs/internals/sharding.md#memory-during-a-split.
+ * hash tag or collection can be most of the cache. See docs/internals/sharding.md#memory.
  */
 import type { StateMachine } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
