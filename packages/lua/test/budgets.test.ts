@@ -1,4 +1,4 @@
-import { decodeReply, errorTextOf } from '@cashe/codec';
+import { decodeReply, errorTextOf, slotOfKey } from '@cashe/codec';
 import { CROSS_SLOT } from '@cashe/commands';
 import { CpuClock } from '../src/wasm/cpu-clock.js';
 import { serversSharingAnEngine } from './support/script-server.js';
@@ -98,7 +98,7 @@ it.each(['redis.pcall("get", "b")', 'pcall(redis.call, "get", "b")'])(
   'does not let %s catch a limit of the command layer',
   (call) => {
     const server = newServer();
-    server.environment.ownsSlot = () => true;
+    server.environment.ownsSlot = (slot) => slot !== slotOfKey('b');
     const source = `${WRITE} coroutine.resume(coroutine.create(function() ${call} end)) return 1`;
     expect(server.errorOf(source)).toBe(
       `${CROSS_SLOT}: add the key group 'a b' to cluster.key_groups`,

@@ -79,7 +79,9 @@ describe('a default', () => {
 
   it('is printed with the value that it has yielded to', () => {
     const effective = effectiveValues(resolve({ 'limits.call_deadline_ms_max': 100 }));
-    expect(effective).toContainEqual({ key: 'limits.call_deadline_ms', value: 100 });
+    expect(effective).toContainEqual(
+      expect.objectContaining({ key: 'limits.call_deadline_ms', value: 100 }),
+    );
   });
 });
 

@@ -109,6 +109,7 @@ const clusterSeeds: readonly HttpSeed[] = [
   },
   { method: 'POST', target: '/v1/cluster/split/plan', body: JSON.stringify({ group: 0 }) },
   { method: 'POST', target: '/v1/cluster/merge', body: JSON.stringify({ group: 99, into: 98 }) },
+  { method: 'POST', target: '/v1/cluster/cancel', body: '{}' },
   {
     method: 'POST',
     target: '/v1/cluster/transfer',

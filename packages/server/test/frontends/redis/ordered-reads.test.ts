@@ -16,6 +16,8 @@ function replyIn(states, { commands: [[name, first, ...keys]] }) {
   return encodeReply([changed < 0 ? keys.length : changed, `${states.length - 1}`], 2);
 }
 
+const resultIn = (states, units) => ({ replies: units.map((unit) => replyIn(states, unit)) });
+
 it('returns only replies that reads in order could have given, among writes', async () => {
   const pipelines = fc.array(fc.array(key, { minLength: 1 }), { minLength: 1, maxLength: 3 });
   const property = fc.asyncProperty(
@@ -28,7 +30,7 @@ it('returns only replies that reads in order could have given, among writes', as
       for (const one of writes) {
         void later().then(() => states.push({ ...states.at(-1), [one]: states.length }));
       }
-      const query = (units) => later().then(() => units.map((unit) => replyIn(states, unit)));
+      const query = (units) => later().then(() => resultIn(states, units));
       const orderedReads = new OrderedReads();
       for (const reads of all) {
         let time = states.length - 1;
@@ -53,7 +55,7 @@ it('asks each shard once if the keys have not changed since an earlier read', as
   const asked = [];
   const query = async (units, one) => {
     asked.push(one);
-    return units.map((unit) => replyIn(states, unit));
+    return resultIn(states, units);
   };
   const orderedReads = new OrderedReads();
   const read = async (...keys) => {
