@@ -50,6 +50,13 @@ it.each([
     'T',
     /this often/,
   ],
+  [
+    'a wrong copy',
+    [call('T', 'a', {}, { stored: { key: 'a', value: 'U T' } })],
+    'T',
+    '',
+    /stored T instead of U T/,
+  ],
   ['two orders', [call('T', 'ab'), call('U', 'ab')], 'TU', 'UT', /no serial order/],
   [
     'a reordered pipeline',
