@@ -123,6 +123,18 @@ describe('a command on the keys of two shards', () => {
     expect(await read(`GET ${IN_2}`)).toBe(null);
   });
 
+  it('commits nothing if only a shard that it has read loses its freeze', async () => {
+    const { read, send, sim, stallOnceFrozen, until, write } = await start();
+    await write(`SET ${IN_1} old`);
+    const sent = send(`COPY ${IN_1} ${IN_2}`);
+    const resume = await stallOnceFrozen(1);
+    replicaOf(sim.nodes[1], 1).spans.abandon();
+    expect(await write(`SET ${IN_1} new`)).toBe('OK');
+    resume();
+    await until(() => sent.response !== undefined);
+    expect([repliesOf(sent.response), await read(`GET ${IN_2}`)]).toEqual([[], null]);
+  });
+
   it('lets no write come between its fetch and its effects', async () => {
     const { read, send, sim, stallOnceFrozen, write } = await start();
     await write(`RPUSH ${IN_1} x y`);

@@ -16,7 +16,7 @@ export const gatheringMutants: readonly Mutant[] = [
   {
     name: 'gather-skips-read-shard',
     breaks: 'a shard that was only read does not confirm its freeze',
-    test: 'frees a shard whose coordinator falls silent',
+    test: 'commits nothing if only a shard that it has read loses its freeze',
     find: 'if (plan.parts.has(group)) continue;',
     put: 'if (plan.parts.has(group) || (group > 0 && !parts.has(group))) continue;',
   },
