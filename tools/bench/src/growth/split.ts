@@ -1,9 +1,12 @@
 /** `npm run bench -- split`: what a split does to the speed of clients, on the same three nodes. */
 import { tmpdir } from 'node:os';
+import { basename } from 'node:path';
 import { parseCommand, runCommand, say, secondsOf, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
+import { profile } from '../rounds/profile.js';
 import { median, ratiosOf } from '../rounds/ratios.js';
+import type { Trial } from '../rounds/trial.js';
 import {
   busiestMicros,
   LoadedCluster,
@@ -21,7 +24,8 @@ values of cluster.pipeline_order. The cases alternate in rounds. Needs Linux and
                 the calls on one connection of ioredis, or of one SDK client for all (default 256)
   --warm-up N   seconds per case (default 2)
   --rounds N    default 5
-  --seconds N   the duration of a case in each round (default 0.6)`;
+  --seconds N   the duration of a case in each round (default 0.6)
+  --profile DIR also profiles the meta group's leader under pipelined SETs, in all three cases`;
 
 const workloads: readonly Workload[] = [
   { client: 'RESP', op: 'set' },
@@ -68,6 +72,20 @@ function rowOf(cases: readonly Case[]): string[] {
   ];
 }
 
+async function sayProfile({ loaded, order, workload }: Case, dir: string): Promise<void> {
+  await loaded.setOrder(order);
+  const trial: Trial = {
+    caseName: `${workload.op} in ${order} order`,
+    system: basename(loaded.cluster.dir),
+    servers: loaded.cluster,
+    run: async (seconds) => {
+      const { opsPerSecond } = await loaded.measure(workload, seconds);
+      return { ops: opsPerSecond * seconds, seconds };
+    },
+  };
+  say((await profile(trial, 0, dir)).join('\n\n'));
+}
+
 async function run(args: readonly string[]): Promise<number> {
   const text = { type: 'string' } as const;
   const { values } = parseCommand({
@@ -77,6 +95,7 @@ async function run(args: readonly string[]): Promise<number> {
       'warm-up': { ...text, default: '2' },
       rounds: { ...text, default: '5' },
       seconds: { ...text, default: '0.6' },
+      profile: text,
       help: { type: 'boolean', default: false },
     },
   });
@@ -101,6 +120,7 @@ async function run(args: readonly string[]): Promise<number> {
     }
     const header = ['Client', 'Op', 'One shard', 'Three : one', 'With order per key'];
     say(markdownTable([[...header, 'Busiest node, µs per op'], ...rows.map(rowOf)]));
+    if (values.profile) for (const each of rows[0]!) await sayProfile(each, values.profile);
   } finally {
     await Promise.all(started.map((loaded) => loaded.stop()));
   }
