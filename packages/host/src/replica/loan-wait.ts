@@ -60,7 +60,9 @@ export class LoanWait {
     const isShort = Math.max(useful, Math.min(wanted, evictable * CERTAIN_PART)) > budget;
     const waitedMs = nowMs - (this.#waitingSinceMs ?? nowMs);
     const isTimely = waitedMs < WAIT_MS_MAX;
-    if (waitedMs > GIVE_UP_MS || (isTimely && !isShort)) this.#waitingSinceMs = undefined;
+    // A command's size is known only while it runs, so one call that fits does not end the wait.
+    const isOver = isTimely && !isShort && nowMs > this.#wantedUntilMs;
+    if (waitedMs > GIVE_UP_MS || isOver) this.#waitingSinceMs = undefined;
     else if (isShort) this.#waitingSinceMs ??= nowMs;
     if (isLacking || (isShort && isTimely)) this.#wantedUntilMs = nowMs + WANT_MS;
     return isShort && isTimely;

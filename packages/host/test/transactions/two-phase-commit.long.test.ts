@@ -182,8 +182,14 @@ describe('a transaction across shards', () => {
   });
 
   it('changes no shard if one of them is full', async () => {
-    const { run, values } = await start({ settings: { eviction: 'noeviction', entriesMax: 2 } });
-    expect(await run(`MSET ${IN_1} 1 ${IN_2} 1 {${IN_2}}x 1`)).toMatch(/^OOM/);
+    const settings = { eviction: 'noeviction', entriesMax: 2 };
+    const { run, sim, values } = await start({ settings });
+    // It gets no reply, and is sent again, while the shard waits for a larger budget.
+    let reply: unknown;
+    while (reply === undefined && sim.time.nowMs < 5_000) {
+      reply = await run(`MSET ${IN_1} 1 ${IN_2} 1 {${IN_2}}x 1`);
+    }
+    expect(reply).toMatch(/^OOM/);
     expect(await values()).toEqual([null, null]);
   });
 
