@@ -1,5 +1,5 @@
 /** Implements the commands that show and change membership, leadership and shard placement. */
-import { Member } from '@cashe/proto';
+import { Member, type StatusResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
 import { withNode } from '../../connection/with-node.js';
@@ -11,7 +11,7 @@ import { groupsJson, groupsText } from './groups-text.js';
 import { untilLeft } from './leave-progress.js';
 import { merge } from './merge-command.js';
 import { collectSteps } from './node-steps.js';
-import { findOutages, localLayout, metaLayout } from './outages.js';
+import { confirmedOutages, findOutages, localLayout, metaLayout } from './outages.js';
 import { split } from './split-command.js';
 import { collectStatus, showStatus } from './status-command.js';
 
@@ -103,13 +103,15 @@ async function showGroups(
   io: Io,
   options: CallOptions & { readonly json: boolean },
 ): Promise<number> {
-  const responses = responsesOf(await collectStatus(open, options));
+  const ask = async (): Promise<readonly StatusResponse[]> =>
+    responsesOf(await collectStatus(open, options));
+  const responses = await ask();
   // ListMembers needs the meta group's leader. Without one, use a node's local view of the layout.
   const isMetaDown = findOutages(responses, metaLayout(responses)).length > 0;
   const places = isMetaDown
     ? { ...(await localLayout(open, options)), waitsFor: [], progress: undefined }
     : await withNode(open, options, (api) => api.listMembers());
-  const outages = findOutages(responses, places);
+  const outages = await confirmedOutages(responses, places, ask);
   await io.write((options.json ? groupsJson : groupsText)(responses, places, outages));
   return outages.length > 0 ? exitCodes.unavailable : exitCodes.ok;
 }

@@ -86,6 +86,22 @@ export function findOutages(responses: readonly StatusResponse[], layout: Layout
   });
 }
 
+/**
+ * For a layout that was fetched after the responses. It may have replicas that a node has started
+ * since, so a node that seems to lack one is asked again.
+ */
+export async function confirmedOutages(
+  responses: readonly StatusResponse[],
+  layout: Layout,
+  askAgain: () => Promise<readonly StatusResponse[]>,
+): Promise<Outage[]> {
+  const outages = findOutages(responses, layout);
+  const isDoubtful = outages.some(({ missing }) =>
+    responses.some(({ nodeId }) => missing.includes(nodeId)),
+  );
+  return isDoubtful ? findOutages(await askAgain(), layout) : outages;
+}
+
 export function outagesText(outages: readonly Outage[]): string {
   const advice =
     'bring the missing nodes back, or see cashe recover if a majority is lost permanently';

@@ -16,7 +16,14 @@ import {
   statusText,
 } from './cluster-text.js';
 import { ClusterWatch } from './cluster-watch.js';
-import { findOutages, localLayout, metaLayout, type Outage, outagesText } from './outages.js';
+import {
+  confirmedOutages,
+  findOutages,
+  localLayout,
+  metaLayout,
+  type Outage,
+  outagesText,
+} from './outages.js';
 import { movesText, snapshotsText } from './progress-text.js';
 import { heldSplits } from './split-hold-text.js';
 
@@ -177,7 +184,10 @@ async function outagesOf(
   if (allServe) return [];
   // If the replica placement cannot be fetched, the table of nodes is still worth showing.
   const layout = await localLayout(open, options).catch(() => undefined);
-  return layout === undefined ? [] : findOutages(responses, layout);
+  if (layout === undefined) return [];
+  return confirmedOutages(responses, layout, async () =>
+    responsesOf(await collectStatus(open, options)),
+  );
 }
 
 async function textOf(

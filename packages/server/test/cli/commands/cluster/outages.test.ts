@@ -6,9 +6,10 @@ import { fakeIo } from '../../support/io.js';
 
 /**
  * Builds a fake cluster. `voters` lists the node ids of each group, starting with its most recent
- * leader. `roles` gives each responding node's role in each group.
+ * leader. `roles` gives each responding node's role in each group, and `later` those from
+ * ListMembers on.
  */
-function cluster({ voters, roles, cache = {}, slots = [], leadersAreReachable = false }) {
+function cluster({ voters, roles, cache = {}, slots = [], leadersAreReachable = false, later }) {
   const replicas = voters.flatMap((nodeIds, group) =>
     [...nodeIds].map((nodeId, at) => {
       const leader = at === 0 && (leadersAreReachable || nodeId in roles);
@@ -32,6 +33,7 @@ function cluster({ voters, roles, cache = {}, slots = [], leadersAreReachable = 
     },
     listMembers: async () => {
       if (metaLeader === undefined) throw new Error('no leader');
+      Object.assign(roles, later);
       return { replicas, slots, waitsFor: ['replicas wait for nodes'] };
     },
     watchTopology: (changed) => {
@@ -135,4 +137,13 @@ describe('status', () => {
     const { out } = await withSettings({ autoSplit: AutoSplit.ON, splitHolds: 1 })('status');
     expect(out).not.toContain('held');
   });
+});
+
+it('does not report a group that a node has started while the command ran', async () => {
+  const run = cluster({
+    voters: ['a', 'a'],
+    roles: { a: { 0: Role.LEADER } },
+    later: { a: { 0: Role.LEADER, 1: Role.LEADER } },
+  });
+  expect((await run('groups')).code).toBe(0);
 });
