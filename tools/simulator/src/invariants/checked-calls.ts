@@ -61,7 +61,8 @@ export class CheckedCalls extends NodeCalls {
 
   override forwarded(...[call, from, respond]: Forwarded): void {
     const isRead = call.kind === 'read';
-    if (!isRead && call.kind !== 'admin') {
+    // A relay waits for its transport, as the node that accepted the request does.
+    if ((!isRead && call.kind !== 'admin') || call.origin.needsRelay) {
       super.forwarded(call, from, respond);
       return;
     }
