@@ -73,6 +73,26 @@ it('counts for neither FAILOVER nor WAIT, and follows the new primary', async ()
   expect(await inCashe(['GET', 'a'])).toBe('newest');
 });
 
+it('aborts a FAILOVER that only its presence has allowed, or asks for that', async () => {
+  const { redis, url } = await source();
+  const following = follow(url);
+  await following.says(/^in sync/);
+  await redis.call('FAILOVER');
+  await following.printed(/^aborted the FAILOVER/m);
+  await redis.call('SET', 'a', 'new');
+  await hasValue('a', 'new');
+
+  await redis.call('MULTI');
+  await redis.call('FAILOVER');
+  await redis.call('ACL', 'SETUSER', 'default', '-failover');
+  await redis.call('EXEC');
+  await following.printed(/until you run FAILOVER ABORT/);
+
+  await redis.call('ACL', 'SETUSER', 'default', '+failover');
+  expect(await following.stop('SIGINT')).toMatchObject({ code: 0 });
+  expect(await redis.call('INFO', 'replication')).toContain('failover_state:no-failover');
+});
+
 it('hides from Sentinel, and notices its failover before the old primary does', async () => {
   const primary = await source();
   const replica = await replicaOf(primary);

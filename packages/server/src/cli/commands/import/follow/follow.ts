@@ -8,6 +8,7 @@ import { addressOf } from '../source/connections.js';
 import type { Layout } from '../source/layout.js';
 import { LiveSource, type SourceOptions } from '../source/live-source.js';
 import { Verifier } from '../verify/verifier.js';
+import { FailoverGuard } from './failover-guard.js';
 import { JournalFiles, type SourceNames } from './journal-files.js';
 import { Mirror } from './mirror.js';
 import { IN_SYNC, QUIET_MS, statusLine } from './status-line.js';
@@ -69,6 +70,7 @@ export class FollowImport implements ImportSource {
     const stop = (): void => {
       this.#stoppedAtMs = Math.min(this.#stoppedAtMs, performance.now());
     };
+    const guard = new FailoverGuard(this.#source, (line) => this.#io.printError(line));
     let timer: NodeJS.Timeout | undefined;
     try {
       await this.#retrying(round);
@@ -85,6 +87,7 @@ export class FollowImport implements ImportSource {
       clearInterval(timer);
       for (const signal of STOP_SIGNALS) process.off(signal, stop);
       mirror.close();
+      await guard.end();
     }
     for (const what of mirror.losses) report.leftOut(what);
     verifier.report();
