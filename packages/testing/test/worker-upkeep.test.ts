@@ -134,6 +134,29 @@ describe('removeFinished', () => {
     expect([await storedIds(), errors]).toEqual([[], []]);
   });
 
+  it('names the dead letters that stall a full cache, and resumes once they are gone', async () => {
+    const changes = { eviction: Eviction.NOEVICTION, bytesMax: 8192 };
+    await cashe.admin.changeSettings({ changes });
+    let added = 0;
+    while (await commands.xadd('jobs', '*', { n: added }).catch(() => false)) added++;
+    const [messages, handled] = [new Set(), new Set()];
+    const onError = ({ replyCode, message }) => replyCode === 'OOM' && messages.add(message);
+    let isBroken = true;
+    const options = removing({ maxDeliveries: 1, concurrency: 8, claimAfterMs: 1000, onError });
+    commands.work('jobs', options, ({ id }) => {
+      handled.add(id);
+      if (isBroken) throw new Error('the mail server is down');
+    });
+    await until(() => messages.size > 0);
+    await cluster.advance(2000);
+    expect(handled.size).toBeLessThan(added);
+    for (const message of messages) expect(message).toMatch(/"jobs:dead".* trim or delete it/);
+    isBroken = false;
+    await commands.del('jobs:dead');
+    await until(async () => (await commands.xlen('jobs')) === 0);
+    expect(handled.size).toBe(added);
+  });
+
   it('does not make a destroyed group look like a deleted stream', async () => {
     await add('a');
     const entries = commands.consume('jobs', removing());

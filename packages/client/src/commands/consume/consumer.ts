@@ -10,7 +10,7 @@ import type { Text } from '../typed/types.js';
 import type { Commands, Job } from '../types.js';
 import { Fetcher } from './fetcher.js';
 import { Group, type GroupPorts, hasReplyCode } from './group.js';
-import { ack, deadLetter, type JobOwner, jobOf } from './job.js';
+import { ack, deadLetter, type JobOwner, jobOf, withDeadLetterHint } from './job.js';
 import { goneError, type Lease, Leases, type Report } from './leases.js';
 import { Runs } from './runs.js';
 import type { ConsumeOptions } from './types.js';
@@ -138,7 +138,7 @@ export class Consumer implements JobOwner {
       } catch (error) {
         if (this.stopping.aborted) break;
         if (this.#isFatal(error)) throw error;
-        if (delays === undefined) this.report(error, undefined);
+        if (delays === undefined) this.report(withDeadLetterHint(this, error), undefined);
         // A request whose reply was lost may have taken entries.
         if (!(error instanceof CasheError) || error.outcome !== 'notCommitted')
           this.#fetcher.recover();

@@ -1,13 +1,13 @@
 /** The ways in which a delivery ends: acknowledged, committed, handed back or dead-lettered. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, textOfBinary } from '@cashe/codec';
 import type { ValueFormat } from '../../api/values.js';
 import { CasheError } from '../../core/error.js';
 import { invalid } from '../../options/known-options.js';
-import { fieldOf, valueOfReply } from '../conversions.js';
+import { argumentOf, fieldOf, valueOfReply } from '../conversions.js';
 import { pairsOf } from '../reply-json.js';
 import type { Text } from '../typed/types.js';
 import type { Commands, Job } from '../types.js';
-import { DELAY_MS_MAX, DELAYED, type Group, type Queue } from './group.js';
+import { DELAY_MS_MAX, DELAYED, type Group, hasReplyCode, type Queue } from './group.js';
 import { goneError, type Lease, lostError, type Report } from './leases.js';
 import type { RetryOptions } from './types.js';
 import type { Upkeep } from './upkeep.js';
@@ -102,8 +102,24 @@ async function retry(owner: JobOwner, lease: Lease, options: RetryOptions = {}):
   await owner.persist(() => deadLetter(owner, lease, reason));
 }
 
+/** Dead letters outgrow their entries, so they can use up the memory that consumers need. */
+export function withDeadLetterHint({ deadLetter: key }: JobOwner, error: unknown): unknown {
+  if (key === undefined || !hasReplyCode(error, 'OOM')) return error;
+  const { code, message, outcome, replies } = error as CasheError;
+  const name = JSON.stringify(textOfBinary(argumentOf(key, 0)) ?? '(binary)');
+  const hint = `If the dead-letter stream ${name} has grown, trim or delete it.`;
+  const details = { outcome, replies, replyCode: 'OOM', cause: error };
+  return new CasheError(code, `${message} ${hint}`, details);
+}
+
 /** Copies the entry to the dead-letter stream, if there is one, and acknowledges it. */
-export async function deadLetter(owner: JobOwner, lease: Lease, reason: string): Promise<void> {
+export function deadLetter(owner: JobOwner, lease: Lease, reason: string): Promise<void> {
+  return moveToDeadLetters(owner, lease, reason).catch((error: unknown) => {
+    throw withDeadLetterHint(owner, error);
+  });
+}
+
+async function moveToDeadLetters(owner: JobOwner, lease: Lease, reason: string): Promise<void> {
   const { group, commands, deadLetter: key } = owner;
   const { entry } = lease;
   if (key === undefined) return;
