@@ -131,6 +131,8 @@ export interface CommandContext {
   /** The shard's cluster time at `nowMs`. */
   readonly clusterTimeMs: number;
   readonly valueBytesMax: number;
+  /** The memory that is left for any command. Infinity if any key can be evicted. */
+  readonly bytesLeft: number;
   /** The memory that is left for the consumer of a queue. Infinity if any key can be evicted. */
   readonly consumerBytesLeft: number;
   /** Whether the eviction policy is `volatile-lru`. */

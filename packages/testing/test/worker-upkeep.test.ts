@@ -96,6 +96,38 @@ describe('an entry that is deleted from the stream', () => {
     expect([seen.length, reports]).toEqual([2, [expect.stringMatching(/trimmed.*: 3$/)]]);
   });
 
+  it.each([
+    ['CREATE', '0', 4],
+    ['CREATE', '$', 3],
+    ['SETID', '0', 4],
+  ])(
+    'is reported if it was trimmed between XGROUP %s %s and the first read',
+    async (how, id, n) => {
+      const addCapped = () => commands.xadd('jobs', 'MAXLEN', 1, '*', 'n', 1);
+      for (let at = 0; at < 3; at++) await addCapped();
+      if (how === 'SETID') await commands.xgroup('CREATE', 'jobs', GROUP, '$');
+      await commands.xgroup(how, 'jobs', GROUP, id);
+      for (let at = 0; at < 4; at++) await addCapped();
+      const reports = [];
+      commands.work(
+        'jobs',
+        member('c', { onError: ({ message }) => reports.push(message) }),
+        () => 0,
+      );
+      await cluster.advance(6000);
+      expect(reports).toEqual([expect.stringMatching(`trimmed.*: ${n}$`)]);
+    },
+  );
+
+  it('is reported if XDEL removed it before the first read', async () => {
+    await add('a', 'b');
+    await commands.xgroup('CREATE', 'jobs', GROUP, 0);
+    await commands.xdel('jobs', '2-0');
+    commands.work('jobs', member('c'), () => undefined);
+    await cluster.advance(100);
+    expect(errors).toEqual([[GONE, undefined]]);
+  });
+
   it('is reported if the whole stream is gone', async () => {
     commands.work('jobs', member('c'), () => undefined);
     await cluster.advance(100);

@@ -150,6 +150,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.#caller.mayTakeElsewhere === true;
   }
 
+  get bytesLeft(): number {
+    return this.memory.bytesLeft;
+  }
+
   get consumerBytesLeft(): number {
     return this.memory.consumerBytesLeft;
   }

@@ -113,6 +113,10 @@ export class MemoryRoom {
     if (!this.#isNearlyFull) this.#backlog.fillsCache = false;
   }
 
+  get bytesLeft(): number {
+    return this.#bytesLeft;
+  }
+
   /** What a consumer may still add. */
   get consumerBytesLeft(): number {
     return this.#bytesLeft + this.#overlay.view.reserveBytes;

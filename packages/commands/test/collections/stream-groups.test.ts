@@ -62,6 +62,8 @@ it('the items of a backup recreate the groups, in chunks of any size', () => {
   const server = withPending(5);
   server.run('xclaim', 's', 'g', 'b\xff'.repeat(100), 0, '1-2', 'idle', 77);
   server.run('xgroup', 'create', 's', 'g'.repeat(200), '$');
+  // A backup does not keep the count that the loss of an undelivered entry would start.
+  server.run('xreadgroup', 'group', 'g', 'a', 'streams', 's', '>');
   server.run('xtrim', 's', 'maxlen', 0);
   const { items } = server.keys.get('s').elements;
   for (const element of items) {

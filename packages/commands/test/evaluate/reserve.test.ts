@@ -23,6 +23,10 @@ function fullServer(view = {}, environment = {}) {
 }
 
 describe('in a full cache', () => {
+  it('replaces the oldest entry of a capped stream, although its group loses that', () => {
+    expect(fullServer().round('XADD stream MAXLEN 50 2-0 f v')).toEqual(['2-0']);
+  });
+
   it.each([
     ['LMOVE list working LEFT LEFT'],
     ['BRPOPLPUSH list working 0'],

@@ -24,8 +24,8 @@ export interface GroupPosition {
   /** How many entries the stream has ever had up to `lastId`, if that is known. */
   readonly entriesRead: bigint | undefined;
   /**
-   * How many of the entries ever added were delivered, or are known to be gone. CASHE.XTIDY starts
-   * this count, and a move other than by a delivery ends it.
+   * How many of the entries ever added were delivered, or are known to be gone. CASHE.XTIDY or the
+   * first loss starts this count, and a move other than by a delivery ends it.
    */
   readonly accounted?: bigint | undefined;
 }

@@ -98,10 +98,14 @@ export class Stream {
 
   /** Deletes the entries from the index `start` up to but excluding `end`, as XDEL would. */
   deleteRange(start: number, end: number): void {
-    const [lastId] = this.elements.skim(end, end + 1);
+    const lastId = this.idAt(end - 1);
     this.elements.deleteRange(1 + start, 1 + end);
     const metadata = this.metadata();
-    if (lastId! > metadata.maxDeletedId) this.setMetadata({ ...metadata, maxDeletedId: lastId! });
+    if (lastId > metadata.maxDeletedId) this.setMetadata({ ...metadata, maxDeletedId: lastId });
+  }
+
+  idAt(index: number): StreamId {
+    return this.elements.skim(1 + index, 2 + index)[0]!;
   }
 
   deleteOldest(count: number): void {

@@ -2,25 +2,18 @@
  * CASHE.XTIDY, the housekeeping of the SDK's consumers. It is internal, and not listed. Each step
  * must check and change the stream atomically, which WATCH cannot do on a busy stream.
  */
-import {
-  type Bytes,
-  type CommandArgs,
-  FeatureFormat,
-  type Reply,
-  TIDY_COMMAND,
-} from '@cashe/codec';
+import { type Bytes, type CommandArgs, type Reply, TIDY_COMMAND } from '@cashe/codec';
 import { integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { idleMsOf, openGroup } from './deliveries.js';
 import { ConsumerGroup } from './groups.js';
 import { MAX_ID, parseId, type StreamId } from './ids.js';
+import { countLost } from './losses.js';
 import type { Stream } from './stream.js';
 
 /** One call removes at most this many consumers, and passes this many pending entries per group. */
 const ITEMS_MAX = 1000;
-/** More than the memory that a group's count takes. */
-const COUNT_BYTES = 1024;
 
 /** Deletes the entry if every group has delivered it, and none has it pending. */
 function removeIfFinished(stream: Stream, id: StreamId): void {
@@ -74,18 +67,6 @@ function removeIdleConsumers(group: ConsumerGroup, idleMsMin: number): void {
     group,
     idle.map(({ name }) => name),
   );
-}
-
-/** Returns how many entries were deleted before their delivery, since the last call. */
-function countLost(group: ConsumerGroup): bigint {
-  const { position, stream } = group;
-  const { context } = stream;
-  const accounted = stream.metadata().entriesAdded - BigInt(group.undeliveredCount);
-  if (accounted === position.accounted || context.consumerBytesLeft < COUNT_BYTES) return 0n;
-  if (!context.tryFormat(FeatureFormat.groupAccounts)) return 0n;
-  group.moveTo({ ...position, accounted }, true);
-  const lost = accounted - (position.accounted ?? accounted);
-  return lost > 0n ? lost : 0n;
 }
 
 function isEvictable({ context, key }: Stream): boolean {

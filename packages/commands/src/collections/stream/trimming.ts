@@ -3,6 +3,7 @@ import type { Bytes, CommandArgs } from '@cashe/codec';
 import { integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { CommandError } from '../../errors.js';
 import { parseId, type StreamId } from './ids.js';
+import { beforeDeletion } from './losses.js';
 import type { Stream } from './stream.js';
 
 export const TRIM_SYNTAX = 'MAXLEN [~] length | MINID [~] id';
@@ -89,6 +90,7 @@ export function trim(stream: Stream, options: StreamOptions): number {
     typeof threshold === 'number' ? Math.max(0, length - threshold) : stream.countBefore(threshold);
   if (isApproximate && limit > 0) count = Math.min(count, limit);
   if (isApproximate && count < length) count -= count % BATCH_ENTRIES;
+  if (count > 0) beforeDeletion(stream, () => stream.idAt(count - 1));
   stream.deleteOldest(count);
   return count;
 }

@@ -14,6 +14,7 @@ import {
   parseId,
   type StreamId,
 } from './ids.js';
+import { beforeDeletion } from './losses.js';
 import { Stream } from './stream.js';
 import { checkOptions, readOptions, TRIM_SYNTAX, trim } from './trimming.js';
 
@@ -67,6 +68,9 @@ function deleteEntries(context: CommandContext, args: CommandArgs): number {
   const stream = new Stream(context, args[1]!);
   if (!stream.exists) return 0;
   const ids = args.slice(2).map((text) => parseId(text));
+  beforeDeletion(stream, () =>
+    ids.reduce((highest, id) => (id > highest && stream.get(id) ? id : highest), MIN_ID),
+  );
   const deleted = ids.filter((id) => stream.delete(id));
   if (deleted.length === 0) return 0;
   const metadata = stream.metadata();
