@@ -3,6 +3,9 @@ import type { Bytes, CommandArgs } from '@cashe/codec';
 import { monitorLine } from '../shared/command-log/command-text.js';
 import type { Client } from './client.js';
 
+/** Such as `requirepass`, `masterauth`, `masteruser`, `tls-key-file-pass` and `auth-pass`. */
+const SECRET_PARAMETER = /(pass|password|auth|user|secret)$/i;
+
 export class Monitors {
   readonly clients: Set<Client> = new Set();
   /** The connections whose MONITOR has not replied yet. */
@@ -25,6 +28,14 @@ export class Monitors {
 }
 
 function redacted(name: string, args: CommandArgs): CommandArgs {
-  const keptCount = name === 'auth' ? 1 : name === 'hello' ? 2 : args.length;
-  return args.map((arg, at) => (at < keptCount ? arg : '(redacted)'));
+  return args.map((arg, at) => (isSecret(name, args, at) ? '(redacted)' : arg));
+}
+
+/** A command is shown before it runs, so this includes subcommands that will be rejected. */
+function isSecret(name: string, args: CommandArgs, at: number): boolean {
+  if (name === 'auth') return at >= 1;
+  if (at < 2) return false;
+  if (name === 'acl') return /^setuser$/i.test(args[1]!);
+  if (name !== 'config' && name !== 'sentinel') return name === 'hello';
+  return !/^get$/i.test(args[1]!) && SECRET_PARAMETER.test(args[at - 1]!);
 }

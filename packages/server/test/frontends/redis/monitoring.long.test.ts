@@ -106,6 +106,25 @@ it('MONITOR shows commands as single lines without passwords, until RESET', asyn
   expect(await monitor.call('ACL', 'WHOAMI')).toBe('default');
 });
 
+it('MONITOR hides the passwords in commands that are rejected', async () => {
+  const [monitor, client] = [cluster.connect(), cluster.connect()];
+  await monitor.call('MONITOR');
+  await client.pipeline(
+    'CONFIG SET maxmemory 1 MasterAuth hunter2 requirepass hunter2 tls-key-file-pass hunter2',
+    'acl setuser app on >hunter2',
+    'SENTINEL SET main auth-pass hunter2',
+    'SENTINEL CONFIG SET sentinel-pass hunter2',
+    'MIGRATE host 1 key 0 1 AUTH2 app hunter2',
+    'ECHO end',
+  );
+  let text = '';
+  while (!text.includes('"end"')) text += await monitor.read();
+  expect(text).toContain('"maxmemory" "1" "MasterAuth" "(redacted)" "requirepass" "(redacted)"');
+  expect(text).toContain('"setuser" "(redacted)"');
+  expect(text).not.toContain('hunter2');
+  await monitor.call('RESET');
+});
+
 it('CLIENT REPLY drops the replies, but runs the commands', async () => {
   const client = cluster.connect();
   const incr = 'INCR quiet';
