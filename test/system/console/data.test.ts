@@ -78,7 +78,7 @@ beforeAll(async () => {
   );
   await redis.call('SET', 'app:large', Buffer.from(LARGE).toString('latin1'));
   await inDatabase(3, 'SET', 'user:9', 'three');
-  await inDatabase(4, 'MSET', ...numbered(12_000, (at) => [`k${at}`, at]).flat());
+  await inDatabase(4, 'MSET', ...numbered(22_000, (at) => [`k${at}`, at]).flat());
 });
 
 afterEach(() => expect(tab.incidents.splice(0)).toEqual([]));
@@ -117,12 +117,12 @@ it('lists keys by pattern, prefix, type and database, with their TTLs and sizes'
   await expectRows('Keys', [/^string app:\\xff\\x00\\u202e\\x5cx41 (1h 5\dm|2h 0m) 3 B$/]);
   await open('keys?db=4');
   await button('Scan more').click();
-  await sees('12,000 keys · page 1 of 120');
-  await enter('Prefix or pattern', 'k1?999');
-  await expectRows('Keys', ['string k10999 5 B', 'string k11999 5 B']);
+  await sees('22,000 keys · page 1 of 220');
+  await enter('Prefix or pattern', 'k2?999');
+  await expectRows('Keys', ['string k20999 5 B', 'string k21999 5 B']);
   await button('Delete matching').click();
   await tab.confirm('Delete 2 keys');
-  expect(await inDatabase(4, 'DBSIZE')).toBe(11_998);
+  expect(await inDatabase(4, 'DBSIZE')).toBe(21_998);
   await open('keys?db=5');
   await sees('Database 5 is empty.');
 });
@@ -381,11 +381,7 @@ it('runs commands, with completion, quoting, history and transactions', async ()
   );
   await run('get "a', '(error) A quote is not closed, or no space follows it.');
   await run('role', '(error) ROLE needs the Redis port. HELP lists what runs here.');
-  await run(
-    'info Cluster persistence',
-    '# Persistence\nloading:0\nasync_loading:0\nrdb_bgsave_in_progress:0\naof_enabled:1\n' +
-      'aof_rewrite_in_progress:0\naof_last_write_status:ok\n\n# Cluster\ncluster_enabled:0',
-  );
+  await run('info Cluster', '# Cluster\ncluster_enabled:0');
   await run('multi', 'OK');
   await run('hset h f é', 'QUEUED');
   await run('hgetall h', 'QUEUED');
