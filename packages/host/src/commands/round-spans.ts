@@ -13,7 +13,8 @@ export interface RoundSpans {
 export interface DecidingSpan {
   /** Whether commands that are not part of the span must be skipped for now. */
   readonly defersOthers: boolean;
-  includes(write: QueuedWrite): boolean;
+  /** `isAdmitted` says that the round would execute the batch. */
+  includes(write: QueuedWrite, isAdmitted: boolean): boolean;
   /** Takes the place of `Evaluator.evaluate` for a coordinated op. */
   evaluate(
     op: DecodedOp,

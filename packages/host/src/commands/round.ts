@@ -134,7 +134,6 @@ export class Round {
    */
   add(write: QueuedWrite): boolean {
     if (this.#writes.length > 0 && !this.#hasRoomFor(write)) return false;
-    if (this.#leader.spans.needsSpan(write) && !this.#span?.includes(write)) return false;
     const { batch, crc, origin, ops } = write;
     const envelope = {
       session: batch.session,
@@ -145,6 +144,8 @@ export class Round {
       opCount: ops.length,
       rejections: [],
     };
+    const needsSpan = this.#leader.spans.needsSpan(write);
+    if (needsSpan && !this.#span?.includes(write, this.#admission.admits(envelope))) return false;
     this.#bytes += envelopeBytesMax(origin.principal, 0);
     // A batch that the session table will not execute, such as a duplicate, is logged without being
     // evaluated. The state machine produces its response when it applies the entry.

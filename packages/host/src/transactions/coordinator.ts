@@ -168,7 +168,7 @@ export class Coordinator implements SpanRole {
       if (span.learnsFailures()) this.#finish(run);
       else this.#enter(run, 'prepared');
     } else if (phase === 'prepared') {
-      const isWanted = this.#log.writes.queued.some((write) => span.includes(write));
+      const isWanted = this.#log.writes.queued.some((write) => span.writes.has(write));
       if (isLate || !isWanted) this.#finish(run);
     } else if (phase === 'deciding' && !this.#log.hasUnappended()) {
       run.index ??= this.#replica.raft.status().lastIndex;
@@ -215,9 +215,10 @@ export class Coordinator implements SpanRole {
     for (const write of queued) {
       if (bytes >= SPAN_BYTES_TARGET) break;
       const batch = { ...write.batch, crc: write.crc, principal: write.origin.principal };
-      span.writes.add(write);
+      const isAdmitted = admission.admits(batch);
+      span.writes.set(write, isAdmitted);
       // A batch that has been sent twice must not be prepared twice.
-      if (!admission.admits(batch)) continue;
+      if (!isAdmitted) continue;
       admission.executed(batch, 0);
       if (!this.needsSpan(write)) continue;
       admitted.push(write);

@@ -64,7 +64,8 @@ const skipped: EvaluatedRequest = {
 
 export class Span implements DecidingSpan {
   readonly id: SpanId;
-  readonly writes: Set<QueuedWrite> = new Set();
+  /** The batches, each with whether the session table admitted it when the span began. */
+  readonly writes: Map<QueuedWrite, boolean> = new Map();
   /** The parts for each shard. The meta group evaluates its own when it decides. */
   readonly parts: Map<number, PartRequest[]> = new Map();
   /** The shards that have prepared. */
@@ -191,8 +192,9 @@ export class Span implements DecidingSpan {
     return true;
   }
 
-  includes(write: QueuedWrite): boolean {
-    return this.writes.has(write);
+  /** A batch whose predecessor was still uncommitted has no parts, and waits for the next span. */
+  includes(write: QueuedWrite, isAdmitted: boolean): boolean {
+    return isAdmitted ? this.writes.get(write) === true : this.writes.has(write);
   }
 
   evaluate(

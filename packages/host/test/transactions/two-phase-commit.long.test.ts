@@ -181,6 +181,23 @@ describe('a transaction across shards', () => {
     expect(await values()).toEqual([null, null]);
   });
 
+  it('is not sent back because an earlier batch of its session is still uncommitted', async () => {
+    const sim = await HostCluster.start({ nodes: 3 });
+    await split(sim, await sim.waitForLeader(), 0, 2);
+    await untilShards(sim, 2);
+    const node = await leaderOf(sim, 0);
+    const client = new HostClient(sim);
+    await client.open(node);
+    const { raft } = replicaOf(node, 0);
+    const { lastIndex } = raft.status();
+    // The meta group logs this write in order to redirect it.
+    client.send(node, [opFor.delete(IN_1)], () => undefined);
+    await sim.time.until(() => raft.status().lastIndex > lastIndex, 5_000, 'the entry');
+    const firstOutstanding = client.sequence;
+    const response = await client.write(node, [coordinated(BOTH)], { firstOutstanding });
+    expect(repliesOf(response)).toEqual([[1, 1]]);
+  });
+
   it('changes no shard if one of them is full', async () => {
     const settings = { eviction: 'noeviction', entriesMax: 2 };
     const { run, sim, values } = await start({ settings });
