@@ -85,6 +85,7 @@ const spellings = [
 const contexts = [
   {},
   { 'listen.insecure': true, 'http.rest': ':8000' },
+  { 'listen.insecure': true, 'redis.listen': ':6379' },
   { 'tls.cert': 'node.crt', 'tls.key': 'node.key', 'tls.ca': 'ca.crt' },
 ];
 

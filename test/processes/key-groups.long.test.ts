@@ -40,16 +40,17 @@ it('a split keeps together what the plan shows, under a watch and a blocked pop'
   await watch.ready;
   await commands.sunion('1', '2');
   await waitUntil(
-    'the failure',
+    'the warning',
     timeoutMs,
     async () => (await run(['split', '0', '--dry-run'])).includes('sunion') || undefined,
   );
-  expect(await run(['split', '0', '--into=4'])).toMatch(/these commands now fail.*\n +sunion on/);
+  expect(await run(['split', '0', '--into=4'])).not.toContain('fail');
   await waitUntil(
     'the split',
     timeoutMs,
     async () => (await cashe.admin.listMembers({})).splitting === undefined || undefined,
   );
+  expect(await commands.sunion('1', '2')).toHaveLength(0);
   await commands.rpush('job:low', 'x');
   expect(await popped).toEqual({ key: 'job:low', element: 'x' });
   await commands.rename('job:100', 'job:1');
