@@ -126,8 +126,8 @@ describe('a split under lru', () => {
     }
     await splitInto(2);
     expect(budgets()).toEqual([0, 529, 495]);
-    // Budgets are whole slots, and a slot has room for four keys.
-    expect(evictions()).toBeLessThanOrEqual(1000 + 4);
+    // Each of the two budgets is rounded to whole slots, and a slot has room for four keys.
+    expect(evictions()).toBeLessThanOrEqual(1000 + 2 * 4);
   });
 
   it('lends memory through later splits, until the collection is deleted', async () => {
