@@ -15,7 +15,7 @@ import { type PlacementStep, planPlacement } from './placement-plan.js';
 import { isJoining, replicaProgress } from './placement-progress.js';
 import type { PlacementInput } from './placement-view.js';
 import { hostsOf } from './replica-hosts.js';
-import { estimateBudgets, hasBudgets, nodeBudget } from './shard-memory.js';
+import { estimateBudgets, fitsButForRounding, hasBudgets, nodeBudget } from './shard-memory.js';
 
 interface PlacementParts {
   readonly clock: Clock;
@@ -270,7 +270,8 @@ export class Placement {
         leaderUid: leader?.nodeUid ?? '',
         configuration: reported.configuration,
         caughtUp: new Set(reported.caughtUp),
-        isWithinLimits: isUpToDate && reported.isWithinLimits,
+        isWithinLimits:
+          isUpToDate && (reported.isWithinLimits || fitsButForRounding(store, reported)),
       });
     }
     return groups;

@@ -72,6 +72,18 @@ export function reachOf(group: number, meta: Meta, reported: Reports): Reach {
   };
 }
 
+/** A new `cluster.slots_per_node` rounds each budget, and the sum of those on a node. */
+const ROUNDING_SLOTS = 2;
+
+/** A full shard that cannot evict would otherwise block replica moves for ever. */
+export function fitsButForRounding(
+  meta: Meta,
+  { budgetSlots, usedSlots }: Pick<ReportedGroup, 'budgetSlots' | 'usedSlots'>,
+): boolean {
+  if (meta.settings().eviction === 'lru' || !canPlan(meta)) return false;
+  return usedSlots > budgetSlots && usedSlots <= budgetSlots + ROUNDING_SLOTS;
+}
+
 /**
  * Returns each shard's budget, given its number of slots. After a restart some shards have not
  * reported yet. They may be lenders or borrowers, so they divide what the others leave.

@@ -1,6 +1,6 @@
 // A full cluster with eviction off and full WALs can grow and shrink, even through a power loss on
 // all nodes. No node ever exceeds its capacity.
-import { Code, groupOfKey } from '@cashe/codec';
+import { Code, groupOfKey, SLOT_COUNT } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
 import { leaderOf } from '../support/groups.js';
@@ -63,6 +63,12 @@ async function until(sim: HostCluster, done: () => boolean, what: string): Promi
   await sim.time.until(looking, 60_000, what);
 }
 
+/** Each shard's budget is rounded down to whole entries. */
+function expectFull({ written }: Load, capacity: number): void {
+  expect(written.size).toBeGreaterThan(capacity - GROUPS.length);
+  expect(written.size).toBeLessThanOrEqual(capacity);
+}
+
 describe('a full cluster with eviction off', () => {
   it('grows and shrinks through a power loss without losing data', async () => {
     const sim = await HostCluster.start({
@@ -74,7 +80,7 @@ describe('a full cluster with eviction off', () => {
     const load = new Load(sim);
     await load.open();
     await load.fill();
-    expect(load.written.size).toBe(ENTRIES_MAX);
+    expectFull(load, ENTRIES_MAX);
     const [fourth, fifth] = sim.nodes.slice(3) as [SimNode, SimNode];
     await sim.join(fourth);
     await until(sim, () => groupsAt(fourth).length > 0, 'the first replica');
@@ -84,12 +90,17 @@ describe('a full cluster with eviction off', () => {
     await untilBalanced(sim, four, GROUPS.length);
     const hasCapacity = (): boolean => {
       const replicas = four.flatMap((node) => [...(node.cluster?.host.replicas.values() ?? [])]);
-      return replicas.every(({ store }) => store.settings().groupsPerNode === 3);
+      const limits = replicas.map(({ store }) => store.settings().slotsPerNode);
+      return limits.every((slots) => slots > 0 && slots < SLOT_COUNT);
     };
     await until(sim, hasCapacity, 'the limits of three groups on each node');
-    await load.fill();
+    // The limits rise in steps, as the shards' budgets even out.
+    for (let before = 0; load.written.size > before; await sim.time.run(5_000)) {
+      before = load.written.size;
+      await load.fill();
+    }
     // A fourth node adds a third more capacity.
-    expect(load.written.size).toBe((ENTRIES_MAX * 4) / 3);
+    expectFull(load, (ENTRIES_MAX * 4) / 3);
 
     const leader = await leaderOf(sim, 0);
     const leaving = four.find((node) => node !== leader) as SimNode;
