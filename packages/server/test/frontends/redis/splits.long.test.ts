@@ -88,7 +88,7 @@ it('runs every command once and in order while a shard is split', async () => {
   const observer = cluster.connect();
   const [turns] = await Promise.all([running, split()]);
   expect(Math.min(...turns)).toBeGreaterThan(2);
-  expect(await observer.call('SUNION', ...KEYS)).toMatch(/^-CROSS/);
+  expect(await observer.call('SUNION', ...KEYS)).toEqual([]);
   expect(await observer.call('MSETNX', ...KEYS.flatMap((key) => [key, 1]))).toBe(1);
   const left = items.map((item) => `${item + turns[clients.length]!}`);
   for (const key of KEYS) expect(await consumer.call('LRANGE', key, 0, -1)).toEqual(left);
