@@ -8,4 +8,14 @@ export const exceptions = {
       reason: 'It expects the error for a missing feature, which the test cluster has since 0.5.0.',
     },
   ],
+  '0.5.0': [
+    {
+      title: 'runs every command once and in order while a shard is split',
+      reason: "It expects CROSSSLOT from SUNION, which now works. Today's version checks the rest.",
+    },
+    {
+      title: 'rejects a command that moves data between shards, and changes nothing',
+      reason: 'It expects CROSSSLOT from RENAME, which now works across shards.',
+    },
+  ],
 };
