@@ -64,9 +64,9 @@ function deliverNew(group: ConsumerGroup, request: ReadRequest): Reply | undefin
     const old = mayBePending ? group.pending(id) : undefined;
     group.assign({ id, consumer, deliveredMs, deliveries: 1n }, old);
   }
-  const { accounted: before } = group.position;
+  const { accounted: before, isUnread } = group.position;
   const accounted = before === undefined ? undefined : before + BigInt(entries.length);
-  group.moveTo({ ...position, accounted });
+  group.moveTo({ ...position, accounted, isUnread });
   return entries.map(entryReply);
 }
 

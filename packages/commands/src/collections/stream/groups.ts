@@ -28,6 +28,8 @@ export interface GroupPosition {
    * first loss starts this count, and a move other than by a delivery ends it.
    */
   readonly accounted?: bigint | undefined;
+  /** Set while the count has not been read by CASHE.XTIDY, so the group has had no worker. */
+  readonly isUnread?: boolean | undefined;
 }
 
 interface Consumer {
@@ -94,9 +96,9 @@ export class ConsumerGroup {
   moveTo(position: GroupPosition, isQuiet = false): void {
     this.stream.context.requireFormat(FeatureFormat.consumerGroups, 'consumer groups');
     this.#position = position;
-    const { lastId, entriesRead = UNKNOWN, accounted } = position;
+    const { lastId, entriesRead = UNKNOWN, accounted, isUnread } = position;
     const parts = [lastId, String(entriesRead)];
-    if (accounted !== undefined) parts.push(String(accounted));
+    if (accounted !== undefined) parts.push(String(accounted), ...(isUnread ? ['1'] : []));
     this.#elements.put(GROUP + this.name, pack(parts, 0), isQuiet);
   }
 
@@ -260,11 +262,12 @@ function consumerOf(name: Bytes, value: Bytes): Consumer {
 }
 
 function positionOf(packed: Bytes): GroupPosition {
-  const [lastId, entriesRead, accounted] = unpack(packed);
+  const [lastId, entriesRead, accounted, unread] = unpack(packed);
   return {
     lastId: lastId!,
     entriesRead: entriesRead === UNKNOWN ? undefined : BigInt(entriesRead!),
     accounted: accounted === undefined ? undefined : BigInt(accounted),
+    isUnread: unread !== undefined,
   };
 }
 

@@ -41,7 +41,8 @@ function streamFields(stream: Stream): Fields {
 function positionFields(group: ConsumerGroup, progress: Progress): Fields {
   const { position } = group;
   // Redis's rules give no lag once the SDK's workers remove entries out of order.
-  const counted = position.accounted === undefined ? null : group.undeliveredCount;
+  const counted =
+    position.accounted === undefined || position.isUnread ? null : group.undeliveredCount;
   return {
     'last-delivered-id': formatId(position.lastId),
     'entries-read': position.entriesRead ?? null,

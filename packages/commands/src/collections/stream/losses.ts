@@ -8,13 +8,14 @@ import type { Stream } from './stream.js';
 const COUNT_BYTES = 1024;
 
 /** Returns how many entries were lost since the last call, or since the count started. */
-export function countLost(group: ConsumerGroup): bigint {
+export function countLost(group: ConsumerGroup, isUnread = false): bigint {
   const { position, stream } = group;
   const { context } = stream;
   const accounted = stream.metadata().entriesAdded - BigInt(group.undeliveredCount);
-  if (accounted === position.accounted || context.consumerBytesLeft < COUNT_BYTES) return 0n;
+  const isCurrent = accounted === position.accounted && !position.isUnread;
+  if (isCurrent || context.consumerBytesLeft < COUNT_BYTES) return 0n;
   if (!context.tryFormat(FeatureFormat.groupAccounts)) return 0n;
-  group.moveTo({ ...position, accounted }, true);
+  group.moveTo({ ...position, accounted, isUnread }, true);
   const lost = accounted - (position.accounted ?? accounted);
   return lost > 0n ? lost : 0n;
 }
@@ -25,5 +26,5 @@ export function beforeDeletion(stream: Stream, highestId: () => StreamId): void 
   // The counts must not make a deletion fail in a full cache.
   if (uncounted.length === 0 || stream.context.bytesLeft < uncounted.length * COUNT_BYTES) return;
   const id = highestId();
-  for (const group of uncounted) if (group.position.lastId < id) countLost(group);
+  for (const group of uncounted) if (group.position.lastId < id) countLost(group, true);
 }
