@@ -57,7 +57,7 @@ export class RedisCluster implements Locator {
     return {
       servers,
       atMs,
-      doubt: agrees ? undefined : 'the primaries of the cluster disagree on who has which slots',
+      doubt: agrees ? undefined : 'the primaries of the cluster report different slot maps',
       ownerOf: (key) => servers[owners[redisSlotOf(key)] ?? 0]!,
     };
   }
