@@ -3,8 +3,8 @@ import type { Origin } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
 import { SessionQuotas } from '../access/session-quotas.js';
+import { HashRoutedWrites } from '../compat/hash-routed-writes.js';
 import type { Replica } from '../replica/replica.js';
-import { HashRoutedWrites } from './hash-routed-writes.js';
 
 /** Deadline for proposing the eviction of an idle session. No client waits for the result. */
 const EVICTION_MS = 1000;

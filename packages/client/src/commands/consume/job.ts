@@ -5,6 +5,7 @@ import { CasheError } from '../../core/error.js';
 import { invalid } from '../../options/known-options.js';
 import { argumentOf, fieldOf, valueOfReply } from '../conversions.js';
 import { pairsOf } from '../reply-json.js';
+import { failedToCross } from '../routing/compat/text-crossing.js';
 import type { Text } from '../typed/types.js';
 import type { Commands, Job } from '../types.js';
 import { DELAY_MS_MAX, DELAYED, type Group, hasReplyCode, type Queue } from './group.js';
@@ -143,7 +144,7 @@ async function moveToDeadLetters(owner: JobOwner, lease: Lease, reason: string):
     ]);
   } catch (error) {
     if (!(error instanceof CasheError) || error.replyCode === undefined) throw error;
-    if (!error.message.includes('CROSSSLOT')) throw error;
+    if (!failedToCross(error)) throw error;
     // An older release has the streams in different shards. A crash here leaves two copies.
     if (error.replies === undefined && !(await group.isPending(entry))) return;
     await commands.xadd(key, '*', fields);

@@ -3,14 +3,12 @@
  * to its shard, it would wait for their responses, and the next transaction for its own. See
  * docs/internals/transactions.md#order-in-the-sdk.
  */
-import { type CommandUnit, errorTextOf, type Reply } from '@cashe/codec';
+import type { CommandUnit, Reply } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 import { isAtomicWrite, lacksCoordinator } from './across-shards.js';
+import { awaitsUpgrade } from './compat/text-crossing.js';
 import { runUnit, spansShards } from './driver.js';
 import { keysIn, type Shards } from './shards.js';
-
-/** The reply of a coordinator that has run nothing, because a member is too old. */
-const UPGRADE_FIRST = /^CROSSSLOT Keys in request .*: upgrade node .* first$/;
 
 export class JoinedWrites {
   /**
@@ -56,7 +54,7 @@ function needsCoordinator(unit: CommandUnit, shards: Shards): boolean {
 async function join(unit: CommandUnit, shards: Shards): Promise<Reply> {
   try {
     const reply = await shards.coordinate(unit);
-    if (!UPGRADE_FIRST.test(errorTextOf(reply) ?? '')) return reply;
+    if (!awaitsUpgrade(reply)) return reply;
   } catch (error) {
     const isTooLarge = error instanceof CasheError && error.code === 'TOO_LARGE';
     if (!isTooLarge && !lacksCoordinator(error)) throw error;

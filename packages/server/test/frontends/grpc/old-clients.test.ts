@@ -1,6 +1,9 @@
 import { Code, Outcome } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { mayBeOldClient, withUpgradeAdvice } from '../../../src/frontends/shared/old-clients.js';
+import {
+  mayBeOldClient,
+  withUpgradeAdvice,
+} from '../../../src/frontends/shared/compat/old-clients.js';
 import { withSmallResults } from '../../../src/frontends/shared/stream-limits.js';
 import { ApiFixture } from '../../support/api-fixture.js';
 import { SessionClient } from '../../support/session-client.js';

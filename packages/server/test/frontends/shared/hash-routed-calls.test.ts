@@ -4,10 +4,10 @@ import * as fc from 'fast-check';
 import {
   decodeClearCursor,
   encodeClearCursor,
-} from '../../../src/frontends/shared/clear-cursor.js';
-import { HashRoutedCalls } from '../../../src/frontends/shared/hash-routed-calls.js';
-import { clearResult } from '../../../src/frontends/shared/hash-routed-clears.js';
-import { encodeReads } from '../../../src/frontends/shared/read-relay.js';
+} from '../../../src/frontends/shared/compat/clear-cursor.js';
+import { HashRoutedCalls } from '../../../src/frontends/shared/compat/hash-routed-calls.js';
+import { clearResult } from '../../../src/frontends/shared/compat/hash-routed-clears.js';
+import { encodeReads } from '../../../src/frontends/shared/compat/read-relay.js';
 
 it('serves a read only after the responses to the writes before it', () => {
   const calls = {

@@ -2,10 +2,11 @@
  * Releases up to 0.5.0 report a unit that needs other shards only by the text of its error, as does
  * a newer leader until all members are upgraded.
  */
-import type { Bytes, CommandUnit, Crossing } from '@cashe/codec';
+import { type Bytes, type CommandUnit, type Crossing, errorTextOf, type Reply } from '@cashe/codec';
 
 const CROSS_SLOT = /^-(EXECABORT [^:]*: )?CROSSSLOT/;
 const OWNED_SLOTS = /: shard (\d+) owns slots ([\d ,-]+)\r\n$/;
+const UPGRADE_FIRST = /^CROSSSLOT Keys in request .*: upgrade node .* first$/;
 /** A script can return any text, also after it has written. */
 const SCRIPT = /^(eval|fcall)/i;
 
@@ -19,4 +20,14 @@ export function crossingInText(reply: Bytes, unit: CommandUnit): Crossing | unde
     return [first, last + 1];
   });
   return { shard: Number(shard), bounds };
+}
+
+/** Whether the coordinator has run nothing, because a member has a release before 0.5.0. */
+export function awaitsUpgrade(reply: Reply): boolean {
+  return UPGRADE_FIRST.test(errorTextOf(reply) ?? '');
+}
+
+/** Whether a transaction has failed because such a release could not run it across shards. */
+export function failedToCross({ message }: Error): boolean {
+  return message.includes('CROSSSLOT');
 }

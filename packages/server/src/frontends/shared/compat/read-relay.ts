@@ -1,4 +1,4 @@
-/** Completes the response to a read batch with the results that other shards have. */
+/** Completes the response to a read of an SDK before 0.5.0 with the results of other shards. */
 import { runPerShard } from '@cashe/client/commands';
 import {
   binaryOf,
@@ -17,9 +17,9 @@ import {
 } from '@cashe/codec';
 import { fansOut } from '@cashe/commands';
 import type { Calls } from '@cashe/host';
-import type { NodeShards } from './commands/node-shards.js';
+import type { NodeShards } from '../commands/node-shards.js';
+import type { SettledOp } from '../ops.js';
 import { type ClearRequest, clearResult } from './hash-routed-clears.js';
-import type { SettledOp } from './ops.js';
 
 interface RelayedBatch {
   readonly calls: Pick<Calls, 'hello' | 'read'>;

@@ -1,5 +1,5 @@
 /**
- * Spares the keys that are written during a clear, for clients that ignore key groups and so cannot
+ * Spares the keys that are written during a clear, for SDKs before 0.5.0. They cannot
  * tell which shard's revision to compare a key with. The start of the clear travels in its cursor.
  * See docs/internals/sharding.md#clients-that-ignore-key-groups.
  */
@@ -20,8 +20,8 @@ import {
   type ScanPage,
   SLOT_COUNT,
 } from '@cashe/codec';
+import type { NodeShards } from '../commands/node-shards.js';
 import { decodeClearCursor, encodeClearCursor, type RangeStart } from './clear-cursor.js';
-import type { NodeShards } from './commands/node-shards.js';
 
 /** A client's request for one shard's page of a clear. */
 export interface ClearRequest {

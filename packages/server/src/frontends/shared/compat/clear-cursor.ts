@@ -1,7 +1,7 @@
 /**
- * A cursor that also says when its clear began. It is a marker, the number of slot ranges, each
- * range with its revision, and the key at which to continue. Revisions are inverted, so that a
- * later start sorts first. Cursors with one start sort by their keys.
+ * A cursor that also says when the clear of an SDK before 0.5.0 began. It is a marker, the number
+ * of slot ranges, each range with its revision, and the key at which to continue. Revisions are
+ * inverted, so that a later start sorts first. Cursors with one start sort by their keys.
  */
 import { INTEGER_MAX, SLOT_COUNT } from '@cashe/codec';
 

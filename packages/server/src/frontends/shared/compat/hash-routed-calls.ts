@@ -1,5 +1,5 @@
 /**
- * The calls of a Session stream whose client ignores key groups. Two keys with one hash slot keep
+ * The calls of an SDK before 0.5.0, which ignores key groups. Two keys with one hash slot keep
  * changing that slot's route, so a read could be redirected forever. The node relays it instead.
  * See docs/internals/sharding.md#clients-that-ignore-key-groups.
  */
@@ -23,8 +23,8 @@ import {
   wholeEntryLimitsMax,
 } from '@cashe/codec';
 import type { Calls } from '@cashe/host';
+import { NodeShards } from '../commands/node-shards.js';
 import { mayContainClearCursor } from './clear-cursor.js';
-import { NodeShards } from './commands/node-shards.js';
 import { clearRequestOf } from './hash-routed-clears.js';
 import { encodeReads, isCrossSlotResult, ReadRelay } from './read-relay.js';
 

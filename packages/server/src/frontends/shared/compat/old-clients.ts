@@ -1,5 +1,5 @@
 /**
- * Detects Session clients that may be unable to follow a shard split. The first release of the SDK
+ * Detects Session clients that may be unable to follow a shard split. The SDK of release 0.1.0
  * sends every key to group 0. Its hello is identical to that of later releases, so only the user
  * agent identifies it. A false match only pauses automatic splits and rewords an error.
  */

@@ -1,6 +1,6 @@
 /**
- * Serves the writes of clients that ignore key groups. Such a client has one route per hash slot,
- * although the slot's keys are now in several shards. See
+ * Serves the writes of SDKs before 0.5.0, which ignore key groups. Such a client has one route per
+ * hash slot, although the slot's keys are now in several shards. See
  * docs/internals/sharding.md#clients-that-ignore-key-groups.
  */
 import {

@@ -9,7 +9,7 @@ import {
   wholeEntryLimitsMax,
 } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { HashRoutedWrites } from '../../src/requests/hash-routed-writes.js';
+import { HashRoutedWrites } from '../../src/compat/hash-routed-writes.js';
 
 const groups = KeyGroups.parse('far:*');
 const far = opFor.delete('far:1');

@@ -1,4 +1,4 @@
-/** Tells a leader which redirects a client had not received when it built a batch. */
+/** Tells a leader which redirects an SDK 0.4.0 had not received when it built a batch. */
 import type { Replica } from '../replica/replica.js';
 import type { QueuedWrite } from '../writes/writes.js';
 
