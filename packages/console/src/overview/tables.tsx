@@ -122,7 +122,7 @@ export function Shards({ overview, act }: TableProps): VNode {
         shard.leader === '' ? (
           <Badge tone="bad">No leader</Badge>
         ) : (
-          <>
+          <div class="cell-row">
             {shard.slots > 1 && (
               <ActionButton
                 verb="Plan split"
@@ -135,7 +135,7 @@ export function Shards({ overview, act }: TableProps): VNode {
               target={`of group ${shard.group}`}
               onClick={() => act({ kind: 'transfer', shard })}
             />
-          </>
+          </div>
         ),
     },
   ];
