@@ -45,7 +45,10 @@ export interface HostConfig extends CoreConfig {
   readonly readAnswerBytesMax: number;
   /** How long a read batch waits for its session's earlier writes before it gets RETRY. */
   readonly readWaitMs: number;
-  /** If commits can be quicker than this, commands wait for the round in flight. */
+  /**
+   * If a recent commit took less than this, commands wait for the round in flight instead of
+   * starting an early round.
+   */
   readonly quickCommitMs?: number;
   /** Size limit of the change history kept for watches, including waiting polls, per replica. */
   readonly changeBytesMax: number;

@@ -94,9 +94,9 @@ interface Run {
   readonly deadline: Deadline;
   readonly trace: CallSpan | undefined;
   readonly options: UnitOptions;
-  /** When a write needs further ops after its first reply, which later calls must wait for. */
+  /** In which case a write sends further ops after its first reply. Later calls wait for them. */
   readonly continues: 'always' | 'ifCrossing' | 'never';
-  /** The places that are kept for those ops. */
+  /** Placeholders that keep the position of those ops in the call order. */
   readonly places: OpCall[];
   /** Replaces the result of the op in flight; see `CrossedScripts`. */
   substitute?: Uint8Array | undefined;
@@ -199,8 +199,8 @@ export class UnitRunner {
         const request = { unit: whole, routingKey: COORDINATOR_KEY, isReadOnly: false };
         return send(request, undefined, (op, resendAfter) => {
           const sent = this.#submit(op, { ...order, place: run.places[0], resendAfter }, run);
-          // The op now holds its own place, and may share its span with later ones. Only MSET has
-          // another way to go on.
+          // The op now keeps the call order itself, so drop the placeholders and let later calls
+          // share its span. MSET keeps them, because it may fall back to one op per shard.
           if (!infos[0]?.fansOut) for (const place of run.places.splice(0)) core.leavePlace(place);
           return sent;
         });

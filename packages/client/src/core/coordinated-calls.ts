@@ -19,7 +19,7 @@ export class CoordinatedCalls {
   readonly #held = new CallQueue();
   /** The coordinated calls that have been released, in any order. */
   #released: OpCall[] = [];
-  /** The keys of those, and of the held writes. */
+  /** The keys of the released calls and of the held writes. */
   #uses = new KeyUses();
 
   constructor(ports: CoordinatedCallsPorts) {

@@ -115,7 +115,10 @@ export class MovedCalls {
     let oldestWrite = awaited.reduce((min, { position }) => Math.min(min, position), Infinity);
     /** The slots of the released writes that later calls may follow at once. */
     const released = new Set<number>();
-    /** The slots that only released coordinated writes block. More of those share their session. */
+    /**
+     * The slots that are blocked only by released transactions across shards. Further such
+     * transactions use the same session, which keeps their order.
+     */
     const coordinated = new Set<number>();
     const overtaken: OpCall[] = [];
     let pauseEndMs = Infinity;

@@ -24,7 +24,8 @@ const CRC_POLYNOMIAL = 0xedb88320;
 export function blankFor(request: CommandRequest): Uint8Array {
   const size = commandRequestBytes(request);
   if (size <= zeros.byteLength) return new Uint8Array(zeros, 0, size);
-  // The caller has announced a pause for the largest, and forwarding would have none.
+  // Encode a very large request now, in the caller's announced pause. Encoding it when it is
+  // forwarded would stall the node without one.
   return size < STALLING_BYTES_MIN ? new Uint8Array(size) : encodeCommandRequest(request);
 }
 

@@ -17,7 +17,7 @@ import { CROSS_SLOT, LimitError } from '../errors.js';
 import type { Environment, KeyObserver } from './environment.js';
 import { ForeignKey, misrouted, otherShardsError } from './owned-slots.js';
 
-/** A command's further keys are learned from its next call. */
+/** Limit on the keys that are recorded per call. Further keys are learned from later calls. */
 const APART_KEYS_MAX = 128;
 const REGROUPING = 'TRYAGAIN the key is joining or leaving a key group';
 

@@ -84,7 +84,9 @@ class Growth {
 }
 
 export class MemoryRoom {
-  /** The least room with which all units so far fit and the cache is never nearly full. */
+  /**
+   * The free memory that all units so far need in order to fit without nearly filling the cache.
+   */
   readonly needed = { bytes: 0, entries: 0 };
   /**
    * Whether writes that may still abort have freed memory or used the reserve on trust, or the

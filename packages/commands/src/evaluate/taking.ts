@@ -7,7 +7,10 @@ const TAKING: ReadonlySet<string> = new Set([
   ...['zpopmin', 'zpopmax', 'zmpop', 'bzpopmin', 'bzpopmax', 'bzmpop', 'zrem', 'spop', 'smove'],
   ...['xreadgroup', 'xack', 'xclaim', 'xautoclaim', 'xgroup', TIDY_COMMAND],
 ]);
-/** Consumers take a batch with these. Producers use them too, but after adding something. */
+/**
+ * These count only as a unit's first write. Consumers use them to take a batch, whereas producers
+ * use them after adding something.
+ */
 const TAKING_IF_FIRST: ReadonlySet<string> = new Set([
   ...['ltrim', 'zremrangebyrank', 'zremrangebyscore'],
   ...['rename', 'renamenx'],

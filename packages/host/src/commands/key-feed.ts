@@ -98,7 +98,10 @@ export class KeyFeed {
     this.#hasWaiters = true;
   }
 
-  /** Whether revisions are attributed, which an early round might take instead. */
+  /**
+   * Whether revisions have been assigned to writers in advance. An early round could take those
+   * revisions instead.
+   */
   get hasWriters(): boolean {
     return this.#writers.size > 0;
   }

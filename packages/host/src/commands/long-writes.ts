@@ -11,9 +11,9 @@ import type { QueuedWrite, Writes } from '../writes/writes.js';
 
 /** How long a turn is kept for a command that was skipped, and that its client is sending again. */
 const RESEND_MS = 100;
-/** A skipped command that has not been sent again for this long loses its place. */
+/** A skipped command is dropped from the queue if it is not sent again within this time. */
 const ABSENT_MS = 1_000;
-/** Further commands get no place until they are sent again. */
+/** Limit on the queue's length. Further commands are skipped, and their clients resend them. */
 const PLACES_MAX = 16_384;
 
 /** A command's place in the queue. */
@@ -35,7 +35,7 @@ export class LongWrites {
   /** By session and signature, oldest first. */
   readonly #places = new Map<string, Place>();
   #ticket: LongRunTicket | undefined;
-  /** The place whose turn it is, and since when. */
+  /** The key in `#places` of the command that runs next, and the time at which it was chosen. */
   #called: { readonly key: string; readonly sinceMs: number } | undefined;
   #run: LongRun | undefined;
   #parking: QueuedWrite | undefined;
@@ -46,7 +46,7 @@ export class LongWrites {
     this.#writes = writes;
   }
 
-  /** Whether a long write is about to run, so that nothing else may take the log. */
+  /** Whether a long write is about to run, so that no other entry may be proposed. */
   get hasTurn(): boolean {
     return this.isHolding || this.#run?.isFree === true;
   }
@@ -136,7 +136,7 @@ export class LongWrites {
     return raft.status().lastIndex > store.appliedIndex ? 'waiting' : 'ready';
   }
 
-  /** Gives the turn to the oldest command that has not gone away, and returns its key. */
+  /** Chooses the oldest command that is parked or likely to be resent, and returns its key. */
   #callNext(): string | undefined {
     const nowMs = this.#context.pauses.unpausedClockMs();
     for (const [key, { seenMs }] of this.#places) {

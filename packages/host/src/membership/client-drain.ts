@@ -78,7 +78,10 @@ export class DrainWaits {
     if (node?.leaving) this.#untilMs.set(node.replicaId, Number.NEGATIVE_INFINITY);
   }
 
-  /** The leaving nodes that must stay for now. One that is down, or too old to report, need not. */
+  /**
+   * The leaving nodes that are still draining, and must not be removed yet. A node that is down, or
+   * whose release cannot report a drain, is not awaited.
+   */
   awaited(): ReplicaId[] {
     const meta = this.#meta;
     const leaving = meta.store.nodes().filter((node) => node.leaving);

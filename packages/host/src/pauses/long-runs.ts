@@ -10,9 +10,12 @@ import type { Clock } from '../ports.js';
 import { LongUnits } from './long-units.js';
 import type { LongCommand, Pause, Pauses } from './pauses.js';
 
-/** The rest after a run, as a fraction of its duration. Others get over a third of the time. */
+/**
+ * The time between long runs, as a fraction of the last run's duration. It leaves other requests
+ * over a third of the node's time.
+ */
 const REST = 2 / 3;
-/** The rest after a run that finished, until such runs are BURST_MS ahead of the usual rests. */
+/** Replaces REST during the first BURST_MS of a burst, after runs that were not rolled back. */
 const BRIEF_REST = 1 / 8;
 const BURST_MS = 10_000;
 /**
@@ -95,7 +98,7 @@ export class LongRun {
     return this.isFree && (this.reservedFor ?? signature) === signature;
   }
 
-  /** A script ends after the commands that it calls, and replaces them. */
+  /** Records the slowest command. A script replaces its own calls, because it takes longer. */
   ran(args: CommandArgs, durationMs: number): void {
     if (durationMs >= (this.slowest?.durationMs ?? 0)) this.slowest = { args, durationMs };
   }
@@ -125,7 +128,7 @@ export class LongRuns {
   #ranMs = 0;
   #restUntilMs = Number.NEGATIVE_INFINITY;
   #excusableMs = 0;
-  /** When the long runs so far would have had their usual rests. */
+  /** The time at which the last rest would end if every run had been followed by a full REST. */
   #evenAtMs = Number.NEGATIVE_INFINITY;
   /** The clients that had a turn, least recent first. */
   readonly #served = new Set<string>();

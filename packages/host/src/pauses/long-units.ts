@@ -6,7 +6,7 @@ import type { Bytes, CommandUnit, Origin } from '@cashe/codec';
 
 /** A unit is forgotten when it has not been seen for this long. */
 const KEPT_MS = 2_000;
-/** The oldest unit makes room. */
+/** At this limit, the least recently seen unit is dropped. */
 const UNITS_MAX = 16_384;
 const HASHED_ARGUMENTS_MAX = 64;
 const HASHED_BYTES_MAX = 1024;

@@ -154,7 +154,7 @@ function recall(store: StateMachine, history: ChangeHistory, group: number): voi
   store.watchChanges(history);
 }
 
-/** A running replica keeps as much, and reads older entries from the WAL. */
+/** Matches what a running replica keeps in memory. Older entries are read from the WAL. */
 const APPLIED_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /**

@@ -1,11 +1,11 @@
-/** A leader's care for followers that catch up: it lifts their throttle and brakes its writes. */
+/** Helps a leader's followers to catch up, by unthrottling them and slowing down client writes. */
 import type { ProgressStatus, ReplicaId } from '@cashe/raft';
 import { lacksRedundancy } from '../context/redundancy.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { Wal } from '../storage-ports.js';
 import { RepairBrake } from './repair-brake.js';
 
-/** The log reports braked writes at most once in this time. */
+/** The minimum interval between log messages about slowed writes. */
 const LOG_MS = 10_000;
 /** Every write to the WAL is padded to whole pages. */
 const PADDING_BYTES = 4096;

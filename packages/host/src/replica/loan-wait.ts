@@ -14,22 +14,22 @@ export interface Reach {
 
 export const noReach: Reach = { free: 0, evictable: 0 };
 
-/** Reports are not exact, so writes do not wait for the last part of the reach. */
+/** Writes count on only this fraction of `Reach.evictable`, because reports are not exact. */
 const CERTAIN_PART = 63 / 64;
-/** A write that could evict instead waits only for a lot of free memory. */
+/** A write that could evict instead waits for at most this fraction of `Reach.free`. */
 const WORTHWHILE_PART = 3 / 4;
-/** A shard that should lend may be down, so writes wait only this long for each rise. */
+/** How long writes wait for each increase of the budget. The shard that must shrink may be down. */
 const WAIT_MS_MAX = 2_000;
-/** After a wait in vain, writes do not wait for this long. */
+/** After a wait has timed out, no new one starts for this long. */
 const GIVE_UP_MS = 30_000;
 /** How long a write counts as demand after it was rejected or postponed. */
 const WANT_MS = 1_000;
 
 export class LoanWait {
   reach: Reach = noReach;
-  /** The memory of writes that could not evict enough. */
+  /** The size, in slots, of the largest recent write that did not fit even with eviction. */
   #lacking = 0;
-  /** The budget that would spare them evictions. */
+  /** The budget with which recent writes would fit without eviction, or 0. */
   #useful = 0;
   #wantedUntilMs = 0;
   #budget = 0;

@@ -87,7 +87,7 @@ export class Outbox {
         break;
       case 'heartbeatRequest':
         message.servesReadIndex = true;
-        // Followers must not take a leader's word for their freshness if it may have been replaced.
+        // This leader may have been deposed, so followers must not conclude that they are current.
         if (this.#replica.ageMs() !== 0) message.commitIndex = 0;
         message.clusterTime = clusterClock.published(this.#context.clock.nowMs());
         break;

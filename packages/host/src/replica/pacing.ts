@@ -25,8 +25,8 @@ export class Pacing {
   #timedSinceMs = 0;
 
   /**
-   * An entry or a round of size `enough`, in the unit of `queued`, gains little by growing. A
-   * quorum that responds in under `quickMs` is worth waiting for, however few are in flight.
+   * Requests stop waiting once `queued` reaches `enough`, because a larger batch gains little. If
+   * the quorum responds within `quickMs`, they wait even behind a single request in flight.
    */
   constructor(enough: number, quickMs = 0) {
     this.#quickMs = quickMs;

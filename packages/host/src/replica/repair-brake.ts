@@ -99,7 +99,7 @@ export class RepairBrake {
       if (bytesPerSecond < this.#rate) this.limit = { bytesPerSecond, replicaId };
     }
     this.#measuredAtMs = nowMs;
-    // What has been written beyond the old limit is paid off at the new one.
+    // Carry over the bytes written in excess of the old rate, and charge them at the new rate.
     const owedBytes = Math.max(0, this.#paidAtMs - nowMs) * (before?.bytesPerSecond ?? 0);
     this.#paidAtMs = nowMs + owedBytes / this.#rate;
   }

@@ -10,7 +10,7 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { Writes } from '../writes/writes.js';
 import { Pacing } from './pacing.js';
 
-/** No round starts behind this many entries. */
+/** No early round starts while this many entries are in flight. */
 const IN_FLIGHT_MAX = 16;
 /** If every early round misses, as on a hot key, one is tried after this many ordinary rounds. */
 const BACKOFF_ROUNDS_MAX = 64;
@@ -94,7 +94,10 @@ function changesOnlyKeys({ payload: { header, part } }: DecodedEntry): boolean {
   return header.control === undefined && header.span === undefined && part === undefined;
 }
 
-/** Misses evictions, flushes and other indirect changes, which cost a rejected round. */
+/**
+ * The keys that the entry writes directly. Evictions, flushes and other indirect changes are not
+ * included; `apply` rejects an early round that conflicts with them.
+ */
 function writtenKeys({ ops, outcomes = [] }: DecodedEntry): Set<Bytes> {
   const keys = new Set<Bytes>();
   const add = (key: KeySpan | undefined): void => {

@@ -22,7 +22,7 @@ export interface Work {
 
 /** A step is logged once it has taken this long, and again at this interval. */
 const LOG_MS = 5_000;
-/** The time left is estimated once a step has taken this long, and gained this part. */
+/** The time left is estimated once a step has run this long and advanced by ESTIMATE_PART. */
 const ESTIMATE_MS = 1_000;
 const ESTIMATE_PART = 1 / 200;
 
@@ -48,7 +48,7 @@ export class ProgressMeter {
     const left = Math.max(0, total - done);
     if (before === undefined) this.#loggedAtMs = nowMs;
     if (before?.step !== step || before.group !== group) this.#start = { atMs: nowMs, left };
-    // The estimate goes by how fast the rest shrinks, so it allows for writes that add to it.
+    // Measure how fast the remaining work shrinks, because new writes can add to the total.
     const gained = this.#start.left - left;
     const tookMs = nowMs - this.#start.atMs;
     const isKnown = gained > total * ESTIMATE_PART && tookMs >= ESTIMATE_MS;

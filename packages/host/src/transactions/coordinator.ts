@@ -45,8 +45,9 @@ const TIMEOUT_MS_MAX = 8_000;
 /** Transactions that need an unreachable shard are sent back to their clients after this long. */
 const RETRY_MS = 20;
 /**
- * If other writes waited for a span, they get its duration for themselves, and half of it on top up
- * to this limit. On a slow link, the time in which messages travel is margin enough.
+ * If other writes waited for a span, the next span is delayed by that span's duration plus a
+ * margin. The margin is half of the duration, up to this limit: on a slow link, the network delay
+ * adds enough.
  */
 const REST_MARGIN_MS_MAX = 50;
 
@@ -75,11 +76,13 @@ export class Coordinator implements SpanRole {
   readonly #failures = new ExpectedFailures();
   /** During the first split, the meta group is also a shard. */
   readonly #freeze: Freeze;
-  /** Other commands have spoiled the last span that read the meta group's keys. */
+  /** Whether another write invalidated the last span that read the meta group's keys. */
   #wasOvertaken = false;
   readonly #cache = { libraries: NO_LIBRARIES };
   #count = 0;
-  /** A node that stops may still lead, although it no longer follows its last span. */
+  /**
+   * The term in which a span was abandoned. A node that is stopping may still lead in that term.
+   */
   #abandonedTerm = 0;
   #restUntilMs = 0;
   #timeoutMs: number = TIMEOUT_MS_MIN;
@@ -331,7 +334,7 @@ export class Coordinator implements SpanRole {
     }
   }
 
-  /** A shard without a part need not wait, least of all for the retry of a span that has none. */
+  /** Unfreezes the shards that were fetched from but have no part in the span. */
   #thawUnused(run: Run): void {
     const { id, parts } = run.span;
     const call = encodeCall({ kind: 'finish', id, committed: [] });

@@ -38,7 +38,7 @@ export interface PrepareCall {
   readonly frozenIndex?: number | undefined;
 }
 
-/** The first freezes the shard. One without items only prolongs a freeze. */
+/** A span's first fetch freezes the shard. A fetch without items only prolongs the freeze. */
 export interface FetchCall {
   readonly kind: 'fetch';
   readonly id: SpanId;

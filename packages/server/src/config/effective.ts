@@ -12,7 +12,7 @@ export interface Effective {
   readonly key: OptionKey;
   /** The value in config file form, with secrets redacted. Undefined if the option is unset. */
   readonly value: unknown;
-  /** The value is a default that grows with the data. Setting the option to it would fix it. */
+  /** The value is a default that grows with the data. Setting the option would stop that growth. */
   readonly isMinimum: boolean;
   /** Where the value was set, or undefined if it is the default. */
   readonly origin: Origin | undefined;

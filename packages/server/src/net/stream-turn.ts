@@ -30,7 +30,10 @@ export class StreamTurn implements LargeReader {
     this.#turns = turns;
   }
 
-  /** A stream's response cannot be told from its others, so this goes by the node's ops. */
+  /**
+   * Estimates whether the large message is still being served, from the bytes in flight on the
+   * whole node. Its response cannot be distinguished from the stream's other responses.
+   */
   get hasRequestInFlight(): boolean {
     const isReceived = this.#isBetweenMessages || this.#stream.readableEnded;
     return isReceived && this.#turns.load.total >= this.#bytes / 2;

@@ -29,7 +29,7 @@ const YOUNG_BYTES = 16 * MIB;
 /** The copies of a forwarded command while it is resent, and their garbage. */
 const RESERVED_PAYLOADS = 7;
 export const LEDGER_CHECK_MS = 20;
-/** Reading the resident size is slow, so one check skips it per SKIP_BYTES that are not needed. */
+/** Reading the resident size is slow, so one check is skipped per SKIP_BYTES of spare memory. */
 const SKIP_BYTES = 512 * MIB;
 const SKIPS_MAX = 9;
 

@@ -10,7 +10,9 @@ export class UnheardPeers {
   readonly #limits: PubSubLimits;
   readonly #onGap: () => void;
   #unheard = new Set<string>();
-  /** The unheard members that may have published meanwhile. A gap follows when that ends. */
+  /**
+   * The unreachable members that may have published. A gap is reported when one returns or leaves.
+   */
   readonly #absent = new Set<string>();
   #timer: TimerHandle | undefined;
 

@@ -20,7 +20,7 @@ const FULL_SHARE = 0.95;
 export class NodeHealth {
   readonly #sources: NodeSources;
   readonly #calls: HealthCalls;
-  /** Since when each disconnected peer, and each led group that commits nothing, has been so. */
+  /** When each peer disconnected, and when each group that this node leads stopped committing. */
   #disconnected = new Map<string, number>();
   #uncommitted = new Map<string, number>();
 

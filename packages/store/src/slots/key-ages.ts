@@ -53,7 +53,7 @@ export class KeyAges {
     const cold = sample.slice(0, Math.ceil(sample.length * COLD_PART));
     const bytes = cold.reduce((sum, one) => sum + one.bytes, 0);
     return {
-      // One large collection in the sample stands for many that do not exist.
+      // Cap the estimate, because one large collection in the sample would inflate it.
       bytes: Math.min(bytes, 2 * COLD_PART * (capacity.bytes - capacity.pinnedBytes)),
       entries: cold.reduce((sum, one) => sum + one.entries, 0),
       ageMs: cold.length === 0 ? 0 : this.#ageMs(cold.at(-1)!.stamp, engine, nowMs),

@@ -5,7 +5,7 @@
 import type { Bytes } from '@cashe/codec';
 import type { PollResult } from './blocked-command.js';
 
-/** One shard's keys, which its leader knows as a waiter of their own. */
+/** The command's keys in one shard. That shard's leader registers them as a separate waiter. */
 export interface WaitPart {
   readonly id: Bytes;
   readonly keys: readonly Bytes[];

@@ -36,7 +36,7 @@ export class Consumer implements JobOwner {
   readonly #ports: ConsumerPorts;
   readonly #options: ConsumeOptions;
   readonly #fetcher: Fetcher;
-  /** Whether even a rejected start and a destroyed group are survived. */
+  /** Whether the consumer keeps running even if its start is rejected or its group is destroyed. */
   readonly #isUnattended: boolean;
   readonly #stop = new AbortController();
   readonly #ended = new AbortController();
@@ -115,7 +115,7 @@ export class Consumer implements JobOwner {
     this.#fetcher.recover();
   }
 
-  /** Ends in order: it leaves the group, unless entries are still pending for it. */
+  /** Stops gracefully: the consumer leaves the group, unless entries are still pending for it. */
   async leave(): Promise<void> {
     if (this.#groupState === 'present' && !this.ended.aborted) await this.upkeep.leave();
     this.abandon();

@@ -29,12 +29,15 @@ export class Fetcher {
   #waitsUntilMs = 0;
   /** The earliest time at which an entry is known to become due. */
   #dueAtMs = Infinity;
-  /** This consumer's own entries come before all others. */
+  /** Whether the candidates are this consumer's own pending entries, which are claimed first. */
   #areCandidatesOwn = false;
   #hasClaimed = false;
   /** Old and new entries take turns, so that neither kind starves the other. */
   #claimsSinceRead = 0;
-  /** The time by which old entries have run longer than new ones. They then skip their turns. */
+  /**
+   * How much longer the application has worked on claimed entries than on new ones. While this is
+   * positive, new entries are preferred.
+   */
   #debtMs = 0;
 
   constructor(group: Group, leases: Leases, time: Time, claimAfterMs: number) {
@@ -108,7 +111,7 @@ export class Fetcher {
       this.#hasClaimed = true;
       return await this.#group.claim(listed);
     } catch (error) {
-      // Some may have been taken, and the page may have been too large.
+      // The failed request may have claimed some entries, or its page may have been too large.
       this.#hasClaimed = false;
       this.recover();
       throw error;

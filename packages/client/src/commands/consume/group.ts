@@ -61,7 +61,7 @@ export class Group {
   readonly name: Text;
   readonly consumer: Text;
   readonly #ports: GroupPorts;
-  /** An entry that the stream has had, by which it can be told from a new one of the same name. */
+  /** The ID of an entry of this stream, to distinguish it from a new stream of the same name. */
   #knownId: string | undefined;
   /** Whether the leader was last seen to lack TIDY_COMMAND and KEEP_DELETED. */
   #isLeaderOld = false;
@@ -151,7 +151,7 @@ export class Group {
       const count = 2 * ids.length;
       const page = await this.pending(ids[0]!, ids.at(-1)!, count, limits);
       if (page.length < count) return page;
-      // Other pending entries lie between these.
+      // The page is full of other pending entries too, so query the remaining IDs one by one.
       const rest = ids.filter((id) => compareIds(id, page.at(-1)!.id) > 0);
       return page.concat(...(await Promise.all(rest.map((id) => list([id])))));
     };
@@ -164,7 +164,7 @@ export class Group {
     }
   }
 
-  /** Whether the state is that of this delivery. */
+  /** Whether the entry is still pending for this consumer, with the same delivery count. */
   isCurrent(entry: Delivered, now: Pending | undefined): now is Pending {
     return now?.deliveries === entry.deliveries && now.consumer === argumentOf(this.consumer, 0);
   }
@@ -179,7 +179,8 @@ export class Group {
 
   /** Takes the entries that were not taken or renewed since they were listed, in their order. */
   async claim(listed: readonly Pending[]): Promise<Delivered[]> {
-    // The listing may be old. The idle time guards only against a change after this fresh one.
+    // The listing may be old, so check it again. XCLAIM's minimum idle time guards only against
+    // changes after this check.
     const states = await this.states(listed);
     const unchanged = listed.filter(({ id, consumer, deliveries }) => {
       const now = states.get(id);
@@ -286,7 +287,10 @@ function pagesOf<T>(items: readonly T[]): T[][] {
   );
 }
 
-/** One XCLAIM has one count and one least idle time, so it takes only entries that are alike. */
+/**
+ * Groups the entries by delivery count and similar idle time, because one XCLAIM takes a single
+ * RETRYCOUNT and a single minimum idle time.
+ */
 function batchesOf(listed: readonly Pending[]): Pending[][] {
   const batches = new Map<string, Pending[]>();
   for (const entry of listed) {

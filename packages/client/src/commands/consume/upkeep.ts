@@ -55,12 +55,14 @@ export class Upkeep {
     });
   }
 
-  /** Makes a round due, because the group will be a new one. */
+  /** Makes the next round due at once. Called when the group is about to be created again. */
   reset(): void {
     this.#runAtMs = -Infinity;
   }
 
-  /** Follows the acknowledgement of an entry, and may be sent before that has its reply. */
+  /**
+   * Applies `removeFinished` to an entry. Call it after sending XACK; it need not await the reply.
+   */
   async finished(id: string): Promise<void> {
     if (this.#removesFinished) await this.#tidy(['ENTRY', id]);
   }

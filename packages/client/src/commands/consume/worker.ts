@@ -39,7 +39,7 @@ export function work(
     let isLate = false;
     const isOpen = (): boolean => !consumer.isSettled(lease) && (isLate || !job.signal.aborted);
     try {
-      // A handler that ignores its signal must not keep its place after the time limit.
+      // Stop waiting at the time limit, so that a hung handler does not use up `concurrency`.
       await new Promise((resolve, reject) => {
         consumer.runs.begin(lease, (error) => {
           isLate = !job.signal.aborted;

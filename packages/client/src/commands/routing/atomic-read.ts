@@ -27,11 +27,11 @@ interface Pass {
   readonly lacksVersions: boolean;
 }
 
-/** After a single transaction the second attempt fits. Later ones use versions. */
+/** The attempts without versions. Two are enough if only one transaction interferes. */
 const PLAIN_ATTEMPTS = 2;
 /** A contended read whose versions the leaders cannot keep runs as a transaction. */
 const ATTEMPTS_MAX = 16;
-/** A caller that may not write cannot do so. Its deadline normally ends its attempts first. */
+/** A read-only caller cannot run a transaction. Its deadline normally comes before this limit. */
 const READER_ATTEMPTS_MAX = 1_000;
 
 /**

@@ -16,7 +16,10 @@ export class KnownOwners {
     this.#announced = announced;
   }
 
-  /** The slots that have left a shard for an unknown one share a number below 0. */
+  /**
+   * Returns a negative number for a slot whose new owner is unknown. Slots that have left the same
+   * shard get the same number.
+   */
   shardOf(slot: number): number {
     return this.#corrections.get(slot) ?? this.#announced(slot);
   }

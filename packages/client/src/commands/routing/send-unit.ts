@@ -134,7 +134,7 @@ export function hasReply(result: Uint8Array): boolean {
 
 /** Whether the encoded CommandResult says that the unit needs other shards. */
 export function hasCrossing(result: Uint8Array, unit: CommandUnit): boolean {
-  // Only an error can, so other results need not be decoded. Its length follows the tag.
+  // Only an error reply can be a crossing. Skip the tag and the length to check the reply's type.
   const start = result.findIndex((byte, at) => at > 0 && byte < 0x80) + 1;
   if (!hasReply(result) || result[start] !== MINUS) return false;
   return crossingOf(decodeCommandResult(result), unit) !== undefined;

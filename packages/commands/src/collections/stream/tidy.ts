@@ -23,7 +23,10 @@ function removeIfFinished(stream: Stream, id: StreamId): void {
   removeRuns(stream, [[stream.countBefore(id), stream.countThrough(id)]]);
 }
 
-/** Catches the entries whose last group was destroyed, or does not remove entries itself. */
+/**
+ * Deletes the entries that every group has finished. Some remain after their last acknowledgement,
+ * if that group does not remove entries, or when the last group that needed them is destroyed.
+ */
 function removeAllFinished(stream: Stream): void {
   let lastId = MAX_ID;
   const pending = new Set<StreamId>();
@@ -50,7 +53,7 @@ function removeRuns(stream: Stream, runs: readonly [start: number, end: number][
   if (filled.length > 0) stream.context.notify('t', 'xdel', stream.key);
 }
 
-/** Keeps those with pending entries, which would be dropped with them. */
+/** Skips consumers with pending entries, because deleting a consumer would drop those entries. */
 function removeConsumers(group: ConsumerGroup, names: readonly Bytes[]): void {
   const { context, key } = group.stream;
   const unused = names.filter((name) => group.consumer(name) && group.pendingCount(name) === 0);

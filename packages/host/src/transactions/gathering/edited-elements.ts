@@ -134,7 +134,7 @@ export class EditedElements implements OrderedMap {
     return gap === undefined ? 0 : gap.before + Math.min(gap.end, baseRank) - gap.start;
   }
 
-  /** The original rank of the kept element that has this many kept ones before it. */
+  /** Converts a rank among the elements that were not deleted to the rank before any edit. */
   #baseRankOf(keptRank: number): number {
     const { size } = this.#base;
     const end = keptRank + size - this.#keptBefore(size);
@@ -166,12 +166,12 @@ export class EditedElements implements OrderedMap {
   }
 }
 
-/** Sorts as the rank does. */
+/** Encodes a rank as a string that sorts in numeric order. */
 function holeOf(baseRank: number): Bytes {
   return String(baseRank).padStart(10, '0');
 }
 
-/** The first number from `start` on for which the rising test holds, or else `end`. */
+/** Binary search for the first number from `start` on that satisfies `holds`, or else `end`. */
 function firstWhere(start: number, end: number, holds: (number: number) => boolean): number {
   let [low, high] = [start, end];
   while (low < high) {

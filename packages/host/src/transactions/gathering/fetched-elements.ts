@@ -25,7 +25,7 @@ export interface ElementSource {
 
 /** Ends a command in a pass that is discarded anyway. A script sees it as an ordinary error. */
 const NOT_FETCHED: CommandError = Object.freeze(new CommandError('ERR not fetched yet'));
-/** Each missed range is fetched with this many times more around it than the last. */
+/** The factor by which the read-ahead grows with each miss. */
 const GROWTH = 4;
 /** What a decoded element takes in addition to its stored size. */
 const ELEMENT_BYTES = 64;

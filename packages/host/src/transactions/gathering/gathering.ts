@@ -41,10 +41,10 @@ interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'ow
     'clock' | 'commands' | 'longRuns' | 'pauses' | 'random' | 'wake'
   >;
   readonly owners: SlotOwners;
-  /** `done` gets undefined if the call fails or takes too long. A keep-alive has none. */
+  /** `done` gets undefined if the call fails or times out. Keep-alive calls omit `done`. */
   call(group: number, call: FetchCall, done?: Respond): void;
   learn(group: number, slots: SlotMap): void;
-  /** The sources have their plans, whose parts have this size. */
+  /** Called once every source has its plans. `bytes` is the total size of their parts. */
   done(bytes: number): void;
 }
 
@@ -53,7 +53,7 @@ export class Gathering {
   readonly sources: Source[] = [];
   readonly #ports: GatheringPorts;
   readonly #view: FetchedView;
-  /** When the time limit began, on the unpaused clock, less the span's own long runs since. */
+  /** The start of the time limit on the unpaused clock, moved back by the span's own long runs. */
   #startedMs: number;
   #units: Unit[] = [];
   #passes = 0;
@@ -154,7 +154,10 @@ export class Gathering {
     this.#ports.context.wake();
   }
 
-  /** Fails a unit that needs too much by itself. Among several, the first goes on alone. */
+  /**
+   * Checks the limits on time and fetched bytes. A single unit that exceeds them fails. If there
+   * are several, the span continues with only the first.
+   */
   #exceedsLimits(): boolean {
     const { context, replica } = this.#ports;
     const { fetches } = this;

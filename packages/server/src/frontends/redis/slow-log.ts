@@ -108,7 +108,7 @@ export class SlowLog {
     const times = { wallMs: this.#clock.wallMs(), addedMs: this.#clock.nowMs(), durationMs };
     const entries = [{ id: this.#nextId++, kind, ...times, args, sender }, ...this.entries];
     if (entries.length > this.#limits.slowEntriesMax) {
-      // Waits make room first, so that a slow disk or an overload cannot push out the commands.
+      // Drop waits first, so that a slow disk or an overload cannot push out the slow commands.
       const oldestWait = entries.findLastIndex((entry) => entry.kind === 'wait');
       entries.splice(oldestWait > 0 ? oldestWait : -1, 1);
     }

@@ -9,7 +9,9 @@ import { quotedBytes } from '../exec/reply-text.js';
 const REASONS_MAX = 32;
 /** For each reason, keys beyond this many are counted but not listed. */
 const LISTED_MAX = 10;
-/** Failures beyond this many are final at once. */
+/**
+ * Limit on the failures that a later copy can still retract. Further ones are reported as final.
+ */
 const HELD_MAX = 100_000;
 const KEY_BYTES_SHOWN = 200;
 

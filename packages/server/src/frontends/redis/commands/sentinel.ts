@@ -61,7 +61,7 @@ export function sentinelCommand(parts: SentinelParts): PortCommand {
       }),
       masters: { arity: 2, run: () => whenSettled(describeAll()) },
       sentinels: byName(async (_name, { port, socket }) =>
-        // The peers' Redis ports would not pass for sentinels with the clients of that port.
+        // List no peers on the sentinel port: its clients would reject their ordinary Redis ports.
         (port.modeAt(socket.localPort) === 'sentinel' ? [] : await members.live())
           .filter(({ isSelf }) => !isSelf)
           .map((member) => mapReply(fieldsOf(member, runIdOf(member.nodeUid), 'sentinel'))),

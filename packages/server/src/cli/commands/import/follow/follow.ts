@@ -33,7 +33,7 @@ export class FollowImport implements ImportSource {
   readonly #options: FollowOptions;
   readonly #io: Io;
   readonly #source: LiveSource;
-  /** The layout of the last round that proved something. */
+  /** The layout of the last round that confirmed how far the copy is complete. */
   #confirmed: Layout | undefined;
   #problem: string | undefined;
   #countedAtMs = Number.NEGATIVE_INFINITY;
@@ -117,7 +117,7 @@ export class FollowImport implements ImportSource {
         const isDue = this.#countedAtMs < Math.max(mirror.writtenAtMs, startMs - pauseMs);
         if (!isQuiet || !isDue) return;
         const countingAtMs = performance.now();
-        // The counts show what no stream does, such as evictions in Cashe.
+        // Key counts reveal what the replication stream cannot, such as evictions in Cashe.
         if (!hasLosses() && verifier.differenceCount === 0) await verifier.compare('counts');
         this.#countedAtMs = performance.now();
         // Different counts lead to a scan, which must not keep the source busy.

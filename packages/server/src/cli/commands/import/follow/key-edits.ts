@@ -2,7 +2,7 @@
 import { type Bytes, type CommandArgs, detached } from '@cashe/codec';
 import { loggedTrimOf } from '../stream-trim.js';
 
-/** Beyond this many keys, the one that has been tracked longest makes room. */
+/** Beyond this many keys, the one that has been tracked longest is dropped. */
 const KEYS_MAX = 500_000;
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** About the memory of an argument, besides its bytes. */

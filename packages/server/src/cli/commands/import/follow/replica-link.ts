@@ -9,8 +9,8 @@ import { NOT_RESP, ReplicaReader } from './replica-reader.js';
 
 const ACK_EVERY_MS = 1000;
 /**
- * The offset that acknowledgements name. It keeps the connection alive, but no stream ever
- * stands at it, not even an empty one. So FAILOVER never picks the import, and WAIT ignores it.
+ * Acknowledges offset 1, which keeps the connection alive but never equals a primary's offset, not
+ * even before its first write. So FAILOVER never picks the import, and WAIT ignores it.
  */
 const ACK = ['REPLCONF', 'ACK', '1'];
 const RETRY_MS = 200;
@@ -158,7 +158,7 @@ export class ReplicaLink {
     );
   }
 
-  /** The keys are read with commands, so the snapshot is only the price of the stream after it. */
+  /** Discards the snapshot that Redis sends before the stream. Keys are read with commands. */
   async #skipSnapshot(connection: ReplicaReader, offset: number): Promise<void> {
     const nowMs = performance.now();
     const recent = this.#snapshotTimesMs.filter((atMs) => nowMs - atMs < SNAPSHOTS_WITHIN_MS);

@@ -31,7 +31,7 @@ export class RedisCluster implements Locator {
     if (primaries.length === 0) throw new NotReady('no node of the cluster has slots');
     const urls = primaries.map((node) => this.#urlOf(node));
     const servers = await Promise.all(urls.map((url) => stateOf(this.#connections, url)));
-    // A node that was still a primary after it had reported its offset has reported the right one.
+    // Read the roles after the offsets: an offset is valid only if its node is still a primary.
     const views = await Promise.all(urls.map((url) => this.#viewAt(url)));
     const replaced = servers.find(
       ({ primary }, at) => primary !== undefined || idIn(views[at]!) !== primaries[at]!.id,

@@ -30,7 +30,9 @@ interface Member {
 export class ReplicationGroup implements Locator {
   readonly #connections: Connections;
   readonly #members = new Map<string, Member>();
-  /** Tell the members from other servers that get their addresses. */
+  /**
+   * The group's replication IDs. They distinguish a member from a server that reuses its address.
+   */
   readonly #streamIds = new Set<string>();
   #url: RedisUrl;
   #isMonitored: boolean | undefined;
@@ -113,8 +115,8 @@ export class ReplicationGroup implements Locator {
   }
 
   /**
-   * After a failover, the old primary may not know of it for a while. It shows in a member that has
-   * left the primary's list of replicas, and takes writes of its own.
+   * Detects a failover that the old primary does not know of yet: a member has left the primary's
+   * list of replicas, and accepts writes itself.
    */
   async #rejectRivals(chain: readonly ServerState[]): Promise<void> {
     const top = chain.at(-1)!;

@@ -21,7 +21,7 @@ export interface Sides {
   readonly cashe: Readable;
 }
 
-/** What does not depend on the order in which a server returns the elements. */
+/** A hash of a key's elements that does not depend on the order in which a server returns them. */
 interface Digest {
   sum: bigint;
   /** The hash fields with a TTL, which the two sides expire at slightly different times. */

@@ -20,7 +20,7 @@ export function persistence({ facts, node }: NodeSource): Section {
     async_loading: flag(node.groups.some(({ arriving }) => arriving !== undefined)),
     rdb_changes_since_last_save: sum(node, (one) => one.raft.appliedIndex - one.snapshotIndex),
     rdb_bgsave_in_progress: flag(running.length > 0),
-    // As in Redis, the start stands in until the first save.
+    // As in Redis, this is the start time until the first save.
     rdb_last_save_time: seconds(last?.wallMs ?? realClock.wallMs() - node.uptimeMs),
     rdb_last_bgsave_status: status(failures === 0),
     rdb_last_bgsave_time_sec: lastSeconds,
