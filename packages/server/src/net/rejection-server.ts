@@ -5,6 +5,7 @@
 import { createServer, type Http2Server, type ServerHttp2Session } from 'node:http2';
 import type { Duplex } from 'node:stream';
 import type { status } from '@grpc/grpc-js';
+import { rejectionTrailers } from './error-info.js';
 import { endOutsideParser } from './http2-end.js';
 
 export interface RejectionStatus {
@@ -64,12 +65,7 @@ function rejectAllRequests(session: ServerHttp2Session, { code, message }: Rejec
     // The stream was opened and reset in one packet, so responding would throw.
     if (stream.destroyed || stream.closed) return;
     const head = { ':status': 200, 'content-type': 'application/grpc' };
-    const trailers = {
-      'grpc-status': String(code),
-      'grpc-message': encodeURI(message),
-      'cashe-outcome': 'not_committed',
-    };
-    stream.respond({ ...head, ...trailers }, { endStream: true });
+    stream.respond({ ...head, ...rejectionTrailers(code, message) }, { endStream: true });
     session.close();
   });
 }

@@ -6,6 +6,7 @@ import { Server, type ServerOptions } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { HostPort } from '../../net/address.js';
 import { connectionOrigins } from '../../net/connection-origins.js';
+import { addErrorInfo } from '../../net/error-info.js';
 import { rejectCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { type ListeningPort, listen } from '../../net/listener.js';
 import { quietly } from '../../net/quietly.js';
@@ -297,7 +298,7 @@ function serverOptions(limits: GrpcLimits): ServerOptions {
     'grpc.max_connection_idle_ms': limits.connectionIdleMs,
     // Channelz is unused here, and its per-connection state was seen to leak memory.
     'grpc.enable_channelz': 0,
-    interceptors: [rejectCompressedFlag],
+    interceptors: [rejectCompressedFlag, addErrorInfo],
   };
 }
 

@@ -3,6 +3,7 @@
  */
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import { type StatusObject, status } from '@grpc/grpc-js';
+import { errorTrailers } from '../../net/error-info.js';
 import type { ResponseStream } from '../shared/call-output.js';
 
 /** Only the headers that gRPC requires: each extra one costs CPU time on both ends. */
@@ -39,13 +40,9 @@ export function succeed(stream: ServerHttp2Stream, frame?: Uint8Array): void {
 }
 
 /** Ends the call with an error, after the messages that were already written. */
-export function fail(stream: ServerHttp2Stream, { code, details, metadata }: StatusObject): void {
+export function fail(stream: ServerHttp2Stream, error: StatusObject): void {
   if (stream.destroyed || stream.closed || stream.writableEnded) return;
-  const trailers = {
-    'grpc-status': code,
-    'grpc-message': encodeURI(details),
-    ...metadata.toHttp2Headers(),
-  };
+  const trailers = errorTrailers(error);
   if (stream.headersSent) {
     stream.once('wantTrailers', () => stream.sendTrailers(trailers));
     stream.end();

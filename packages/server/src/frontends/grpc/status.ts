@@ -2,6 +2,7 @@
 import type { CasheOutcome } from '@cashe/client/core';
 import { Outcome } from '@cashe/codec';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
+import { withErrorInfo } from '../../net/error-info.js';
 import { errorText } from '../../system/errors.js';
 import { type CallFailure, type FailureCode, outcomeTexts } from '../shared/failure.js';
 
@@ -32,7 +33,7 @@ const statusByCode: Readonly<Record<FailureCode, status>> = {
   UNAUTHENTICATED: status.UNAUTHENTICATED,
 };
 
-/** Builds the gRPC status, with the `cashe-outcome` and `cashe-code` trailers. */
+/** Builds the gRPC status, with an ErrorInfo and the `cashe-outcome` and `cashe-code` trailers. */
 export function toStatus(failure: CallFailure): StatusObject {
   const metadata = new Metadata();
   metadata.set('cashe-outcome', outcomeTexts[failure.outcome]);
@@ -41,11 +42,16 @@ export function toStatus(failure: CallFailure): StatusObject {
     // The standard gRPC retry hint (gRFC A6).
     metadata.set('grpc-retry-pushback-ms', String(failure.retryAfterMs));
   }
-  return {
-    code: statusByCode[failure.code],
-    details: detailsOf(failure.message),
-    metadata,
-  };
+  return withErrorInfo(
+    { code: statusByCode[failure.code], details: detailsOf(failure.message), metadata },
+    reasonOf(failure),
+  );
+}
+
+function reasonOf({ code, details }: CallFailure): string {
+  const reason = String(details?.['reason'] ?? details?.['reply_code'] ?? code);
+  // A denial has one reason, whether the command or an earlier check raised it.
+  return reason === 'NOPERM' ? code : reason;
 }
 
 /** The status for an unexpected exception. The call's outcome is unknown. */
@@ -56,10 +62,12 @@ export function toInternalStatus(error: unknown): StatusObject {
 }
 
 const detailsCharactersMax = 1024;
+/** Trailers hold the message twice, escaped and in base64, and clients may accept only 8 KiB. */
+const detailsBytesMax = 1536;
 
 /** Replaces lone surrogates: grpc-js escapes the text with encodeURI, which throws on them. */
 function detailsOf(message: string): string {
-  return message.slice(0, detailsCharactersMax).replace(/\p{Surrogate}/gu, '\ufffd');
+  return Buffer.from(message.slice(0, detailsCharactersMax)).toString('utf8', 0, detailsBytesMax);
 }
 
 /** Converts an outcome to `cashe.v1.Outcome`, for per-key results. */

@@ -8,6 +8,7 @@ import {
 } from 'node:http2';
 import { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
+import { rejectionTrailers } from '../error-info.js';
 import { capTimeout, deferTimeout } from '../grpc-timeout.js';
 
 /** Serves a stream directly and returns true, or returns false to leave it to grpc-js. */
@@ -95,13 +96,8 @@ function advertiseEncodings(stream: ServerHttp2Stream): void {
 function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
   const message = `compressed messages are not supported (got ${encoding.slice(0, SHOWN_MAX)})`;
   const head = { ':status': 200, 'content-type': 'application/grpc' };
-  const trailers = {
-    'grpc-status': String(status.UNIMPLEMENTED),
-    'grpc-message': encodeURI(message),
-    'grpc-accept-encoding': IDENTITY,
-    'cashe-outcome': 'not_committed',
-  };
-  reject(stream, { ...head, ...trailers });
+  const trailers = rejectionTrailers(status.UNIMPLEMENTED, message);
+  reject(stream, { ...head, ...trailers, 'grpc-accept-encoding': IDENTITY });
 }
 
 function reject(stream: ServerHttp2Stream, response: OutgoingHttpHeaders): void {
