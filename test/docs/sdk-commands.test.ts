@@ -3,8 +3,11 @@ import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { root } from './markdown.js';
 
-it("the SDK's typed commands match the command table", () => {
-  const args = [join(root, 'scripts/generate-commands.mjs'), '--check'];
+it.each([
+  ["the SDK's typed commands", 'scripts/generate-commands.mjs'],
+  ['the typed gRPC services', 'scripts/generate-services.mjs'],
+])('%s match the command table', (_, script) => {
+  const args = [join(root, script), '--check'];
   const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
 });

@@ -8,17 +8,11 @@ import {
   waitUntil,
 } from '@cashe/bench';
 import { type CasheError, connect } from '@cashe/client';
-import {
-  ClusterService,
-  HealthClient,
-  HealthService,
-  KVClient,
-  KVService,
-  HealthCheckResponse_ServingStatus as Serving,
-} from '@cashe/proto';
+import { HealthClient, KVClient, HealthCheckResponse_ServingStatus as Serving } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { servedMethods } from '../../packages/server/test/support/served-methods.js';
 import { bufCurl, type ReflectionVersion } from './support/buf-curl.js';
 import { call, failure, openClient } from './support/calls.js';
 import { Dynamic } from './support/dynamic-client.js';
@@ -95,7 +89,7 @@ function underOneLeader<T>(
 }
 
 describe.each(places)('on %s, by reflection %s', (place, version) => {
-  const services = ['cashe.v1.Cluster', 'cashe.v1.KV', 'grpc.health.v1.Health'];
+  const services = [...new Set(servedMethods.map((method) => method.split('/')[0]))];
 
   it('buf curl lists services and methods', async () => {
     const { clientAddress } = await nodeFor(place);
@@ -104,8 +98,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       bufCurl(clientAddress, version, '', '--list-methods'),
     ]);
     expect(listed.trim().split('\n').sort()).toEqual(services);
-    const served = [KVService, ClusterService, HealthService].flatMap(Object.keys);
-    expect(methods.trim().split('\n')).toHaveLength(served.length);
+    expect(methods.trim().split('\n')).toHaveLength(servedMethods.length);
   });
 
   it('buf curl calls every unary method of KV', async () => {

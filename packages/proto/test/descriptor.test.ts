@@ -1,18 +1,13 @@
-// The descriptor set is what reflection serves: it must describe what the generated code speaks.
+// The descriptor set must describe what the generated code speaks.
 import { fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
-import {
-  ClusterService,
-  descriptorSetBase64,
-  HealthService,
-  KVService,
-  RaftService,
-} from '@cashe/proto';
+import * as main from '@cashe/proto';
+import * as data from '@cashe/proto/data';
 import { describe, expect, it } from '@jest/globals';
 
 const { file: files } = fromBinary(
   FileDescriptorSetSchema,
-  new Uint8Array(Buffer.from(descriptorSetBase64, 'base64')),
+  new Uint8Array(Buffer.from(main.descriptorSetBase64, 'base64')),
 );
 
 describe('the descriptor set', () => {
@@ -22,9 +17,9 @@ describe('the descriptor set', () => {
         service.method.map((method) => `/${file.package}.${service.name}/${method.name}`),
       ),
     );
-    const generated = [KVService, ClusterService, RaftService, HealthService].flatMap((service) =>
-      Object.values(service).map(({ path }) => path),
-    );
+    const generated = Object.entries({ ...main, ...data })
+      .filter(([name]) => name.endsWith('Service'))
+      .flatMap(([, service]) => Object.values(service).map(({ path }) => path));
     expect(described.sort()).toEqual(generated.sort());
   });
 
@@ -34,6 +29,6 @@ describe('the descriptor set', () => {
       expect(file.dependency.filter((name) => !seen.has(name))).toEqual([]);
       seen.add(file.name);
     }
-    expect(seen.size).toBe(5);
+    expect(seen.size).toBe(6);
   });
 });

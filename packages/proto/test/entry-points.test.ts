@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import * as main from '@cashe/proto';
 import { expect, it } from '@jest/globals';
 
 /** The packages that a module imports, directly or through other modules of this package. */
@@ -15,7 +16,11 @@ function packagesLoadedBy(entry) {
   return [...packages].sort();
 }
 
-it('loads gRPC only through the main entry point', () => {
+it('keeps the stubs of data.proto and the comments out of what a node loads at its start', () => {
+  expect(Object.keys(main).filter((name) => /^(Hashes|publicFiles)/.test(name))).toEqual([]);
+});
+
+it('loads no gRPC for the messages alone', () => {
   expect(packagesLoadedBy('index.ts')).toEqual(['@bufbuild/protobuf/wire', '@grpc/grpc-js']);
   expect(packagesLoadedBy('gen/messages.ts')).toEqual(['@bufbuild/protobuf/wire']);
   expect(packagesLoadedBy('gen/log.ts')).toEqual(['@bufbuild/protobuf/wire']);

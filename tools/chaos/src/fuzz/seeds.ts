@@ -17,6 +17,7 @@ import {
   Verb,
   WatchRequest,
 } from '@cashe/proto';
+import { dataSeeds } from './data-seeds.js';
 import { batches, key, ops, value } from './op-seeds.js';
 import { type Cases, casesOf, type MethodSeed, seedsOf } from './service-seeds.js';
 
@@ -38,6 +39,7 @@ export function clientSeeds(facts: SeedFacts): readonly MethodSeed[] {
   const health = { service: 'cashe.v1.KV' };
   return [
     ...keySeeds(facts),
+    ...dataSeeds(),
     ...clusterSeeds(facts),
     ...seedsOf(HealthService, { check: health, list: {}, watch: health }, ['watch']),
     ...['v1', 'v1alpha'].map((version) => ({

@@ -21,13 +21,19 @@ const BINARY_ARGS = 0x12;
 const TRANSACTION = 0x1a;
 const WATCHES = 0x22;
 const DATABASE = 0x28;
+const BINARY_REPLIES = 0x30;
+
+export interface DecodedExecute extends ExecuteInput {
+  readonly binaryReplies: boolean;
+}
 
 /** Hand-written, because one limit covers both lists of arguments. `args` may hold any bytes. */
-export function decodeExecute(bytes: Uint8Array): ExecuteInput {
+export function decodeExecute(bytes: Uint8Array): DecodedExecute {
   const reader = createReader(bytes);
   const transaction: Bytes[][] = [];
   const watches: Bytes[] = [];
   let database = 0;
+  let binaryReplies = false;
   const args = readArgs(reader, (tag) => {
     if (tag === TRANSACTION) {
       const outer = reader.enter();
@@ -35,9 +41,10 @@ export function decodeExecute(bytes: Uint8Array): ExecuteInput {
       reader.leave(outer);
     } else if (tag === WATCHES) watches.push(binaryOf(reader.view()));
     else if (tag === DATABASE) database = reader.uint32();
+    else if (tag === BINARY_REPLIES) binaryReplies = reader.bool();
     else reader.skip(tag);
   });
-  return { args, transaction, watches, database };
+  return { args, transaction, watches, database, binaryReplies };
 }
 
 /** Reads the two fields that ExecuteRequest and ExecuteCommand share. */
@@ -56,12 +63,15 @@ function readArgs(reader: WireReader, readOther: (tag: number) => void): Bytes[]
 }
 
 /** Bounds the time spent on decoding. No command could process this many arguments anyway. */
-const ARGS_MAX = 500_000;
+export const ARGS_MAX = 500_000;
 
 /** Hand-written, because the generated encoder copies a value once for each level of nesting. */
-export function encodeExecuteResponse({ args }: ExecuteInput, reply: Reply): Uint8Array {
+export function encodeExecuteResponse(
+  { args, binaryReplies }: DecodedExecute,
+  reply: Reply,
+): Uint8Array {
   // WATCH replies with tokens that the client sends back in a bytes field, so return them as bytes.
-  const writer = new ReplyWriter(args[0]?.toLowerCase() === 'watch');
+  const writer = new ReplyWriter(binaryReplies || args[0]?.toLowerCase() === 'watch');
   writer.field(1, reply);
   return writer.finish();
 }
@@ -69,8 +79,8 @@ export function encodeExecuteResponse({ args }: ExecuteInput, reply: Reply): Uin
 /** Field numbers of `Reply`. */
 const [TEXT, BINARY, ARRAY, MAP] = [3, 4, 8, 9];
 
-/** Collects `Reply` messages as pieces, and copies each piece once. */
-class ReplyWriter {
+/** Collects a response as pieces, and copies each piece once. Field numbers are at most 15. */
+export class ReplyWriter {
   readonly #isBinary: boolean;
   readonly #pieces: Bytes[] = [];
   #bytes = 0;
@@ -80,7 +90,12 @@ class ReplyWriter {
   }
 
   field(field: number, reply: Reply): void {
-    this.#nested(field, () => this.#kind(reply, this.#isBinary));
+    this.nested(field, () => this.#kind(reply));
+  }
+
+  bytes(field: number, value: Bytes): void {
+    this.add(fieldHead(field, value.length));
+    this.add(value);
   }
 
   finish(): Uint8Array {
@@ -90,36 +105,36 @@ class ReplyWriter {
     return bytes;
   }
 
-  #kind(reply: Reply, isBinary: boolean): void {
+  #kind(reply: Reply): void {
     if (typeof reply === 'string') {
-      const isText = !isBinary && textOfBinary(reply) !== undefined;
-      this.#nested(isText ? TEXT : BINARY, () => this.#add(reply));
+      const isText = !this.#isBinary && textOfBinary(reply) !== undefined;
+      this.bytes(isText ? TEXT : BINARY, reply);
     } else if (reply === null) this.#scalar({ $case: 'nil', value: true });
     else if (typeof reply === 'boolean') this.#scalar({ $case: 'boolean', value: reply });
     else if (typeof reply !== 'object') this.#scalar({ $case: 'integer', value: String(reply) });
     else if (isArrayReply(reply)) {
-      this.#nested(ARRAY, () => {
+      this.nested(ARRAY, () => {
         for (const item of reply) this.field(1, item);
       });
-    } else this.#tagged(reply, isBinary);
+    } else this.#tagged(reply);
   }
 
-  #tagged(reply: Extract<Reply, { kind: string }>, isBinary: boolean): void {
+  #tagged(reply: Extract<Reply, { kind: string }>): void {
     if (reply.kind === 'status') {
       this.#scalar({ $case: 'status', value: textOfBinary(reply.text) ?? reply.text });
     } else if (reply.kind === 'error') {
       this.#scalar({ $case: 'error', value: partsOfError(reply.text) });
     } else if (reply.kind === 'double') {
       this.#scalar({ $case: 'number', value: numberOfDouble(reply.text) });
-    } else if (reply.kind === 'bigNumber') this.#kind(reply.text, false);
-    else if (reply.kind === 'verbatim') this.#kind(reply.text.slice(4), false);
-    else if (reply.kind === 'map') this.#nested(MAP, () => this.#entries(reply.items));
-    else this.#kind('items' in reply ? reply.items : null, isBinary);
+    } else if (reply.kind === 'bigNumber') this.#kind(reply.text);
+    else if (reply.kind === 'verbatim') this.#kind(reply.text.slice(4));
+    else if (reply.kind === 'map') this.nested(MAP, () => this.#entries(reply.items));
+    else this.#kind('items' in reply ? reply.items : null);
   }
 
   #entries(items: readonly Reply[]): void {
     for (const [key, value] of pairsOf(items)) {
-      this.#nested(1, () => {
+      this.nested(1, () => {
         this.field(1, key);
         this.field(2, value);
       });
@@ -127,10 +142,10 @@ class ReplyWriter {
   }
 
   #scalar(kind: ReplyMessage['kind']): void {
-    this.#add(binaryOf(ReplyMessage.encode({ kind }).finish()));
+    this.add(binaryOf(ReplyMessage.encode({ kind }).finish()));
   }
 
-  #nested(field: number, addContent: () => void): void {
+  nested(field: number, addContent: () => void): void {
     const [at, before] = [this.#pieces.push('') - 1, this.#bytes];
     addContent();
     const head = fieldHead(field, this.#bytes - before);
@@ -138,7 +153,7 @@ class ReplyWriter {
     this.#bytes += head.length;
   }
 
-  #add(piece: Bytes): void {
+  add(piece: Bytes): void {
     this.#pieces.push(piece);
     this.#bytes += piece.length;
   }

@@ -1,4 +1,4 @@
-/** The client port of a node: serves KV, Cluster, health and reflection over gRPC. */
+/** The client port of a node: serves the `cashe.v1` services, health and reflection over gRPC. */
 import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { ClusterService as clusterDefinition, HealthService } from '@cashe/proto';
@@ -31,6 +31,7 @@ import { relayHandler } from './relayed-calls.js';
 import { SessionService, sessionPath } from './session-service.js';
 import { StreamGuard } from './stream-guard.js';
 import { SubscribeService, subscribeMethod } from './subscribe-service.js';
+import { addDataServices } from './typed/data-services.js';
 import { UnaryMethods } from './unary-methods.js';
 import { UnaryStreams } from './unary-streams.js';
 import { WatchService, watchMethod } from './watch-service.js';
@@ -117,14 +118,16 @@ export class GrpcServer {
     // The quotas on channels and on the port's streams already limit subscriptions.
     const subscribers = new StreamGuard('subscribe', () => Number.POSITIVE_INFINITY, originOf);
     this.#guards = [watches, subscribers, topology, backups, health, reflection];
+    const commands = new CommandExecutor(dispatcher);
     const kv = new KvService({
       limits,
       unary,
-      commands: new CommandExecutor(dispatcher),
+      commands,
       watches: new WatchService({ dispatcher, watches, principalOf }),
       subscriptions: new SubscribeService(options.subscriptions, subscribers, principalOf),
     });
     kv.addToServer(this.#server);
+    addDataServices(this.#server, { limits, unary, commands });
     this.#unaryStreams = new UnaryStreams({
       server: this.#server,
       methods: kv.bytesByPath(),

@@ -43,7 +43,7 @@ import {
 } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
-import type { CommandExecutor, ExecuteInput } from '../shared/commands/execute.js';
+import type { CommandExecutor } from '../shared/commands/execute.js';
 import {
   clearOf,
   countedOf,
@@ -54,7 +54,7 @@ import {
   writtenOf,
 } from '../shared/ops.js';
 import { invalidationOp, transactionOp, transactionResultOf } from '../shared/transactions.js';
-import { decodeExecute, encodeExecuteResponse } from './execute-messages.js';
+import { type DecodedExecute, decodeExecute, encodeExecuteResponse } from './execute-messages.js';
 import {
   decodeClearRequest,
   decodeDeleteManyRequest,
@@ -248,7 +248,7 @@ export class KvService {
   readonly #transaction: UnaryHandler<Transaction, TransactionResult> = async (request, call) =>
     transactionResultOf((await call.run([transactionOp(request)]))[0]);
 
-  readonly #execute: UnaryHandler<ExecuteInput, Uint8Array> = async (input, call) =>
+  readonly #execute: UnaryHandler<DecodedExecute, Uint8Array> = async (input, call) =>
     encodeExecuteResponse(input, (await this.#options.commands.run(input, call)).reply);
 
   readonly #invalidateTag: UnaryHandler<InvalidateTagRequest, InvalidateTagResponse> = async (

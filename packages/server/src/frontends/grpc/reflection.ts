@@ -1,45 +1,77 @@
-/** Server reflection, v1 and v1alpha, for the services of the client port. */
-import { Buffer } from 'node:buffer';
-import { createReader } from '@cashe/codec';
-import { descriptorSetBase64 } from '@cashe/proto';
-import type { Server } from '@grpc/grpc-js';
-import type { EnumTypeDefinition } from '@grpc/proto-loader';
-import { ReflectionService } from '@grpc/reflection';
-import { rejectMalformed } from './library-requests.js';
-import { guardStreams, type StreamGuard } from './stream-guard.js';
-
-const services = ['cashe.v1.KV', 'cashe.v1.Cluster', 'grpc.health.v1.Health'];
-
 /**
- * Passes the compiler's raw descriptors to the library. proto-loader's output drops the imports, so
- * clients could not resolve messages defined in other files.
+ * Server reflection, v1 and v1alpha, for the services of the client port. The library and the
+ * descriptors load with the first call, because most nodes never get one.
  */
-export function addReflection(server: Server, guard: StreamGuard): void {
-  const all: EnumTypeDefinition = {
-    // The type requires a format, but the library does not read it.
-    format: 'Protocol Buffer 3 EnumDescriptorProto',
-    type: {},
-    fileDescriptorProtos: fileDescriptors(),
-  };
-  new ReflectionService({ all }, { services }).addToServer(
-    guardStreams(rejectMalformed(server), guard),
-  );
-}
+import { Buffer } from 'node:buffer';
+import type {
+  handleBidiStreamingCall,
+  MethodDefinition,
+  Server,
+  ServerDuplexStream,
+} from '@grpc/grpc-js';
+import type { EnumTypeDefinition } from '@grpc/proto-loader';
+import { rejectMalformed } from './library-requests.js';
+import { servesOnly } from './received.js';
+import { toInternalStatus } from './status.js';
+import { guardStreams, type StreamGuard } from './stream-guard.js';
 
 /** gRPC paths of the reflection methods, which take streaming requests. */
 export const reflectionPaths: readonly string[] = ['v1', 'v1alpha'].map(
   (version) => `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
 );
 
-/** Protobuf tag of `file`, field 1 of FileDescriptorSet. */
-const fileTag = 0x0a;
+interface LibraryMethod extends MethodDefinition<unknown, unknown> {
+  readonly handle: handleBidiStreamingCall<unknown, unknown>;
+}
 
-function fileDescriptors(): Buffer[] {
-  const reader = createReader(Buffer.from(descriptorSetBase64, 'base64'));
-  const files: Buffer[] = [];
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === fileTag) files.push(Buffer.from(reader.view()));
-    else reader.skip(tag);
+export function addReflection(server: Server, guard: StreamGuard): void {
+  const host = guardStreams(rejectMalformed(server), guard);
+  let loading: Promise<readonly LibraryMethod[]> | undefined;
+  for (const path of reflectionPaths) {
+    // grpc-js decodes no request until the library's handler reads from the call.
+    let method: LibraryMethod;
+    const info: MethodDefinition<unknown, unknown> = {
+      path,
+      requestStream: true,
+      responseStream: true,
+      requestSerialize: servesOnly,
+      responseDeserialize: servesOnly,
+      requestDeserialize: (bytes) => method.requestDeserialize(bytes),
+      responseSerialize: (response) => method.responseSerialize(response),
+    };
+    const handle = (call: ServerDuplexStream<unknown, unknown>): void => {
+      loading ??= loadMethods();
+      loading
+        .then((methods) => {
+          method = methods.find((one) => one.path === path)!;
+          if (call.writable) method.handle(call);
+        })
+        .catch((error: unknown) => call.emit('error', toInternalStatus(error)));
+    };
+    host.addService({ info }, { info: handle });
   }
-  return files;
+}
+
+/**
+ * Passes the compiler's raw descriptors to the library. proto-loader's output drops the comments
+ * and the imports, so clients could not resolve messages defined in other files.
+ */
+async function loadMethods(): Promise<readonly LibraryMethod[]> {
+  const { ReflectionService } = await import('@grpc/reflection');
+  const { publicFilesBase64 } = await import('@cashe/proto/reflection');
+  const all: EnumTypeDefinition = {
+    // The type requires a format, but the library does not read it.
+    format: 'Protocol Buffer 3 EnumDescriptorProto',
+    type: {},
+    fileDescriptorProtos: publicFilesBase64.map((file) => Buffer.from(file, 'base64')),
+  };
+  const methods: LibraryMethod[] = [];
+  new ReflectionService({ all }).addToServer({
+    addService: (definition, implementation) => {
+      for (const [name, method] of Object.entries(definition)) {
+        methods.push({ ...method, handle: implementation[name] as LibraryMethod['handle'] });
+      }
+    },
+  });
+  return methods;
 }

@@ -72,7 +72,8 @@ const kinds = {
   changeSettings: 'change',
 } as const;
 
-export type Verb = OpKind | keyof typeof kinds;
+/** The calls of other services than KV and Cluster are named like `hashes.get`. */
+export type Verb = OpKind | keyof typeof kinds | `${string}.${string}`;
 
 const readVerbs: ReadonlySet<Verb> = new Set<Verb>(['get', 'getMany', 'scan', 'count', 'describe']);
 

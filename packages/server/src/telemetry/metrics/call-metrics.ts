@@ -6,7 +6,7 @@ import { countBuckets, type Instruments, secondsBuckets } from './instruments.js
 import type { CallReporter, Frontend, Reporters } from './reporters.js';
 
 /** Cardinality limit per label; higher than the number of public commands or error codes. */
-const labelValuesMax = 64;
+const labelValuesMax = 128;
 const other = 'other';
 
 export class CallMetrics implements Reporters {

@@ -7,6 +7,7 @@ import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ApiFixture, responseOf } from '../../support/api-fixture.js';
 import { clusterId } from '../../support/fake-calls.js';
+import { servedMethods } from '../../support/served-methods.js';
 
 const root = join(__dirname, '../../../../..');
 const buf = join(root, 'node_modules/.bin/buf');
@@ -64,58 +65,10 @@ const unaryCalls: readonly (readonly [string, object, object])[] = [
 describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (version) => {
   it('lists the services and their methods', async () => {
     const services = await curl(version, '', '--list-services');
-    expect(services.stdout.trim().split('\n').sort()).toEqual([
-      'cashe.v1.Cluster',
-      'cashe.v1.KV',
-      'grpc.health.v1.Health',
-    ]);
+    const served = new Set(servedMethods.map((method) => method.split('/')[0]));
+    expect(services.stdout.trim().split('\n').sort()).toEqual([...served]);
     const methods = await curl(version, '', '--list-methods');
-    expect(methods.stdout.trim().split('\n').sort()).toEqual([
-      'cashe.v1.Cluster/AddMember',
-      'cashe.v1.Cluster/Backup',
-      'cashe.v1.Cluster/CancelReshard',
-      'cashe.v1.Cluster/ChangeSettings',
-      'cashe.v1.Cluster/ConfigureNode',
-      'cashe.v1.Cluster/CordonMember',
-      'cashe.v1.Cluster/GetAccess',
-      'cashe.v1.Cluster/GetOverview',
-      'cashe.v1.Cluster/GetSettings',
-      'cashe.v1.Cluster/ListMembers',
-      'cashe.v1.Cluster/MergeGroup',
-      'cashe.v1.Cluster/MoveReplica',
-      'cashe.v1.Cluster/PlanSplit',
-      'cashe.v1.Cluster/ReadmitMember',
-      'cashe.v1.Cluster/RemoveMember',
-      'cashe.v1.Cluster/SetAccess',
-      'cashe.v1.Cluster/SplitGroup',
-      'cashe.v1.Cluster/Status',
-      'cashe.v1.Cluster/TransferLeadership',
-      'cashe.v1.Cluster/UncordonMember',
-      'cashe.v1.Cluster/WatchTopology',
-      'cashe.v1.KV/Clear',
-      'cashe.v1.KV/Count',
-      'cashe.v1.KV/Delete',
-      'cashe.v1.KV/DeleteMany',
-      'cashe.v1.KV/Execute',
-      'cashe.v1.KV/Get',
-      'cashe.v1.KV/GetAndTouch',
-      'cashe.v1.KV/GetMany',
-      'cashe.v1.KV/Has',
-      'cashe.v1.KV/Increment',
-      'cashe.v1.KV/InvalidateTag',
-      'cashe.v1.KV/Scan',
-      'cashe.v1.KV/Session',
-      'cashe.v1.KV/Set',
-      'cashe.v1.KV/SetMany',
-      'cashe.v1.KV/Subscribe',
-      'cashe.v1.KV/Touch',
-      'cashe.v1.KV/Transaction',
-      'cashe.v1.KV/Ttl',
-      'cashe.v1.KV/Watch',
-      'grpc.health.v1.Health/Check',
-      'grpc.health.v1.Health/List',
-      'grpc.health.v1.Health/Watch',
-    ]);
+    expect(methods.stdout.trim().split('\n').sort()).toEqual(servedMethods);
   });
 
   it('calls every unary method', async () => {

@@ -19,7 +19,7 @@ describe('labels', () => {
     for (let i = 0; i < 1000; i++) reporter.responded(`verb${i}`, `CODE${i}`, 1);
     const names = [...seriesOf(await registry.metrics()).keys()];
     const counts = names.filter((name) => name.startsWith('cashe_call_duration_seconds_count'));
-    expect(counts.length).toBeLessThan(150);
+    expect(counts.length).toBeLessThan(300);
     expect(counts.join()).toContain('verb="other"');
     const failures = names.filter((name) => name.startsWith('cashe_call_failures_total'));
     expect(failures.length).toBeLessThan(150);

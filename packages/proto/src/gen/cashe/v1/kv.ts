@@ -1302,6 +1302,8 @@ export interface ExecuteRequest {
   watches: Uint8Array[];
   /** From 0 to 15. Database 0 holds the keys of all other RPCs. */
   database: number;
+  /** Return every string as `binary`, whatever its content. */
+  binaryReplies?: boolean | undefined;
 }
 
 /** ExecuteCommand is one command of a transaction. */
@@ -1327,7 +1329,7 @@ export interface Reply {
     /** A status, such as OK. */
     { $case: "status"; value: string }
     | //
-    /** A string that is valid UTF-8. */
+    /** A string that is valid UTF-8, unless the request has `binary_replies`. */
     { $case: "text"; value: string }
     | //
     /** Any other string, or a token of WATCH. */
@@ -8355,7 +8357,7 @@ export const Op: MessageFns<Op> = {
 };
 
 function createBaseExecuteRequest(): ExecuteRequest {
-  return { args: [], binaryArgs: [], transaction: [], watches: [], database: 0 };
+  return { args: [], binaryArgs: [], transaction: [], watches: [], database: 0, binaryReplies: undefined };
 }
 
 export const ExecuteRequest: MessageFns<ExecuteRequest> = {
@@ -8374,6 +8376,9 @@ export const ExecuteRequest: MessageFns<ExecuteRequest> = {
     }
     if (message.database !== 0) {
       writer.uint32(40).uint32(message.database);
+    }
+    if (message.binaryReplies !== undefined) {
+      writer.uint32(48).bool(message.binaryReplies);
     }
     return writer;
   },
@@ -8431,6 +8436,14 @@ export const ExecuteRequest: MessageFns<ExecuteRequest> = {
             message.database = reader.uint32();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.binaryReplies = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8456,6 +8469,11 @@ export const ExecuteRequest: MessageFns<ExecuteRequest> = {
         : [],
       watches: globalThis.Array.isArray(object?.watches) ? object.watches.map((e: any) => bytesFromBase64(e)) : [],
       database: isSet(object.database) ? globalThis.Number(object.database) : 0,
+      binaryReplies: isSet(object.binaryReplies)
+        ? globalThis.Boolean(object.binaryReplies)
+        : isSet(object.binary_replies)
+        ? globalThis.Boolean(object.binary_replies)
+        : undefined,
     };
   },
 
@@ -8476,6 +8494,9 @@ export const ExecuteRequest: MessageFns<ExecuteRequest> = {
     if (message.database !== 0) {
       obj.database = Math.round(message.database);
     }
+    if (message.binaryReplies !== undefined) {
+      obj.binaryReplies = message.binaryReplies;
+    }
     return obj;
   },
 
@@ -8489,6 +8510,7 @@ export const ExecuteRequest: MessageFns<ExecuteRequest> = {
     message.transaction = object.transaction?.map((e) => ExecuteCommand.fromPartial(e)) || [];
     message.watches = object.watches?.map((e) => e) || [];
     message.database = object.database ?? 0;
+    message.binaryReplies = object.binaryReplies ?? undefined;
     return message;
   },
 };

@@ -67,6 +67,7 @@ import {
  *
  * Errors carry the trailer `cashe-outcome`: `committed`, `not_committed` (safe to retry) or
  * `unknown`. A missing trailer means unknown. A cache miss is a normal response, not an error.
+ * The status details hold a google.rpc.ErrorInfo with a reason, such as WRONGTYPE.
  */
 export type KVService = typeof KVService;
 export const KVService = {

@@ -53,11 +53,14 @@ export class RestNodes {
   }
 
   /** Bootstraps a three-node cluster with the given number of shards. */
-  async threeWith(groups: number): Promise<readonly RunningNode[]> {
+  async threeWith(
+    groups: number,
+    options: EmbeddedNodeOptions = {},
+  ): Promise<readonly RunningNode[]> {
     this.#directory ??= mkdtempSync(join(tmpdir(), 'cashe-rest-'));
     const config = join(this.#directory, 'groups.json');
     writeFileSync(config, JSON.stringify({ cluster: { groups } }));
-    return this.three({ config });
+    return this.three({ ...options, config });
   }
 
   async stopAll(): Promise<void> {
