@@ -291,6 +291,9 @@ limits:
   # CASHE_LIMITS_CALL_DEADLINE_MS_MAX: maximum deadline of a call; longer deadlines are shortened
   # to this.
   call_deadline_ms_max: 60000
+  # CASHE_LIMITS_IDEMPOTENCY_TTL_MS: how long a repeat with the same idempotency key returns the
+  # first result.
+  idempotency_ttl_ms: 120000
   # CASHE_LIMITS_HANDSHAKES_IN_FLIGHT_MAX: concurrent TLS handshakes per port; more connections
   # are closed.
   handshakes_in_flight_max: 512

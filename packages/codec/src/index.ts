@@ -83,6 +83,9 @@ export {
   groupOfSlot,
   hashOfBinary,
   hashTag,
+  IDEMPOTENCY_DATABASE,
+  IDEMPOTENCY_PREFIX_BYTES,
+  isIdempotencyRecordAt,
   keyGroupCount,
   murmur3,
   SLOT_COUNT,
@@ -209,6 +212,7 @@ export {
 export {
   DATABASE_COUNT,
   databaseOfStored,
+  isIdempotencyRecord,
   isStoredKey,
   keyOfStored,
   RoutingKeys,
@@ -324,6 +328,19 @@ export {
   encodeCountPage,
   encodeStep,
 } from './ops/gen/values.js';
+export {
+  bindingAnchor,
+  decodeIdempotencyToken,
+  encodeIdempotencyToken,
+  fixedAnchor,
+  type IdempotencyRecords,
+  type IdempotencyToken,
+  IdempotentWrite,
+  idempotencyCharge,
+  idempotencyErrors,
+  idempotencyOwner,
+  OP_RESULT_MARK,
+} from './ops/idempotency.js';
 export {
   countOf,
   decodeStep,

@@ -20,6 +20,7 @@ import { countedBy, executeWrite, revisionOf } from './engine/ops.js';
 import { Counter, NONE } from './engine/records.js';
 import { executeTransaction, type OpResponse } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
+import { IdempotentOp } from './idempotent-op.js';
 import {
   exceptionOf,
   noExceptions,
@@ -57,8 +58,7 @@ export function executeBatch(
   let exceptions: OpException[] | undefined;
   let firstRevision = 0;
   let rejectionAt = 0;
-  let canReturnPrevious: boolean | undefined;
-  let previousBytes = 0;
+  const room = new PreviousRoom(sessions, envelope);
   for (let index = 0; index < ops.length; index++) {
     if (index === prefetched) prefetched = engine.prefetch.next(ops, index, true);
     const op = ops[index];
@@ -69,37 +69,68 @@ export function executeBatch(
     }
     if (op === undefined) throw new StateMachineError('an op that was not rejected is missing');
     const routed = slots.isPartial ? routeAfterSplit(state, op) : undefined;
-    if (routed !== undefined || op.kind === 'transaction') {
-      const response = routed ?? executeTransaction(engine, op);
-      if (response.code === Code.OK && firstRevision === 0) firstRevision = engine.revision;
-      exceptions ??= [];
-      exceptions.push({ index, ...response });
-      continue;
+    const once =
+      op.idempotency === undefined || routed !== undefined
+        ? undefined
+        : new IdempotentOp(engine, envelope.principal, op, index);
+    let result = once?.response;
+    if (result === undefined) {
+      result = routed ? { index, ...routed } : executeOp(engine, op, index, room);
+      const isDone = result === undefined || result.code === Code.OK;
+      if (isDone && firstRevision === 0) firstRevision = engine.revision;
+      once?.record(result);
+    } else if (result.previous !== undefined && !room.take(result.previous)) {
+      // The first run may have written, so this is no rejection. The revision marks a repeat.
+      result = {
+        ...previousRejected(index),
+        code: Code.UNKNOWN_OUTCOME,
+        revision: result.revision,
+      };
     }
-    if ((op.returnPrevious || op.kind === 'increment') && engine.isCollection(op)) {
-      exceptions ??= [];
-      exceptions.push({ index, code: Code.INVALID_ARGUMENT, message: wrongType, revision: 0 });
-      continue;
-    }
-    const previous = op.returnPrevious ? previousOf(engine, op) : undefined;
-    if (previous !== undefined) {
-      canReturnPrevious ??= sessions.hasRoomForPrevious(envelope);
-      const isTooMuch =
-        previousBytes > 0 && previousBytes + previous.value.length > PREVIOUS_BYTES_MAX;
-      if (!canReturnPrevious || isTooMuch) {
-        exceptions ??= [];
-        exceptions.push(previousRejected(index));
-        continue;
-      }
-      previousBytes += previous.value.length;
-    }
-    const code = executeWrite(engine, op);
-    if (code === Code.OK && firstRevision === 0) firstRevision = engine.revision;
-    if (code === Code.OK && op.kind !== 'increment' && previous === undefined) continue;
+    if (result === undefined) continue;
     exceptions ??= [];
-    exceptions.push(withOpPayload(engine, op, exceptionFor(engine, op, index, code), previous));
+    exceptions.push(result);
   }
   return { code: Code.OK, firstRevision, exceptions: exceptions ?? noExceptions };
+}
+
+/** Returns undefined if the op has succeeded and returns no data. */
+function executeOp(
+  engine: Engine,
+  op: DecodedOp,
+  index: number,
+  room: PreviousRoom,
+): OpException | undefined {
+  if (op.kind === 'transaction') return { index, ...executeTransaction(engine, op) };
+  if ((op.returnPrevious || op.kind === 'increment') && engine.isCollection(op)) {
+    return { index, code: Code.INVALID_ARGUMENT, message: wrongType, revision: 0 };
+  }
+  const previous = op.returnPrevious ? previousOf(engine, op) : undefined;
+  if (previous !== undefined && !room.take(previous)) return previousRejected(index);
+  const code = executeWrite(engine, op);
+  if (code === Code.OK && op.kind !== 'increment' && previous === undefined) return undefined;
+  return withOpPayload(engine, op, exceptionFor(engine, op, index, code), previous);
+}
+
+/** The room for the previous values in one response. */
+class PreviousRoom {
+  readonly #sessions: SessionTable;
+  readonly #envelope: BatchEnvelope;
+  #hasRoom: boolean | undefined;
+  #bytes = 0;
+
+  constructor(sessions: SessionTable, envelope: BatchEnvelope) {
+    this.#sessions = sessions;
+    this.#envelope = envelope;
+  }
+
+  take({ value }: Previous): boolean {
+    this.#hasRoom ??= this.#sessions.hasRoomForPrevious(this.#envelope);
+    const isTooMuch = this.#bytes > 0 && this.#bytes + value.length > PREVIOUS_BYTES_MAX;
+    if (!this.#hasRoom || isTooMuch) return false;
+    this.#bytes += value.length;
+    return true;
+  }
 }
 
 /**

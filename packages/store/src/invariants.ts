@@ -3,8 +3,9 @@
  * recount. This visits every record, so only tests and the simulator use it.
  */
 import {
-  DATABASE_COUNT,
   EXTENDED_KEY_MARK,
+  IDEMPOTENCY_DATABASE,
+  idempotencyCharge,
   type Settings,
   settingRules,
   shardBytesMin,
@@ -73,21 +74,26 @@ function checkRecords(engine: Engine, hashSeed: number): void {
   const { ttlTable, list, pages, records } = engine;
   const live = liveRecords(engine);
   const sum = new DigestSum();
-  let [dataBytes, heaped, ttls, ttlDataBytes] = [0, 0, 0, 0];
+  let [dataBytes, heaped, ttls, ttlDataBytes, idempotencyBytes] = [0, 0, 0, 0, 0];
   for (const record of live) {
     checkRecord(engine, record, hashSeed);
     sum.add(engine.digests.of(record));
+    if (ttlTable.has(records.ttlIdOf(record))) heaped++;
+    if (records.isIdempotency(record)) {
+      idempotencyBytes += idempotencyCharge(pages.dataBytes(record));
+      continue;
+    }
     dataBytes += pages.dataBytes(record);
     if (records.ttlIdOf(record) !== NONE) {
       ttls++;
       ttlDataBytes += engine.dataBytesOf(record);
     }
-    if (ttlTable.has(records.ttlIdOf(record))) heaped++;
   }
   checkPages(engine);
   equal('entries', engine.entries, live.length);
   equal('records', records.count, live.length + list.preImageCount);
-  equal('charged entries', engine.capacity.entries, live.length);
+  equal('charged entries', engine.capacity.entries, live.length - engine.idempotency.count);
+  equal('bytes of idempotency records', engine.idempotency.bytes, idempotencyBytes);
   equal('bytes of keys and values', engine.capacity.dataBytes, dataBytes);
   equal('times to live', engine.capacity.ttls, ttls);
   equal('bytes of entries with a TTL', engine.capacity.ttlDataBytes, ttlDataBytes);
@@ -148,7 +154,7 @@ function checkCollections(engine: Engine, live: readonly number[]): void {
 
 function checkDatabases(engine: Engine, live: readonly number[]): void {
   const { databases, pages, records, slotCounts } = engine;
-  const sizes = new Array<number>(DATABASE_COUNT).fill(0);
+  const sizes = new Array<number>(IDEMPOTENCY_DATABASE + 1).fill(0);
   const expiring = [...sizes];
   let flushed = 0;
   for (const record of live) {
@@ -255,7 +261,10 @@ function liveRecords({ capacity, list, locks, records }: Engine): number[] {
   equal('pre-images', list.preImageCount, preImages);
   const needsTtl = capacity.evictsOnlyTtls;
   const victim = live.find(
-    (one) => !locks.has(one) && (!needsTtl || records.ttlIdOf(one) !== NONE),
+    (one) =>
+      !locks.has(one) &&
+      !records.isIdempotency(one) &&
+      (!needsTtl || records.ttlIdOf(one) !== NONE),
   );
   equal('the eviction cursor is at the first victim', list.coldest(needsTtl), victim ?? NONE);
   return live;

@@ -422,7 +422,7 @@ export class Store implements StateMachine {
   stats(): StoreStats {
     const { engine, sessions } = this;
     return {
-      entries: engine.entries,
+      entries: engine.capacity.entries,
       bytes: engine.capacity.bytes,
       evictions: engine.evictions,
       evictedCollections: engine.evictedCollections,
@@ -430,6 +430,7 @@ export class Store implements StateMachine {
       fieldExpiries: engine.fieldTtls.expiries,
       sessions: sessions.size,
       sessionBytes: sessions.bytes,
+      idempotencyBytes: engine.idempotency.bytes,
       revision: engine.revision,
       clusterTimeMs: engine.nowMs,
     };

@@ -125,6 +125,7 @@ export interface StoreStats {
   readonly fieldExpiries?: number;
   readonly sessions: number;
   readonly sessionBytes: number;
+  readonly idempotencyBytes?: number;
   readonly revision: number;
   readonly clusterTimeMs: number;
 }

@@ -29,6 +29,6 @@ export { crossingOf } from './routing/crossing.js';
 export { runAcrossShards, runUnit, spansShards } from './routing/driver.js';
 export { KnownOwners } from './routing/known-owners.js';
 export { sendUnit, type UnitSettings } from './routing/send-unit.js';
-export type { CommandTraits, Routing, Shards } from './routing/shards.js';
+export { type CommandTraits, keysIn, type Routing, type Shards } from './routing/shards.js';
 export { runPerShard } from './routing/split-keys.js';
 export { UnitRunner } from './unit-runner.js';

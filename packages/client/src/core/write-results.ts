@@ -51,7 +51,11 @@ export function settleWritten(
     }
     next += 1;
     payloadBytes += (exception.previous?.value ?? exception.result ?? noBytes).length;
-    if (exception.code === Code.OK) {
+    // The repeat of an op with an idempotency token has its first revision, and takes no new one.
+    const isRepeat = call.op.idempotency !== undefined && exception.revision > 0;
+    if (exception.code === Code.OK && isRepeat) {
+      ledger.written(call, exception.revision, true, true, exception);
+    } else if (exception.code === Code.OK) {
       if (isSkipped(call, exception.result ?? noBytes)) redirects.push({ call, to: group });
       else ledger.written(call, revision, true, true, exception);
       revision += 1;
@@ -66,7 +70,7 @@ export function settleWritten(
       // The op has run, but the server no longer has its result.
       const { message } = exception;
       ledger.failed(call, { code: 'UNKNOWN_OUTCOME', message, outcome: 'unknown' });
-      revision += 1;
+      if (!isRepeat) revision += 1;
     } else {
       const message = describeResponse(exception.code, exception.message);
       const code = errorCodeOf(exception.code);

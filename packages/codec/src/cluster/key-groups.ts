@@ -16,6 +16,8 @@ import {
 import {
   EXTENDED_KEY_MARK,
   hashTag,
+  IDEMPOTENCY_DATABASE,
+  IDEMPOTENCY_PREFIX_BYTES,
   murmur3,
   SLOT_COUNT,
   slotOfBinary,
@@ -118,6 +120,9 @@ export class KeyGroups {
   slotAt(bytes: Uint8Array, start: number, end: number): number {
     if (this.isEmpty) return slotOfKeyAt(bytes, start, end);
     const database = bytes[start] === EXTENDED_KEY_MARK ? bytes[start + 1]! : 0;
+    if (database === IDEMPOTENCY_DATABASE) {
+      return this.slotAt(bytes, start + IDEMPOTENCY_PREFIX_BYTES, end);
+    }
     return this.#byDatabase[database]?.group.slot ?? slotOfKeyAt(bytes, start, end, this);
   }
 

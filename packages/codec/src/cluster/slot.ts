@@ -107,6 +107,17 @@ export function hashOfBinary(text: string): number {
  */
 export const EXTENDED_KEY_MARK = 0xff;
 
+/**
+ * The hidden database of idempotency records. Their keys are a prefix of this size and then another
+ * stored key, the anchor, whose slot they share. See ops/idempotency.ts.
+ */
+export const IDEMPOTENCY_DATABASE = 16;
+export const IDEMPOTENCY_PREFIX_BYTES = 24;
+
+export function isIdempotencyRecordAt(bytes: Uint8Array, start: number): boolean {
+  return bytes[start] === EXTENDED_KEY_MARK && bytes[start + 1] === IDEMPOTENCY_DATABASE;
+}
+
 interface GroupedTags {
   slotOfTagAt(bytes: Uint8Array, start: number, end: number): number | undefined;
 }
@@ -121,6 +132,9 @@ export function slotOfKeyAt(
   keyEnd: number,
   groups?: GroupedTags,
 ): number {
+  if (isIdempotencyRecordAt(bytes, start)) {
+    return slotOfKeyAt(bytes, start + IDEMPOTENCY_PREFIX_BYTES, keyEnd, groups);
+  }
   const keyStart = bytes[start] === EXTENDED_KEY_MARK ? start + 2 : start;
   let open = keyStart;
   while (open < keyEnd && bytes[open] !== OPEN) open++;

@@ -2,6 +2,8 @@
  * Effects: the primitive changes that evaluated commands put into the log. `apply` knows only
  * these, so most new commands need no new log format. See `Effect` in log.proto.
  */
+
+import { IDEMPOTENCY_PREFIX_BYTES, isIdempotencyRecordAt } from '../cluster/slot.js';
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
 import { tagsError } from '../ops/key.js';
@@ -181,6 +183,7 @@ function isValid(effect: DecodedEffect): boolean {
   if (kind === EffectKind.FLUSH) return first < DATABASE_COUNT;
   if (kind === EffectKind.LIBRARIES) return librariesOfEffect(effect).version > 0;
   if (!isKey(bytes, effect.keyStart, effect.keyEnd)) return false;
+  if (isIdempotencyRecordAt(bytes, effect.keyStart)) return kind === EffectKind.PUT && first > 0;
   if (kind === EffectKind.CREATE) {
     const mark = binaryOf(bytes, effect.valueStart, effect.valueEnd);
     return second >= 1 && second < valueTypes.length && (mark === '' || mark === COMPACT_MARK);
@@ -201,5 +204,8 @@ function isValid(effect: DecodedEffect): boolean {
  * form would make the next snapshot unreadable.
  */
 function isKey(bytes: Uint8Array, start: number, end: number): boolean {
-  return end > start && end - start <= KEY_BYTES_MAX + 2 && isStoredKey(bytes, start, end);
+  const prefixBytes = 2 + (isIdempotencyRecordAt(bytes, start) ? IDEMPOTENCY_PREFIX_BYTES : 0);
+  return (
+    end > start && end - start <= KEY_BYTES_MAX + prefixBytes && isStoredKey(bytes, start, end)
+  );
 }

@@ -125,6 +125,8 @@ export interface KeyView {
   /** By how much the consumers of queues may exceed that room. 0 under `lru`. */
   readonly reserveBytes: number;
   readonly reserveEntries: number;
+  /** What the principal of this idempotency record may still store. The default is no limit. */
+  idempotencyBytesLeft?(key: Bytes): number;
   /** Whether flushed keys still take up some of the room. */
   readonly isFlushing: boolean;
 }

@@ -4,6 +4,11 @@
  * a binary string at once, rather than each argument. See docs/internals/commands.md.
  */
 import { CodecError } from '../errors.js';
+import {
+  decodeIdempotencyToken,
+  encodeIdempotencyToken,
+  type IdempotencyToken,
+} from '../ops/idempotency.js';
 import { allocate, pushed } from '../wire/memory.js';
 import { type Bytes, binaryOf, writeBinary } from './binary.js';
 import { bytesField, FieldReader, fieldBytes, uintField, writeHead } from './binary-fields.js';
@@ -21,6 +26,7 @@ export interface CommandUnit {
   readonly isTransaction: boolean;
   /** Tokens returned by WATCH. If one of their keys has changed, the transaction does not run. */
   readonly watches: readonly Bytes[];
+  readonly idempotency?: IdempotencyToken;
 }
 
 export interface CommandRequest {
@@ -109,6 +115,7 @@ export function writeCommandRequest(
     }
     if (unit.isTransaction) pos = writeBinary(TRANSACTION_FIELD, bytes, pos);
     pos = writeList(3, unit.watches, bytes, pos);
+    if (unit.idempotency) pos = writeBinary(tokenField(unit.idempotency), bytes, pos);
   }
   writeBinary(tailOf(request), bytes, writeList(4, scripts, bytes, pos));
 }
@@ -126,8 +133,13 @@ function tailOf({ suppliesScripts, connection = 0, writer = 0 }: CommandRequest)
 const SUPPLIES_FIELD = uintField(5, 1);
 const TRANSACTION_FIELD = uintField(2, 1);
 
-function unitBytes({ commands, isTransaction, watches }: CommandUnit): number {
+function tokenField(token: IdempotencyToken): Bytes {
+  return bytesField(13, encodeIdempotencyToken(token));
+}
+
+function unitBytes({ commands, idempotency, isTransaction, watches }: CommandUnit): number {
   let size = listBytes(watches) + (isTransaction ? TRANSACTION_FIELD.length : 0);
+  if (idempotency) size += tokenField(idempotency).length;
   for (const args of commands) size += fieldBytes(listBytes(args));
   return size;
 }
@@ -186,18 +198,23 @@ function readUnit(reader: FieldReader): CommandUnit {
   let commands: CommandArgs[] = [];
   let watches = none;
   let isTransaction = false;
+  let token: Bytes | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) commands = pushed(commands, readCommand(reader));
     else if (tag === 0x10) isTransaction = reader.uint() !== 0;
     else if (tag === 0x1a) watches = appended(watches, reader.bytes());
+    else if (tag === 0x6a) token = reader.bytes();
     else throw unknownField('CommandUnit', tag);
   }
   reader.leave(outer);
   if (!isTransaction && (commands.length !== 1 || watches.length > 0)) {
     throw new CodecError('only a transaction may have watches, or other than one command');
   }
-  return { commands, isTransaction, watches };
+  if (token === undefined) return { commands, isTransaction, watches };
+  const idempotency = decodeIdempotencyToken(token);
+  if (!idempotency?.anchor) throw new CodecError('malformed idempotency token');
+  return { commands, isTransaction, watches, idempotency };
 }
 
 function readCommand(reader: FieldReader): CommandArgs {

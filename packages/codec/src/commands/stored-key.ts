@@ -4,7 +4,14 @@
  * prefix of two bytes, 0xff and the database. No UTF-8 text contains 0xff.
  */
 
-import { EXTENDED_KEY_MARK, SLOT_COUNT, slotOfBinary, slotOfKey } from '../cluster/slot.js';
+import {
+  EXTENDED_KEY_MARK,
+  IDEMPOTENCY_DATABASE,
+  IDEMPOTENCY_PREFIX_BYTES,
+  SLOT_COUNT,
+  slotOfBinary,
+  slotOfKey,
+} from '../cluster/slot.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { COORDINATOR_KEY } from '../log/span.js';
 import { isUtf8 } from '../wire/utf8.js';
@@ -20,14 +27,24 @@ export function storedKeyOf(database: number, key: Bytes): Bytes {
 /** Whether the bytes are a valid key in the store: UTF-8, or 0xff, a database and any bytes. */
 export function isStoredKey(bytes: Uint8Array, start: number, end: number): boolean {
   if (start === end || bytes[start] !== EXTENDED_KEY_MARK) return isUtf8(bytes, start, end);
+  if (bytes[start + 1] === IDEMPOTENCY_DATABASE) return end - start > IDEMPOTENCY_PREFIX_BYTES;
   return end - start >= 2 && bytes[start + 1]! < DATABASE_COUNT;
 }
 
+export function isIdempotencyRecord(stored: Bytes): boolean {
+  return (
+    stored.charCodeAt(0) === EXTENDED_KEY_MARK && stored.charCodeAt(1) === IDEMPOTENCY_DATABASE
+  );
+}
+
+/** For an idempotency record, this and `keyOfStored` describe its anchor, whose slot it has. */
 export function databaseOfStored(stored: Bytes): number {
+  if (isIdempotencyRecord(stored)) return databaseOfStored(stored.slice(IDEMPOTENCY_PREFIX_BYTES));
   return stored.charCodeAt(0) === EXTENDED_KEY_MARK ? stored.charCodeAt(1) : 0;
 }
 
 export function keyOfStored(stored: Bytes): Bytes {
+  if (isIdempotencyRecord(stored)) return keyOfStored(stored.slice(IDEMPOTENCY_PREFIX_BYTES));
   return stored.charCodeAt(0) === EXTENDED_KEY_MARK ? stored.slice(2) : stored;
 }
 

@@ -62,6 +62,8 @@ export const FeatureFormat = {
   shardBudgets: 19,
   /** A split or merge can be cancelled. */
   cancellations: 19,
+  /** Writes carry idempotency tokens, and shards store their records. */
+  idempotency: 19,
   /** A leaving node reports when it has drained its clients. */
   drainReports: 19,
   /** Shards serve the fetches of a coordinator, so any unit can span them. */

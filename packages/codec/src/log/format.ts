@@ -22,6 +22,7 @@ import {
   movesCommandKeys,
   movesCompactCollections,
   movesFieldTtls,
+  movesIdempotencyRecords,
   movesLongKeys,
 } from './moved-keys.js';
 
@@ -79,6 +80,9 @@ export function formatVersionOf(control: ControlOp | undefined): number {
   }
   if (control?.kind === 'placeReplica' || control?.kind === 'dropReplica') return PLACES_FORMAT;
   if (control !== undefined && isForCancellations(control)) return FeatureFormat.cancellations;
+  if (control?.kind === 'moveKeys' && movesIdempotencyRecords(control.keys)) {
+    return FeatureFormat.idempotency;
+  }
   if (control !== undefined && isForMerges(control)) return FeatureFormat.merges;
   if (control?.kind === 'splitGroup' && control.isAutomatic) return AUTO_SPLIT_FORMAT;
   if (control?.kind === 'moveKeys' && movesCompactCollections(control.keys)) {

@@ -4,7 +4,7 @@
  * buffer instead of two views per key.
  */
 
-import { EXTENDED_KEY_MARK } from '../cluster/slot.js';
+import { EXTENDED_KEY_MARK, isIdempotencyRecordAt } from '../cluster/slot.js';
 import { hasCompactMark } from '../commands/compact-mark.js';
 import { valueTypes } from '../commands/key-view.js';
 import { isStoredKey } from '../commands/stored-key.js';
@@ -125,6 +125,12 @@ export function movesCompactCollections(bytes: Uint8Array): boolean {
   const isCompact = ({ type, valueEnd, valueStart }: MovedKey): boolean =>
     type !== 0 && hasCompactMark(bytes, valueStart, valueEnd);
   return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(isCompact);
+}
+
+export function movesIdempotencyRecords(bytes: Uint8Array): boolean {
+  if (!movesCommandKeys(bytes)) return false;
+  const { gone, keys } = decodeMovedKeys(bytes);
+  return [...gone, ...keys].some(({ keyStart }) => isIdempotencyRecordAt(bytes, keyStart));
 }
 
 /** Whether the chunk has a hash in the plain layout whose first element is the empty HASH_CLOCK. */

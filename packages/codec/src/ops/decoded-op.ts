@@ -1,3 +1,4 @@
+import type { Bytes } from '../commands/binary.js';
 import type { CommandRequest } from '../commands/request.js';
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 import { keyText } from './key-span.js';
@@ -25,6 +26,7 @@ export class DecodedOp implements Op {
   clearing = false;
   lock = false;
   tags: readonly string[] = noTags;
+  idempotency: Bytes | undefined = undefined;
   /** The op's commands, if they came with it. `value` may then be a blank; see `blankFor`. */
   request: CommandRequest | undefined = undefined;
 

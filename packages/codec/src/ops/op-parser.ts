@@ -6,11 +6,13 @@
  * op might violate. Rules for new ops only, such as the value size limit, belong in `decodeOps`.
  */
 import { Code } from '../code.js';
+import { binaryOf } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX, KEY_BYTES_MAX } from '../limits.js';
 import { isUtf8, textAt } from '../wire/utf8.js';
 import { type Cursor, readLength, readVarint } from '../wire/varint.js';
 import { DecodedOp } from './decoded-op.js';
+import { decodeIdempotencyToken } from './idempotency.js';
 import { type OpRejection, tagsError } from './key.js';
 import {
   conflictIn,
@@ -162,6 +164,8 @@ export class OpParser implements Cursor {
         return this.#readValue(op, end);
       case 'tags':
         return this.#readTags(op, end);
+      case 'idempotency':
+        return this.#readToken(op, end);
       case 'ttlMs':
         op.ttlMs = readVarint(this, end);
         return op.ttlMs >= 1 || this.#failNotInteger(field);
@@ -195,6 +199,15 @@ export class OpParser implements Cursor {
     this.pos += length;
     op.valueEnd = this.pos;
     return true;
+  }
+
+  #readToken(op: DecodedOp, end: number): boolean {
+    const length = readLength(this, end);
+    if (length < 0 || this.#isInside) return this.#fail('malformed idempotency token');
+    op.idempotency = binaryOf(this.bytes, this.pos, this.pos + length);
+    this.pos += length;
+    const isValid = decodeIdempotencyToken(op.idempotency)?.anchor === '';
+    return isValid || this.#fail('malformed idempotency token');
   }
 
   #readKey(op: DecodedOp, end: number): boolean {

@@ -1,3 +1,4 @@
+import { writeBinary } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
 import { BATCH_BYTES_TARGET, TAG_BYTES } from '../limits.js';
 import { allocate } from '../wire/memory.js';
@@ -9,7 +10,7 @@ const CAPACITY_BYTES_MIN = 4096;
 /** `reset` releases a buffer that has grown beyond this size. */
 const CAPACITY_BYTES_KEPT = 256 * 1024;
 
-type Flag = Exclude<OpField, 'value' | 'tags' | 'ttlMs' | 'ifRevision'>;
+type Flag = Exclude<OpField, 'value' | 'tags' | 'ttlMs' | 'ifRevision' | 'idempotency'>;
 
 const onlyValue: readonly OpField[] = ['value'];
 const none: readonly OpField[] = [];
@@ -17,6 +18,7 @@ const none: readonly OpField[] = [];
 /** Whether the op sets any field except key and value. Most do not and skip the per-field loop. */
 function hasOptions(op: Op): boolean {
   if (op.ttlMs !== 0 || op.ifRevision !== 0 || op.tags.length > 0 || op.lock) return true;
+  if (op.idempotency !== undefined) return true;
   return op.keepTtl || op.noTtl || op.ifAbsent || op.ifPresent || op.returnPrevious || op.clearing;
 }
 
@@ -31,6 +33,10 @@ function fieldBytes(op: Op, field: OpField): number {
   switch (field) {
     case 'value': {
       const { length } = op.value;
+      return length === 0 ? 0 : 1 + varintBytes(length) + length;
+    }
+    case 'idempotency': {
+      const length = op.idempotency?.length ?? 0;
       return length === 0 ? 0 : 1 + varintBytes(length) + length;
     }
     case 'tags': {
@@ -183,6 +189,10 @@ function writeField(op: Op, field: OpField, bytes: Uint8Array, start: number): n
       bytes.set(value, pos);
       return pos + value.length;
     }
+    case 'idempotency':
+      if (!op.idempotency) return pos;
+      bytes[pos++] = opFields.idempotency.tag;
+      return writeBinary(op.idempotency, bytes, writeVarint(op.idempotency.length, bytes, pos));
     case 'tags':
       if (op.tags.length === 0) return pos;
       bytes[pos++] = opFields.tags.tag;

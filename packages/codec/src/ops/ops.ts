@@ -4,8 +4,10 @@
  * extend `opRules` and `opFor`; the compiler then reports the remaining places.
  */
 
+import type { Bytes } from '../commands/binary.js';
 import { COMMANDS_FORMAT } from '../commands/effects.js';
 import type { CommandRequest } from '../commands/request.js';
+import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
@@ -51,6 +53,8 @@ interface OpFields {
   readonly lock: boolean;
   /** Invalidation tags: `invalidateTag` removes all keys that have a given tag. */
   readonly tags: readonly string[];
+  /** An encoded `IdempotencyToken`. */
+  readonly idempotency?: Bytes | undefined;
 }
 
 export type OpField = keyof OpFields;
@@ -103,6 +107,7 @@ export const opFields: { readonly [Field in OpField]: FieldRule } = {
   clearing: { tag: 0x50, name: 'clearing', format: CLEARING_FORMAT },
   lock: { tag: 0x58, name: 'lock', format: LOCKS_FORMAT },
   tags: { tag: 0x62, name: 'tags', format: TAGS_FORMAT },
+  idempotency: { tag: 0x6a, name: 'idempotency', format: FeatureFormat.idempotency },
 };
 
 export interface OpRule {
@@ -148,13 +153,14 @@ const opRules: {
     takes: [
       ...(['value', 'ttlMs', 'keepTtl', 'noTtl'] as const),
       ...(['ifAbsent', 'ifPresent', 'ifRevision', 'returnPrevious', 'lock', 'tags'] as const),
+      'idempotency',
     ],
     isStep: true,
   },
   delete: {
     tag: 0x12,
     does: 'write',
-    takes: ['ifRevision', 'returnPrevious', 'clearing'],
+    takes: ['ifRevision', 'returnPrevious', 'clearing', 'idempotency'],
     needsKey: true,
     isStep: true,
   },
@@ -162,7 +168,7 @@ const opRules: {
     tag: 0x2a,
     does: 'write',
     format: 5,
-    takes: ['ttlMs', 'noTtl'],
+    takes: ['ttlMs', 'noTtl', 'idempotency'],
     needsKey: true,
     needsTtl: true,
     isStep: true,
@@ -172,7 +178,7 @@ const opRules: {
     tag: 0x42,
     does: 'write',
     format: PREVIOUS_FORMAT,
-    takes: ['ttlMs', 'noTtl'],
+    takes: ['ttlMs', 'noTtl', 'idempotency'],
     needsKey: true,
     needsTtl: true,
   },
@@ -180,12 +186,17 @@ const opRules: {
     tag: 0x3a,
     does: 'write',
     format: INCREMENT_FORMAT,
-    takes: ['value', 'ttlMs', 'noTtl'],
+    takes: ['value', 'ttlMs', 'noTtl', 'idempotency'],
     isCount: true,
     isStep: true,
   },
   // The op's key is the transaction's first key, and its value is an encoded `Transaction`.
-  transaction: { tag: 0x6a, does: 'write', format: TRANSACTION_FORMAT, takes: ['value'] },
+  transaction: {
+    tag: 0x6a,
+    does: 'write',
+    format: TRANSACTION_FORMAT,
+    takes: ['value', 'idempotency'],
+  },
   // The op's key is the tag to invalidate.
   invalidateTag: { tag: 0x62, does: 'write', format: TAGS_FORMAT, takes: [], isForAll: true },
   execute: {
@@ -226,6 +237,7 @@ export function isWrite(kind: OpKind): kind is WriteKind {
  * transaction are not included.
  */
 export function formatOf(op: Op): number {
+  if (op.idempotency !== undefined) return FeatureFormat.idempotency;
   if (op.kind === 'increment' && isWideStep(op.value)) return WIDE_COUNTS_FORMAT;
   const { takes, format = 1 } = opRules[op.kind] as OpRule;
   return takes.reduce((oldest, field) => {

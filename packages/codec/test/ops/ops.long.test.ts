@@ -74,9 +74,9 @@ describe('encoded ops', () => {
 
   it.each(opKinds)('keep each field of a %s, even if it is the only one set', (kind) => {
     const bare = { ...opWith(kind, 'k', {}), returnPrevious: false };
-    const specified = { value: Uint8Array.of(1), tags: ['t'] };
+    const specified = { value: Uint8Array.of(1), tags: ['t'], idempotency: 'token' };
     const sizes = opRule(kind).takes.map((field) => {
-      const op = { ...bare, [field]: field === 'value' || field === 'tags' ? specified[field] : 1 };
+      const op = { ...bare, [field]: specified[field] ?? 1 };
       return encode([op], undefined).length;
     });
     expect(Math.min(...sizes)).toBeGreaterThan(encode([bare], undefined).length);

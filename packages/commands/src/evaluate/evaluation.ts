@@ -55,6 +55,8 @@ import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 export interface RequestContext {
   /** Undefined if the caller may do everything. */
   readonly authorizer: Authorizer | undefined;
+  /** Owns the request's idempotency records. */
+  readonly principal?: string;
   /** The request came as a `query` op, which is not logged, so commands that write are rejected. */
   readonly isReadOnly: boolean;
   /**
@@ -192,12 +194,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.select(database);
   }
 
-  /**
-   * Runs one command or transaction. If it throws, the caller must roll back the writes in the
-   * overlay.
-   */
-  runUnit(unit: CommandUnit): Reply {
-    const { commands, isTransaction, watches } = unit;
+  /** Precedes `runUnit`, and the lookup of the unit's idempotency record. */
+  beginUnit(unit: CommandUnit): void {
     this.#unit = unit;
     this.hasTaken = false;
     this.isRestoring = false;
@@ -206,6 +204,21 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#firstEffect = this.overlay.effects.length;
     this.#firstStep = ++this.stepsUsed;
     this.#checkStep = this.#firstStep + STEPS_PER_CHECK;
+  }
+
+  /** Throws unless this shard serves the idempotency record. */
+  useRecord(key: Bytes): void {
+    this.#keys.beginUnit(false);
+    this.#keys.beginCommand('', true);
+    this.useKey(keyOfStored(key), databaseOfStored(key));
+  }
+
+  /**
+   * Runs one command or transaction. If it throws, the caller must roll back the writes in the
+   * overlay.
+   */
+  runUnit(unit: CommandUnit): Reply {
+    const { commands, isTransaction, watches } = unit;
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
     this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
     this.#edited.length = 0;

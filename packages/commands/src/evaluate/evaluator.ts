@@ -24,6 +24,7 @@ import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
 import { type Environment, hasOldMember, type Publication } from './environment.js';
 import { Evaluation, type KeyChange, OutputTooLarge, type RequestContext } from './evaluation.js';
+import { runOnce } from './idempotent-unit.js';
 import { Overlay, type Savepoint } from './overlay.js';
 import { ForeignKey, misrouted, ownedBounds } from './owned-slots.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
@@ -171,7 +172,7 @@ export class Evaluator {
       // registered now, applying the earlier writes of this log entry would count as a change.
       if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
       const savepoint = overlay.savepoint();
-      let reply = this.#run(unit, savepoint, budget);
+      let reply = this.#run(unit, caller, savepoint, budget);
       if (reply instanceof NeedsLongRun) {
         needsLongRun = waitsForLongRun(unit, units.length, caller);
         break;
@@ -259,6 +260,7 @@ export class Evaluator {
   /** Returns the encoded reply of a command or transaction, or what has stopped it. */
   #run(
     unit: CommandUnit,
+    caller: RequestContext,
     savepoint: Savepoint,
     budget: RequestBudget,
   ): Bytes | NeedsLongRun | ForeignKey {
@@ -267,13 +269,11 @@ export class Evaluator {
     const { keyspace, protocol } = evaluation;
     evaluation.outputBytesMax = savepoint.outputBytes + bytesMax;
     try {
-      const result = evaluation.runUnit(unit);
-      if (evaluation.wasChecked) {
-        // Encoding cannot be interrupted, so it must not begin too close to the time limit.
-        const count = itemCountOf(result);
-        if (count > STEPS_MAX) evaluation.charge(count / ENCODED_ITEMS_PER_STEP);
-      }
-      const reply = encodeReply(result, protocol);
+      evaluation.beginUnit(unit);
+      const reply =
+        unit.idempotency === undefined
+          ? this.#replyTo(unit)
+          : runOnce(evaluation, caller, unit.idempotency, this.#replyTo.bind(this, unit));
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
       if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax, this.#environment));
@@ -300,6 +300,18 @@ export class Evaluator {
       evaluation.keyspace = keyspace;
       if (evaluation.wasChecked && hasManyKeys(unit)) this.#environment.onManyKeys?.();
     }
+  }
+
+  #replyTo(unit: CommandUnit): Bytes {
+    const evaluation = this.#evaluation;
+    const { protocol } = evaluation;
+    const result = evaluation.runUnit(unit);
+    if (evaluation.wasChecked) {
+      // Encoding cannot be interrupted, so it must not begin too close to the time limit.
+      const count = itemCountOf(result);
+      if (count > STEPS_MAX) evaluation.charge(count / ENCODED_ITEMS_PER_STEP);
+    }
+    return encodeReply(result, protocol);
   }
 
   #isAdmitted(
@@ -339,7 +351,8 @@ export class Evaluator {
  * Whether the command or transaction only reads, and so can be sent in a `query` op. An unknown
  * command counts as a read, because it only gets an error.
  */
-export function isReadOnlyUnit({ commands }: CommandUnit): boolean {
+export function isReadOnlyUnit({ commands, idempotency }: CommandUnit): boolean {
+  if (idempotency !== undefined && idempotency.records !== 'none') return false;
   return commands.every((args) => {
     const command = commandNamed(args[0]!);
     return command === undefined || !isWrite(command, args);

@@ -5,10 +5,12 @@
  */
 import {
   type Bytes,
-  DATABASE_COUNT,
   databaseOfStored,
   EffectKind,
   type EffectList,
+  IDEMPOTENCY_DATABASE,
+  idempotencyCharge,
+  isIdempotencyRecord,
   isQuietEffect,
   type KeyPage,
   type KeyView,
@@ -19,7 +21,7 @@ import {
 import { LimitError } from '../errors.js';
 import type { Publication } from './environment.js';
 import { StringDraft } from './string-draft.js';
-import { CollectionValue, Draft, draftOf, PatchedValue } from './values.js';
+import { CollectionValue, Draft, draftOf, PatchedValue, stringValue } from './values.js';
 
 /** A script could otherwise fill the node's memory with the versions that a rollback needs. */
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
@@ -83,6 +85,8 @@ export class Overlay {
   #change = 0;
   #heldBytes = 0;
   #grownBytes = 0;
+  /** The memory of the buffered idempotency records. A rollback does not return it. */
+  #idempotencyBytes = 0;
   /** The keys that have had only quiet writes. A rollback does not bring a key back. */
   #quietKeys: Set<Bytes> | undefined;
 
@@ -93,13 +97,24 @@ export class Overlay {
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined {
     const written = this.#written.size === 0 ? undefined : this.#written.get(key);
     if (written !== undefined) return written ?? undefined;
-    return this.#isFlushed(databaseOfStored(key)) ? undefined : this.view.lookup(key, isUse);
+    const isFlushed = this.#flushed !== 0 && this.#isFlushed(databaseOf(key));
+    return isFlushed ? undefined : this.view.lookup(key, isUse);
+  }
+
+  idempotencyBytesLeft(key: Bytes): number {
+    return (this.view.idempotencyBytesLeft?.(key) ?? Infinity) - this.#idempotencyBytes;
+  }
+
+  putIdempotencyRecord(key: Bytes, value: Bytes, ttlMs: number): void {
+    this.#idempotencyBytes += idempotencyCharge(key.length + value.length);
+    this.set(key, stringValue(value, this.view.nowMs + ttlMs));
+    this.record(EffectKind.PUT, key, '', value, ttlMs, 0);
   }
 
   /** Whether a buffered write or flush has changed the key. */
   hasChanged(key: Bytes): boolean {
     if (this.#written.has(key)) return true;
-    return this.#isFlushed(databaseOfStored(key)) && this.view.lookup(key, false) !== undefined;
+    return this.#isFlushed(databaseOf(key)) && this.view.lookup(key, false) !== undefined;
   }
 
   /** Like `hasChanged`, but ignores quiet writes. */
@@ -221,7 +236,7 @@ export class Overlay {
     // still sees a change.
     const kept: Written = new Map();
     for (const [key, value] of this.#written) {
-      kept.set(key, databaseOfStored(key) === database ? null : value);
+      kept.set(key, databaseOf(key) === database ? null : value);
     }
     this.#written = kept;
     this.#flushed |= 1 << database;
@@ -248,7 +263,7 @@ export class Overlay {
     const stored = this.#isFlushed(database) ? 0 : this.view.size(database);
     if (this.#written.size === 0) return stored;
     if (this.#addedKeys === undefined) {
-      const added = new Int32Array(DATABASE_COUNT);
+      const added = new Int32Array(IDEMPOTENCY_DATABASE + 1);
       for (const [key, value] of this.#written) this.#countKey(added, key, undefined, value);
       this.#addedKeys = added;
     }
@@ -261,7 +276,7 @@ export class Overlay {
     previous: StoredValue | null | undefined,
     value: StoredValue | null,
   ): void {
-    const database = databaseOfStored(key);
+    const database = databaseOf(key);
     const isStored = previous === undefined && !this.#isFlushed(database);
     const before = isStored ? this.view.lookup(key, false) : previous;
     added[database]! += (value ? 1 : 0) - (before ? 1 : 0);
@@ -277,7 +292,7 @@ export class Overlay {
     const keys = page.keys.filter((key) => this.#written.get(key) !== null);
     if (page.cursor !== 0) return { keys, cursor: page.cursor };
     for (const [key, value] of this.#written) {
-      if (value === null || databaseOfStored(key) !== database) continue;
+      if (value === null || databaseOf(key) !== database) continue;
       if (isFlushed || this.view.lookup(key, false) === undefined) keys.push(key);
     }
     return { keys, cursor: 0 };
@@ -341,7 +356,7 @@ export class Overlay {
     let tagBytes = 0;
     for (let at = savepoint.undoCount; at < this.#undo.length; at++) {
       const undo = this.#undo[at]!;
-      if (undo.key === undefined) continue;
+      if (undo.key === undefined || isIdempotencyRecord(undo.key)) continue;
       tagBytes += undo.tagBytes;
       if (seen?.has(undo.key)) continue;
       const { key, previous } = undo;
@@ -362,4 +377,9 @@ export class Overlay {
   #isFlushed(database: number): boolean {
     return (this.#flushed & (1 << database)) !== 0;
   }
+}
+
+/** Flushes, scans and counts do not see idempotency records. */
+function databaseOf(key: Bytes): number {
+  return isIdempotencyRecord(key) ? IDEMPOTENCY_DATABASE : databaseOfStored(key);
 }

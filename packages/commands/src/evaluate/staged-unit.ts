@@ -14,6 +14,9 @@ import {
   databaseOfStored,
   EffectKind,
   HASH_CLOCK,
+  idempotencyCharge,
+  idempotencyErrors,
+  isIdempotencyRecord,
   isQuietEffect,
   keyOfStored,
   OK_REPLY,
@@ -73,7 +76,7 @@ export function replay({ staging }: StagedUnit, user: KeyspaceUser & { hasTaken:
   for (const key of written) {
     user.useKey(keyOfStored(key), databaseOfStored(key));
     const value = overlay.lookup(key, false);
-    if (value !== undefined) checkCharge(overlay, key, value);
+    if (value !== undefined && !isIdempotencyRecord(key)) checkCharge(overlay, key, value);
   }
   for (const publication of staging.publications ?? []) overlay.publish(publication);
   return OK_REPLY;
@@ -91,6 +94,13 @@ function repeat(
     kind === EffectKind.PUT || kind === EffectKind.EXPIRE || kind === EffectKind.CREATE;
   const first = hasTtl && effect.first > 0 ? effect.first + ttlShiftMs : effect.first;
   let value = binaryOf(effect.bytes, effect.valueStart, effect.valueEnd);
+  if (isIdempotencyRecord(key)) {
+    if (idempotencyCharge(key.length + value.length) > overlay.idempotencyBytesLeft(key)) {
+      throw new LimitError(`OOM ${idempotencyErrors.IDEMPOTENCY_MEMORY_FULL}`);
+    }
+    overlay.putIdempotencyRecord(key, value, first);
+    return;
+  }
   const existing = (what: 'key' | 'string' | 'collection'): StoredValue => {
     const old = overlay.lookup(key, false);
     if (old && (what === 'key' || (old.type === 'string') === (what === 'string'))) return old;

@@ -60,7 +60,11 @@ export class Queries {
     this.#commands = commands;
     this.#evaluator = shared?.at(clusterTimeMs) ?? commands.evaluator(clusterTimeMs, hints);
     this.#firstStep = this.#evaluator.steps;
-    this.#caller = { authorizer: access.authorizer(origin), isReadOnly: true };
+    this.#caller = {
+      authorizer: access.authorizer(origin),
+      principal: origin.principal,
+      isReadOnly: true,
+    };
     this.#longRun = run !== 'stale' && run?.isFree === true ? run : undefined;
     const limit = run === 'stale' ? undefined : commands.workLimit(origin, this.#longRun);
     this.#budget = new BatchBudget(this.#evaluator, commands, unitBytesMax, unitBytesMax, limit);

@@ -266,7 +266,12 @@ export class Round {
     // An early round uses no key that has waiters.
     const admits =
       commands.waiters.holdsElements && !this.#early ? this.#admitsOf(origin) : undefined;
-    const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
+    const caller = {
+      authorizer: access.authorizer(origin),
+      principal: origin.principal,
+      isReadOnly: false,
+      admits,
+    };
     const room = limits.roundBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
     const replyBytes = this.#admission.replyBytesLeft(envelope);
     const workLimit = commands.workLimit(origin, this.#longRun);

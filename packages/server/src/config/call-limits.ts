@@ -21,6 +21,8 @@ export interface CallLimits {
   readonly untakenBytesMax: number;
   /** Respond this long before the caller's deadline, so that the caller learns the outcome. */
   readonly deadlineMarginMs: number;
+  /** How long the result of a write with an idempotency key is kept. */
+  readonly idempotencyTtlMs: number;
 }
 
 export const defaultCallLimits: CallLimits = {
@@ -32,6 +34,7 @@ export const defaultCallLimits: CallLimits = {
   adminDeadlineMsMax: 600_000,
   untakenBytesMax: 256 * MIB,
   deadlineMarginMs: 20,
+  idempotencyTtlMs: 120_000,
 };
 
 /** Limits and timeouts of one Session stream. They also apply to the node's in-process streams. */

@@ -8,7 +8,7 @@
  * The boundaries and `walked` are replicated state, so a replica restored from a snapshot resumes
  * at the same point.
  */
-import { DATABASE_COUNT } from '@cashe/codec';
+import { DATABASE_COUNT, IDEMPOTENCY_DATABASE } from '@cashe/codec';
 import { Hash64 } from '../digest/hash.js';
 import type { RecencyList } from './recency-list.js';
 import { Counter, NONE, type Records } from './records.js';
@@ -26,12 +26,12 @@ export interface PendingFlushes {
 
 export class Databases {
   /** The number of each database's records that have a TTL and are not flushed. */
-  readonly expiring: number[] = new Array<number>(DATABASE_COUNT).fill(0);
+  readonly expiring: number[] = new Array<number>(IDEMPOTENCY_DATABASE + 1).fill(0);
   private readonly records: Records;
   private readonly list: RecencyList;
   /** The number of records in each database. Database 0 is not counted, to keep its ops fast. */
-  private readonly stored: number[] = new Array<number>(DATABASE_COUNT).fill(0);
-  private readonly flushed: number[] = new Array<number>(DATABASE_COUNT).fill(0);
+  private readonly stored: number[] = new Array<number>(IDEMPOTENCY_DATABASE + 1).fill(0);
+  private readonly flushed: number[] = new Array<number>(IDEMPOTENCY_DATABASE + 1).fill(0);
   private readonly boundaries: number[] = new Array<number>(DATABASE_COUNT).fill(0);
   /** The highest of `boundaries`; 0 once all flushed records have been reclaimed. */
   private boundaryMax = 0;
@@ -59,7 +59,7 @@ export class Databases {
 
   isFlushed(record: number): boolean {
     if (this.boundaryMax === 0) return false;
-    return this.stampOf(record) <= this.boundaries[this.records.databaseOf(record)]!;
+    return this.stampOf(record) <= (this.boundaries[this.records.databaseOf(record)] ?? 0);
   }
 
   flush(database: number): void {

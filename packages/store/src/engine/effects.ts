@@ -3,6 +3,7 @@ import {
   binaryOf,
   type DecodedEffect,
   EffectKind,
+  isIdempotencyRecordAt,
   isQuietEffect,
   type KeySpan,
   librariesOfEffect,
@@ -142,6 +143,10 @@ function store(engine: Engine, write: Write, content: Content | undefined): numb
 }
 
 function put(engine: Engine, effect: DecodedEffect): number {
+  if (isIdempotencyRecordAt(effect.bytes, effect.keyStart)) {
+    engine.putIdempotencyRecord(effect, effect.first);
+    return 0;
+  }
   const write = replacing(effect, effect.first, noTags);
   if (effect.second !== 1 || effect.first === 0) return store(engine, write, undefined);
   engine.session = UNKNOWN_HOLDER;

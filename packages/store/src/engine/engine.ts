@@ -11,6 +11,8 @@ import {
   COMMANDS_FORMAT,
   Code,
   EXTENDED_KEY_MARK,
+  FeatureFormat,
+  IDEMPOTENCY_PREFIX_BYTES,
   KEY_BYTES_MAX,
   type KeySpan,
   LARGE_FORMAT,
@@ -40,6 +42,7 @@ import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
 import { Databases } from './databases.js';
 import { FieldTtlTable } from './field-ttl-table.js';
+import { IdempotencyUsage } from './idempotency-usage.js';
 import { KeyHashes } from './key-hashes.js';
 import { cursorOfHash, KeyIndex } from './key-index.js';
 import type { KeyEvent, KeyListener } from './key-listener.js';
@@ -87,6 +90,7 @@ export class Engine {
   readonly collections: Collections;
   readonly spans: SpanTable = new SpanTable();
   readonly libraries: Libraries = new Libraries();
+  readonly idempotency: IdempotencyUsage = new IdempotencyUsage();
   readonly databases: Databases;
   /** Counts all records except the flushed ones. */
   readonly slotCounts: SlotCounts;
@@ -112,7 +116,9 @@ export class Engine {
   private inTransaction = false;
   private inEffects = false;
   /** A scratch buffer that is large enough for any key. */
-  private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
+  private readonly keyBuffer: Uint8Array = new Uint8Array(
+    IDEMPOTENCY_PREFIX_BYTES + KEY_BYTES_MAX + 2,
+  );
   /** By key hash, the last revisions of removals and then of TTL changes. Local, and on demand. */
   private traces: Float64Array | undefined = undefined;
   /** The last revision that flushed a database or invalidated a tag. Local; 0 after a restore. */
@@ -163,8 +169,9 @@ export class Engine {
     this.victims = new Victims(this.hashes, this.index, this.records, this.pages);
   }
 
+  /** Includes the idempotency records. */
   get entries(): number {
-    return this.capacity.entries;
+    return this.capacity.entries + this.idempotency.count;
   }
 
   get sum(): DigestSum {
@@ -173,6 +180,7 @@ export class Engine {
 
   /** The oldest snapshot format that can hold the current records. */
   get format(): number {
+    if (this.idempotency.count > 0) return FeatureFormat.idempotency;
     if (this.pages.hasLongKeys) return LARGE_FORMAT;
     if (this.records.kindCount > 0 || this.databases.isFlushing) return COMMANDS_FORMAT;
     return Math.max(this.tags.format, this.locks.format);
@@ -492,6 +500,25 @@ export class Engine {
     this.revision = Math.max(this.revision, key.revision);
   }
 
+  /** Takes no revision, evicts nothing and notifies nobody. */
+  putIdempotencyRecord(item: Item, ttlMs: number): void {
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd } = item;
+    this.take({
+      bytes,
+      keyStart,
+      keyEnd,
+      valueStart,
+      valueEnd,
+      revision: Math.max(1, this.revision),
+      version: 1,
+      stamp: ++this.list.moves,
+      ttlMs,
+      expireAtMs: later(this.nowMs, ttlMs),
+      tags: [],
+      lockHolder: undefined,
+    });
+  }
+
   /** Drops the local copy of a key whose slot another group owns. This is not a logical delete. */
   forget(key: KeySpan): void {
     const record = this.stored(key);
@@ -568,7 +595,8 @@ export class Engine {
     if (!this.databases.isFlushed(record)) this.slotCounts.change(record, restored, 1);
     records.renew(record, restored.revision, this.hash.high, this.hash.low);
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
-    this.capacity.add(dataBytes, restored.expireAtMs !== 0, content?.tree?.elementBytes ?? 0);
+    if (records.isIdempotency(record)) this.idempotency.change(restored, 1);
+    else this.capacity.add(dataBytes, restored.expireAtMs !== 0, content?.tree?.elementBytes ?? 0);
     if (restored.expireAtMs !== 0) {
       const ttlId = ttlTable.create(record, restored.ttlMs, restored.expireAtMs);
       records.setTtlId(record, ttlId);
@@ -740,7 +768,7 @@ export class Engine {
       this.remove(record, 'clear');
       return;
     }
-    this.expiries++;
+    if (!this.records.isIdempotency(record)) this.expiries++;
     if (this.fieldTtls.isEmptyAt(record, this.nowMs)) {
       this.fieldTtls.expiries += this.elementsOf(record).size >> 1;
     }
@@ -753,9 +781,12 @@ export class Engine {
   }
 
   private removeAt(record: number, keyHash: number, kind: ChangeKind): void {
-    if (this.traces) this.traces[keyHash & (TRACES - 1)] = this.revision;
-    this.changes?.removed(kind, record);
-    if (this.keyListener !== undefined) this.reportRemoval(this.keyListener, record, kind);
+    const isKey = !this.records.isIdempotency(record);
+    if (isKey) {
+      if (this.traces) this.traces[keyHash & (TRACES - 1)] = this.revision;
+      this.changes?.removed(kind, record);
+      if (this.keyListener !== undefined) this.reportRemoval(this.keyListener, record, kind);
+    } else this.idempotency.change(this.pages.peek(record), -1);
     this.order.forget(record);
     this.digests.subtract(record);
     const key = this.pages.peek(record);
@@ -775,7 +806,8 @@ export class Engine {
       this.collections.replace(record, undefined);
       this.databases.removed(record);
     }
-    this.capacity.remove(this.pages.release(record), ttlId !== NONE, treeBytes);
+    const dataBytes = this.pages.release(record);
+    if (isKey) this.capacity.remove(dataBytes, ttlId !== NONE, treeBytes);
     this.records.release(record);
   }
 

@@ -135,6 +135,10 @@ export class EngineView implements KeyView {
     return evictsAnyKey || entriesMax === 0 ? Infinity : entriesMax - pinnedEntries;
   }
 
+  idempotencyBytesLeft(key: Bytes): number {
+    return this.engine.idempotency.bytesLeft(key, this.engine.capacity.settings);
+  }
+
   get isFlushing(): boolean {
     return this.engine.databases.isFlushing;
   }

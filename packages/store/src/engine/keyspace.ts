@@ -11,7 +11,7 @@ export function keyspaceOf(engine: Engine): DatabaseCounts[] {
   const step = Math.max(1, ttlTable.size / TTL_SAMPLES_MAX);
   for (let place = 0; place < ttlTable.size; place += step) {
     const record = ttlTable.recordAt(Math.floor(place));
-    if (databases.isFlushed(record)) continue;
+    if (databases.isFlushed(record) || records.isIdempotency(record)) continue;
     const sample = samples[records.databaseOf(record)]!;
     sample.count++;
     sample.ttlMs += Math.max(0, ttlTable.expireAtMs(records.ttlIdOf(record)) - nowMs);

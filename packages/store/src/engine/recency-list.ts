@@ -122,7 +122,7 @@ export class RecencyList {
 
   private isPinned(record: number): boolean {
     if (this.needsTtl && record !== NONE && this.records.ttlIdOf(record) === NONE) return true;
-    return this.locks.has(record);
+    return this.locks.has(record) || this.records.isIdempotency(record);
   }
 
   /** Links a record at the most recently used end, with a new sequence number (stamp). */

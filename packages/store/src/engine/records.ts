@@ -4,6 +4,7 @@
  * copies nothing and the GC has nothing to trace. They are identified by number, starting at 1.
  * Counters have 48 bits, which lasts eight years at a million changes per second.
  */
+import { IDEMPOTENCY_DATABASE } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
 
 const CHUNK_BITS = 16;
@@ -18,11 +19,12 @@ export const NONE = 0;
 export const STRING_TYPE = 0;
 /**
  * The layout of a record's kind byte. Bits 0-2: its type. Bit 3: whether its key has the 0xff
- * prefix (an extended key). Bits 4-7: its database.
+ * prefix (an extended key). Bits 4-7: its database. An idempotency record has only bit 4.
  */
 const TYPE_MASK = 7;
 const EXTENDED = 8;
 const DATABASE_SHIFT = 4;
+const IDEMPOTENCY_KIND = 16;
 
 /** Word offsets of a record's 32-bit fields. */
 export const Word = {
@@ -286,7 +288,12 @@ export class Records {
     return this.hasKinds ? this.kindOf(record) & TYPE_MASK : STRING_TYPE;
   }
 
+  isIdempotency(record: number): boolean {
+    return this.hasKinds && this.kindOf(record) === IDEMPOTENCY_KIND;
+  }
+
   databaseOf(record: number): number {
+    if (this.isIdempotency(record)) return IDEMPOTENCY_DATABASE;
     return this.hasKinds ? this.kindOf(record) >>> DATABASE_SHIFT : 0;
   }
 
@@ -296,7 +303,8 @@ export class Records {
 
   /** Records that a new record's key has the 0xff prefix (an extended key), and its database. */
   setExtended(record: number, database: number): void {
-    this.setKind(record, (database << DATABASE_SHIFT) | EXTENDED);
+    const isHidden = database === IDEMPOTENCY_DATABASE;
+    this.setKind(record, isHidden ? IDEMPOTENCY_KIND : (database << DATABASE_SHIFT) | EXTENDED);
   }
 
   private setKind(record: number, kind: number): void {

@@ -35,9 +35,9 @@ export function responseToCache(
     const bytes = previousBytes(exception);
     if (bytes > smallBytesMax && bytes > freeBytes) {
       // Clients count a revision for UNKNOWN_OUTCOME, and a failed condition has taken none.
-      const { index, code } = exception;
+      const { index, code, revision } = exception;
       return code === Code.OK
-        ? { index, code: Code.UNKNOWN_OUTCOME, message: previousLost, revision: 0 }
+        ? { index, code: Code.UNKNOWN_OUTCOME, message: previousLost, revision }
         : { index, code: Code.RESOURCE_EXHAUSTED, message: noRoomForPrevious, revision: 0 };
     }
     freeBytes -= bytes;

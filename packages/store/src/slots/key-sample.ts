@@ -38,6 +38,6 @@ export function sampleRecords(
   const step = Math.ceil(records.end / samplesMax);
   for (let at = 0; at * step < records.end; at++) {
     const record = 1 + Math.floor((at + ((at * GOLDEN_RATIO) % 1)) * step);
-    if (records.isLive(record)) visit(record, step);
+    if (records.isLive(record) && !records.isIdempotency(record)) visit(record, step);
   }
 }

@@ -3,7 +3,13 @@
  * and these counts tell in constant time how many of them a group serves. After a change of the key
  * groups, a pass over the records counts again in the background. Flushed records never count.
  */
-import { DATABASE_COUNT, EXTENDED_KEY_MARK, type KeyPlace, SLOT_COUNT } from '@cashe/codec';
+import {
+  DATABASE_COUNT,
+  EXTENDED_KEY_MARK,
+  IDEMPOTENCY_DATABASE,
+  type KeyPlace,
+  SLOT_COUNT,
+} from '@cashe/codec';
 import type { KeySlots } from './key-slots.js';
 
 interface CountedRecords {
@@ -22,7 +28,7 @@ export class SlotCounts {
   /** A database's counts are allocated with its first key. */
   readonly #counts: (Int32Array | undefined)[] = Array.from({ length: DATABASE_COUNT });
   /** By database: the keys whose slot a change of the key groups would alter. */
-  readonly #changing: number[] = new Array<number>(DATABASE_COUNT).fill(0);
+  readonly #changing: number[] = new Array<number>(IDEMPOTENCY_DATABASE + 1).fill(0);
   /** Records from this one on are missing from `#changing`. */
   #next = NO_PASS;
   /** Whether they are missing from `#counts` too. */

@@ -317,7 +317,7 @@ export function unknownField(message: string, tag: number): CodecError {
 }
 
 /** Copies the values, which would otherwise pin the buffer that the snapshot is read into. */
-function readException(reader: Reader): OpException {
+export function readException(reader: Reader): OpException {
   const fields = readOpException(reader);
   const { previous, result } = fields;
   const copies = {

@@ -6,6 +6,7 @@ import {
   decodeLibraries,
   EXTENDED_KEY_MARK,
   HASH_CLOCK,
+  isIdempotencyRecordAt,
   type ValueType,
   valueTypes,
 } from '@cashe/codec';
@@ -159,7 +160,7 @@ export class SavedEntries {
     const leftMs = ttlMs === 0 ? undefined : expiryOf(header, record) - nowMs;
     if (leftMs !== undefined && leftMs <= 0) return;
     if (tags.some((name) => (this.invalidTags?.invalidBefore(name) ?? 0) > revision)) return;
-    if (isFlushed(header, record)) return;
+    if (isIdempotencyRecordAt(bytes, keyStart) || isFlushed(header, record)) return;
     if (record.type === STRING_TYPE && bytes[keyStart] !== EXTENDED_KEY_MARK) {
       const key = bytes.subarray(keyStart, keyEnd);
       const value = bytes.subarray(valueStart, valueEnd);

@@ -21,7 +21,8 @@ export class GatheringChoice {
     let isNeeded = false;
     for (const [at, { request }] of requests.entries()) {
       for (const [index, { isSpread, maySpread }] of divided[at]!.entries()) {
-        isNeeded ||= isSpread;
+        // Only a gathered unit has its whole reply in time to record it with its writes.
+        isNeeded ||= isSpread || request.units[index]!.idempotency !== undefined;
         if (isSpread || !maySpread) continue;
         const unit = request.units[index]!;
         if (request.units.length === 1 && !unit.isTransaction) this.#remember(scriptOf(unit));

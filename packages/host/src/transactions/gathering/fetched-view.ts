@@ -7,6 +7,7 @@ import {
   type CollectionType,
   databaseOfStored,
   decodeLibraries,
+  isIdempotencyRecord,
   type KeyPage,
   type KeyView,
   keyOfStored,
@@ -180,7 +181,8 @@ export class FetchedView implements KeyView {
   }
 
   #find(key: Bytes): FetchedKey | undefined {
-    if (this.footprint.keys.size < ADVISED_KEYS_MAX) this.footprint.keys.add(key);
+    if (this.footprint.keys.size < ADVISED_KEYS_MAX && !isIdempotencyRecord(key))
+      this.footprint.keys.add(key);
     const known = this.#keys.get(key);
     const group = known?.group ?? this.#routeOf(key);
     if (!this.#use(group)) return undefined;

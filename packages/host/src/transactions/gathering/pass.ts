@@ -179,7 +179,11 @@ export class Pass {
     this.#drawn = 0;
     view.footprint = footprint;
     const request = { ...source.request, units: [unit], scripts: source.scripts };
-    const caller = { authorizer: source.authorizer, isReadOnly: false };
+    const caller = {
+      authorizer: source.authorizer,
+      principal: source.origin.principal,
+      isReadOnly: false,
+    };
     const evaluated = evaluator.evaluate(request, caller, budget, true);
     let [reply] = evaluated.replies;
     let [effects = []] = evaluated.changes;

@@ -91,6 +91,11 @@ export class LimitsSection {
     'maximum deadline of a call; longer deadlines are shortened to this',
     100,
   );
+  readonly 'limits.idempotency_ttl_ms': Defaulted<number> = time(
+    defaultGrpcLimits.idempotencyTtlMs,
+    'how long a repeat with the same idempotency key returns the first result',
+    1000,
+  );
   readonly 'limits.handshakes_in_flight_max': Defaulted<number> = count(
     defaultGrpcLimits.handshakesInFlightMax,
     'concurrent TLS handshakes per port; more connections are closed',

@@ -28,6 +28,7 @@ export interface CallHead {
   readonly leftMs: number | undefined;
   /** W3C trace context from the call's metadata. */
   readonly traceparent: unknown;
+  readonly idempotencyKey: unknown;
   readonly onCancelled: (listener: () => void) => void;
   readonly responseStream: () => ResponseStream | undefined;
 }
@@ -59,6 +60,7 @@ export class UnaryMethods {
         caller: this.#options.principalOf(call),
         leftMs: leftMs(call),
         traceparent: call.metadata.get('traceparent')[0],
+        idempotencyKey: call.metadata.get('idempotency-key')[0],
         onCancelled: (listener: () => void) => onCancelled(call, listener),
         responseStream: () => responseStreamOf(streamOf(call)),
       };

@@ -80,7 +80,7 @@ export class UnaryStreams {
 
   async #respond(
     stream: ServerHttp2Stream,
-    { authorization, traceparent }: IncomingHttpHeaders,
+    { authorization, traceparent, 'idempotency-key': idempotencyKey }: IncomingHttpHeaders,
     deadlineMs: number,
     serve: (head: CallHead) => ReturnType<ServeBytes>,
   ): Promise<void> {
@@ -92,6 +92,7 @@ export class UnaryStreams {
       caller: authenticator.authenticate(originOf(session), authorization),
       leftMs: deadlineMs === Number.POSITIVE_INFINITY ? undefined : deadlineMs - performance.now(),
       traceparent,
+      idempotencyKey,
       responseStream: () => responseStreamOf(stream),
       onCancelled: (listener: () => void): void => {
         if (stream.destroyed) listener();

@@ -2,9 +2,25 @@
 import { fastifySwagger } from '@fastify/swagger';
 import type { FastifyInstance } from 'fastify';
 
+const idempotencyKey = {
+  type: 'string',
+  minLength: 1,
+  maxLength: 255,
+  description:
+    'A repeat of the request with this key returns the first result and changes nothing.',
+};
+
 /** Call this before registering the routes, so that the document includes all of them. */
 export function addOpenApi(scope: FastifyInstance): void {
   scope.register(fastifySwagger, {
+    // The header has no schema in the routes, because reads ignore it even if it is invalid.
+    transform: ({ route, schema, url }) => {
+      const isWrite = !/GET|HEAD/.test(String(route.method)) && !url.includes('/cluster');
+      if (!isWrite) return { schema, url };
+      const given = schema?.headers as { readonly properties?: object } | undefined;
+      const properties = { ...given?.properties, 'idempotency-key': idempotencyKey };
+      return { schema: { ...schema, headers: { type: 'object', ...given, properties } }, url };
+    },
     transformObject: (found) => {
       // Always OpenAPI, as configured below; the Swagger 2 branch only satisfies the type.
       if ('openapiObject' in found) return shareTitled(found.openapiObject);

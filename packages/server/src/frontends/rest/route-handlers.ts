@@ -57,6 +57,7 @@ export class RouteHandlers {
     return (request: AuthenticatedRequest, reply) => {
       const caller = callerOf(request);
       const requestedMs = requestedTimeoutMs(request);
+      const { 'if-match': match = '', 'if-none-match': noneMatch } = request.headers;
       const received = {
         verb,
         origin: caller.authenticated.origin,
@@ -67,6 +68,8 @@ export class RouteHandlers {
             ? undefined
             : caller.arrivedMs + requestedMs - performance.now(),
         traceparent: request.headers['traceparent'],
+        idempotencyKey: request.headers['idempotency-key'],
+        preconditions: noneMatch === undefined ? match : `${match}\n${noneMatch}`,
         onCancelled: (listener: () => void) => onCancelled(reply, listener),
         responseStream: () => responseStreamOf(reply),
       };
@@ -80,9 +83,10 @@ function callerOf({ caller, url }: AuthenticatedRequest): RequestOrigin {
   return caller;
 }
 
+/** A call adds a listener for each of its steps. */
 function onCancelled({ raw }: FastifyReply, listener: () => void): void {
   if (raw.destroyed) listener();
-  else raw.on('close', () => (raw.writableFinished ? undefined : listener()));
+  else raw.setMaxListeners(0).on('close', () => (raw.writableFinished ? undefined : listener()));
 }
 
 export function responseStreamOf({ raw }: FastifyReply): ResponseStream {

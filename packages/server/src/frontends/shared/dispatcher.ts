@@ -30,7 +30,9 @@ import { type AdminResponseOf, expectResponse, throwRejection } from './admin-ca
 import type { Authenticator } from './authenticate.js';
 import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js';
 import { BlockingCommands } from './commands/blocking.js';
+import { NodeShards } from './commands/node-shards.js';
 import { CallError, type CallFailure, failureOf, notInCluster, rejectedCall } from './failure.js';
+import { type IdempotencyHeaders, IdempotentCall } from './idempotent-call.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
 import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
 import { FREE_BYTES, OutputBudget } from './output-budget.js';
@@ -78,7 +80,7 @@ export type Verb = OpKind | keyof typeof kinds | `${string}.${string}`;
 const readVerbs: ReadonlySet<Verb> = new Set<Verb>(['get', 'getMany', 'scan', 'count', 'describe']);
 
 /** A call as decoded by its frontend. */
-interface ReceivedCall {
+interface ReceivedCall extends IdempotencyHeaders {
   readonly verb: Verb;
   readonly origin: Origin;
   /** Time left until the caller's deadline; undefined if the call has none. */
@@ -112,6 +114,7 @@ interface DispatcherOptions {
 
 interface CallNode extends Pick<DispatcherOptions, 'calls' | 'limits' | 'sessions' | 'reporters'> {
   readonly output: OutputBudget;
+  readonly shards: NodeShards;
 }
 
 export class Dispatcher {
@@ -151,7 +154,7 @@ export class Dispatcher {
       deadlineClockMs: () => options.calls.deadlineClockMs(),
       scheduler: realScheduler,
     });
-    this.#node = { ...options, output: this.output };
+    this.#node = { ...options, output: this.output, shards: new NodeShards(options.calls) };
     this.#quotas = new Quotas('unaryCalls', () => options.limits.unaryCallsMax);
   }
 
@@ -228,7 +231,8 @@ export class Dispatcher {
         open = this.#open.add(reject);
         work(call).then(resolve, reject);
       });
-    } catch (error) {
+    } catch (thrown) {
+      const error = call.idempotent?.explain(thrown) ?? thrown;
       const failure = failureOf(error);
       code = failure?.code ?? 'INTERNAL';
       // A stop or a cancellation ends all calls with one failure, which is worded for writes.
@@ -293,6 +297,8 @@ export class Dispatcher {
 /** The context of one in-flight call: its caller, its deadline and access to the node. */
 export class CallContext {
   readonly origin: Origin;
+  /** Set if the call has an idempotency key. `run` and `runWithin` use it, but not `inSteps`. */
+  readonly idempotent: IdempotentCall | undefined;
   readonly #received: ReceivedCall;
   /** The time that was left until the deadline when the call began. */
   readonly #remainingMs: number;
@@ -308,6 +314,8 @@ export class CallContext {
     node: CallNode,
   ) {
     this.origin = received.origin;
+    this.idempotent =
+      received.idempotencyKey === undefined ? undefined : new IdempotentCall(node, received);
     this.#received = received;
     this.#remainingMs = remainingMs;
     this.#deadlineMs = realClock.nowMs() + remainingMs;
@@ -321,6 +329,11 @@ export class CallContext {
    * rejected.
    */
   run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
+    if (this.idempotent === undefined) return this.#run(ops, isStale);
+    return this.idempotent.runOps(ops, (keyed) => this.#run(keyed, isStale));
+  }
+
+  #run(ops: readonly Op[], isStale: boolean): Promise<readonly SettledOp[]> {
     const { onCancelled } = this.#received;
     const deadlineMs = this.#deadlineMs + this.#transferMs(ops);
     const options = { deadlineMs, isStale, trace: this.#trace, onCancelled };
@@ -415,8 +428,9 @@ export class CallContext {
   ): Promise<readonly SettledOp[]> {
     const limits = this.#node.calls.hello()?.limits;
     const { valueBytesMax = VALUE_BYTES_MAX_DEFAULT } = limits ?? {};
-    const run = (slice: readonly Op[]): Promise<readonly SettledOp[]> => this.run(slice, isStale);
-    return runWithin(run, ops, { answerBytesMax, valueBytesMax });
+    const run = (slice: readonly Op[]): Promise<readonly SettledOp[]> => this.#run(slice, isStale);
+    const runAll: typeof run = (all) => runWithin(run, all, { answerBytesMax, valueBytesMax });
+    return this.idempotent?.runOps(ops, runAll) ?? runAll(ops);
   }
 
   /** Sends an admin call to the host, which forwards it to the leader. Throws on rejection. */

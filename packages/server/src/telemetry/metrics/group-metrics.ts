@@ -36,6 +36,11 @@ const gauges: readonly GroupSeries[] = [
     read: ({ stats }) => stats.sessionBytes,
   },
   {
+    name: 'cashe_idempotency_bytes',
+    help: 'Bytes of write results that are kept for idempotency keys',
+    read: ({ stats }) => stats.idempotencyBytes ?? 0,
+  },
+  {
     name: 'cashe_watched_bytes',
     help: 'Bytes of change history kept for watches, including waiting watch requests',
     read: ({ watchedBytes }) => watchedBytes,

@@ -15,6 +15,7 @@ import { commandNamed, isReadOnlyUnit, waitPlanOf } from '@cashe/commands';
 import { realScheduler } from '../../../system/real-time.js';
 import type { CallContext, Dispatcher } from '../dispatcher.js';
 import { CallError, failureOf, invalidArgument } from '../failure.js';
+import type { IdempotentUnit } from '../idempotent-call.js';
 import { type CommandTarget, NodeShards } from './node-shards.js';
 
 /** A decoded request. Exactly one of `args` and `transaction` is not empty. */
@@ -35,6 +36,7 @@ interface Executed {
 const UNBLOCK_MARGIN_MS = 500;
 /** A placeholder reply for a blocking command's failed attempt. The call throws the real error. */
 const FAILED_ATTEMPT = '-ERR the attempt failed\r\n';
+const RESULT_POLL_MS = 1000;
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED)$/;
 
 export class CommandExecutor {
@@ -56,10 +58,12 @@ export class CommandExecutor {
     const plan = unit.isTransaction ? undefined : waitPlanOf(input.args);
     const { run, signal, remainingMs } = call.inSteps(plan && (plan.timeoutMs || Infinity));
     const target = { database: input.database, protocol: 3, run } as const;
-    const reply = await (plan !== undefined
-      ? this.#block(input.args, target, { origin: call.origin, signal, remainingMs })
-      : runUnit(unit, this.#shards.of(target)));
     const isWrite = !isReadOnlyUnit(unit);
+    const once = isWrite ? call.idempotent?.unit(unit, target, plan !== undefined) : undefined;
+    let reply = await (plan !== undefined
+      ? this.#block(input.args, target, { origin: call.origin, signal, remainingMs }, once)
+      : (once?.run(unit) ?? runUnit(unit, this.#shards.of(target))));
+    if (plan !== undefined && once !== undefined) reply = await once.endWait(reply);
     const error = errorTextOf(reply);
     if (error === undefined) return { reply, isWrite };
     const routing = this.#shards.routing(input.database);
@@ -67,7 +71,7 @@ export class CommandExecutor {
     const wasSplit =
       isWrite &&
       !unit.isTransaction &&
-      (fansOut || isGlobal) &&
+      ((fansOut && once === undefined) || isGlobal) &&
       routing.isSharded &&
       spansShards(unit, routing);
     const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
@@ -83,6 +87,7 @@ export class CommandExecutor {
     args: CommandArgs,
     target: CommandTarget,
     caller: Pick<CallContext, 'origin'> & { signal: AbortSignal; remainingMs: number },
+    once: IdempotentUnit | undefined,
   ): Promise<Reply> {
     const { origin, signal, remainingMs } = caller;
     return new Promise((resolve, reject) => {
@@ -92,7 +97,9 @@ export class CommandExecutor {
       const unblock = (): void => void blocked.unblock();
       const timer = realScheduler.schedule(waitMs, unblock);
       unblockers.add(unblock);
+      const stopPolling = once && pollResult(once, unblock);
       const release = (): void => {
+        stopPolling?.();
         realScheduler.cancel(timer);
         unblockers.delete(unblock);
       };
@@ -102,7 +109,7 @@ export class CommandExecutor {
         database: target.database,
         protocol: 3,
         execute: (unit, done) => {
-          runUnit(unit, this.#shards.of(target))
+          (once?.run(unit) ?? runUnit(unit, this.#shards.of(target)))
             .then(
               (reply) => done(encodeReply(reply, 3)),
               (error: unknown) => {
@@ -128,6 +135,22 @@ export class CommandExecutor {
       else signal.addEventListener('abort', cancel);
     });
   }
+}
+
+/** Another call with the same idempotency key may get the element. Returns a stop function. */
+function pollResult(once: IdempotentUnit, onResult: () => void): () => void {
+  let isStopped = false;
+  const next = (hasResult: boolean): void => {
+    if (isStopped) return;
+    if (hasResult) onResult();
+    else timer = realScheduler.after(RESULT_POLL_MS, poll);
+  };
+  const poll = (): void => void once.hasResult().then(next, () => next(false));
+  let timer = realScheduler.after(RESULT_POLL_MS, poll);
+  return () => {
+    isStopped = true;
+    timer.cancel();
+  };
 }
 
 function unitFrom({ args, transaction, watches, database }: ExecuteInput): CommandUnit {

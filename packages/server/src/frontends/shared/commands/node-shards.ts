@@ -12,13 +12,16 @@ import {
   COORDINATOR_KEY,
   type CommandArgs,
   type CommandUnit,
+  fixedAnchor,
   initialSlots,
   type KeyGroups,
+  keyOfStored,
   noKeyGroups,
   type Op,
   type Reply,
   RoutingKeys,
   type SlotMap,
+  slotOfBinary,
   unpackSlots,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, isWrite, keysOf } from '@cashe/commands';
@@ -33,6 +36,8 @@ export interface CommandTarget extends UnitSettings {
 
 export class NodeShards {
   readonly #calls: Pick<Calls, 'hello'>;
+  readonly #anchors = new Map<number, Bytes>();
+  #anchorCount = 0;
   readonly #routingKeys = new RoutingKeys();
   readonly #revisions = new Map<number, number>();
   #packed: readonly number[] | undefined;
@@ -68,6 +73,16 @@ export class NodeShards {
   shardOf(slot: number): number {
     this.#refresh();
     return this.#slots[slot]!;
+  }
+
+  /** An anchor for idempotency records in this slot. It is the same on every node. */
+  anchorOf(slot: number): Bytes {
+    while (!this.#anchors.has(slot)) {
+      const anchor = fixedAnchor(this.#anchorCount++);
+      const found = slotOfBinary(keyOfStored(anchor));
+      if (!this.#anchors.has(found)) this.#anchors.set(found, anchor);
+    }
+    return this.#anchors.get(slot)!;
   }
 
   routing(database: number): Routing {

@@ -1,0 +1,155 @@
+/**
+ * The token that a node attaches to a write with an idempotency key, and the records that a shard
+ * keeps for it. See docs/internals/requests.md#idempotency-keys.
+ *
+ * A record's stored key is 0xff, IDEMPOTENCY_DATABASE, a hash of the principal (8 bytes), the
+ * token's id and step, and then its anchor. Its value is the fingerprint, followed by the result.
+ */
+import { EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE, murmur3 } from '../cluster/slot.js';
+import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
+import { KEY_BYTES_MAX } from '../limits.js';
+
+export interface IdempotencyToken {
+  /** 12 bytes of a hash of the idempotency key. */
+  readonly id: Bytes;
+  /** 8 bytes of a hash of the whole request. */
+  readonly fingerprint: Bytes;
+  /** Numbers the writes of a request from 1. The record of step 0 binds the key to the request. */
+  readonly step: number;
+  readonly ttlMs: number;
+  /** Which replies of a command are recorded. */
+  readonly records: (typeof recordings)[number];
+  /** A stored key, whose slot the record shares. Empty in a key-value op, which has its own. */
+  readonly anchor: Bytes;
+}
+
+const recordings = ['all', 'notNull', 'none'] as const;
+const HEAD_BYTES = 27;
+const RECORD_MARK = String.fromCharCode(EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE);
+/** Keys of this database exist only as anchors, so no key group can name it. */
+const FIXED_MARK = String.fromCharCode(EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE + 1);
+/** The measured memory of a stored key with a TTL, beside its name and value. */
+const RECORD_OVERHEAD_BYTES = 100;
+const RESULT_BYTES_MAX: number = 4 * 1024 * 1024;
+/** The result of step 0, as the reply of a command. */
+const BOUND = '_\r\n';
+const TTL_MS_MAX = 86_400_000;
+
+/** A key-value op's result starts with the tag of field 1, and no reply of a command does. */
+export const OP_RESULT_MARK = '\x0a';
+
+/** These messages are cached in sessions, so changing one would make replicas diverge. */
+export const idempotencyErrors = {
+  IDEMPOTENCY_KEY_REUSED: 'the idempotency key was used for a different request',
+  IDEMPOTENCY_MEMORY_FULL:
+    'no memory is left for idempotency keys: raise sessions.bytes_max or lower their TTL',
+  IDEMPOTENCY_RESULT_TOO_LARGE:
+    'a result above 4 MiB cannot be kept for an idempotency key, so nothing has changed',
+} as const;
+
+export function encodeIdempotencyToken(token: IdempotencyToken): Bytes {
+  const { id, fingerprint, step, ttlMs, records, anchor } = token;
+  const numbers = fixed(step, 2) + fixed(ttlMs, 4) + fixed(recordings.indexOf(records), 1);
+  return id + fingerprint + numbers + anchor;
+}
+
+/** Returns undefined if the token is malformed. */
+export function decodeIdempotencyToken(bytes: Bytes): IdempotencyToken | undefined {
+  if (bytes.length < HEAD_BYTES || bytes.length > HEAD_BYTES + KEY_BYTES_MAX + 2) return undefined;
+  const ttlMs = numberAt(bytes, 22, 26);
+  const records = recordings[bytes.charCodeAt(26)];
+  const anchor = bytes.slice(HEAD_BYTES);
+  if (ttlMs === 0 || ttlMs > TTL_MS_MAX || records === undefined) return undefined;
+  if (anchor === RECORD_MARK[0] || anchor.startsWith(RECORD_MARK)) return undefined;
+  const step = numberAt(bytes, 20, 22);
+  return { id: bytes.slice(0, 12), fingerprint: bytes.slice(12, 20), step, ttlMs, records, anchor };
+}
+
+/** One of 32,768 anchors for records without a key. No text has its bytes, so it joins no group. */
+export function fixedAnchor(number: number): Bytes {
+  const digits = [0, 3, 6, 9, 12].map((shift) => 0xf8 | ((number >> shift) & 7));
+  return FIXED_MARK + String.fromCharCode(...digits);
+}
+
+/** The anchor of step 0. It depends only on the idempotency key, so any request finds it. */
+export function bindingAnchor(id: Bytes): Bytes {
+  return fixedAnchor(numberAt(id, 0, 2));
+}
+
+/** The prefix that all records of one principal share. */
+export function idempotencyOwner(recordKey: Bytes): Bytes {
+  return recordKey.slice(0, RECORD_MARK.length + 8);
+}
+
+/** The memory of a record whose key and value have this size. */
+export function idempotencyCharge(dataBytes: number): number {
+  return dataBytes + RECORD_OVERHEAD_BYTES;
+}
+
+/** A shard's records, as `apply` or the evaluator of commands sees them. */
+export interface IdempotencyRecords {
+  owns(key: Bytes): boolean;
+  get(key: Bytes): Bytes | undefined;
+  put(key: Bytes, value: Bytes, ttlMs: number): void;
+  /** What the principal of this record may still store. */
+  bytesLeft(key: Bytes): number;
+}
+
+/** Checks and records one write. */
+export class IdempotentWrite {
+  readonly isReused: boolean;
+  /** The recorded result, if the write has already run. */
+  readonly result: Bytes | undefined;
+  readonly #records: IdempotencyRecords;
+  readonly #token: IdempotencyToken;
+  readonly #key: Bytes;
+  /** The record of step 0, if it belongs to this shard and is missing. */
+  readonly #binding: Bytes | undefined;
+
+  constructor(records: IdempotencyRecords, principal: string, token: IdempotencyToken) {
+    const { anchor, fingerprint, id, step } = token;
+    const name = bytesOfBinary(binaryOfText(principal));
+    const prefix = RECORD_MARK + fixed(murmur3(name, 1), 4) + fixed(murmur3(name, 2), 4) + id;
+    const binding = prefix + fixed(0, 2) + bindingAnchor(id);
+    this.#records = records;
+    this.#token = token;
+    this.#key = prefix + fixed(step, 2) + anchor;
+    const value = records.get(this.#key);
+    const binds = value === undefined && step > 0 && records.owns(binding);
+    const first = binds ? records.get(binding) : value;
+    this.isReused = first !== undefined && !first.startsWith(fingerprint);
+    this.result = value?.slice(fingerprint.length);
+    this.#binding = binds && first === undefined ? binding : undefined;
+  }
+
+  /** Returns the reason why a result of this size cannot be recorded, if there is one. */
+  rejection(resultBytes: number): string | undefined {
+    if (resultBytes > RESULT_BYTES_MAX) return idempotencyErrors.IDEMPOTENCY_RESULT_TOO_LARGE;
+    const { length } = this.#token.fingerprint;
+    let bytes = idempotencyCharge(this.#key.length + length + resultBytes);
+    if (this.#binding !== undefined)
+      bytes += idempotencyCharge(this.#binding.length + length + BOUND.length);
+    const fits = bytes <= this.#records.bytesLeft(this.#key);
+    return fits ? undefined : idempotencyErrors.IDEMPOTENCY_MEMORY_FULL;
+  }
+
+  record(result: Bytes): void {
+    const { fingerprint, ttlMs } = this.#token;
+    if (this.#binding !== undefined) this.#records.put(this.#binding, fingerprint + BOUND, ttlMs);
+    this.#records.put(this.#key, fingerprint + result, ttlMs);
+  }
+}
+
+/** Big-endian. */
+function fixed(number: number, length: number): Bytes {
+  let bytes = '';
+  for (let at = length - 1; at >= 0; at--)
+    bytes += String.fromCharCode((number >>> (8 * at)) & 255);
+  return bytes;
+}
+
+function numberAt(bytes: Bytes, start: number, end: number): number {
+  let number = 0;
+  for (let at = start; at < end; at++) number = number * 256 + bytes.charCodeAt(at);
+  return number;
+}

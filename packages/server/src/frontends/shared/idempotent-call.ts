@@ -1,0 +1,263 @@
+/**
+ * A unary or REST call with an idempotency key. The node keeps no state for the key: it attaches a
+ * token to each write, and the shards decide. See docs/internals/requests.md#idempotency-keys.
+ */
+import { createHash } from 'node:crypto';
+import { keysIn, runUnit, type Shards } from '@cashe/client/commands';
+import {
+  type Bytes,
+  binaryOf,
+  binaryOfText,
+  bindingAnchor,
+  bytesOfBinary,
+  Code,
+  type CommandArgs,
+  type CommandUnit,
+  databaseOfStored,
+  encodeIdempotencyToken,
+  errorTextOf,
+  FeatureFormat,
+  hashTag,
+  type IdempotencyToken,
+  idempotencyErrors,
+  isWrite,
+  KEY_BYTES_MAX,
+  keyOfStored,
+  type Op,
+  opRule,
+  type Reply,
+  storedKeyOf,
+  unitOf,
+} from '@cashe/codec';
+import type { Calls } from '@cashe/host';
+import type { CommandTarget, NodeShards } from './commands/node-shards.js';
+import { CallError, failureOf, invalidArgument, rejectedCall } from './failure.js';
+import type { SettledOp } from './ops.js';
+
+export interface IdempotencyHeaders {
+  readonly idempotencyKey?: unknown;
+  /** Whatever else distinguishes two requests that begin with the same write. */
+  readonly preconditions?: string | undefined;
+}
+
+interface CallNode {
+  readonly calls: Pick<Calls, 'groupsWith' | 'outdatedMember'>;
+  readonly limits: { readonly idempotencyTtlMs: number };
+  readonly shards: NodeShards;
+}
+
+type Placement = Pick<IdempotencyToken, 'anchor' | 'records' | 'step'>;
+type RunOps = (ops: readonly Op[]) => Promise<readonly SettledOp[]>;
+
+/** A command or transaction of the call. */
+export interface IdempotentUnit {
+  /** Runs the unit, or one attempt of a blocking command. */
+  run(unit: CommandUnit): Promise<Reply>;
+  /** Whether any call with this key has recorded its result. */
+  hasResult(): Promise<boolean>;
+  /** Takes a blocking command's reply, and returns the one that all calls with this key get. */
+  endWait(reply: Reply): Promise<Reply>;
+}
+
+const KEY_PATTERN = /^[ -~]{1,255}$/;
+/** Commands that do nothing. Their replies, which no pop has, stand for no record and a timeout. */
+const [PROBE, NO_RECORD] = [['ping'], 'PONG'];
+const [TIME_OUT, TIMED_OUT] = [['unwatch'], 'OK'];
+
+export class IdempotentCall {
+  readonly #node: CallNode;
+  readonly #received: IdempotencyHeaders;
+  /** Set by the first write. */
+  #request: Pick<IdempotencyToken, 'fingerprint' | 'id' | 'ttlMs'> | undefined;
+  #steps = 0;
+  #isBound = false;
+
+  constructor(node: CallNode, received: IdempotencyHeaders) {
+    this.#node = node;
+    this.#received = received;
+  }
+
+  /** A call may run several lists in turn, if each follows from the results of those before it. */
+  async runOps(ops: readonly Op[], run: RunOps): Promise<readonly SettledOp[]> {
+    const writes = ops.filter(({ kind }) => isWrite(kind) || opRule(kind).isRemoval);
+    if (writes.length === 0) return run(ops);
+    this.#identify(ops.flatMap((op) => [fieldsOf(op), op.value]));
+    const runOne = async (op: Op): Promise<SettledOp> => (await run([op]))[0]!;
+    const shards = this.#node.shards.of({ database: 0, protocol: 3, run: runOne });
+    const { isForAll, isRemoval } = opRule(ops[0]!.kind);
+    if (isForAll || isRemoval) return [await this.#runOnAllShards(ops[0]!, runOne, shards)];
+    if (!writes.every(({ key }) => this.#bindsItself(binaryOfText(key)))) await this.#bind(shards);
+    const settled = await run(
+      ops.map((op) => {
+        if (!isWrite(op.kind)) return op;
+        const token = this.#token({ step: ++this.#steps, records: 'all', anchor: '' });
+        return { ...op, idempotency: encodeIdempotencyToken(token) };
+      }),
+    );
+    // Clients retry failed calls, but not the failed entries of a successful one.
+    for (const one of settled) {
+      const failure = one.kind === 'failed' ? failureOf(one.error) : undefined;
+      if (failure === undefined) continue;
+      if (reasonOf(failure.message) === 'IDEMPOTENCY_KEY_REUSED') throw new CallError(failure);
+      if (ops.length > 1 && (failure.code === 'UNAVAILABLE' || failure.outcome === 'unknown')) {
+        throw new CallError({ ...failure, outcome: 'unknown' });
+      }
+    }
+    return settled;
+  }
+
+  /** An invalidation or a clear has no single commit, so it is recorded once it has finished. */
+  async #runOnAllShards(op: Op, run: CommandTarget['run'], shards: Shards): Promise<SettledOp> {
+    const place = { step: ++this.#steps, anchor: bindingAnchor(this.#request!.id) };
+    await this.#bind(shards);
+    let reply = checked(await this.#send(PROBE, { ...place, records: 'none' }, shards));
+    if (isStatus(reply, NO_RECORD)) {
+      const settled = await run(op);
+      if (settled.kind === 'failed') return settled;
+      const echo = ['echo', settled.kind === 'read' ? binaryOf(settled.result.value) : ''];
+      try {
+        reply = checked(await this.#send(echo, { ...place, records: 'all' }, shards));
+      } catch (error) {
+        const failure = failureOf(error);
+        throw failure ? new CallError({ ...failure, outcome: 'unknown' }) : error;
+      }
+    }
+    const found = { found: true, revision: 0 };
+    if (isWrite(op.kind)) return { kind: 'written', ...found, isApplied: true };
+    const page = { value: bytesOfBinary(reply as Bytes), version: 0, ttlMs: undefined };
+    return { kind: 'read', result: { ...found, ...page, code: Code.OK, message: '' }, ageMs: 0 };
+  }
+
+  unit(whole: CommandUnit, target: CommandTarget, isBlocking: boolean): IdempotentUnit {
+    const { commands, isTransaction, watches } = whole;
+    const shape = `${target.database} ${isTransaction} ${commands.map(({ length }) => length)}`;
+    this.#identify([shape, ...commands.flat(), ...watches]);
+    const shards = (): Shards => this.#node.shards.of(target);
+    const [key] = keysIn(whole, shards());
+    const anchor =
+      key === undefined
+        ? this.#node.shards.anchorOf(0)
+        : storedKeyOf(target.database, hashTag(key).slice(0, KEY_BYTES_MAX));
+    const place = { step: ++this.#steps, anchor, records: isBlocking ? 'notNull' : 'all' } as const;
+    const isGlobal = !isTransaction && shards().traitsOf(commands[0]!).isGlobal;
+    return {
+      run: (unit) => runUnit(unit, this.#withTokens(shards(), place, isGlobal)),
+      hasResult: async () => {
+        const reply = await this.#send(PROBE, { ...place, records: 'none' }, shards());
+        return !isStatus(checked(reply), NO_RECORD);
+      },
+      endWait: async (reply) => {
+        // Without a record, an earlier call that still waits could pop an element for nobody.
+        const first = reply ?? (await this.#send(TIME_OUT, place, shards()));
+        return isStatus(first, TIMED_OUT) ? null : first;
+      },
+    };
+  }
+
+  #withTokens(shards: Shards, place: Placement, isGlobal: boolean): Shards {
+    return {
+      ...shards,
+      // After a split a repeat would divide the keys differently, so the unit stays whole.
+      traitsOf: (args) => ({ ...shards.traitsOf(args), fansOut: false }),
+      run: async (unit, slot) => {
+        // Copying the function libraries to the other shards can be repeated.
+        if (isGlobal && unit.commands[1]?.[0] === 'cashe.libraries') return shards.run(unit, slot);
+        const anchor = isGlobal ? this.#node.shards.anchorOf(slot) : place.anchor;
+        if (!this.#bindsItself(anchor)) await this.#bind(shards);
+        return shards.run({ ...unit, idempotency: this.#token({ ...place, anchor }) }, slot);
+      },
+      coordinate: async (unit) => {
+        await this.#bind(shards);
+        return shards.coordinate({ ...unit, idempotency: this.#token(place) });
+      },
+    };
+  }
+
+  /** Names the errors of idempotency keys, and lets clients retry an unknown outcome. */
+  explain(error: unknown): unknown {
+    const failure = failureOf(error);
+    if (failure === undefined || this.#request === undefined) return error;
+    if (failure.code === 'UNKNOWN_OUTCOME')
+      return new CallError({ ...failure, code: 'UNAVAILABLE' });
+    const reason = reasonOf(failure.message);
+    if (reason === undefined) return error;
+    const message = idempotencyErrors[reason];
+    if (reason === 'IDEMPOTENCY_KEY_REUSED') return invalidArgument(message, { reason });
+    return new CallError({ ...failure, code: 'RESOURCE_EXHAUSTED', message, details: { reason } });
+  }
+
+  #identify(parts: readonly (Bytes | Uint8Array)[]): void {
+    if (this.#request !== undefined) return;
+    const { idempotencyKey: header, preconditions = '' } = this.#received;
+    if (typeof header !== 'string' || !KEY_PATTERN.test(header)) {
+      throw invalidArgument('an idempotency key must have 1 to 255 printable ASCII characters');
+    }
+    const member = this.#node.calls.outdatedMember(FeatureFormat.idempotency);
+    if (member !== undefined) {
+      throw invalidArgument(`node ${member} runs a release without idempotency keys: upgrade it`);
+    }
+    this.#request = {
+      id: digestOf([header]).slice(0, 12),
+      fingerprint: digestOf([preconditions, ...parts]).slice(0, 8),
+      ttlMs: this.#node.limits.idempotencyTtlMs,
+    };
+  }
+
+  #token(place: Placement): IdempotencyToken {
+    return { ...this.#request!, ...place };
+  }
+
+  /** Whether the shard of this anchor can bind the key to the request in the write's own commit. */
+  #bindsItself(anchor: Bytes): boolean {
+    const slots = [anchor, bindingAnchor(this.#request!.id)].map((one) => this.#slotOf(one));
+    return new Set(slots.flatMap((slot) => this.#node.calls.groupsWith(slot))).size <= 1;
+  }
+
+  async #bind(shards: Shards): Promise<void> {
+    if (this.#isBound) return;
+    const anchor = bindingAnchor(this.#request!.id);
+    checked(await this.#send(PROBE, { step: 0, records: 'all', anchor }, shards));
+    this.#isBound = true;
+  }
+
+  #send(args: CommandArgs, place: Placement, shards: Shards): Promise<Reply> {
+    const unit = { ...unitOf(args), idempotency: this.#token(place) };
+    const slot = this.#slotOf(place.anchor);
+    return runUnit(unit, { ...shards, run: (sent) => shards.run(sent, slot) });
+  }
+
+  #slotOf(anchor: Bytes): number {
+    return this.#node.shards.slotOf(keyOfStored(anchor), databaseOfStored(anchor));
+  }
+}
+
+/** Lists only the fields that are set, so that a later release computes the same fingerprint. */
+function fieldsOf({ value: _value, ...fields }: Op): Bytes {
+  const given = Object.entries(fields).filter(([, field]) => field && String(field) !== '');
+  return binaryOfText(JSON.stringify(given.sort()));
+}
+
+function digestOf(parts: readonly (Bytes | Uint8Array)[]): Bytes {
+  const hash = createHash('sha256');
+  for (const part of parts) {
+    if (typeof part === 'string') hash.update(`${part.length} ${part}`, 'latin1');
+    else hash.update(`${part.length} `).update(part);
+  }
+  return hash.digest('binary');
+}
+
+function reasonOf(message: string): keyof typeof idempotencyErrors | undefined {
+  const reasons = Object.keys(idempotencyErrors) as (keyof typeof idempotencyErrors)[];
+  return reasons.find((reason) => message.includes(idempotencyErrors[reason]));
+}
+
+function checked(reply: Reply): Reply {
+  const error = errorTextOf(reply);
+  if (error !== undefined) throw rejectedCall('UNAVAILABLE', error);
+  return reply;
+}
+
+function isStatus(reply: Reply, text: Bytes): boolean {
+  const hasKind = typeof reply === 'object' && reply !== null && 'kind' in reply;
+  return hasKind && reply.kind === 'status' && reply.text === text;
+}

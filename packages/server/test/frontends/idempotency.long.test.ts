@@ -1,0 +1,187 @@
+// Every kind of write is repeated through three real nodes, while their shards change.
+import { type Cashe, connect } from '@cashe/client';
+import { type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
+import { until } from '../support/until.js';
+import { sendRequest } from './rest/support/rest-nodes.js';
+
+type Request = readonly [method: string, path: string, body?: unknown, headers?: object];
+
+let cluster: RedisNodes;
+let cashe: Cashe;
+const sent = new Map<string, { request: Request; response: unknown }>();
+
+beforeAll(async () => {
+  const options = {
+    rest: '127.0.0.1:0',
+    drainMs: 200,
+    tuning: { api: { callDeadlineMs: 60_000 } },
+  };
+  cluster = await startRedisNodes(3, options, { limits: { idempotency_ttl_ms: 3_600_000 } });
+  const endpoints = cluster.nodes.map(({ clientAddress }) => clientAddress);
+  cashe = await connect({ endpoints, timeoutMs: 60_000, connectTimeoutMs: 60_000 });
+});
+afterAll(async () => {
+  await cashe.close();
+  await cluster.stop();
+});
+
+/** Retries like a client, when the cluster is unavailable. */
+async function send(key: string, request: Request, node = 0, retries = 1000) {
+  const [method, path, body, more] = request;
+  const type = body === undefined ? {} : { 'content-type': 'application/json' };
+  const init = {
+    headers: { 'idempotency-key': key, ...type, ...more },
+    body: JSON.stringify(body),
+  };
+  const { status, json } = await sendRequest(cluster.nodes[node % 3], method, `/v1/${path}`, init);
+  return status === 503 && retries > 0
+    ? send(key, request, node + 1, retries - 1)
+    : { status, json };
+}
+const command = (...args): Request => ['POST', 'execute', { args }];
+const run = (...args) => cashe.commands.execute(args);
+
+function writesOf(name: string): Request[] {
+  const keys = [...'abcdef'].map((letter) => `${name}:${letter}`);
+  const script =
+    "for _, key in ipairs(ARGV) do redis.call('INCR', key) end return redis.call('TIME')";
+  const library = `#!lua name=${name}\nredis.register_function('${name}', function() end)`;
+  const sets = keys.map((key) => ({ op: 'set', key, value: 'MQ==', return_previous: true }));
+  return [
+    command('FLUSHALL'),
+    command('FUNCTION', 'LOAD', library),
+    command('MSET', ...keys.flatMap((key) => [key, '5'])),
+    command('DEL', ...keys),
+    ['DELETE', `keys/${name}:a`],
+    ['PUT', `keys/${name}:a`, 7, { 'if-none-match': '*' }],
+    ['PUT', `keys/${name}:a?return_previous`, 8, { 'if-none-match': '"1", "2"' }],
+    ['POST', `keys/${name}:a/get-and-touch?ttl=3600000`],
+    ['DELETE', `keys?prefix=${name}:`],
+    ['POST', `tags/${name}/invalidate`],
+    ['PUT', `keys/${name}:tagged`, 1, { 'cashe-tags': name }],
+    ['POST', 'batch', { ops: [...sets, ...sets] }],
+    ['POST', `keys/${name}:a/increment`],
+    ['POST', 'transaction', { then: [{ op: 'increment', key: `${name}:a` }] }],
+    ['POST', 'execute', { transaction: keys.map((key) => ['INCR', key]) }],
+    ['POST', 'execute', { args: ['INCR', `${name}:a`], database: 3 }],
+    command('EVAL', script, '0', ...keys),
+    command('BLPOP', `${name}:jobs`, '0.01'),
+    command('RPUSH', `${name}:jobs`, 'one', 'two', 'three'),
+    command('BLPOP', ...keys.map((key) => `${key}:empty`), `${name}:jobs`, '0'),
+    command('XADD', `${name}:log`, '*', 'field', 'value'),
+  ];
+}
+
+/** Every write gives its key another revision. */
+async function contents() {
+  const { json } = await sendRequest(cluster.nodes[0], 'GET', '/v1/keys');
+  expect(await run('DBSIZE')).toBe(json.keys.length);
+  return json.keys;
+}
+
+async function expectRepeatsToChangeNothing(): Promise<void> {
+  const before = await contents();
+  await Promise.all(
+    [...sent].map(async ([key, { request, response }], node) => {
+      expect([request, await send(key, request, node)]).toEqual([request, response]);
+      const other = node % 2 ? command('INCR', key) : ['POST', `keys/${key}/increment`];
+      expect(await send(key, other, node)).toMatchObject({
+        status: 400,
+        json: { details: { reason: 'IDEMPOTENCY_KEY_REUSED' } },
+      });
+    }),
+  );
+  expect(await contents()).toEqual(before);
+}
+
+async function writeThroughAllNodes(name: string): Promise<void> {
+  for (const [at, request] of writesOf(name).entries()) {
+    const key = `${name}-${at}`;
+    const [response, ...others] = await Promise.all([0, 1, 2].map((n) => send(key, request, n)));
+    expect([request, response]).toEqual([request, { ...response, status: 200 }]);
+    expect(others).toEqual([response, response]);
+    sent.set(key, { request, response });
+  }
+  expect(await run('MGET', `${name}:a`, `${name}:f`)).toEqual(['5', '3']);
+  expect(await run('LRANGE', `${name}:jobs`, 0, -1)).toEqual(['two', 'three']);
+  await expectRepeatsToChangeNothing();
+}
+
+/** Counts with repeated increments while `change` moves keys. */
+async function during(name: string, change: Promise<unknown>): Promise<void> {
+  let hasReturned = false;
+  const count = async (): Promise<void> => {
+    for (let turn = 1; !hasReturned || (await cashe.admin.listMembers({})).splitting; turn++) {
+      const add = async (at: number, node: number): Promise<void> => {
+        const key = `many:${name}${at}`;
+        const request = at % 2 ? command('INCR', key) : ['POST', `keys/${key}/increment`];
+        const { json } = await send(`${key}-${turn}`, request, node);
+        expect(json.reply ?? json.count ?? json).toBe(turn);
+      };
+      for (const node of [0, 1]) await Promise.all([0, 1, 2, 3, 4, 5].map((at) => add(at, node)));
+    }
+  };
+  await Promise.all([change.finally(() => (hasReturned = true)), count()]);
+  await expectRepeatsToChangeNothing();
+}
+
+it('runs concurrent repeats once in one shard', () => writeThroughAllNodes('one'));
+
+it('gives the other writes of a batch their own revisions', async () => {
+  const put = (at: number) => send(`put${at}`, ['PUT', `keys/put${at}`, at]);
+  await Promise.all([0, 2, 4, 6].map(put));
+  const responses = await Promise.all([0, 1, 2, 3, 4, 5, 6, 7].map(put));
+  const stored = (await contents()).filter(({ key }) => key.startsWith('put'));
+  expect(responses.map(({ json }) => json.revision)).toEqual(stored.map((one) => one.revision));
+});
+
+it('gives two waiting calls with one key the same element', async () => {
+  const pops = [0, 1].map((node) => send('pop', command('BLPOP', 'queue', '0'), node));
+  for (const node of cluster.nodes.slice(0, 2)) {
+    const client = cluster.connect(node);
+    await until(async () => /blocked_clients:1/.test(await client.call('INFO', 'clients')));
+  }
+  await run('RPUSH', 'queue', 'job');
+  for (const { json } of await Promise.all(pops)) expect(json.reply).toEqual(['queue', 'job']);
+}, 50_000);
+
+it('repeats an error, and the writes of a failed script only once', async () => {
+  const fails = command('EVAL', "redis.call('INCR', KEYS[1]) error('no')", '1', 'half');
+  expect(await send('fails', fails)).toEqual(await send('fails', fails, 1));
+  expect(await run('GET', 'half')).toBe('1');
+});
+
+it('changes nothing if the result is too large to keep', async () => {
+  await run('SETRANGE', 'large', 4 * 1024 * 1024, 'x');
+  for (const request of [command('GETDEL', 'large'), ['DELETE', 'keys/large?return_previous']]) {
+    const { json } = await send('large', request);
+    expect(json.details).toEqual({ reason: 'IDEMPOTENCY_RESULT_TOO_LARGE' });
+  }
+  expect(await run('DEL', 'large')).toBe(1);
+});
+
+it.each(['', 'é', 'k'.repeat(256)])('rejects invalid key %#, except in a read', async (key) => {
+  expect((await send(key, command('INCR', 'n'))).json.message).toMatch(/1 to 255 printable/);
+  expect((await send(key, command('GET', 'n'))).json).toEqual({ reply: null });
+});
+
+it('leaves the records out of a backup', async () => {
+  await send('miss', ['DELETE', 'keys/never-stored']);
+  const { bytes } = await sendRequest(cluster.nodes[0], 'POST', '/v1/cluster/backup');
+  expect(bytes.includes('one:jobs')).toBe(true);
+  expect(bytes.includes('never-stored')).toBe(false);
+});
+
+it('keeps the results through a split', async () => {
+  await during('split', cashe.admin.splitGroup({ group: 0, into: 3 }));
+}, 240_000);
+
+it('runs concurrent repeats once across shards', () => writeThroughAllNodes('many'), 120_000);
+
+it('keeps the results through a merge', () => during('merge', cashe.admin.mergeGroup({})), 240_000);
+
+it('keeps the results through a restart of all nodes', async () => {
+  await Promise.all(cluster.nodes.map((node) => node.stop()));
+  await Promise.all(cluster.nodes.map(cluster.restart));
+  await expectRepeatsToChangeNothing();
+}, 120_000);

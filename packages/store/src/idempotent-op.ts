@@ -1,0 +1,84 @@
+/** Runs a key-value op with an idempotency token at most once. */
+import {
+  type Bytes,
+  binaryOf,
+  bytesOfBinary,
+  Code,
+  createReader,
+  createWriter,
+  type DecodedOp,
+  decodeIdempotencyToken,
+  exceptionFields,
+  hashTag,
+  type IdempotencyRecords,
+  IdempotentWrite,
+  idempotencyErrors,
+  OP_RESULT_MARK,
+  type OpException,
+  writeOpException,
+} from '@cashe/codec';
+import type { Engine } from './engine/engine.js';
+import type { Item } from './engine/pages.js';
+import { NONE } from './engine/records.js';
+import { valueBytesOf } from './engine/transaction.js';
+import { readException } from './snapshot/format.js';
+
+export class IdempotentOp {
+  /**
+   * Set if the op must not run: its first result, or an error. A successful one has the revision of
+   * the first run, and takes no new one.
+   */
+  readonly response: OpException | undefined;
+  readonly #engine: Engine;
+  readonly #write: IdempotentWrite;
+
+  constructor(engine: Engine, principal: string, op: DecodedOp, index: number) {
+    const anchor = hashTag(binaryOf(op.bytes, op.keyStart, op.keyEnd));
+    const token = { ...decodeIdempotencyToken(op.idempotency!)!, anchor };
+    const write = new IdempotentWrite(recordsOf(engine), principal, token);
+    this.#engine = engine;
+    this.#write = write;
+    // A Session client can choose its tokens, and so name the record of a command.
+    if (write.isReused || write.result?.startsWith(OP_RESULT_MARK) === false) {
+      const message = idempotencyErrors.IDEMPOTENCY_KEY_REUSED;
+      this.response = { index, code: Code.INVALID_ARGUMENT, message, revision: 0 };
+    } else if (write.result !== undefined) {
+      const reader = createReader(bytesOfBinary(write.result), OP_RESULT_MARK.length);
+      this.response = { ...readException(reader), index };
+    } else {
+      const message = write.rejection(op.returnPrevious ? valueBytesOf(engine, op) : 0);
+      if (message) this.response = { index, code: Code.RESOURCE_EXHAUSTED, message, revision: 0 };
+    }
+  }
+
+  /** Called right after the op has run. One that found no room may be tried again. */
+  record(result: OpException = succeeded): void {
+    if (result.code === Code.RESOURCE_EXHAUSTED) return;
+    const revision = result.code === Code.OK ? this.#engine.revision : result.revision;
+    const writer = createWriter();
+    writer.begin(1, (result.previous?.value ?? result.result)?.length);
+    writeOpException(writer, exceptionFields({ ...result, index: 0, revision }));
+    writer.end();
+    this.#write.record(binaryOf(writer.finish()));
+  }
+}
+
+const succeeded: OpException = { index: 0, code: Code.OK, message: '', revision: 0 };
+
+function recordsOf(engine: Engine): IdempotencyRecords {
+  return {
+    owns: (key) => engine.isForeign?.(itemOf(key, '')) !== true,
+    get: (key) => {
+      const record = engine.storedBinary(key);
+      const isLive = record !== NONE && !engine.isExpired(record, engine.nowMs);
+      return isLive ? binaryOf(engine.pages.valueOf(record)) : undefined;
+    },
+    put: (key, value, ttlMs) => engine.putIdempotencyRecord(itemOf(key, value), ttlMs),
+    bytesLeft: (key) => engine.idempotency.bytesLeft(key, engine.capacity.settings),
+  };
+}
+
+function itemOf(key: Bytes, value: Bytes): Item {
+  const bytes = bytesOfBinary(key + value);
+  return { bytes, keyStart: 0, keyEnd: key.length, valueStart: key.length, valueEnd: bytes.length };
+}
