@@ -252,7 +252,10 @@ export class Evaluator {
     return this.#overlay.savepoint();
   }
 
-  /** Discards the writes since the savepoint. The memory that they have reserved stays reserved. */
+  /**
+   * Discards the writes since the savepoint, but not their accounting of memory. So evaluation may
+   * go on only if they ran with `isPart`, which never counts the memory that they free.
+   */
   rollBack(savepoint: Savepoint): void {
     this.#overlay.rollBack(savepoint);
   }

@@ -97,6 +97,19 @@ export class ModelServer {
     return { ...result, changes };
   }
 
+  /** Like `run`, in a round in which a transaction's part was evaluated and then rolled back. */
+  runAfterAborted(part, ...args) {
+    const evaluator = new Evaluator(this.#environment());
+    const evaluate = (unit, isPart) => {
+      const request = { database: 0, protocol: 2, units: [unit], scripts: [] };
+      return evaluator.evaluate(request, { isReadOnly: false }, budget, isPart).replies;
+    };
+    const savepoint = evaluator.savepoint();
+    evaluate(part, true);
+    evaluator.rollBack(savepoint);
+    return evaluate(unitOf(args), false).map((reply) => decodeReply(reply))[0];
+  }
+
   #live(key) {
     const found = this.keys.get(key);
     if (found === undefined || (found.expireAtMs > 0 && found.expireAtMs <= this.nowMs))
