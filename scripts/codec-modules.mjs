@@ -65,6 +65,7 @@ const sessionBodies = {
         protocolVersions: { acceptsUnpacked: true },
         acceptsLargeMessages: omittedIfZero,
         knowsKeyGroups: omittedIfZero,
+        runsAcrossShards: omittedIfZero,
       },
     },
     WriteBatch: {

@@ -67,7 +67,7 @@ const scenarios: Record<string, Scenario> = {
       run('config', 'set', 'cluster.key_groups', 'todo doing');
       await client.commands.rpush('todo', 'job');
       await writeEverything(client, 'unsplit');
-      await writeGrouped(client, '1');
+      await Promise.all(Array.from({ length: 100 }, () => writeGrouped(client, '1')));
       await writeLarge(client, 'early');
       await waitUntil(
         'the learned group',

@@ -5,6 +5,7 @@ import { connect } from '@cashe/client';
 import { slotOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { migrated } from '../compatibility/grouped-keys.js';
 import { builtRelease, current, releases, sdkOf } from '../compatibility/releases.js';
 
 const timeoutMs = 100_000;
@@ -30,6 +31,7 @@ it('a split keeps together what the plan shows, under a watch and a blocked pop'
     [...names('job:', 100), ...names('page:', 300)].map((key) => ({ key, value: key })),
   );
   await commands.rename('job:0', 'job:100');
+  await Promise.all(names('job:new', 100).map((key) => commands.copy(key, 'job:1')));
   const plan = await waitUntil('the group', timeoutMs, async () => {
     const text = await run(['split', '0', '--into=4', '--dry-run']);
     return text.includes('learned') ? text : undefined;
@@ -38,12 +40,6 @@ it('a split keeps together what the plan shows, under a watch and a blocked pop'
   const popped = commands.blpop(['job:high', 'job:low'], 0);
   const watch = cashe.watch({ key: 'job:1' });
   await watch.ready;
-  await commands.sunion('1', '2');
-  await waitUntil(
-    'the warning',
-    timeoutMs,
-    async () => (await run(['split', '0', '--dry-run'])).includes('sunion') || undefined,
-  );
   expect(await run(['split', '0', '--into=4'])).not.toContain('fail');
   await waitUntil(
     'the split',
@@ -125,4 +121,19 @@ it('a restore brings the groups to a cluster that has several shards', async () 
   await using cashe = await open(clusters[1]);
   await cashe.commands.rename('job:2', 'job:3');
   expect(await cashe.get('job:3')).toBe('job:2');
+}, 200_000);
+
+it('a rare command of SDK 0.5.0 still works after the split', async () => {
+  const cluster = await ClusterProcess.start({ size: 1 });
+  clusters.push(cluster);
+  const sdk = sdkOf(builtRelease('0.5.0'));
+  await using cashe = await sdk.connect({ endpoints: cluster.endpoints, timeoutMs });
+  const unite = () => cashe.commands.sunion(...names('set:', 20));
+  await unite();
+  await waitUntil('the group', timeoutMs, async () => {
+    return (await run(['split', '0', '--dry-run'], cluster)).includes('set:*') || undefined;
+  });
+  await run(['split', '0', '--into=4'], cluster);
+  await migrated(cashe);
+  expect(await unite()).toHaveLength(0);
 }, 200_000);

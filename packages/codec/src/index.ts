@@ -26,9 +26,20 @@ export {
   accessPolicyBytes,
   validateAccessPolicy,
 } from './access/access-rules.js';
-export { databasesOf, familyOf, maskedKey, type UsedKey } from './cluster/key-families.js';
+export {
+  commonPatterns,
+  databasesOf,
+  familyOf,
+  maskedKey,
+  type UsedKey,
+} from './cluster/key-families.js';
 export { KeyGroups, noKeyGroups } from './cluster/key-groups.js';
-export { groupText, NO_KEY_GROUPS } from './cluster/key-patterns.js';
+export {
+  addGroupsCommand,
+  groupText,
+  type KeyPattern,
+  NO_KEY_GROUPS,
+} from './cluster/key-patterns.js';
 export {
   decodeKeyUse,
   encodeKeyUse,
@@ -38,6 +49,7 @@ export {
   joinKeyUse,
   type KeyUse,
   noKeyUse,
+  OLDER_SDK,
 } from './cluster/key-use.js';
 export {
   formatKeyspaceEvents,

@@ -312,6 +312,7 @@ export interface ClientHello {
   /** Whether the client accepts messages of up to MESSAGE_BYTES_LIMIT. */
   readonly acceptsLargeMessages?: boolean;
   readonly knowsKeyGroups?: boolean;
+  readonly runsAcrossShards?: boolean;
 }
 export interface WriteBatch {
   readonly kind: 'write';

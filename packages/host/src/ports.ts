@@ -8,6 +8,7 @@ import type {
   CloseSession,
   Code,
   ForwardedWrite,
+  KeyPattern,
   KeyUse,
   OpenSession,
   Origin,
@@ -361,6 +362,8 @@ export type AdminCall =
   | ({ readonly kind: 'planSplit' } & SplitRequest)
   /** What a node has learned about its commands. */
   | { readonly kind: 'reportKeyUse'; readonly keyUse: KeyUse }
+  /** A node reports that commands often use the keys of these patterns together. */
+  | { readonly kind: 'reportBusyKeys'; readonly patterns: readonly KeyPattern[] }
   /** The leader picks each shard that is given as 0. */
   | { readonly kind: 'mergeGroup'; readonly group: number; readonly into: number }
   | { readonly kind: 'cancelReshard' }

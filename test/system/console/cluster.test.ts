@@ -278,8 +278,8 @@ it('downloads a backup, cordons a node and transfers leadership', async () => {
 
 it('shows the plan of a split, with learned patterns as text', async () => {
   const { button, dialog, expectAccessible, open, rest, sees } = tab;
-  await execute('RPOPLPUSH', '<b>todo', 'doing');
   await eventually(async () => {
+    await Promise.all(numbered(50, () => execute('RPOPLPUSH', '<b>todo', 'doing')));
     expect(await (await rest('POST', 'cluster/split/plan', { group: 0 })).text()).toContain('todo');
   });
   await open('overview');

@@ -154,6 +154,7 @@ export class NodeLink {
       clientName: options.clientName,
       acceptsLargeMessages: true,
       knowsKeyGroups: true,
+      runsAcrossShards: true,
     });
   }
 

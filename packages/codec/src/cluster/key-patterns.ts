@@ -49,6 +49,11 @@ export function groupText(patterns: readonly KeyPattern[]): string {
   return words.join(' ');
 }
 
+/** The shell command that adds these groups. A leading dash would be taken for an option. */
+export function addGroupsCommand(text: string): string {
+  return `cashe config set cluster.key_groups --add '${text.replace(/^-/, '%2D')}'`;
+}
+
 /** Whether a pattern other than a database matches the hashed part of a key. */
 export function matchesTag({ kind, text }: KeyPattern, tag: Bytes): boolean {
   if (kind === 'prefix') return tag.startsWith(text);

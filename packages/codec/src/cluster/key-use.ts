@@ -10,6 +10,7 @@ import { covers, type KeyPattern, withoutCovered } from './key-patterns.js';
 export interface KeyUse {
   /** The Unix time at which the observation began, or 0. */
   readonly sinceMs: number;
+  /** Recorded only for releases before 0.6.0, in which even a rare command needs its group. */
   readonly groups: KeyGroups;
   /** Those of `groups` that a split leaves out, because an SDK before 0.5.0 writes their keys. */
   readonly withheld: KeyGroups;
@@ -30,6 +31,8 @@ const GROUPS_LENGTH_MAX = 8192;
 const FAILURES_MAX = 16;
 const FAILURE_LENGTH_MAX = 240;
 const OVERFLOW = 'more keys are used together than can be learned: set cluster.key_groups by hand';
+/** It is kept among the failures, so that release 0.5.0 can still decode the text. */
+export const OLDER_SDK = 'an SDK before 0.6.0 has connected: even rare commands get a key group';
 
 export function encodeKeyUse({ sinceMs, groups, withheld, failures }: KeyUse): string {
   const isEmpty = sinceMs === 0 && groups.isEmpty && failures.length === 0;
@@ -103,9 +106,16 @@ function groupsWith(groups: KeyGroups, patterns: readonly KeyPattern[]): KeyGrou
   return new KeyGroups(groups.patterns.filter((group) => group.some(coversOne)));
 }
 
-/** The learned groups that are applied unless the operator says otherwise. */
-export function groupsToApply({ groups, withheld }: KeyUse): KeyGroups {
-  return new KeyGroups(groups.patterns.filter((group) => !withheld.keepsTogether(group)));
+/** The learned and suggested groups that are applied unless the operator says otherwise. */
+export function groupsToApply(
+  { groups, withheld }: KeyUse,
+  suggested: KeyGroups = noKeyGroups,
+): KeyGroups {
+  const isWithheld = (one: KeyPattern): boolean =>
+    withheld.patterns.flat().some((other) => covers(one, other) || covers(other, one));
+  const allowed = ({ patterns }: KeyGroups): KeyGroups =>
+    new KeyGroups(patterns.filter((group) => !group.some(isWithheld)));
+  return joinKeyGroups(allowed(groups), allowed(suggested));
 }
 
 function withFailure(failures: readonly string[], failure: string): readonly string[] {
@@ -114,6 +124,7 @@ function withFailure(failures: readonly string[], failure: string): readonly str
   const same = failures.length < FAILURES_MAX / 2 ? text : text.slice(0, text.indexOf(':') + 1);
   if (failures.some((known) => known.startsWith(same))) return failures;
   if (failure === OVERFLOW) return [failure, ...failures].slice(0, FAILURES_MAX);
+  if (failure === OLDER_SDK) return [...failures.slice(0, FAILURES_MAX - 1), failure];
   if (failures.length === FAILURES_MAX) return failures;
   return [...failures, text];
 }

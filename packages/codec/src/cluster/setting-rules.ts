@@ -492,6 +492,17 @@ export class SettingRules {
     isOwn: true,
     about: "The latest plan of the shards' memory, in an internal format; set by the cluster.",
   };
+  readonly suggestedKeyGroups: TextRule<'cluster.suggested_key_groups'> & { readonly isOwn: true } =
+    {
+      key: 'cluster.suggested_key_groups',
+      field: 90,
+      format: FeatureFormat.groupSuggestions,
+      kind: 'text',
+      initial: '',
+      parse: KeyGroups.parse,
+      isOwn: true,
+      about: 'The key groups that are worth adding; set by the cluster.',
+    };
 }
 
 export const settingRules: SettingRules = new SettingRules();

@@ -36,6 +36,7 @@ export const internalSettings: readonly SettingName[] = [
   'keyUse',
   'revisionMin',
   'shardBudgets',
+  'suggestedKeyGroups',
 ];
 
 /** The defaults for a newly bootstrapped cluster. */

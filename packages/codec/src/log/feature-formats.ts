@@ -66,6 +66,8 @@ export const FeatureFormat = {
   idempotency: 19,
   /** A leaving node reports when it has drained its clients. */
   drainReports: 19,
+  /** Nodes report busy keys, and the meta group suggests key groups for them. */
+  groupSuggestions: 19,
   /** Shards serve the fetches of a coordinator, so any unit can span them. */
   gathering: 19,
 } as const;

@@ -40,7 +40,7 @@ export interface Environment {
     /** Whether the key is unavailable, because it is joining or leaving a group. */
     isChanging(key: Bytes, database: number): boolean;
   };
-  /** Set while the cluster has one shard. */
+  /** Set while the cluster has one shard, and on the coordinator. */
   readonly keyObserver?: KeyObserver | undefined;
   /** Called when a command or script needs another shard for lack of a key group. */
   readonly onCrossSlot?: () => void;
@@ -62,9 +62,9 @@ export interface Environment {
   looked(found: boolean): void;
 }
 
-/** Learns which keys a split must keep together. */
+/** Learns which keys are used together. */
 export interface KeyObserver {
-  /** The configured and the learned groups. */
+  /** Commands within one of these groups need not be reported. */
   readonly groups: KeyGroups;
   /** A command has used keys that `groups` do not keep together. */
   usedTogether(command: string, keys: readonly UsedKey[]): void;

@@ -434,7 +434,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** A caller must not teach the cluster to group keys to which it has no access. */
   #declarable(keys: readonly Bytes[]): readonly Bytes[] {
     const { authorizer } = this.#caller;
-    if (authorizer === undefined || this.isSharded) return keys;
+    if (authorizer === undefined || (this.isSharded && !this.environment.gathering)) return keys;
     return keys.filter((key) => authorizer.allows('read', key) || authorizer.allows('write', key));
   }
 
@@ -451,8 +451,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   needsAllShards(error: Bytes): void {
-    if (!this.isSharded) this.#keys.coversAllShards();
-    else if (this.environment.gathering === undefined) throw new ForeignKey(error);
+    if (this.isSharded && this.environment.gathering === undefined) throw new ForeignKey(error);
+    this.#keys.coversAllShards();
   }
 
   useKey(key: Bytes, database: number): void {

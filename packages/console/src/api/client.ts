@@ -3,7 +3,7 @@
 type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
 interface Call {
-  readonly method?: 'GET' | 'POST' | 'DELETE';
+  readonly method?: 'GET' | 'PATCH' | 'POST' | 'DELETE';
   readonly query?: Query;
   readonly body?: object;
   readonly signal?: AbortSignal | undefined;

@@ -12,6 +12,7 @@ export interface Overview {
     readonly slots_to_move: number;
   };
   readonly bytes_max: number;
+  readonly suggested_key_groups?: string;
   readonly nodes: readonly NodeOverview[];
   readonly shards: readonly ShardOverview[];
   readonly history: readonly Point[];

@@ -10,6 +10,7 @@ import { SplitDialog } from './split-dialog.js';
 
 export type Action =
   | { readonly kind: 'backup' | 'cancel' }
+  | { readonly kind: 'addGroup'; readonly patterns: string }
   | { readonly kind: 'cordon' | 'drain'; readonly node: NodeOverview }
   | { readonly kind: 'transfer' | 'split'; readonly shard: ShardOverview };
 
@@ -18,10 +19,12 @@ interface ActionProps {
   onClose(): void;
 }
 
-const DRAIN_MS = 600_000;
+const MOVE_MS = 600_000;
 
 export function ActionDialog({ action, ...props }: ActionProps & { action: Action }): VNode {
   switch (action.kind) {
+    case 'addGroup':
+      return <AddGroup {...props} patterns={action.patterns} />;
     case 'backup':
       return <Backup {...props} />;
     case 'cancel':
@@ -64,6 +67,22 @@ function Transfer({ api, shard, onClose }: ActionProps & { shard: ShardOverview 
   );
 }
 
+function AddGroup({ api, patterns, onClose }: ActionProps & { patterns: string }): VNode {
+  const confirm = async (): Promise<unknown> => {
+    const { settings } = await api.json<{ settings: { key_groups: string } }>('cluster/settings');
+    const body = { key_groups: [settings.key_groups, patterns].filter(Boolean).join(', ') };
+    return api.json('cluster/settings', { method: 'PATCH', body, query: { timeout: MOVE_MS } });
+  };
+  return (
+    <Dialog title="Add a key group" action="Add" onClose={onClose} confirm={confirm}>
+      <p>
+        The keys <span class="mono">{patterns}</span> move into one shard while the cluster keeps
+        serving.
+      </p>
+    </Dialog>
+  );
+}
+
 function Cancel({ api, onClose }: ActionProps): VNode {
   return (
     <Dialog
@@ -100,7 +119,7 @@ function Cordon({ api, node, onClose }: ActionProps & { node: NodeOverview }): V
 function Drain({ api, node, onClose }: ActionProps & { node: NodeOverview }): VNode {
   const { node_id: id } = node;
   const [typed, setTyped] = useState('');
-  const call = { method: 'DELETE', query: { timeout: DRAIN_MS } } as const;
+  const call = { method: 'DELETE', query: { timeout: MOVE_MS } } as const;
   return (
     <Dialog
       title={`Drain and remove ${id}`}

@@ -24,6 +24,9 @@ export function OverviewPage(props: { api: Api; overview: Overview | undefined }
         <>
           <Charts overview={overview} />
           {overview.moves.length > 0 && <Moves overview={overview} act={setAction} />}
+          {overview.suggested_key_groups && (
+            <Suggestions text={overview.suggested_key_groups} act={setAction} />
+          )}
           <Nodes overview={overview} act={setAction} />
           <Shards overview={overview} act={setAction} />
         </>
@@ -40,6 +43,26 @@ function summaryOf(overview: Overview): string {
     counted(shards.length, 'shard'),
     counted(keyCountOf(overview), 'key'),
   ].join(' · ');
+}
+
+function Suggestions({ text, act }: { text: string; act(action: Action): void }): VNode {
+  return (
+    <Card title="Suggested key groups">
+      <p>Commands on these keys often span shards. They run faster if their keys share one.</p>
+      {text.split(', ').map((patterns) => (
+        <div key={patterns} class="row">
+          <span class="mono grow">{patterns}</span>
+          <button
+            type="button"
+            aria-label={`Add key group ${patterns}`}
+            onClick={() => act({ kind: 'addGroup', patterns })}
+          >
+            Add key group
+          </button>
+        </div>
+      ))}
+    </Card>
+  );
 }
 
 function Moves(props: { overview: Overview; act(action: Action): void }): VNode {

@@ -196,6 +196,12 @@ export class AccessGuard {
     );
   }
 
+  /** Whether the caller may see the name of any key. An admin can, by taking a backup. */
+  maySeeAllKeys({ principal }: Origin): boolean {
+    const permissions = this.#permissionsOf(principal);
+    return permissions.allows('read', '') || permissions.allows('admin', '');
+  }
+
   /** Returns an error unless the caller may see the cluster's members and status. */
   checkView(origin: Origin, action: string): AccessRejection | undefined {
     if (this.mayView(origin)) return undefined;
@@ -300,6 +306,7 @@ const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
   'getSettings',
   'holdSplits',
   'reportKeyUse',
+  'reportBusyKeys',
   'reportDrained',
 ]);
 
@@ -400,7 +407,8 @@ function adminDenial(principal: string): AccessRejection {
  * splits, or add or remove itself.
  */
 function isNodeCall(principal: string, call: AdminCall, tlsOn: boolean): boolean {
-  if (['getSettings', 'holdSplits', 'reportKeyUse'].includes(call.kind)) return true;
+  if (['getSettings', 'holdSplits', 'reportKeyUse', 'reportBusyKeys'].includes(call.kind))
+    return true;
   if (call.kind === 'reportDrained') return principal === `node/${call.nodeId}`;
   if (call.kind !== 'addMember' && call.kind !== 'removeMember') return false;
   if (principal === `node/${call.nodeId}`) return true;

@@ -23,6 +23,7 @@ import { nextMembershipStep, takeMembershipStep } from '../membership/membership
 import { nodeToDrop } from '../membership/membership-plan.js';
 import { Cancellations } from '../placement/cancellations.js';
 import type { ReportedGroup } from '../placement/group-heartbeats.js';
+import { GroupSuggestions } from '../placement/group-suggestions.js';
 import { KeyUseRecorder } from '../placement/key-learning.js';
 import type { NodeMemory } from '../placement/large-slots.js';
 import { Merges } from '../placement/merges.js';
@@ -102,6 +103,7 @@ export class Admin {
   readonly #cancellations: Cancellations;
   readonly #drains: DrainWaits | undefined;
   readonly #keyUse: KeyUseRecorder;
+  readonly #suggestions: GroupSuggestions;
   #waits: Wait[] = [];
   readonly #waitQuotas = new Quotas('clusterWaits', () => WAITS_MAX);
   #steppedAtMs = 0;
@@ -126,6 +128,7 @@ export class Admin {
     if (parts.drainMs !== undefined)
       this.#drains = new DrainWaits(meta, parts.clock, parts.drainMs);
     this.#keyUse = new KeyUseRecorder(meta, parts.clock);
+    this.#suggestions = new GroupSuggestions(parts, meta);
   }
 
   /** Describes the cluster changes still pending. Meaningful only on the meta group's leader. */
@@ -179,6 +182,9 @@ export class Admin {
     } else if (call.kind === 'reportDrained') {
       this.#drains?.drained(call.nodeId);
       this.#desiredState.execute({ kind: 'getSettings' }, caller, done);
+    } else if (call.kind === 'reportBusyKeys') {
+      this.#suggestions.add(call.patterns);
+      this.#desiredState.execute({ kind: 'getSettings' }, caller, done);
     } else if (call.kind === 'holdSplits' || call.kind === 'reportKeyUse') {
       if (call.kind === 'holdSplits') this.#splits.hold(call.holds);
       else this.#keyUse.add(call.keyUse);
@@ -207,6 +213,7 @@ export class Admin {
     this.#placement.step();
     this.#autoRemove.step();
     this.#keyUse.step();
+    this.#suggestions.step();
     this.#splits.step(this.#placement.waitsFor.length > 0);
     this.#merges.step(this.#placement.waitsFor.length > 0);
     this.#cancellations.step();

@@ -107,7 +107,7 @@ export class HashRoutedWrites {
   #withholdGroups({ ops, origin }: QueuedWrite): void {
     const { access, commands } = this.#leader;
     const learner = commands.keyObserver;
-    if (learner === undefined || learner.groups.isEmpty) return;
+    if (!learner?.hasLearnedGroups) return;
     const authorizer = access.authorizer(origin);
     for (const op of ops) {
       if (op === undefined || opRule(op.kind).isForAll) continue;

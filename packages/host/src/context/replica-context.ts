@@ -1,6 +1,6 @@
 /** The interfaces between a replica and its components, and between a replica and its node. */
 
-import type { Bytes, Reply } from '@cashe/codec';
+import type { Bytes, Reply, UsedKey } from '@cashe/codec';
 import type { KeyObserver } from '@cashe/commands';
 import type {
   Entry,
@@ -118,6 +118,9 @@ export interface ReplicaSnapshots {
 }
 
 export interface KeyUseObserver extends KeyObserver {
+  readonly hasLearnedGroups: boolean;
+  /** A command on these keys has run across shards. */
+  spannedShards(keys: readonly UsedKey[]): void;
   /** Keeps a split from applying the learned group that has this key, if there is one. */
   withholdGroupOf(key: Bytes, database: number): void;
 }

@@ -57,6 +57,7 @@ function formatOfCall(call: AdminCall): number {
   if (call.kind === 'planSplit' || call.kind === 'reportKeyUse') return FeatureFormat.keyGroups;
   if (call.kind === 'cancelReshard') return FeatureFormat.cancellations;
   if (call.kind === 'reportDrained') return FeatureFormat.drainReports;
+  if (call.kind === 'reportBusyKeys') return FeatureFormat.groupSuggestions;
   if (call.kind === 'holdSplits') return AUTO_SPLIT_FORMAT;
   const isNew = ['cordonMember', 'uncordonMember', 'moveReplica'].includes(call.kind);
   return isNew ? PLACES_FORMAT : 1;

@@ -101,8 +101,7 @@ export class Cluster {
     this.#keyLearner = new KeyLearner(
       () => this.#meta(),
       ports.clock,
-      (keyUse) => {
-        const call = { kind: 'reportKeyUse', keyUse } as const;
+      (call) => {
         ports.calls.admin(call, byNode(identity.nodeId), HOLD_REPORT_MS, () => undefined);
       },
     );
@@ -245,6 +244,7 @@ export class Cluster {
       groupsWith: (slot) =>
         groupsWith(this.#meta().store.groups(), this.#groupHeartbeats.groupCount, slot),
       holdSplits: (holds) => this.#holds.observe(holds),
+      keepAllGroups: () => this.#keyLearner.keepAllGroups(),
       topology: () => this.topology(),
       leaders: () => this.leaders(),
       leaderOf: (group) => this.#remoteLeaderOf(group),

@@ -1,31 +1,32 @@
 /**
- * Learns which keys are used together while the cluster has one shard. Each node reports what its
- * commands show until `cluster.key_use` has it. See docs/internals/sharding.md#key-groups.
+ * Observes which keys commands use together. Each node reports the busy ones. With one shard, it
+ * also reports what would fail after a split until `cluster.key_use` has it. See
+ * docs/internals/sharding.md#learning.
  */
 import {
   type Bytes,
   Code,
-  databasesOf,
   decodeKeyUse,
   encodeKeyUse,
-  familyOf,
-  hashTag,
   isOverflowing,
   joinKeyGroups,
   joinKeyUse,
-  KeyGroups,
+  type KeyGroups,
+  type KeyPattern,
   type KeyUse,
-  maskedKey,
   noKeyGroups,
   noKeyUse,
+  OLDER_SDK,
   type Settings,
   type UsedKey,
 } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';
+import { alwaysFails, needsAllGroups, useOf, withholding } from '../compat/all-groups.js';
 import type { KeyUseObserver } from '../context/replica-context.js';
 import { outdatedMember } from '../context/version-gate.js';
-import type { Clock } from '../ports.js';
+import type { AdminCall, Clock } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
+import { areTogether, BusyKeys } from './busy-keys.js';
 
 type Meta = Pick<Replica, 'store' | 'isSettled' | 'proposeControl'>;
 
@@ -36,73 +37,103 @@ const FRUITLESS_PER_TICK_MAX = 8;
 
 /** Runs on every node, because followers evaluate scripts that only read. */
 export class KeyLearner implements KeyUseObserver {
-  groups: KeyGroups = noKeyGroups;
   readonly #meta: () => Meta;
   readonly #clock: Clock;
-  readonly #send: (keyUse: KeyUse) => void;
+  readonly #send: (call: AdminCall) => void;
+  readonly #busy: BusyKeys;
+  /** Busy families wait for the next tick, so that no call starts during an evaluation. */
+  readonly #unreported: (readonly KeyPattern[])[] = [];
   #settings: Settings | undefined;
   #recorded: KeyUse = noKeyUse;
-  /** Includes `#recorded`, and is the same object if there is nothing to report. */
+  /** Includes `#recorded`, and is the same object if this node has learned nothing more. */
   #known: KeyUse = noKeyUse;
+  /** The configured groups and those of `#known`. */
+  #allGroups: KeyGroups = noKeyGroups;
+  #hasOlderSdk = false;
+  #needsAllGroups = false;
   readonly #fruitless = new Map<string, number>();
   #nextReportMs = Number.NEGATIVE_INFINITY;
 
-  constructor(meta: () => Meta, clock: Clock, send: (keyUse: KeyUse) => void) {
+  constructor(meta: () => Meta, clock: Clock, send: (call: AdminCall) => void) {
     this.#meta = meta;
     this.#clock = clock;
     this.#send = send;
+    this.#busy = new BusyKeys((patterns) => this.#unreported.push(patterns));
+  }
+
+  get groups(): KeyGroups {
+    return this.#busy.wantsSample && !this.#needsAllGroups ? this.#busy.groups : this.#allGroups;
+  }
+
+  get hasLearnedGroups(): boolean {
+    return !this.#known.groups.isEmpty;
   }
 
   usedTogether(command: string, keys: readonly UsedKey[]): void {
-    const fruitless = this.#fruitless.get(command) ?? 0;
-    if (isOverflowing(this.#known) || fruitless >= FRUITLESS_PER_TICK_MAX) return;
+    this.#busy.sample(keys);
     const before = this.#known;
-    const family = familyOf(keys, this.groups);
-    if (family === undefined) {
-      const names = keys.slice(0, 2).map(({ tag }) => maskedKey(tag));
-      const remedy = `only the key group ${databasesOf(keys)} would keep them together`;
-      this.needsOneShard(`${command} on keys without a pattern: ${names.join(' ')}; ${remedy}`);
-    } else {
-      this.#learn({ ...noKeyUse, groups: new KeyGroups([family]) });
-    }
+    const fruitless = this.#fruitless.get(command) ?? 0;
+    if (isOverflowing(before) || fruitless >= FRUITLESS_PER_TICK_MAX) return;
+    if (areTogether(keys, this.#allGroups)) return;
+    // An older SDK may have sent this command through a node whose report is still on its way.
+    this.#learn(useOf(command, keys, this.#allGroups));
     if (this.#known === before) this.#fruitless.set(command, fruitless + 1);
+  }
+
+  spannedShards(keys: readonly UsedKey[]): void {
+    this.#busy.sample(keys);
   }
 
   needsOneShard(failure: string): void {
     this.#learn({ ...noKeyUse, failures: [failure] });
   }
 
+  keepAllGroups(): void {
+    this.#hasOlderSdk = true;
+    this.needsOneShard(OLDER_SDK);
+  }
+
   withholdGroupOf(key: Bytes, database: number): void {
-    const { groups, withheld } = this.#known;
-    const tag = hashTag(key);
-    const rule = groups.ruleOf(tag, database);
-    if (rule === undefined || withheld.ruleOf(tag, database) !== undefined) return;
-    this.#learn({ ...noKeyUse, withheld: new KeyGroups([[rule]]) });
+    this.#learn(withholding(this.#known, key, database));
   }
 
   tick(): void {
     const { store } = this.#meta();
+    const nowMs = this.#clock.nowMs();
+    this.#busy.tick(nowMs, store.slots.keys.groups);
+    const patterns = this.#unreported.shift();
+    if (patterns !== undefined) this.#send({ kind: 'reportBusyKeys', patterns });
     if (this.#fruitless.size > 0) this.#fruitless.clear();
     if (store.settings() !== this.#settings) {
       this.#settings = store.settings();
       this.#recorded = decodeKeyUse(this.#settings.keyUse);
       const own = hasOneShard(store.groups()) ? { ...this.#known, sinceMs: 0 } : noKeyUse;
       this.#adopt(joinKeyUse(this.#recorded, own));
+      if (this.#hasOlderSdk) this.keepAllGroups();
     }
-    if (this.#known === this.#recorded || !hasOneShard(store.groups())) return;
-    if (this.#clock.nowMs() < this.#nextReportMs) return;
-    this.#nextReportMs = this.#clock.nowMs() + REPORT_MS;
-    if (outdatedMember(store.nodes(), recording('')) === undefined) this.#send(this.#known);
+    this.#needsAllGroups = needsAllGroups(store, this.#known);
+    if (this.#known === this.#recorded || nowMs < this.#nextReportMs) return;
+    const failures = this.#known.failures.filter(alwaysFails);
+    const keyUse = this.#needsAllGroups
+      ? this.#known
+      : joinKeyUse(this.#recorded, { ...noKeyUse, failures });
+    if (keyUse === this.#recorded) return;
+    this.#nextReportMs = nowMs + REPORT_MS;
+    if (!hasOneShard(store.groups()) || outdatedMember(store.nodes(), recording(''))) return;
+    this.#send({ kind: 'reportKeyUse', keyUse });
   }
 
   #learn(added: KeyUse): void {
     const known = joinKeyUse(this.#known, added);
-    if (known !== this.#known) this.#adopt(known);
+    if (known === this.#known) return;
+    // The report of an older SDK must not delay its first group, because a split may be imminent.
+    if (!this.hasLearnedGroups) this.#nextReportMs = Number.NEGATIVE_INFINITY;
+    this.#adopt(known);
   }
 
   #adopt(known: KeyUse): void {
     this.#known = known;
-    this.groups = joinKeyGroups(this.#meta().store.slots.keys.groups, known.groups);
+    this.#allGroups = joinKeyGroups(this.#meta().store.slots.keys.groups, known.groups);
   }
 }
 
@@ -141,18 +172,13 @@ export class KeyUseRecorder {
   /** The observation begins with the first hold or report, and ends with a split. */
   #wanted(): string {
     const { store } = this.#meta;
-    const { keyUse, splitHolds } = store.settings();
+    const { keyUse, splitHolds, suggestedKeyGroups } = store.settings();
     if (!hasOneShard(store.groups())) return '';
-    if (this.#reported === noKeyUse && (keyUse !== '' || splitHolds === 0)) return keyUse;
+    const isIdle = splitHolds === 0 && suggestedKeyGroups === '';
+    if (this.#reported === noKeyUse && (keyUse !== '' || isIdle)) return keyUse;
     const sinceMs = Math.max(1, Math.floor(this.#clock.wallMs()));
     return encodeKeyUse(joinKeyUse(decodeKeyUse(keyUse), { ...this.#reported, sinceMs }));
   }
-}
-
-/** Whether the operator has since added the group that the failure names. */
-export function isRemedied(failure: string, groups: KeyGroups): boolean {
-  const named = /; only the key group ((?:db=\d+ )+)would/.exec(failure)?.[1]?.match(/\d+/g);
-  return !!named && groups.keepsTogether(named.map((text) => ({ kind: 'database', text })));
 }
 
 function recording(keyUse: string) {

@@ -9,30 +9,36 @@ import {
   groupText,
   hashTag,
   joinKeyGroups,
-  type KeyGroups,
+  KeyGroups,
   keyOfStored,
   SplitHold,
 } from '@cashe/codec';
 import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/store';
+import { findingsOf } from '../compat/all-groups.js';
 import { rejection } from '../control/rejection.js';
 import type { AdminResponse, SplitPlan, SplitRequest } from '../ports.js';
-import { isRemedied } from './key-learning.js';
+import { fittingGroups } from './group-fit.js';
 import { largeSlotError, type NodeMemory } from './large-slots.js';
 
 type Meta = Pick<StateMachine, 'groups' | 'nodes' | 'settings' | 'slots'>;
 type Shard = Pick<StateMachine, 'sampleKeys' | 'settings' | 'slots'>;
 
-/** More learned names than this suggest ids that were not recognized. */
-const NAMES_MAX = 16;
-/** The recorded commands that cannot run across shards. */
-const NEEDS_ONE_SHARD = /^(flushdb|flushall|function) in a script or transaction:/;
-const SPANS_SHARDS = 'slower across shards, and an error in SDKs before 0.6.0';
-
 /** The key groups that the cluster would have after the split. */
-export function keyGroupsFor(meta: Meta, { ignoreLearned }: SplitRequest): KeyGroups {
+export function keyGroupsFor(
+  meta: Meta,
+  shard: Shard | undefined,
+  { ignoreLearned }: SplitRequest,
+): KeyGroups {
   const { groups } = meta.slots.keys;
   if (ignoreLearned === true || !hasOneShard(meta.groups())) return groups;
-  return joinKeyGroups(groups, groupsToApply(decodeKeyUse(meta.settings().keyUse)));
+  const use = decodeKeyUse(meta.settings().keyUse);
+  const suggested = KeyGroups.parse(meta.settings().suggestedKeyGroups);
+  const all = joinKeyGroups(groups, groupsToApply(use, suggested));
+  if (suggested.isEmpty || shard === undefined) return all;
+  // A group may have grown since it was suggested.
+  const fitting = fittingGroups(meta, [shard], all);
+  const kept = suggested.patterns.filter((patterns) => fitting.keepsTogether(patterns));
+  return joinKeyGroups(groups, groupsToApply(use, new KeyGroups(kept)));
 }
 
 /** Returns the error if the split would stall at a slot that is too large to copy. */
@@ -46,7 +52,7 @@ export function copyError(
   // Every shard but the meta group keeps the start of its range.
   const kept = Math.floor((range.end - range.first) / request.into);
   const moving = { ...range, first: range.first + (request.group === 0 ? 0 : kept) };
-  return largeSlotError(memory, shard, moving, keyGroupsFor(meta, request));
+  return largeSlotError(memory, shard, moving, keyGroupsFor(meta, shard, request));
 }
 
 /** `shard` is the state of the request's group. */
@@ -69,7 +75,7 @@ export function planSplit(
   const shards = splitRanges(range, into).map(({ end, first }) => {
     return { firstSlot: first, lastSlot: end - 1, keys: 0, bytes: 0 };
   });
-  const rules = keyGroupsFor(meta, request);
+  const rules = keyGroupsFor(meta, shard, request);
   const configured = new Set(meta.slots.keys.groups.patterns.map(groupText));
   const inRange = rules.groups.filter(({ slot }) => slot >= range.first && slot < range.end);
   const byGroup = new Map(
@@ -92,26 +98,18 @@ export function planSplit(
   });
   const sizes = { shards, keyGroups: [...byGroup.values()] };
   const use = decodeKeyUse(meta.settings().keyUse);
-  const ignored = use.groups.patterns.filter((patterns) => !rules.keepsTogether(patterns));
   const tooLarge = copyError(meta, shard, { ...request, into }, memory);
-  const spanning = [
-    ...use.failures.filter((one) => !isRemedied(one, rules)),
-    ...ignored.map((one) => `commands on the keys ${groupText(one)}`),
-  ];
-  const canSpan = meta.nodes().every((node) => node.formatVersionMax >= FeatureFormat.gathering);
-  const fails = (command: string): boolean => !canSpan || NEEDS_ONE_SHARD.test(command);
+  const { failures, warnings } = findingsOf(meta, use, rules);
   const plan = {
     group,
     ...sizes,
     observedMs: use.sinceMs === 0 ? 0 : Math.max(1, Math.floor(wallMs - use.sinceMs)),
-    failures: spanning.filter(fails),
+    failures,
     warnings: [
       ...(tooLarge === undefined ? [] : [`the split cannot start: ${tooLarge}`]),
-      ...spanning.filter((one) => !fails(one)).map((one) => `${SPANS_SHARDS}: ${one}`),
+      ...warnings,
       ...skewWarnings(sizes),
-      ...nameWarnings(use.groups),
       ...holdWarnings(meta),
-      ...withheldWarnings(meta),
     ],
     pipelines: pipelinesNote(meta),
   };
@@ -140,25 +138,6 @@ function skewWarnings({ keyGroups, shards }: Pick<SplitPlan, 'keyGroups' | 'shar
   const holder = group ? `the key group ${group.patterns} holds` : 'one shard would hold';
   const percent = Math.round((100 * largest.bytes) / total);
   return [`splitting will gain little: ${holder} ${percent}% of the data`];
-}
-
-function nameWarnings(learned: KeyGroups): string[] {
-  const { length } = learned.patterns.flat().filter(({ kind }) => kind === 'name');
-  if (length <= NAMES_MAX) return [];
-  return [
-    `${length} keys were learned by name: others like them need a pattern in cluster.key_groups`,
-  ];
-}
-
-/** Names the learned groups that a split leaves out for the sake of old SDKs. */
-export function withheldWarnings(meta: Meta): string[] {
-  return decodeKeyUse(meta.settings().keyUse)
-    .withheld.patterns.filter((patterns) => !meta.slots.keys.groups.keepsTogether(patterns))
-    .map(
-      (patterns) =>
-        `the key group ${groupText(patterns)} is left out because an SDK before 0.5.0 has ` +
-        'written its keys: upgrade that SDK and add the group to cluster.key_groups',
-    );
 }
 
 function holdWarnings(meta: Meta): string[] {

@@ -20,6 +20,7 @@ import {
   type Split,
   shardsOf,
 } from '@cashe/store';
+import { withheldWarnings } from '../compat/all-groups.js';
 import { outdatedMember } from '../context/version-gate.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
@@ -31,7 +32,7 @@ import type { NodeMemory } from './large-slots.js';
 import { hostsOf } from './replica-hosts.js';
 import { shardsMin } from './shard-choice.js';
 import { HoldRecorder } from './split-holds.js';
-import { copyError, keyGroupsFor, planSplit, withheldWarnings } from './split-plan.js';
+import { copyError, keyGroupsFor, planSplit } from './split-plan.js';
 
 interface SplitCall extends SplitRequest {
   readonly isAutomatic?: true;
@@ -237,7 +238,7 @@ export class Splits {
       done(rejection(Code.RESOURCE_EXHAUSTED, tooLarge));
       return;
     }
-    const keyGroups = keyGroupsFor(store, call).text;
+    const keyGroups = keyGroupsFor(store, shard, call).text;
     if (keyGroups !== store.slots.keys.groups.text) {
       const regroup = { kind: 'changeSettings', changes: { keyGroups }, revision: 0 } as const;
       runControl(this.#meta, regroup, deadlineMs, done, () => {

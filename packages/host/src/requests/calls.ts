@@ -155,6 +155,8 @@ export interface Calls {
    * splits.
    */
   oldClientConnected(origin: Origin): void;
+  /** Reports an SDK before 0.6.0, whose commands fail if they span shards for lack of a group. */
+  keepAllGroups(origin: Origin): void;
   /**
    * Blocks automatic splits for these reasons, a bit set of `SplitHold`. Has no effect until the
    * node belongs to a cluster.
@@ -199,7 +201,8 @@ export interface Calls {
    * the node belongs to a cluster, since there is no policy yet. `changes` is for the audit log.
    */
   checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined;
-  status(): NodeView;
+  /** For a `viewer` that may not see all keys, it leaves out what was learned from their names. */
+  status(viewer?: Origin): NodeView;
   /** The counts of each database, for each of this node's replicas. */
   keyspace(): readonly (readonly DatabaseCounts[])[];
   topology(): TopologyView;

@@ -138,6 +138,9 @@ export class NodeCalls implements Calls {
     // A caller without any permission must not be able to block automatic splits.
     if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.holdSplits(SplitHold.OLD_CLIENT);
   }
+  keepAllGroups(origin: Origin): void {
+    if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.keepAllGroups();
+  }
   holdSplits(holds: number): void {
     this.#cluster?.holdSplits(holds);
   }
@@ -156,8 +159,10 @@ export class NodeCalls implements Calls {
   get #lacksPolicy(): boolean {
     return this.#cluster?.isNew() === true && !isOpenPolicy(this.#cluster.guard.policy());
   }
-  status(): NodeView {
-    return this.#ports.status();
+  status(viewer?: Origin): NodeView {
+    const node = this.#ports.status();
+    if (!viewer || !node.settings || this.#cluster?.guard.maySeeAllKeys(viewer)) return node;
+    return { ...node, settings: { ...node.settings, keyUse: '', suggestedKeyGroups: '' } };
   }
   keyspace(): ReturnType<Calls['keyspace']> {
     return [...(this.#cluster?.replicas.values() ?? [])].map(({ store }) => store.keyspace());
@@ -624,6 +629,7 @@ interface ClusterParts {
   groupsWith(slot: number | undefined): readonly number[];
   /** Blocks automatic splits. `holds` is a bit set of `SplitHold` reasons. */
   holdSplits(holds: number): void;
+  keepAllGroups(): void;
   topology(): TopologyView;
   leaders(): readonly GroupLeader[];
   /** Undefined if no other node is known to lead the group. */

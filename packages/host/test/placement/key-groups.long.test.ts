@@ -46,9 +46,17 @@ async function keyCounts(sim) {
   return counts;
 }
 
-describe('learned key groups', () => {
+describe('the key groups that are learned for an SDK before 0.6.0', () => {
+  async function startOlder(options = {}) {
+    const started = await start(options);
+    const { sim } = started;
+    const follower = sim.nodes.find((node) => node.cluster && node !== sim.leader());
+    (follower ?? sim.leader()).calls.keepAllGroups({ principal: 'anonymous', address: '' });
+    return started;
+  }
+
   it('survive a restart of all nodes, and the split follows their plan', async () => {
-    const { sim, client, plan, halve, fill, settings } = await start();
+    const { sim, client, plan, halve, fill, settings } = await startOlder();
     await fill('job:', 30);
     await fill('page:', 20);
     await client.run('RENAME job:0 job:100');
@@ -61,6 +69,7 @@ describe('learned key groups', () => {
       keyGroups: [{ patterns: 'job:*', learned: true, keys: 30, slot: slotOfKey('job:') }],
       failures: [],
       warnings: [
+        expect.stringMatching(/^an SDK before 0.6.0 has connected/),
         expect.stringMatching(/^slower .*: sunion on keys without a pattern: \* \*; .*db=0/),
         expect.stringMatching(/gain little: the key group job:\* holds \d\d%/),
       ],
@@ -75,7 +84,7 @@ describe('learned key groups', () => {
   });
 
   it('can be ignored, and are learned again after a merge', async () => {
-    const { sim, client, plan, halve, fill, settings } = await start({ nodes: 1 });
+    const { sim, client, plan, halve, fill, settings } = await startOlder({ nodes: 1 });
     await fill('job:', 20);
     await client.run('COPY job:0 job:1');
     await sim.time.run(1_000);
@@ -93,7 +102,7 @@ describe('learned key groups', () => {
   });
 
   it('come with the commands that would span shards or fail', async () => {
-    const { sim, client, plan, regroup } = await start({ nodes: 1 });
+    const { sim, client, plan, regroup } = await startOlder({ nodes: 1 });
     for (const name of 'abcdefghi') await client.run(`SUNION user${name} cart${name}`);
     await client.run('SUNION 1 2');
     await client.run(multi(['FLUSHDB']));
@@ -101,8 +110,8 @@ describe('learned key groups', () => {
     expect(await plan()).toMatchObject({
       failures: [expect.stringMatching(/^flushdb in a script or transaction/)],
       warnings: [
+        expect.stringMatching(/^an SDK before 0.6.0 has connected/),
         expect.stringContaining('only the key group db=0'),
-        expect.stringContaining('18 keys were learned by name'),
       ],
     });
     await regroup('db=0');
@@ -110,7 +119,10 @@ describe('learned key groups', () => {
   });
 
   it('are applied by an automatic split', async () => {
-    const { sim, client, settings } = await start({ joiners: 1, settings: { autoSplit: 'on' } });
+    const { sim, client, settings } = await startOlder({
+      joiners: 1,
+      settings: { autoSplit: 'on' },
+    });
     await client.run('RPOPLPUSH todo doing');
     await sim.join(sim.nodes[3]);
     await untilShards(sim, 4);
@@ -118,7 +130,7 @@ describe('learned key groups', () => {
   });
 
   it('leave the number of shards to the cluster if the split only ends a hold', async () => {
-    const { sim, client } = await start({ joiners: 1 });
+    const { sim, client } = await startOlder({ joiners: 1 });
     await client.run('RPOPLPUSH todo doing');
     await sim.join(sim.nodes[3]);
     await sim.time.run(3_000);

@@ -7,6 +7,8 @@ import {
   encodeForwardResponse,
   encodeKeyUse,
   type ForwardResponse,
+  groupText,
+  KeyGroups,
   Outcome,
 } from '@cashe/codec';
 import type { AdminCall, AdminResponse, ForwardedCall, ForwardedResponse } from '@cashe/host';
@@ -146,6 +148,8 @@ function adminKind(call: AdminCall): AdminKind {
     }
     case 'reportKeyUse':
       return { $case: call.kind, value: encodeKeyUse(call.keyUse) };
+    case 'reportBusyKeys':
+      return { $case: call.kind, value: groupText(call.patterns) };
     case 'mergeGroup': {
       const { group, into } = call;
       return { $case: call.kind, value: { group, into } };
@@ -191,6 +195,8 @@ function adminCall(kind: AdminKind): AdminCall {
       return { kind: 'moveReplica', ...kind.value };
     case 'reportKeyUse':
       return { kind: kind.$case, keyUse: decodeKeyUse(kind.value) };
+    case 'reportBusyKeys':
+      return { kind: kind.$case, patterns: KeyGroups.parse(kind.value).patterns.flat() };
     case 'planSplit':
     case 'splitGroup':
     case 'mergeGroup':

@@ -171,6 +171,8 @@ export class FakeCalls implements Calls {
   confirmLeadership(_group: number, _timeoutMs: number, done: (leads: boolean) => void): void {
     done(false);
   }
+  keepAllGroups(): void {}
+
   oldClientConnected(): void {
     this.oldClients += 1;
   }

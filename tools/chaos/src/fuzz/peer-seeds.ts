@@ -217,6 +217,7 @@ function adminCalls(nodeId: string): readonly AdminKind[] {
     cancelReshard: {},
     reportDrained: nobody.nodeId,
     planSplit: { group: 0, into: 2 },
+    reportBusyKeys: 'fuzz:* *part*',
     reportKeyUse: '[0,"fuzz:* *part*","","eval: example"]',
     transferLeadership,
     getAccess: {},

@@ -397,6 +397,8 @@ export interface CacheSettings {
   readonly pipelineOrderName?: PipelineOrderName | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
   shardBudgets?: string | undefined;
+  /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
+  suggestedKeyGroups?: string | undefined;
 }
 
 /** StepProgress describes a step of starting a node, or of bringing a replica up to date. */
@@ -459,6 +461,11 @@ export interface GetOverviewResponse {
   history: ActivityPoint[];
   /** Present if requested. */
   samples: Samples | undefined;
+  /**
+   * The key groups that are worth adding to a cluster with several shards; absent if there are
+   * none, or if the caller may neither administer the cluster nor read all keys.
+   */
+  suggestedKeyGroups?: string | undefined;
 }
 
 /** MoveProgress measures the progress of replica moves and splits. */
@@ -1062,6 +1069,8 @@ export interface SettingsChanges {
   readonly pipelineOrderName?: PipelineOrderName | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
   shardBudgets?: string | undefined;
+  /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
+  suggestedKeyGroups?: string | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */

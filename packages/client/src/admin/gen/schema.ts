@@ -105,6 +105,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
     {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
     {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
+    {"number":90,"name":"suggestedKeyGroups","kind":"string","isOptional":true},
   ],
   StepProgress: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -133,6 +134,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":9,"name":"shards","kind":"message","message":"ShardOverview","isRepeated":true},
     {"number":10,"name":"history","kind":"message","message":"ActivityPoint","isRepeated":true},
     {"number":11,"name":"samples","kind":"message","message":"Samples","isOptional":true},
+    {"number":20,"name":"suggestedKeyGroups","kind":"string","isOptional":true},
   ],
   MoveProgress: [
     {"number":1,"name":"replicasInPlace","kind":"uint32"},
@@ -421,6 +423,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
     {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
     {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
+    {"number":90,"name":"suggestedKeyGroups","kind":"string","isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},

@@ -16,6 +16,7 @@ export function readClientHello(reader: WireReader): ClientHello {
   let clientName$: string = '';
   let acceptsLargeMessages$: boolean | undefined;
   let knowsKeyGroups$: boolean | undefined;
+  let runsAcrossShards$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -36,6 +37,9 @@ export function readClientHello(reader: WireReader): ClientHello {
       case 72:
         knowsKeyGroups$ = reader.bool();
         break;
+      case 96:
+        runsAcrossShards$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -49,6 +53,7 @@ export function readClientHello(reader: WireReader): ClientHello {
   };
   if (acceptsLargeMessages$) message.acceptsLargeMessages = acceptsLargeMessages$;
   if (knowsKeyGroups$) message.knowsKeyGroups = knowsKeyGroups$;
+  if (runsAcrossShards$) message.runsAcrossShards = runsAcrossShards$;
   return message;
 }
 
@@ -61,6 +66,9 @@ export function writeClientHello(writer: WireWriter, message: ClientHelloInput):
   }
   if (message.knowsKeyGroups !== undefined) {
     writer.bool(9, message.knowsKeyGroups);
+  }
+  if (message.runsAcrossShards !== undefined) {
+    writer.bool(12, message.runsAcrossShards);
   }
 }
 
@@ -609,6 +617,7 @@ interface ClientHello {
   readonly clientName: string;
   acceptsLargeMessages?: boolean;
   knowsKeyGroups?: boolean;
+  runsAcrossShards?: boolean;
 }
 
 interface ClientHelloInput {
@@ -617,6 +626,7 @@ interface ClientHelloInput {
   readonly clientName: string;
   readonly acceptsLargeMessages?: boolean | undefined;
   readonly knowsKeyGroups?: boolean | undefined;
+  readonly runsAcrossShards?: boolean | undefined;
 }
 
 interface WriteBatch {

@@ -14,6 +14,7 @@ import {
   hashTag,
   keyOfStored,
   type Origin,
+  type UsedKey,
 } from '@cashe/codec';
 import {
   type Authorizer,
@@ -79,6 +80,8 @@ export class Pass {
   readonly #evaluator: Evaluator;
   readonly #routes: EffectRoutes;
   readonly #lookups = { hits: 0, misses: 0 };
+  /** For each unit, the keys of its last command that used several slots. */
+  readonly #together = new Map<Footprint, readonly UsedKey[]>();
   #current: Unit | undefined;
   #drawn = 0;
 
@@ -99,6 +102,11 @@ export class Pass {
       },
       random: () => (this.#current!.randoms[this.#drawn++] ??= ports.random()),
       looked: (found) => void (found ? this.#lookups.hits++ : this.#lookups.misses++),
+      keyObserver: {
+        groups: replica.store.slots.keys.groups,
+        usedTogether: (_, keys) => this.#together.set(view.footprint, keys),
+        needsOneShard: () => undefined,
+      },
       gathering: {
         copied: (effect, value, charge) => {
           const bytesMax = replica.commands.unitBytesMax;
@@ -149,11 +157,21 @@ export class Pass {
       }
       plan.publishLater(publications);
       source.plans.push(plan);
+      this.#reportKeys(footprint);
       replica.commands.evaluated({ ...source.request, units: [unit] }, 1);
     }
     replica.lookups.hits += this.#lookups.hits;
     replica.lookups.misses += this.#lookups.misses;
     return bytes;
+  }
+
+  /** Listed keys count although they were not read, because they bring a command here too. */
+  #reportKeys(footprint: Footprint): void {
+    const { commands, store } = this.#ports.replica;
+    const keys = this.#together.get(footprint);
+    if (keys === undefined) return;
+    const owners = new Set(Array.from(footprint.slots, (slot) => store.groups().slots[slot]));
+    if (owners.size > 1) commands.keyObserver?.spannedShards(keys);
   }
 
   /** Returns false if the later units of its request must not run. */

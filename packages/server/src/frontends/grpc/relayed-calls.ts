@@ -56,7 +56,7 @@ export function relayHandler(
       if (call.$case === 'status') {
         throwRejection(calls.checkView(origin, 'status'));
         const value = statusResponse({
-          node: calls.status(),
+          node: calls.status(origin),
           limits: calls.hello()?.limits,
           version,
         });

@@ -458,7 +458,7 @@ export class CallContext {
   status(): ReturnType<Calls['status']> {
     const { calls } = this.#node;
     throwRejection(calls.checkView(this.origin, 'status'));
-    return calls.status();
+    return calls.status(this.origin);
   }
 }
 

@@ -237,6 +237,7 @@ export class SessionStream {
       const batchBytesMax = Math.min(hello.limits.batchBytesMax, wholeEntryLimitsMax.batchBytesMax);
       this.#bytesMax = Math.max(limits.bytesMax, batchBytesMax);
       if (this.#options.isOldClient) calls.oldClientConnected(this.#options.origin);
+      if (client.runsAcrossShards !== true) calls.keepAllGroups(this.#options.origin);
       this.#sendHello(hello);
     }
   }

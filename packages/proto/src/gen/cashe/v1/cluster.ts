@@ -929,7 +929,14 @@ export interface GetOverviewResponse {
    */
   history: ActivityPoint[];
   /** Present if requested. */
-  samples: Samples | undefined;
+  samples:
+    | Samples
+    | undefined;
+  /**
+   * The key groups that are worth adding to a cluster with several shards; absent if there are
+   * none, or if the caller may neither administer the cluster nor read all keys.
+   */
+  suggestedKeyGroups?: string | undefined;
 }
 
 /** NodeOverview describes one member. */
@@ -7948,6 +7955,7 @@ function createBaseGetOverviewResponse(): GetOverviewResponse {
     shards: [],
     history: [],
     samples: undefined,
+    suggestedKeyGroups: undefined,
   };
 }
 
@@ -7985,6 +7993,9 @@ export const GetOverviewResponse: MessageFns<GetOverviewResponse> = {
     }
     if (message.samples !== undefined) {
       Samples.encode(message.samples, writer.uint32(90).fork()).join();
+    }
+    if (message.suggestedKeyGroups !== undefined) {
+      writer.uint32(162).string(message.suggestedKeyGroups);
     }
     return writer;
   },
@@ -8090,6 +8101,14 @@ export const GetOverviewResponse: MessageFns<GetOverviewResponse> = {
             message.samples = Samples.decode(reader, reader.uint32());
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.suggestedKeyGroups = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8133,6 +8152,11 @@ export const GetOverviewResponse: MessageFns<GetOverviewResponse> = {
         ? object.history.map((e: any) => ActivityPoint.fromJSON(e))
         : [],
       samples: isSet(object.samples) ? Samples.fromJSON(object.samples) : undefined,
+      suggestedKeyGroups: isSet(object.suggestedKeyGroups)
+        ? globalThis.String(object.suggestedKeyGroups)
+        : isSet(object.suggested_key_groups)
+        ? globalThis.String(object.suggested_key_groups)
+        : undefined,
     };
   },
 
@@ -8171,6 +8195,9 @@ export const GetOverviewResponse: MessageFns<GetOverviewResponse> = {
     if (message.samples !== undefined) {
       obj.samples = Samples.toJSON(message.samples);
     }
+    if (message.suggestedKeyGroups !== undefined) {
+      obj.suggestedKeyGroups = message.suggestedKeyGroups;
+    }
     return obj;
   },
 
@@ -8194,6 +8221,7 @@ export const GetOverviewResponse: MessageFns<GetOverviewResponse> = {
     message.samples = (object.samples !== undefined && object.samples !== null)
       ? Samples.fromPartial(object.samples)
       : undefined;
+    message.suggestedKeyGroups = object.suggestedKeyGroups ?? undefined;
     return message;
   },
 };

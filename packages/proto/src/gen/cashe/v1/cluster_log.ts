@@ -412,7 +412,11 @@ export interface CacheSettings {
     | PipelineOrder
     | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
-  shardBudgets?: string | undefined;
+  shardBudgets?:
+    | string
+    | undefined;
+  /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
+  suggestedKeyGroups?: string | undefined;
 }
 
 /** AccessGrant is a permission on all keys with a given prefix. */
@@ -592,7 +596,11 @@ export interface SettingsChanges {
     | PipelineOrder
     | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
-  shardBudgets?: string | undefined;
+  shardBudgets?:
+    | string
+    | undefined;
+  /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
+  suggestedKeyGroups?: string | undefined;
 }
 
 function createBaseCacheSettings(): CacheSettings {
@@ -620,6 +628,7 @@ function createBaseCacheSettings(): CacheSettings {
     revisionMin: undefined,
     pipelineOrder: undefined,
     shardBudgets: undefined,
+    suggestedKeyGroups: undefined,
   };
 }
 
@@ -693,6 +702,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.shardBudgets !== undefined) {
       writer.uint32(674).string(message.shardBudgets);
+    }
+    if (message.suggestedKeyGroups !== undefined) {
+      writer.uint32(722).string(message.suggestedKeyGroups);
     }
     return writer;
   },
@@ -894,6 +906,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.shardBudgets = reader.string();
             continue;
           }
+          case 90: {
+            if (tag !== 722) {
+              break;
+            }
+
+            message.suggestedKeyGroups = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1015,6 +1035,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.shard_budgets)
         ? globalThis.String(object.shard_budgets)
         : undefined,
+      suggestedKeyGroups: isSet(object.suggestedKeyGroups)
+        ? globalThis.String(object.suggestedKeyGroups)
+        : isSet(object.suggested_key_groups)
+        ? globalThis.String(object.suggested_key_groups)
+        : undefined,
     };
   },
 
@@ -1089,6 +1114,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.shardBudgets !== undefined) {
       obj.shardBudgets = message.shardBudgets;
     }
+    if (message.suggestedKeyGroups !== undefined) {
+      obj.suggestedKeyGroups = message.suggestedKeyGroups;
+    }
     return obj;
   },
 
@@ -1120,6 +1148,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.revisionMin = object.revisionMin ?? undefined;
     message.pipelineOrder = object.pipelineOrder ?? undefined;
     message.shardBudgets = object.shardBudgets ?? undefined;
+    message.suggestedKeyGroups = object.suggestedKeyGroups ?? undefined;
     return message;
   },
 };
@@ -1597,6 +1626,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     revisionMin: undefined,
     pipelineOrder: undefined,
     shardBudgets: undefined,
+    suggestedKeyGroups: undefined,
   };
 }
 
@@ -1685,6 +1715,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.shardBudgets !== undefined) {
       writer.uint32(674).string(message.shardBudgets);
+    }
+    if (message.suggestedKeyGroups !== undefined) {
+      writer.uint32(722).string(message.suggestedKeyGroups);
     }
     return writer;
   },
@@ -1926,6 +1959,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.shardBudgets = reader.string();
             continue;
           }
+          case 90: {
+            if (tag !== 722) {
+              break;
+            }
+
+            message.suggestedKeyGroups = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2072,6 +2113,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.shard_budgets)
         ? globalThis.String(object.shard_budgets)
         : undefined,
+      suggestedKeyGroups: isSet(object.suggestedKeyGroups)
+        ? globalThis.String(object.suggestedKeyGroups)
+        : isSet(object.suggested_key_groups)
+        ? globalThis.String(object.suggested_key_groups)
+        : undefined,
     };
   },
 
@@ -2161,6 +2207,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.shardBudgets !== undefined) {
       obj.shardBudgets = message.shardBudgets;
     }
+    if (message.suggestedKeyGroups !== undefined) {
+      obj.suggestedKeyGroups = message.suggestedKeyGroups;
+    }
     return obj;
   },
 
@@ -2197,6 +2246,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.revisionMin = object.revisionMin ?? undefined;
     message.pipelineOrder = object.pipelineOrder ?? undefined;
     message.shardBudgets = object.shardBudgets ?? undefined;
+    message.suggestedKeyGroups = object.suggestedKeyGroups ?? undefined;
     return message;
   },
 };

@@ -1564,7 +1564,14 @@ export interface ClientHello {
    * The client routes by the key groups that WatchTopology sends. Otherwise the node relays reads
    * of keys that a group has moved, and sets WriteBatch.ignores_key_groups.
    */
-  knowsKeyGroups?: boolean | undefined;
+  knowsKeyGroups?:
+    | boolean
+    | undefined;
+  /**
+   * The client sends a script or command to the coordinator if it needs several shards. Otherwise
+   * the first split applies every key group that the cluster has learned.
+   */
+  runsAcrossShards?: boolean | undefined;
 }
 
 /** ServerHello identifies the node and sets the stream's limits. */
@@ -10726,6 +10733,7 @@ function createBaseClientHello(): ClientHello {
     clientName: "",
     acceptsLargeMessages: undefined,
     knowsKeyGroups: undefined,
+    runsAcrossShards: undefined,
   };
 }
 
@@ -10749,6 +10757,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     }
     if (message.knowsKeyGroups !== undefined) {
       writer.uint32(72).bool(message.knowsKeyGroups);
+    }
+    if (message.runsAcrossShards !== undefined) {
+      writer.uint32(96).bool(message.runsAcrossShards);
     }
     return writer;
   },
@@ -10816,6 +10827,14 @@ export const ClientHello: MessageFns<ClientHello> = {
             message.knowsKeyGroups = reader.bool();
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.runsAcrossShards = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -10855,6 +10874,11 @@ export const ClientHello: MessageFns<ClientHello> = {
         : isSet(object.knows_key_groups)
         ? globalThis.Boolean(object.knows_key_groups)
         : undefined,
+      runsAcrossShards: isSet(object.runsAcrossShards)
+        ? globalThis.Boolean(object.runsAcrossShards)
+        : isSet(object.runs_across_shards)
+        ? globalThis.Boolean(object.runs_across_shards)
+        : undefined,
     };
   },
 
@@ -10875,6 +10899,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     if (message.knowsKeyGroups !== undefined) {
       obj.knowsKeyGroups = message.knowsKeyGroups;
     }
+    if (message.runsAcrossShards !== undefined) {
+      obj.runsAcrossShards = message.runsAcrossShards;
+    }
     return obj;
   },
 
@@ -10888,6 +10915,7 @@ export const ClientHello: MessageFns<ClientHello> = {
     message.clientName = object.clientName ?? "";
     message.acceptsLargeMessages = object.acceptsLargeMessages ?? undefined;
     message.knowsKeyGroups = object.knowsKeyGroups ?? undefined;
+    message.runsAcrossShards = object.runsAcrossShards ?? undefined;
     return message;
   },
 };

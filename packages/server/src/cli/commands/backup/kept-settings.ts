@@ -64,6 +64,12 @@ export async function addKeyGroups(
   }
 }
 
-function keyGroupsOf({ keyGroups = '', keyUse = '' }: CacheSettings): KeyGroups {
-  return joinKeyGroups(KeyGroups.parse(keyGroups), groupsToApply(decodeKeyUse(keyUse)));
+function keyGroupsOf({
+  keyGroups = '',
+  keyUse = '',
+  suggestedKeyGroups = '',
+}: CacheSettings): KeyGroups {
+  // `keyUse` is empty after the first split, and from then on only the operator adds groups.
+  const suggested = KeyGroups.parse(keyUse && suggestedKeyGroups);
+  return joinKeyGroups(KeyGroups.parse(keyGroups), groupsToApply(decodeKeyUse(keyUse), suggested));
 }

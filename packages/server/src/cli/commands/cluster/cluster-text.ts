@@ -1,5 +1,5 @@
 /** Formats the output of `cashe status` and `cashe members`. */
-import { progressText } from '@cashe/codec';
+import { addGroupsCommand, progressText } from '@cashe/codec';
 import {
   evictionToJSON,
   type GroupStatus,
@@ -149,6 +149,12 @@ function summary(reports: readonly NodeReport[]): string {
     if (raise !== '') lines.push(raise);
     const held = heldSplits(best, hasSeveralShards(reports));
     if (held !== undefined) lines.push(heldSplitsText(held));
+    const suggested = best.cache?.suggestedKeyGroups;
+    if (suggested && hasSeveralShards(reports)) {
+      lines.push(
+        `commands often span shards; to speed them up, run: ${addGroupsCommand(suggested)}`,
+      );
+    }
     const changing = best.members.filter(({ becomes }) => becomes !== undefined);
     for (const member of changing) lines.push(`${member.nodeId} is a ${partText(member)}`);
     for (const { nodeId } of best.members.filter((one) => one.leaving)) {

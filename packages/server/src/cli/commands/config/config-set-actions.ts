@@ -1,4 +1,4 @@
-import { formatVersionOf, type Settings, type SettingsChanges } from '@cashe/codec';
+import { formatVersionOf, KeyGroups, type Settings, type SettingsChanges } from '@cashe/codec';
 import { type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
@@ -33,7 +33,9 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
     },
     setConfig: async (key, word, options) => {
       const settable = settableOf(key);
-      const value = settable.parse(word);
+      const value = settable.parse(
+        options.add ? await withAdded(open, options, settable, word) : word,
+      );
       const shown = `${settable.key} = ${settable.format(value)}`;
       if (settable.scope === 'node') {
         requireOneNode(options, 'change');
@@ -52,6 +54,23 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
       return exitCodes.ok;
     },
   };
+}
+
+/** The present groups come first and unchanged, so that they keep their slots. */
+async function withAdded(
+  open: OpenCluster,
+  options: CallOptions,
+  settable: Settable,
+  word: string,
+): Promise<string> {
+  if (settable.key !== 'cluster.key_groups') {
+    throw new CommandError(exitCodes.usage, 'config: --add works only with cluster.key_groups');
+  }
+  const given = KeyGroups.parse(String(settable.parse(word)));
+  const { settings } = await withNode(open, options, (api) => api.getSettings());
+  const present = KeyGroups.parse(settings.keyGroups);
+  const added = given.patterns.filter((patterns) => !present.keepsTogether(patterns));
+  return [settings.keyGroups, new KeyGroups(added).text].filter(Boolean).join(', ') || word;
 }
 
 /** Per-node settings need exactly one endpoint, because failover would address another node. */

@@ -13,7 +13,11 @@ export interface ConfigSetActions {
     key: string | undefined,
     options: CallOptions & { readonly json: boolean },
   ): Promise<number>;
-  setConfig(key: string, value: string, options: CallOptions): Promise<number>;
+  setConfig(
+    key: string,
+    value: string,
+    options: CallOptions & { readonly add?: boolean },
+  ): Promise<number>;
 }
 
 export function addConfigSetCommands(
@@ -35,7 +39,8 @@ export function addConfigSetCommands(
     )
     .argument('<key>')
     .argument('<value>', 'in the same format as in a configuration file')
-    .action((key: string, value: string, options: CallOptions) =>
+    .option('--add', 'add the value to cluster.key_groups, and keep the present groups')
+    .action((key: string, value: string, options: CallOptions & { readonly add?: boolean }) =>
       finish(actions.setConfig(key, value, callOptions(options))),
     );
 }

@@ -201,6 +201,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
     {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
     {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
+    {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding, in the form of key_groups. Only the cluster sets it."},
   ],
   StepProgress: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The group that the step is for; 0 also for a step of the whole node."},
@@ -229,6 +230,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"shards","jsonName":"shards","kind":"message","type":"ShardOverview","isRepeated":true,"description":"All groups, by number."},
     {"name":"history","jsonName":"history","kind":"message","type":"ActivityPoint","isRepeated":true,"description":"One point per second, oldest first. Counts are sums over the nodes that responded, and the other fields are the highest value of any of them."},
     {"name":"samples","jsonName":"samples","kind":"message","type":"Samples","isOptional":true,"description":"Present if requested."},
+    {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding to a cluster with several shards; absent if there are none, or if the caller may neither administer the cluster nor read all keys."},
   ],
   MoveProgress: [
     {"name":"replicasInPlace","jsonName":"replicas_in_place","kind":"uint32","description":"Shard replicas that are on their final node and have caught up."},
@@ -517,6 +519,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
     {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
     {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
+    {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding, in the form of key_groups. Only the cluster sets it."},
   ],
   ChangeSettingsResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64"},

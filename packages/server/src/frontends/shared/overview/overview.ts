@@ -54,6 +54,7 @@ export class Overview {
       summary.problems.push(waits, ...stepSentences(nodeId, steps));
     }
     const listed = await listing;
+    const isSharded = summary.shards.filter(({ slots }) => slots > 0).length > 1;
     return {
       clusterId,
       nodeId,
@@ -61,6 +62,7 @@ export class Overview {
       bytesMax: settings?.bytesMax ?? 0,
       moves: listed.result === 'members' ? [...listed.waitsFor] : [],
       progress: listed.result === 'members' ? listed.progress : undefined,
+      suggestedKeyGroups: (isSharded && settings?.suggestedKeyGroups) || undefined,
       ...summary,
     };
   }

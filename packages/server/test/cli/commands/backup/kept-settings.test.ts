@@ -13,3 +13,12 @@ it("adds a backup's learned groups, and names those that it leaves out", async (
   expect(await addKeyGroups(saved, { keyGroups: groups.text }, set)).toEqual([]);
   expect(set.mock.calls).toEqual([['bull:*']]);
 });
+
+it('adds the suggested groups that the first split would have applied', async () => {
+  const groups = KeyGroups.parse('rq:*');
+  const keyUse = encodeKeyUse({ ...noKeyUse, groups, withheld: groups });
+  const set = jest.fn();
+  await addKeyGroups({ keyUse, suggestedKeyGroups: 'bull:*, rq:job:* todo' }, {}, set);
+  await addKeyGroups({ suggestedKeyGroups: 'declined:*' }, {}, set);
+  expect(set.mock.calls).toEqual([['bull:*']]);
+});

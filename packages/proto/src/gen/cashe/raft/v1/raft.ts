@@ -679,6 +679,9 @@ export interface ForwardedAdmin {
     | //
     /** The id of a leaving node that has drained its clients. Format 19. */
     { $case: "reportDrained"; value: string }
+    | //
+    /** One key group whose commands are frequent, as in CacheSettings.key_groups. Format 19. */
+    { $case: "reportBusyKeys"; value: string }
     | undefined;
   /**
    * Cancels the request numbered `transmission`, because its client has gone. No other field is
@@ -6004,6 +6007,9 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "reportDrained":
         writer.uint32(354).string(message.kind.value);
         break;
+      case "reportBusyKeys":
+        writer.uint32(442).string(message.kind.value);
+        break;
     }
     if (message.callerLeft !== false) {
       writer.uint32(112).bool(message.callerLeft);
@@ -6209,6 +6215,14 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
             message.kind = { $case: "reportDrained", value: reader.string() };
             continue;
           }
+          case 55: {
+            if (tag !== 442) {
+              break;
+            }
+
+            message.kind = { $case: "reportBusyKeys", value: reader.string() };
+            continue;
+          }
           case 14: {
             if (tag !== 112) {
               break;
@@ -6330,6 +6344,10 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
         ? { $case: "reportDrained", value: globalThis.String(object.reportDrained) }
         : isSet(object.report_drained)
         ? { $case: "reportDrained", value: globalThis.String(object.report_drained) }
+        : isSet(object.reportBusyKeys)
+        ? { $case: "reportBusyKeys", value: globalThis.String(object.reportBusyKeys) }
+        : isSet(object.report_busy_keys)
+        ? { $case: "reportBusyKeys", value: globalThis.String(object.report_busy_keys) }
         : undefined,
       callerLeft: isSet(object.callerLeft)
         ? globalThis.Boolean(object.callerLeft)
@@ -6394,6 +6412,8 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       obj.cancelReshard = CancelReshardRequest.toJSON(message.kind.value);
     } else if (message.kind?.$case === "reportDrained") {
       obj.reportDrained = message.kind.value;
+    } else if (message.kind?.$case === "reportBusyKeys") {
+      obj.reportBusyKeys = message.kind.value;
     }
     if (message.callerLeft !== false) {
       obj.callerLeft = message.callerLeft;
@@ -6530,6 +6550,12 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "reportDrained": {
         if (object.kind?.value !== undefined && object.kind?.value !== null) {
           message.kind = { $case: "reportDrained", value: object.kind.value };
+        }
+        break;
+      }
+      case "reportBusyKeys": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "reportBusyKeys", value: object.kind.value };
         }
         break;
       }
