@@ -40,7 +40,12 @@ const options = [
 const lists = { messageType: 4, enumType: 5, service: 6 };
 
 const [descriptorFile, outputDirectory] = process.argv.slice(2);
-const readDescriptors = () => fromBinary(FileDescriptorSetSchema, readFileSync(descriptorFile));
+
+function readDescriptors(withoutFolder = 'google/') {
+  const set = fromBinary(FileDescriptorSetSchema, readFileSync(descriptorFile));
+  set.file = set.file.filter(({ name }) => !name.startsWith(withoutFolder));
+  return set;
+}
 
 /** The full names of a file's messages and of all types that they refer to. */
 function typesUsedBy(root, files) {
@@ -125,7 +130,7 @@ export const descriptorSetBase64: string = ${base64Source(FileDescriptorSetSchem
 }
 
 function reflectionSource() {
-  const files = readDescriptors().file.filter(({ name }) => !name.startsWith('cashe/raft/'));
+  const files = readDescriptors('cashe/raft/').file;
   for (const { sourceCodeInfo: info } of files) {
     info.location = info.location.filter(({ leadingComments }) => leadingComments !== '');
   }

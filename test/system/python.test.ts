@@ -84,17 +84,18 @@ it('a Python client sets, gets and deletes through a follower; a miss is no erro
       code: 'INVALID_ARGUMENT',
       'cashe-code': 'INVALID_ARGUMENT',
       'cashe-outcome': 'not_committed',
+      'cashe-reason': 'INVALID_ARGUMENT',
     },
   });
 });
 
 it('generates Java and C# under the names that protos without options had', async () => {
-  const files = ['cashe/v1/kv.proto', 'cashe/v1/cluster.proto'];
+  const files = ['cashe/v1/kv.proto', 'cashe/v1/cluster.proto', 'cashe/v1/data.proto'];
   const outputs = ['--java_out=.', '--csharp_out=.'];
   await run('protoc', [`--proto_path=${join(root, 'proto')}`, ...outputs, ...files]);
   const java = readdirSync(join(directory, 'cashe/v1')).filter((name) => name.endsWith('.java'));
-  expect(java.sort()).toEqual(['ClusterOuterClass.java', 'Kv.java']);
-  for (const name of ['Kv.cs', 'Cluster.cs']) {
+  expect(java.sort()).toEqual(['ClusterOuterClass.java', 'Data.java', 'Kv.java']);
+  for (const name of ['Kv.cs', 'Cluster.cs', 'Data.cs']) {
     expect(readFileSync(join(directory, name), 'utf8')).toContain('namespace Cashe.V1 {');
   }
 });

@@ -15,7 +15,7 @@ const REASON = /^[A-Z][A-Z0-9_]{0,62}$/;
 type Status = Pick<StatusObject, 'code' | 'details'> & { metadata?: Metadata | null | undefined };
 
 /** Keeps an existing ErrorInfo. The default reason is `cashe-code`, or else the status's name. */
-export function withErrorInfo(error: Status, reason: string = ''): StatusObject {
+export function withErrorInfo(error: Status, cause: string = ''): StatusObject {
   const { code, details } = error;
   const metadata = error.metadata?.clone() ?? new Metadata();
   if (metadata.get(TRAILER).length > 0) return { code, details, metadata };
@@ -23,13 +23,16 @@ export function withErrorInfo(error: Status, reason: string = ''): StatusObject 
     code: String(metadata.get('cashe-code')[0] ?? status[code]),
     outcome: String(metadata.get('cashe-outcome')[0] ?? 'unknown'),
   };
+  const reason = REASON.test(cause) ? cause : facts.code;
+  // Some clients, such as grpc-js, have no decoder for the details.
+  metadata.set('cashe-reason', reason);
   // A google.rpc.Status, whose only detail is a google.protobuf.Any.
   const writer = createWriter();
   writer.uint(1, code);
   writer.string(2, details);
   writer.begin(3);
   writer.string(1, 'type.googleapis.com/google.rpc.ErrorInfo');
-  writer.bytes(2, encodeErrorInfo(REASON.test(reason) ? reason : facts.code, facts));
+  writer.bytes(2, encodeErrorInfo(reason, facts));
   writer.end();
   metadata.set(TRAILER, Buffer.from(writer.finish()));
   return { code, details, metadata };

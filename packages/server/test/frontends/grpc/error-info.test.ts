@@ -25,6 +25,7 @@ it.each([
   const stream = session.request({ ...head, ':path': `/cashe.v1.KV/${method}` });
   const [trailers] = await once(stream.end(body, 'hex'), 'response');
   session.destroy();
+  expect(trailers['cashe-reason']).toBe(reason);
   expect(statusDetailsOf(Metadata.fromHttp2Headers(trailers))).toEqual({
     code: Number(trailers['grpc-status']),
     message: decodeURI(trailers['grpc-message']),

@@ -13,7 +13,7 @@ const tokens: Readonly<Record<Paging, RegExp>> = {
   id: /^\d{1,20}-\d{1,20}$/,
 };
 
-export interface Page {
+interface Page {
   readonly paging: Paging;
   readonly start: number;
   readonly size: number;
