@@ -155,6 +155,7 @@ export class IdempotentCall {
   }
 
   #withTokens(shards: Shards, place: Placement, isGlobal: boolean): Shards {
+    let { step } = place;
     return {
       ...shards,
       // After a split a repeat would divide the keys differently, so the unit stays whole.
@@ -163,8 +164,10 @@ export class IdempotentCall {
         // Copying the function libraries to the other shards can be repeated.
         if (isGlobal && unit.commands[1]?.[0] === 'cashe.libraries') return shards.run(unit, slot);
         const anchor = isGlobal ? this.#node.shards.anchorOf(slot) : place.anchor;
+        // Each pass over the shards starts at slot 0, and must not get the replies of the last one.
+        if (isGlobal && slot === 0) step = ++this.#steps;
         if (!this.#bindsItself(anchor)) await this.#bind(shards);
-        return shards.run({ ...unit, idempotency: this.#token({ ...place, anchor }) }, slot);
+        return shards.run({ ...unit, idempotency: this.#token({ ...place, anchor, step }) }, slot);
       },
       coordinate: async (unit) => {
         await this.#bind(shards);

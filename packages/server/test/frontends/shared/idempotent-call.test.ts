@@ -1,0 +1,44 @@
+import { CasheError } from '@cashe/client/core';
+import {
+  bytesOfBinary,
+  decodeCommandRequest,
+  encodeCommandResult,
+  encodeReply,
+  opFor,
+  unitOf,
+} from '@cashe/codec';
+import { NodeShards } from '../../../src/frontends/shared/commands/node-shards.js';
+import { IdempotentCall } from '../../../src/frontends/shared/idempotent-call.js';
+
+function newCall(oldMember?: string): IdempotentCall {
+  const calls = { hello: () => undefined, groupsWith: () => [0], outdatedMember: () => oldMember };
+  const node = { calls, limits: { idempotencyTtlMs: 1000 }, shards: new NodeShards(calls) };
+  return new IdempotentCall(node, { idempotencyKey: 'key' });
+}
+
+it('fails a batch with a retryable code if one outcome is unknown', async () => {
+  const call = newCall();
+  const error = new CasheError('UNKNOWN_OUTCOME', 'lost', { outcome: 'unknown' });
+  const run = async () => [{ kind: 'written' }, { kind: 'failed', error }];
+  const thrown = await call.runOps(['a', 'b'].map(opFor.delete), run).catch((one) => one);
+  expect(call.explain(thrown).failure).toMatchObject({ code: 'UNAVAILABLE', outcome: 'unknown' });
+});
+
+it('names a member that is too old', async () => {
+  const written = newCall('n2').runOps([opFor.delete('a')], async () => []);
+  await expect(written).rejects.toThrow('node n2 runs a release without idempotency keys');
+});
+
+it('does not get the recorded replies when a flush must visit the shards again', async () => {
+  const recorded = new Map<number, string>();
+  const run = async ({ value }) => {
+    const { step } = decodeCommandRequest(value).units[0].idempotency;
+    const firstSlot = recorded.size === 0 ? 1 : 0;
+    if (!recorded.has(step)) recorded.set(step, encodeReply([[0, firstSlot, 1024], 'done'], 3));
+    const result = encodeCommandResult({ replies: [recorded.get(step)], missingScripts: [] });
+    return { kind: 'written', result: bytesOfBinary(result) };
+  };
+  const flush = unitOf(['flushall']);
+  const unit = newCall().unit(flush, { database: 0, protocol: 3, run }, false);
+  expect(await unit.run(flush)).toBe('done');
+});
