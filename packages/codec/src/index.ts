@@ -361,7 +361,15 @@ export {
   type Step,
   stepError,
 } from './ops/increment.js';
-export { chargeOfTags, keyBytesOf, type OpRejection, tagsError, validateKey } from './ops/key.js';
+export {
+  chargeOfTags,
+  exceedsOldTagLimits,
+  keyBytesOf,
+  type OpRejection,
+  tagsError,
+  validateKey,
+  weightOfTags,
+} from './ops/key.js';
 export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {

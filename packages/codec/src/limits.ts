@@ -35,9 +35,14 @@ export const TAG_BYTES = 8;
 export const INTEGER_MAX: number = Number.MAX_SAFE_INTEGER;
 
 /** Maximum invalidation tags per key. */
-export const TAGS_MAX = 8;
+export const TAGS_MAX = 256;
 /** Maximum UTF-8 size of an invalidation tag. */
-export const TAG_NAME_BYTES_MAX = 256;
+export const TAG_NAME_BYTES_MAX: number = 4 * KIB;
+/** Maximum size of all tags of a key. With the longest key, they fit PAYLOAD_SLACK_BYTES. */
+export const KEY_TAGS_BYTES_MAX: number = 108 * KIB;
+/** The limits before `FeatureFormat.manyTags`. */
+export const FEW_TAGS_MAX = 8;
+export const SHORT_TAG_BYTES_MAX = 256;
 /** Bytes counted against the cache limit per (key, tag) pair. */
 export const TAG_LINK_BYTES = 24;
 /** Measured overhead per tag, excluding its name and links. */

@@ -1,5 +1,7 @@
 import {
   type CommandRequest,
+  encodedOpBytes,
+  exceedsOldTagLimits,
   isCoordinated,
   type KeyGroups,
   noKeyGroups,
@@ -161,6 +163,7 @@ export class OpCall {
 }
 
 /** A UTF-16 unit takes at most 3 bytes in UTF-8. 32 bytes cover field tags, lengths and the TTL. */
-function bytesMaxOf({ key, value }: Op): number {
-  return value.length + key.length * 3 + 32;
+function bytesMaxOf(op: Op): number {
+  if (op.tags.length > 0 && exceedsOldTagLimits(op.tags)) return encodedOpBytes(op);
+  return op.value.length + op.key.length * 3 + 32;
 }

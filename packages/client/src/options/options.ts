@@ -240,7 +240,7 @@ export interface Expiry {
 
 export interface Tagged {
   /**
-   * Up to 8 invalidation tags, which replace the key's previous tags. `invalidateTag` removes all
+   * Up to 256 invalidation tags, which replace the key's previous tags. `invalidateTag` removes all
    * keys that have a given tag.
    */
   readonly tags?: readonly string[] | undefined;

@@ -52,6 +52,8 @@ export const FeatureFormat = {
 
   /** The setting `cluster.pipeline_order`. */
   pipelineOrder: 19,
+  /** A key has more than 8 tags, or a tag of more than 256 bytes. */
+  manyTags: 19,
   /** The coordinator accepts a shorter form of a shard's vote. */
   compactVotes: 19,
   /** An effect can write an element without notifying those who watch its key. */

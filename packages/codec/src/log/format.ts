@@ -24,6 +24,7 @@ import {
   movesFieldTtls,
   movesIdempotencyRecords,
   movesLongKeys,
+  movesManyTags,
 } from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
@@ -85,6 +86,7 @@ export function formatVersionOf(control: ControlOp | undefined): number {
   }
   if (control !== undefined && isForMerges(control)) return FeatureFormat.merges;
   if (control?.kind === 'splitGroup' && control.isAutomatic) return AUTO_SPLIT_FORMAT;
+  if (control?.kind === 'moveKeys' && movesManyTags(control.keys)) return FeatureFormat.manyTags;
   if (control?.kind === 'moveKeys' && movesCompactCollections(control.keys)) {
     return FeatureFormat.compactCollections;
   }

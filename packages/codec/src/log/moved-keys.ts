@@ -10,7 +10,7 @@ import { valueTypes } from '../commands/key-view.js';
 import { isStoredKey } from '../commands/stored-key.js';
 import { CodecError } from '../errors.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
-import { tagsError } from '../ops/key.js';
+import { exceedsOldTagLimits, tagsError } from '../ops/key.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
 
@@ -138,6 +138,24 @@ export function movesFieldTtls(bytes: Uint8Array): boolean {
   const hasClock = ({ type, valueEnd, valueStart }: MovedKey): boolean =>
     valueTypes[type] === 'hash' && valueEnd > valueStart && bytes[valueStart] === 0;
   return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(hasClock);
+}
+
+/** Whether the chunk has a key that needs `FeatureFormat.manyTags`. */
+export function movesManyTags(bytes: Uint8Array): boolean {
+  const reader = createReader(bytes);
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag !== 0x12) reader.skip(tag);
+    else {
+      const fields = createReader(bytes, reader.start(), reader.pos);
+      const tags: string[] = [];
+      for (let field = fields.next(); field !== 0; field = fields.next()) {
+        if (field === 0x3a) tags.push(fields.string());
+        else fields.skip(field);
+      }
+      if (exceedsOldTagLimits(tags)) return true;
+    }
+  }
+  return false;
 }
 
 /** Whether the chunk sets a key that is longer than releases before LARGE_FORMAT can store. */

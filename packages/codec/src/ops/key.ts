@@ -1,6 +1,9 @@
 import { Code } from '../code.js';
 import {
+  FEW_TAGS_MAX,
   KEY_BYTES_MAX,
+  KEY_TAGS_BYTES_MAX,
+  SHORT_TAG_BYTES_MAX,
   TAG_LINK_BYTES,
   TAG_NAME_BYTES_MAX,
   TAG_OVERHEAD_BYTES,
@@ -35,15 +38,35 @@ export function validateKey(key: string): OpRejection | undefined {
 /** Returns a validation error, or undefined if a key may have these tags. */
 export function tagsError(tags: readonly string[]): string | undefined {
   if (tags.length > TAGS_MAX) return `a key may have at most ${TAGS_MAX} tags`;
+  let totalBytes = 0;
   for (const tag of tags) {
     const bytes = utf8Bytes(tag);
+    totalBytes += bytes;
     if (bytes === 0) return 'a tag is empty';
     if (bytes > TAG_NAME_BYTES_MAX) {
       return `a tag has ${bytes} bytes, more than ${TAG_NAME_BYTES_MAX}`;
     }
     if (bytes !== tag.length && !isWellFormed(tag)) return 'a tag has a lone surrogate';
   }
-  return undefined;
+  if (totalBytes <= KEY_TAGS_BYTES_MAX) return undefined;
+  return `the tags of a key have ${totalBytes} bytes, more than ${KEY_TAGS_BYTES_MAX}`;
+}
+
+/** Whether a key with these tags needs `FeatureFormat.manyTags`. */
+export function exceedsOldTagLimits(tags: readonly string[]): boolean {
+  return tags.length > FEW_TAGS_MAX || tags.some(isLongTag);
+}
+
+function isLongTag(tag: string): boolean {
+  return 3 * tag.length > SHORT_TAG_BYTES_MAX && utf8Bytes(tag) > SHORT_TAG_BYTES_MAX;
+}
+
+/**
+ * The number of keys that a key with so many tags counts as, wherever the work of one log entry is
+ * limited. Part of the log format.
+ */
+export function weightOfTags(count: number): number {
+  return count <= FEW_TAGS_MAX ? 1 : Math.ceil(count / FEW_TAGS_MAX);
 }
 
 /** Returns the bytes that a key's tags count against the cache limit if no other key has them. */

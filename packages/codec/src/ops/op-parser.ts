@@ -8,7 +8,7 @@
 import { Code } from '../code.js';
 import { binaryOf } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
-import { INTEGER_MAX, KEY_BYTES_MAX } from '../limits.js';
+import { INTEGER_MAX, KEY_BYTES_MAX, TAGS_MAX } from '../limits.js';
 import { isUtf8, textAt } from '../wire/utf8.js';
 import { type Cursor, readLength, readVarint } from '../wire/varint.js';
 import { DecodedOp } from './decoded-op.js';
@@ -225,21 +225,19 @@ export class OpParser implements Cursor {
     const length = readLength(this, end);
     if (length < 0) return this.#fail('the tags are truncated');
     const tagsEnd = this.pos + length;
-    const tags: string[] = [];
-    while (this.pos < tagsEnd) {
+    const tags = new Set<string>();
+    while (this.pos < tagsEnd && tags.size <= TAGS_MAX) {
       const field = this.bytes[this.pos++];
       const tagBytes = readLength(this, tagsEnd);
       if (field !== TAG_NAME || tagBytes < 0) return this.#fail('the tags are truncated');
       const start = this.pos;
       this.pos += tagBytes;
       if (!isUtf8(this.bytes, start, this.pos)) return this.#fail('a tag is not UTF-8');
-      const name = textAt(this.bytes, start, this.pos);
-      if (!tags.includes(name)) tags.push(name);
-      const error = tagsError(tags);
-      if (error !== undefined) return this.#fail(error);
+      tags.add(textAt(this.bytes, start, this.pos));
     }
-    op.tags = tags;
-    return true;
+    op.tags = [...tags];
+    const error = tagsError(op.tags);
+    return error === undefined || this.#fail(error);
   }
 
   #reject(message: string): undefined {

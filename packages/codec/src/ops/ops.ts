@@ -10,6 +10,7 @@ import type { CommandRequest } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
+import { exceedsOldTagLimits } from './key.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 
@@ -238,6 +239,7 @@ export function isWrite(kind: OpKind): kind is WriteKind {
  */
 export function formatOf(op: Op): number {
   if (op.idempotency !== undefined) return FeatureFormat.idempotency;
+  if (exceedsOldTagLimits(op.tags)) return FeatureFormat.manyTags;
   if (op.kind === 'increment' && isWideStep(op.value)) return WIDE_COUNTS_FORMAT;
   const { takes, format = 1 } = opRules[op.kind] as OpRule;
   return takes.reduce((oldest, field) => {
@@ -267,7 +269,7 @@ function isSet(op: Op, field: OpField): boolean {
 
 /** The newest log format that any op requires. */
 export const opsFormat: number = Math.max(
-  WIDE_COUNTS_FORMAT,
+  FeatureFormat.manyTags,
   ...[...Object.values<OpRule>(opRules), ...Object.values(opFields)].map(
     ({ format = 1 }) => format,
   ),

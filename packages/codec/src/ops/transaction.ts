@@ -17,8 +17,8 @@ import { WireReader } from '../wire/wire-reader.js';
 import { WireWriter } from '../wire/wire-writer.js';
 import type { Count } from './counter.js';
 import { writeKeyCondition, writeTransactionResult } from './gen/values.js';
-import { validateKey } from './key.js';
-import { isWrite, type Op, opRule } from './ops.js';
+import { validateKey, weightOfTags } from './key.js';
+import { isWrite, type Op, opFields, opRule } from './ops.js';
 import { OpsEncoder } from './ops-encoder.js';
 
 /** A condition on one key. Every specified field must match. */
@@ -66,6 +66,7 @@ const CONDITIONS = 1;
 const OPS = 2;
 const ELSE_OPS = 3;
 const GET_TAG: number = opRule('get').tag;
+const SET_TAG: number = opRule('set').tag;
 
 /** Limit on the total size of the values that one batch's transactions return. */
 const BATCH_VALUE_BYTES_MAX: number = 2 * 1024 * 1024;
@@ -149,20 +150,34 @@ export function encodeTransaction({ conditions, ops, elseOps }: Transaction): Ui
 /**
  * Returns how much an op counts against the limits on ops per batch and per log entry. A
  * transaction counts as the number of its conditions and ops. An op that returns values counts as
- * many ops, so that the batch's response always fits in one message.
+ * many ops, so that the batch's response always fits in one message. So does a `set` with many
+ * tags, to limit the work of applying it.
  */
-export function opWeight({ kind, returnPrevious, value }: Op): number {
+export function opWeight({ kind, returnPrevious, tags, value }: Op): number {
   if (returnPrevious) return BATCH_OPS_MAX / PREVIOUS_OPS_MAX;
-  if (kind !== 'transaction') return 1;
+  if (kind !== 'transaction') return weightOfTags(tags.length);
   const reader = new WireReader(value);
   let steps = 0;
   let hasGet = false;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    steps++;
     const start = reader.start();
+    const isSet = tag !== 0x0a && value[start] === SET_TAG;
+    steps += isSet ? weightOfTags(countTags(value.subarray(start, reader.pos))) : 1;
     if (tag !== 0x0a && value[start] === GET_TAG) hasGet = true;
   }
-  return hasGet ? Math.max(steps, GETTING_WEIGHT) : steps;
+  return Math.min(BATCH_OPS_MAX, hasGet ? Math.max(steps, GETTING_WEIGHT) : steps);
+}
+
+/** Counts the invalidation tags of a valid, encoded `set` op. */
+function countTags(op: Uint8Array): number {
+  const fields = new WireReader(new WireReader(op.subarray(1)).view());
+  let count = 0;
+  for (let field = fields.next(); field !== 0; field = fields.next()) {
+    if (field !== opFields.tags.tag) fields.skip(field);
+    else
+      for (const names = new WireReader(fields.view()); names.next() !== 0; count++) names.start();
+  }
+  return count;
 }
 
 /**

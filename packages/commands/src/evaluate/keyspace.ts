@@ -9,6 +9,7 @@ import {
   EDITABLE_BYTES_MIN,
   EffectKind,
   encodeTags,
+  exceedsOldTagLimits,
   FeatureFormat,
   INTEGER_MAX,
   KEY_BYTES_MAX,
@@ -20,6 +21,7 @@ import {
   type StringParts,
   storedKeyOf,
   type ValueType,
+  weightOfTags,
 } from '@cashe/codec';
 import type { Collection, Expiry, Keyspace } from '../command.js';
 import { CommandError, WRONG_TYPE } from '../errors.js';
@@ -162,6 +164,8 @@ export class OverlayKeyspace implements Keyspace {
 
   #recordCopy(from: Bytes, to: Bytes, value: StoredValue): void {
     const user = this.#user;
+    const tagCount = value.metadata?.().tags.length ?? 0;
+    user.charge(STEPS_PER_EDIT * (weightOfTags(tagCount) - 1));
     this.#overlay.record(EffectKind.COPY, from, to, '', 0, 0);
     user.environment.gathering?.copied(
       this.#overlay.effects.at(-1)!,
@@ -174,6 +178,9 @@ export class OverlayKeyspace implements Keyspace {
     const stored = this.#stored(key);
     const old = this.#overlay.lookup(stored, false);
     if (old === undefined) return false;
+    if (exceedsOldTagLimits(tags)) {
+      this.#user.requireFormat(FeatureFormat.manyTags, 'more than 8 tags, or tags above 256 bytes');
+    }
     const copiedBytes = old.type === 'string' ? old.dataBytes : 0;
     this.#user.charge(STEPS_PER_EDIT * (1 + tags.length) + copiedBytes / BYTES_PER_STEP);
     const tagBytes = chargeOfTags(tags);

@@ -8,6 +8,7 @@ import {
   encodeTransaction,
   OpsEncoder,
   opFor,
+  tagged,
 } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
@@ -58,6 +59,26 @@ it('rejects long keys, also inside a transaction, until all members have format 
   const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
   expect(knownToAll(batch, members(17, 17))).toMatchObject({ rejections: [], format: 17 });
   expect(knownToAll(batch, members(17, 16)).rejections.map(({ index }) => index)).toEqual([1, 2]);
+});
+
+it('rejects many or long tags, also inside a transaction, until all members have format 19', () => {
+  const set = (...tags: string[]) => tagged(opFor.set('a', value), tags);
+  const encoder = new OpsEncoder();
+  encoder.add(set(...'1234567', 'é'.repeat(128)));
+  encoder.add(set(...'123456789'));
+  encoder.add(set('é'.repeat(129)));
+  const ops = [set(...'123456789')];
+  encoder.add(opFor.transaction('a', encodeTransaction({ conditions: [], ops, elseOps: [] })));
+  const limits = deriveLimits(4096);
+  const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
+  expect(knownToAll(batch, members(19, 19))).toMatchObject({
+    rejections: [],
+    format: 19,
+    weight: 6,
+  });
+  expect(knownToAll(batch, members(19, 18)).rejections.map(({ index }) => index)).toEqual([
+    1, 2, 3,
+  ]);
 });
 
 it('gives an entry the lowest format version that supports its ops', () => {

@@ -86,7 +86,9 @@ it('keeps the tags of a collection through edits and renames, until it is replac
   const { commands } = cashe;
   expect(await commands.settags('missing', 'tag')).toBe(0);
   await expect(commands.settags('missing', Uint8Array.of(0xff))).rejects.toThrow('not UTF-8');
-  await expect(commands.settags('missing', ...'123456789')).rejects.toThrow('at most 8 tags');
+  await expect(commands.settags('missing', ...Array(257).keys())).rejects.toThrow(
+    'at most 256 tags',
+  );
   for (const key of ['edited', 'renamed', 'replaced', 'untagged']) {
     await commands.sadd(key, ...Array.from({ length: key === 'edited' ? 500 : 2 }, (_, n) => n));
     expect(await commands.settags(key, 'other', 'tag', 'tag')).toBe(1);

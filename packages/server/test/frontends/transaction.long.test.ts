@@ -177,9 +177,9 @@ describe('a tag', () => {
     expect(await left()).toEqual([]);
     expect(await cashe.get('other')).toBe('stays');
     await expect(cashe.invalidateTag('')).rejects.toThrow('a tag is empty');
-    const many = Array.from({ length: 9 }, (_, at) => `${at}`);
+    const many = Array.from({ length: 257 }, (_, at) => `${at}`);
     await expect(cashe.set('k', 'v', { tags: many })).rejects.toThrow(
-      'a key may have at most 8 tags',
+      'a key may have at most 256 tags',
     );
   });
 });

@@ -181,9 +181,12 @@ export class Engine {
   /** The oldest snapshot format that can hold the current records. */
   get format(): number {
     if (this.idempotency.count > 0) return FeatureFormat.idempotency;
-    if (this.pages.hasLongKeys) return LARGE_FORMAT;
-    if (this.records.kindCount > 0 || this.databases.isFlushing) return COMMANDS_FORMAT;
-    return Math.max(this.tags.format, this.locks.format);
+    return Math.max(
+      this.pages.hasLongKeys ? LARGE_FORMAT : 1,
+      this.records.kindCount > 0 || this.databases.isFlushing ? COMMANDS_FORMAT : 1,
+      this.tags.format,
+      this.locks.format,
+    );
   }
 
   get hasTtls(): boolean {
@@ -458,10 +461,14 @@ export class Engine {
     return this.tags.areInvalid ? this.tags.nextInvalid() : NONE;
   }
 
-  /** Removes up to `recordsMax` expired records in order, all under one new revision. */
+  /**
+   * Removes up to `recordsMax` expired records in order, all under one new revision. A record with
+   * many tags counts as several.
+   */
   expireBatch(recordsMax: number): void {
     let removed = 0;
-    for (; removed < recordsMax; removed++) {
+    const weightMax = this.tags.releasedWeight + recordsMax;
+    for (; removed + this.tags.releasedWeight < weightMax; removed++) {
       const record = this.nextExpired();
       if (record === NONE) break;
       if (removed === 0) this.revision++;
@@ -469,7 +476,7 @@ export class Engine {
     }
     const { databases } = this;
     for (let left = FLUSH_VISITS_PER_ENTRY_MAX; databases.isFlushing && left > 0; left--) {
-      if (removed === recordsMax) break;
+      if (removed + this.tags.releasedWeight >= weightMax) break;
       const record = databases.visit();
       if (record === NONE) continue;
       if (removed++ === 0) this.revision++;
@@ -483,7 +490,8 @@ export class Engine {
    */
   shrinkBatch(recordsMax: number): void {
     let removed = 0;
-    for (; removed < recordsMax && this.capacity.isShrinking; removed++) {
+    const weightMax = this.tags.releasedWeight + recordsMax;
+    for (; removed + this.tags.releasedWeight < weightMax && this.capacity.isShrinking; removed++) {
       if (removed === 0) this.revision++;
       this.evictOne();
     }
@@ -673,7 +681,7 @@ export class Engine {
   /** Returns an upper bound on the memory that the key's tags are counted as after the write. */
   tagBytes(old: number, { tags }: Write): number {
     if (tags === undefined ? old === NONE : tags.length === 0) return 0;
-    return this.tags.bytesOf(tags ?? this.tags.namesOf(old));
+    return tags === undefined ? this.tags.bytesOfRecord(old) : this.tags.bytesOf(tags);
   }
 
   hasTtl(record: number): boolean {

@@ -6,7 +6,15 @@
  *
  * Each (record, tag) pair is a link of five words. Records without tags cost nothing.
  */
-import { chargeOfTags, TAG_LINK_BYTES, TAG_OVERHEAD_BYTES, TAGS_FORMAT } from '@cashe/codec';
+import {
+  chargeOfTags,
+  exceedsOldTagLimits,
+  FeatureFormat,
+  TAG_LINK_BYTES,
+  TAG_OVERHEAD_BYTES,
+  TAGS_FORMAT,
+  weightOfTags,
+} from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import type { Capacity } from './capacity.js';
@@ -42,6 +50,10 @@ export interface InvalidTag {
 export class Tags {
   /** Digest of the invalidations whose records may not all have been reclaimed yet. */
   readonly sum: DigestSum = new DigestSum();
+  /** Grows whenever a record loses many tags, by the further keys that it counts as. */
+  releasedWeight = 0;
+  /** Whether any record so far has needed `FeatureFormat.manyTags`. */
+  private hasExceededOldLimits = false;
   private readonly records: Records;
   private readonly capacity: Capacity;
   private readonly seed: number;
@@ -67,6 +79,7 @@ export class Tags {
 
   /** The oldest snapshot format that can hold the current tags. */
   get format(): number {
+    if (this.hasExceededOldLimits) return FeatureFormat.manyTags;
     return this.tags !== undefined && this.tags.size > 0 ? TAGS_FORMAT : 1;
   }
 
@@ -120,6 +133,7 @@ export class Tags {
       return;
     }
     if (this.records.tagOf(record) !== NONE) this.release(record);
+    if (names.length > 0) this.hasExceededOldLimits ||= exceedsOldTagLimits(names);
     // `add` prepends, so iterate backwards to preserve the order.
     for (let at = names.length - 1; at >= 0; at--) this.add(record, names[at]!);
   }
@@ -135,6 +149,7 @@ export class Tags {
 
   /** Removes all of the record's tags. */
   release(record: number): void {
+    let count = 0;
     for (let link = this.records.tagOf(record); link !== NONE; link = this.records.tagOf(record)) {
       this.records.setTag(record, this.get(link, SIBLING));
       const tag = this.tagOf(link);
@@ -143,7 +158,9 @@ export class Tags {
       if (this.isUnused(tag)) this.capacity.tagBytes -= this.bytesOfTag(tag);
       this.freeLink(link);
       this.dropUnused(tag);
+      count++;
     }
+    if (count > 0) this.releasedWeight += weightOfTags(count) - 1;
   }
 
   renumber(from: number, to: number): void {

@@ -265,7 +265,7 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): SnapshotReco
   let stamp = 0;
   let ttlMs = 0;
   let expireAtMs = 0;
-  let tags = noTags;
+  let tags: string[] | undefined;
   let lockHolder: number | undefined;
   let type = STRING_TYPE;
   let treeSize = 0;
@@ -282,8 +282,10 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): SnapshotReco
     else if (tag === 0x28) stamp = reader.uint();
     else if (tag === 0x30) ttlMs = reader.uint();
     else if (tag === 0x38) expireAtMs = reader.uint();
-    else if (tag === 8 * TAG_FIELD + 2) tags = [...tags, reader.string()];
-    else if (tag === 8 * LOCK_HOLDER_FIELD) lockHolder = reader.uint();
+    else if (tag === 8 * TAG_FIELD + 2) {
+      tags ??= [];
+      tags.push(reader.string());
+    } else if (tag === 8 * LOCK_HOLDER_FIELD) lockHolder = reader.uint();
     else if (tag === 8 * TYPE_FIELD) type = reader.uint();
     else if (tag === 8 * TREE_SIZE_FIELD) treeSize = reader.uint();
     else if (tag === 8 * EARLY_FIELD) isEarly = reader.bool();
@@ -304,7 +306,7 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): SnapshotReco
     stamp,
     ttlMs,
     expireAtMs,
-    tags,
+    tags: tags ?? noTags,
     lockHolder,
     type,
     treeSize,

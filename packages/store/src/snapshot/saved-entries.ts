@@ -5,6 +5,7 @@ import {
   databaseOfStored,
   decodeLibraries,
   EXTENDED_KEY_MARK,
+  exceedsOldTagLimits,
   HASH_CLOCK,
   isIdempotencyRecordAt,
   type ValueType,
@@ -196,9 +197,11 @@ export class SavedEntries {
     if (!isLast && size < PART_ELEMENTS && open.bytes < PART_BYTES) return;
     const clock = open.clock ?? this.clockOf(open);
     found.push({ storedKey, type, ttlMs, tags, content, isLast, ...clock });
+    // Readers use the tags of the first part. Repeating many could outweigh the elements.
+    const repeated = exceedsOldTagLimits(tags) ? [] : tags;
     this.open = isLast
       ? undefined
-      : { ...open, clock, content: [], bytes: 0, left: open.left - size };
+      : { ...open, clock, tags: repeated, content: [], bytes: 0, left: open.left - size };
   }
 
   /** Takes the first part of a collection. */

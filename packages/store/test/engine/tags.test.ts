@@ -12,6 +12,8 @@ import {
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants, SavedEntries } from '../../src/index.js';
 import { Driver, restore, setOp, snapshotOf, text } from '../support/driver.js';
+import { commit, contentsOf, effectFor, largeHash } from '../support/effects.js';
+import { Migration } from '../support/migration.js';
 
 const set = (driver: Driver, key: string, ...tags: string[]): void => {
   driver.write([tagged(setOp(key, key), tags)]);
@@ -111,5 +113,42 @@ describe('an invalidated tag', () => {
     expect(saved.map(({ key, tags }) => [Buffer.from(key).toString(), tags])).toEqual([
       ['b', ['y']],
     ]);
+  });
+});
+
+describe('a key with many tags', () => {
+  const many = Array.from({ length: 256 }, (_, at) => `${at}`.padEnd(at === 0 ? 4096 : 0, '/'));
+
+  it('keeps them through a migration and a snapshot, which need format 19', () => {
+    const migration = new Migration();
+    const { source, target } = migration;
+    set(source, 'a', ...many);
+    migration.begin();
+    migration.finish();
+    const snapshot = snapshotOf(target.machine);
+    const saved = new SavedEntries();
+    saved.push(snapshot);
+    expect([migration.formatMax, saved.state.formatVersion]).toEqual([19, 19]);
+    const restored = restore([snapshot], target.machine.appliedIndex);
+    checkInvariants(restored);
+    expect(contentsOf(restored)).toEqual(contentsOf(source.machine));
+  });
+
+  it('counts as several keys against the removals of one entry', () => {
+    const driver = new Driver();
+    for (let at = 0; at < 70; at++) set(driver, `${at}`, ...many);
+    invalidate(driver, '255');
+    driver.entry({});
+    expect(driver.machine.stats().entries).toBe(70 - Math.ceil(2000 / 32));
+    driver.entry({});
+    expect(driver.machine.stats().entries).toBe(0);
+  });
+
+  it('has them only in the first part of its backup', () => {
+    const driver = new Driver();
+    driver.session = driver.open();
+    commit(driver, largeHash('h', 3000), [effectFor.tag('h', many)]);
+    const [first, second] = new SavedEntries().push(snapshotOf(driver.machine));
+    expect([first.tags, second.tags]).toEqual([many, []]);
   });
 });

@@ -107,6 +107,28 @@ it('restores values, TTLs, tags and counters, and no invalidated entry', async (
   await fc.assert(property, { numRuns: 15, endOnFailure: true });
 });
 
+it('stores and restores keys with the most and the longest tags', async () => {
+  const own = Array.from({ length: 128 }, (_, at) => `${at}`.padEnd(256, '語'));
+  const paths = Array.from({ length: 127 }, (_, at) => `_N_T_/${at}/layout`);
+  const longest = 'x'.repeat(4096);
+  const tags = [...own, ...paths, longest];
+  // More than one batch can hold.
+  await source.cashe.setMany(
+    Array.from({ length: 40 }, (_, at) => [`${at}`, 'v']),
+    { tags },
+  );
+  await source.cashe.commands.sadd('set', 'member');
+  await source.cashe.commands.settags('set', ...tags);
+  await command(source, 'backup', file);
+  await command(target, 'restore', file);
+  expect(await target.cashe.count()).toBe(41);
+  await target.cashe.invalidateTag(longest);
+  expect(await target.cashe.count()).toBe(0);
+  const set = (tags) => source.cashe.set('k', 'v', { tags });
+  await expect(set([`${longest}x`])).rejects.toThrow('4097 bytes, more than 4096');
+  await expect(set(own.map((tag) => tag + tag))).rejects.toThrow('more than 110592');
+});
+
 it('restores and clears a key that begins with a byte order mark', async () => {
   await source.cashe.setMany({ '\uFEFFkey': 'marked', key: 'plain' });
   await command(source, 'backup', file);
