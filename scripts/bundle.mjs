@@ -2,10 +2,11 @@
 // `npm ci` in a checkout skips it, because .npmrc disables lifecycle scripts.
 //
 // The published packages go into dist/node_modules, where they resolve each other by name, and
-// dist/NAME.js re-exports @cashe/NAME as cashe/NAME. `bundleDependencies` is not used: npm would
-// assume that their third-party dependencies are bundled too wherever it cannot hoist them.
+// each dist/NAME[-SUBPATH].js in the root's `exports` re-exports @cashe/NAME[/SUBPATH].
+// `bundleDependencies` is not used: npm would assume that their third-party dependencies are
+// bundled too wherever it cannot hoist them.
 import { execFileSync } from 'node:child_process';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { publishedPackages, root, stage } from './packages.mjs';
 
@@ -25,16 +26,17 @@ if (!existsSync(compiler)) {
 
 const packages = publishedPackages();
 const projects = packages.map(({ folder }) => join(folder, 'tsconfig.json')).filter(existsSync);
-const build = [compiler, '-b', ...projects];
+const build = [compiler, '-b', '--noCheck', ...projects];
 execFileSync(process.execPath, build, { stdio: 'inherit' });
 
 const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });
-for (const found of packages) {
-  const { name, exports } = found.manifest;
-  stage(found, join(dist, 'node_modules', name));
-  if (exports['.'] === undefined) continue;
-  for (const extension of ['.js', '.d.ts']) {
-    writeFileSync(join(dist, basename(name) + extension), `export * from '${name}';\n`);
+for (const found of packages) stage(found, join(dist, 'node_modules', found.manifest.name));
+const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+for (const files of Object.values(exports)) {
+  if (typeof files === 'string') continue;
+  const name = basename(files.default, '.js').replace('-', '/');
+  for (const file of Object.values(files)) {
+    writeFileSync(join(root, file), `export * from '@cashe/${name}';\n`);
   }
 }

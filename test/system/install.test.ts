@@ -2,7 +2,7 @@
 // packages. It runs with engine-strict and the oldest Node.js on the PATH. Needs git and the npm
 // registry.
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, lstatSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, lstatSync, readFileSync, renameSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { ClusterProcess, freePorts } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -10,6 +10,8 @@ import { ServerProcess } from '../processes/support/server-process.js';
 import { Project, repository } from './support/projects.js';
 
 const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
+const readme = readFileSync(join(repository, 'README.md'), 'utf8');
+const [, readmeSpec] = /npm install (\S*git\+[^\s`]+)/.exec(readme);
 
 /** The directory of the oldest supported Node.js on the PATH. In CI, Node.js 20 comes after 24. */
 function oldestNodeDirectory() {
@@ -48,11 +50,11 @@ describe.each([
   },
   {
     route: 'a git URL',
-    specs: async (source) => [await gitUrl(source), 'keyv@5'],
-    nameOf: (name) => (name === 'client' ? 'cashe' : `cashe/${name}`),
-    protos: 'cashe/proto',
+    specs: async (source) => [readmeSpec.replace(/git\+.*/, await gitUrl(source)), 'keyv@5'],
+    nameOf: (name) => (name === 'client' ? '@cashe/client' : `@cashe/client/${name}`),
+    protos: '@cashe/client/proto',
   },
-])('installed from $route', ({ specs, nameOf, protos }) => {
+])('installed from $route', ({ route, specs, nameOf, protos }) => {
   const source = new Project();
   const project = new Project();
   const command = project.path('node_modules/.bin/cashe');
@@ -160,6 +162,7 @@ describe.each([
       import { KVClient } from '${nameOf('proto')}';
       import { startCluster } from '${nameOf('server')}';
       import { TestCluster } from '${nameOf('testing')}';
+      export { connectAdmin } from '@cashe/client/admin';
       export const used = [connect, createKeyv, KVClient, startCluster, TestCluster];
       // @ts-expect-error The key must be a string.
       new TestCluster().connect().get(1);`,
@@ -167,6 +170,24 @@ describe.each([
     const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
     const compiler = join(repository, 'node_modules/.bin/tsc');
     expect(await project.run(compiler, ...flags, 'types.ts')).toBe('');
+  });
+
+  if (route === 'tarballs') return;
+
+  it('also works as cashe, its name without an alias', async () => {
+    // An alias changes only the folder, so a second build is not needed.
+    const [aliased, plain] = ['@cashe/client', 'cashe'].map((name) =>
+      project.path(`node_modules/${name}`),
+    );
+    const { name, exports } = JSON.parse(readFileSync(join(aliased, 'package.json'), 'utf8'));
+    const entries = Object.keys(exports).filter((path) => exports[path].default !== undefined);
+    expect(entries).toEqual(expect.arrayContaining(['.', './client', './server']));
+    renameSync(aliased, plain);
+    try {
+      await evaluate(entries.map((path) => `import '${join(name, path)}';`).join(''));
+    } finally {
+      renameSync(plain, aliased);
+    }
   });
 });
 

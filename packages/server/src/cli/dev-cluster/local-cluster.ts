@@ -90,9 +90,10 @@ function stopOnSignal(cluster: LocalCluster, print: (line: string) => void): Pro
 }
 
 /**
- * The package name to import the SDK from. In an installation from git that is `cashe`, which
- * bundles and re-exports the SDK.
+ * The package name to import the SDK from. In an installation from git that is the name under
+ * which the root package was installed, because it bundles and re-exports the SDK.
  */
 function sdkName(): string {
-  return import.meta.url.includes('/dist/node_modules/@cashe/') ? 'cashe' : '@cashe/client';
+  const bundle = /\/((?:@[^/]+\/)?[^/]+)\/dist\/node_modules\/@cashe\//.exec(import.meta.url);
+  return bundle?.[1] ?? '@cashe/client';
 }
