@@ -10,7 +10,10 @@ const kinds = [
     /\/(chaos|rolling-upgrade|key-groups-failover|grow-and-shrink|redis-(workloads|scaling|failover))\./,
     0.75,
   ],
-  [/\/(install|keyv|seeds|conformance|packaging|earlier-releases|genesis|value-limit)\./, 0.6],
+  [
+    /\/(install|frameworks|keyv|seeds|conformance|packaging|earlier-releases|genesis|value-limit)\./,
+    0.6,
+  ],
   [/\/(system|processes|compatibility)\/|\/(code-blocks|fuzz-tls|exact-lru|joining-node)\./, 0.85],
   [/./, 1],
 ];

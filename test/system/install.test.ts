@@ -162,6 +162,8 @@ describe.each([
       import { KVClient } from '${nameOf('proto')}';
       import { startCluster } from '${nameOf('server')}';
       import { TestCluster } from '${nameOf('testing')}';
+      export { createSessionStore } from '@cashe/client/express-session';
+      export { createCacheHandler } from '@cashe/client/next';
       export { connectAdmin } from '@cashe/client/admin';
       export const used = [connect, createKeyv, KVClient, startCluster, TestCluster];
       // @ts-expect-error The key must be a string.

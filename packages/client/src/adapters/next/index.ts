@@ -1,0 +1,61 @@
+/** `@cashe/client/next`: one cache for all instances of a Next.js application. */
+import type { Cashe } from '../../api/cashe.js';
+import { connect } from '../../connect.js';
+import { invalid } from '../../options/known-options.js';
+import { type ClientSource, checkOptions, clientOf } from '../options.js';
+import { buildEntries, sharedEntries } from './entries.js';
+import { type FunctionCache, functionCache } from './function-cache.js';
+import { type PageCache, pageCache } from './page-cache.js';
+
+export interface CacheHandlerOptions {
+  /**
+   * Called on first use, and never by `next build`. Default: a lazy client of `CASHE_URL` with
+   * `breakAfterMs: 1000`.
+   */
+  readonly connect?: (() => ClientSource) | undefined;
+  /** Precedes every key. Give each application its own. Default: `next:`. */
+  readonly keyPrefix?: string | undefined;
+  /** The longest life of an entry, which must be the same in all instances. Default: 7 days. */
+  readonly ttlMs?: number | undefined;
+  /** Gets the errors of the cache, which fail no request. Default: a process warning per minute. */
+  readonly onError?: ((error: unknown) => void) | undefined;
+}
+
+const WARNING_INTERVAL_MS = 60_000;
+
+/** Returns a handler for both `cacheHandler` and `cacheHandlers` in Next.js's configuration. */
+export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache & FunctionCache {
+  const {
+    connect: open = () => connect({ lazy: true, breakAfterMs: 1000 }),
+    keyPrefix = 'next:',
+    ttlMs = 7 * 86_400_000,
+    onError = throttledWarner(),
+    ...unknown
+  } = options;
+  if (typeof open !== 'function' || 'then' in Object(options) || Object.keys(unknown).length > 0) {
+    throw invalid(
+      'createCacheHandler takes { connect: () => connect(url), keyPrefix, ttlMs, onError }',
+    );
+  }
+  checkOptions(keyPrefix, ttlMs);
+  let opened: Promise<Cashe> | undefined;
+  const client = (): Promise<Cashe> => {
+    opened ??= clientOf(open()).catch((error) => {
+      opened = undefined;
+      throw error;
+    });
+    return opened;
+  };
+  const isBuild = process.env['NEXT_PHASE'] === 'phase-production-build';
+  const entries = isBuild ? buildEntries() : sharedEntries(client, keyPrefix, ttlMs, onError);
+  return Object.assign(pageCache(entries), functionCache(entries));
+}
+
+function throttledWarner(): (error: unknown) => void {
+  let quietUntilMs = 0;
+  return (error) => {
+    if (performance.now() < quietUntilMs) return;
+    quietUntilMs = performance.now() + WARNING_INTERVAL_MS;
+    process.emitWarning(`the Next.js cache failed: ${error}`, { code: 'CASHE_NEXT_CACHE' });
+  };
+}

@@ -1,0 +1,138 @@
+/**
+ * Records when each tag was last revalidated, in one hash that all instances share.
+ *
+ * Invalidation tags on the entries would not do: Next.js names the paths that use a fetch only when
+ * it reads it, may serve a revalidated entry as stale, and stores renders that began before a
+ * revalidation. So an entry carries the hash's version from before its render. If the hash is
+ * evicted or flushed, it gets a new epoch, which outdates all entries.
+ */
+import { randomUUID } from 'node:crypto';
+import type { Cashe } from '../../api/cashe.js';
+import { CasheError } from '../../core/error.js';
+
+export interface Version {
+  readonly epoch: string;
+  readonly clock: number;
+}
+
+type Freshness = 'fresh' | 'stale' | 'expired';
+
+/** A render that lasts for more versions than this is not cached. */
+const VERSIONS_KEPT_MAX = 4096;
+/** If more tags wait for an outage to end, the whole cache is outdated instead. */
+const UNSENT_TAGS_MAX = 10_000;
+const RESEND_MS = 1000;
+/** A revalidation outlives the entries by this much, because the instances' clocks may differ. */
+const SKEW_MS = 3_600_000;
+
+/** ARGV: TTL, end of the stale period, fields. With TIME, the clock also rises after a restore. */
+const RECORD = `
+  local last = tonumber(redis.call('HGET', KEYS[1], 'clock')) or 0
+  local clock = string.format('%.0f', math.max(last + 1, redis.call('TIME')[1] * 1000))
+  redis.call('HSET', KEYS[1], 'clock', clock)
+  for at = 3, #ARGV do
+    redis.call('HSET', KEYS[1], ARGV[at], clock .. ' ' .. ARGV[2])
+    redis.call('HPEXPIRE', KEYS[1], ARGV[1], 'FIELDS', 1, ARGV[at])
+  end`;
+
+/** Next.js's clock. It treats a render that calls `Date.now` as dynamic. */
+export function nowMs(): number {
+  return performance.timeOrigin + performance.now();
+}
+
+export class Revalidations {
+  readonly #client: () => Promise<Cashe>;
+  readonly #key: string;
+  readonly #ttlMs: number;
+  /** The versions that this process has read, oldest first. */
+  readonly #seen: { readonly atMs: number; readonly version: Version }[] = [];
+  readonly #unsent = new Set<string>();
+  #resendTimer: NodeJS.Timeout | undefined;
+
+  constructor(client: () => Promise<Cashe>, key: string, entryTtlMs: number) {
+    this.#client = client;
+    this.#key = key;
+    this.#ttlMs = entryTtlMs + SKEW_MS;
+  }
+
+  /** Returns the last version that this process had read at that time. */
+  versionAt(timeMs: number): Version | undefined {
+    return this.#seen.findLast(({ atMs }) => atMs <= timeMs)?.version;
+  }
+
+  /** Reads the current version, and checks an entry against the revalidations of its tags. */
+  async check(entry: Version | undefined, tags: readonly string[]): Promise<Freshness> {
+    if (this.#unsent.size > 0) await this.#resend();
+    const commands = (await this.#client()).commands.with({ as: 'string' });
+    const fields = [...new Set(tags)].flatMap((tag) => [`expired:${tag}`, `stale:${tag}`]);
+    const read = () => commands.hmget(this.#key, ['epoch', 'clock', ...fields]);
+    let values = await read();
+    if (values[0] === null) {
+      await commands.hsetnx(this.#key, 'epoch', randomUUID());
+      values = await read();
+    }
+    const [epoch, clock, ...marks] = values;
+    if (!epoch) return 'expired';
+    this.#note({ epoch, clock: Number(clock) });
+    if (entry?.epoch !== epoch || entry.clock > Number(clock)) return 'expired';
+    let freshness: Freshness = 'fresh';
+    for (const mark of marks) {
+      const [revalidatedAt = 0, staleUntilMs = 0] = mark?.split(' ').map(Number) ?? [];
+      if (revalidatedAt <= entry.clock) continue;
+      if (staleUntilMs <= nowMs()) return 'expired';
+      freshness = 'stale';
+    }
+    return freshness;
+  }
+
+  /** Outdates the tags' entries, which may be served for `staleMs`. Retries after it has thrown. */
+  async record(tags: readonly string[], staleMs: number): Promise<void> {
+    try {
+      await this.#write(tags, staleMs);
+    } catch (error) {
+      if (!hasCode(error, 'CLOSED')) this.#keep(tags);
+      throw error;
+    }
+  }
+
+  async #write(tags: readonly string[], staleMs: number): Promise<void> {
+    const { commands } = await this.#client();
+    if (tags.length <= UNSENT_TAGS_MAX) {
+      const [kind, untilMs] =
+        staleMs > 0 ? ['stale', Math.ceil(nowMs() + staleMs)] : ['expired', 0];
+      const fields = tags.map((tag) => `${kind}:${tag}`);
+      try {
+        await commands.defineScript(RECORD)([this.#key], [this.#ttlMs, `${untilMs}`, ...fields]);
+        return;
+      } catch (error) {
+        // A full cache still accepts a delete.
+        if (!hasCode(error, 'RESOURCE_EXHAUSTED')) throw error;
+      }
+    }
+    await commands.del(this.#key);
+  }
+
+  #keep(tags: readonly string[]): void {
+    for (const tag of tags) if (this.#unsent.size <= UNSENT_TAGS_MAX) this.#unsent.add(tag);
+    // The first failure was reported, and a further one sets this timer again.
+    this.#resendTimer ??= setTimeout(() => void this.#resend().catch(() => {}), RESEND_MS).unref();
+  }
+
+  #resend(): Promise<void> {
+    clearTimeout(this.#resendTimer);
+    this.#resendTimer = undefined;
+    const tags = [...this.#unsent];
+    this.#unsent.clear();
+    return this.record(tags, 0);
+  }
+
+  #note(version: Version): void {
+    const last = this.#seen.at(-1)?.version;
+    if (last?.epoch === version.epoch && last.clock === version.clock) return;
+    if (this.#seen.push({ atMs: nowMs(), version }) > VERSIONS_KEPT_MAX) this.#seen.shift();
+  }
+}
+
+function hasCode(error: unknown, code: CasheError['code']): boolean {
+  return error instanceof CasheError && error.code === code;
+}

@@ -1,0 +1,198 @@
+// Runs two instances each of a Next.js and an Express application on the SDK's adapters. The
+// frameworks are installed from frameworks/package.json, which keeps them out of the root.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
+import { type Cashe, connect } from '@cashe/client';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { Project, repository } from './support/projects.js';
+
+const HOUR_MS = 3_600_000;
+const SETUP_MS = 900_000;
+const timeoutMs = 100_000;
+const next = 'node_modules/next/dist/bin/next';
+const project = new Project();
+const stops: (() => Promise<unknown>)[] = [];
+const origin = createServer((_, response) => response.end(`${Math.random()}`));
+let cluster: ClusterProcess;
+let cashe: Cashe;
+let errorOutput = '';
+
+/** Starts two instances of a program, and returns their URLs. */
+async function startTwo(...args: string[]): Promise<string[]> {
+  const started = (await freePorts(2)).map(async (port) => {
+    const env = { ...project.env, PORT: `${port}`, CASHE_URL: `cashe://${cluster.endpoints}` };
+    const child = spawn('node', args, {
+      cwd: project.directory,
+      env,
+      stdio: ['ignore', 'ignore', 'pipe'],
+    });
+    child.stderr.on('data', (text) => {
+      errorOutput += text;
+    });
+    const exited = once(child, 'exit');
+    stops.push(() => Promise.all([child.kill('SIGKILL'), exited]));
+    const url = `http://127.0.0.1:${port}`;
+    await waitUntil(`${args[0]} responds`, SETUP_MS / 3, async () => (await fetch(url)).text());
+    return url;
+  });
+  return Promise.all(started);
+}
+
+beforeAll(async () => {
+  cpSync(join(__dirname, 'frameworks'), project.directory, { recursive: true });
+  await project.run('npm', 'ci', '--prefer-offline');
+  for (const path of ['client/package.json', 'client/dist', 'codec/package.json', 'codec/dist']) {
+    const installed = project.path(`node_modules/@cashe/${path}`);
+    cpSync(join(repository, 'packages', path), installed, { recursive: true });
+  }
+  cpSync(join(repository, 'node_modules/yaml'), project.path('node_modules/yaml'), {
+    recursive: true,
+  });
+  await once(origin.listen(0, '127.0.0.1'), 'listening');
+  project.env.ORIGIN = `http://127.0.0.1:${origin.address().port}`;
+  project.env.NEXT_TELEMETRY_DISABLED = '1';
+  project.env.NODE_ENV = 'production';
+  // The build needs no cluster. If it tried to connect, it would not accept this URL.
+  project.env.CASHE_URL = 'none://';
+  await project.run('node', next, 'build');
+  cluster = await ClusterProcess.start({ size: 1 });
+  cashe = await connect({ endpoints: cluster.endpoints, lazy: true, timeoutMs });
+}, SETUP_MS);
+
+afterAll(async () => {
+  await Promise.all(stops.map((stop) => stop()));
+  origin.close();
+  await cashe?.close();
+  await cluster?.stop('kill');
+  project.remove();
+});
+
+describe('Next.js', () => {
+  let [a, b] = ['', ''];
+  beforeAll(async () => {
+    [a, b] = await startTwo(next, 'start', '--hostname=127.0.0.1');
+  }, SETUP_MS);
+
+  /** A post shows three random numbers: from a fetch, a cached function and its render. */
+  async function get(url: string) {
+    const response = await fetch(url);
+    const numbers = /<p>(.*?)<\/p>/.exec(await response.text())[1].split(' ');
+    return { numbers, cache: response.headers.get('x-nextjs-cache') };
+  }
+
+  /** Next.js does not always wait for its cache before it responds. */
+  function when(cache: string, url: string) {
+    return waitUntil(`${url} is a ${cache}`, timeoutMs, async () => {
+      const page = await get(url);
+      return page.cache === cache ? page : undefined;
+    });
+  }
+
+  const revalidate = (what) =>
+    fetch(`${a}/revalidate`, { method: 'POST', body: JSON.stringify(what) });
+  const changes = (old, { numbers }) => numbers.map((one, at) => one !== old.numbers[at]);
+
+  it.each(['/posts/built', '/posts/new', '/feed'])(
+    'renders %s once for both instances',
+    async (path) => {
+      const { numbers } = await get(a + path);
+      expect(await get(b + path)).toEqual({ numbers, cache: 'HIT' });
+    },
+  );
+
+  it('shares the lifetime and the prefetch segments of a page', async () => {
+    const prefetch = async (url) => {
+      const headers = {
+        rsc: '1',
+        'next-router-prefetch': '1',
+        'next-router-segment-prefetch': '/_tree',
+      };
+      const response = await fetch(`${url}/posts/prefetched`, { headers });
+      return [response.status, response.headers.get('cache-control'), await response.text()];
+    };
+    await get(`${a}/posts/prefetched`);
+    const expected = await prefetch(a);
+    expect(expected.slice(0, 2)).toEqual([200, expect.stringContaining('s-maxage=900')]);
+    expect(await prefetch(b)).toEqual(expected);
+  });
+
+  it.each([
+    ["a fetch's last tag", '/posts/1', { tag: '1:127'.padEnd(256, '.') }, [true, false, true]],
+    ["a function's tag", '/posts/2', { tag: 'computed:2' }, [false, true, true]],
+    ['a page with its data', '/posts/3', { path: '/posts/3' }, [true, true, true]],
+    ['a route handler', '/feed', { path: '/feed' }, [true]],
+  ])('revalidates %s for the other instance', async (_, path, what, changed) => {
+    const other = await when('HIT', `${b}/posts/other`);
+    const before = await when('HIT', a + path);
+    await revalidate(what);
+    expect(changes(before, await when('MISS', b + path))).toEqual(changed);
+    expect(await get(`${b}/posts/other`)).toEqual(other);
+  });
+
+  it.each([
+    ['fetch', '/posts/4', '4:0'.padEnd(256, '.'), [true, false, true]],
+    ['function', '/posts/5', 'computed:5', [false, true, true]],
+  ])('serves a stale page while it revalidates a %s', async (_, path, tag, changed) => {
+    const before = await when('HIT', a + path);
+    await revalidate({ tag, profile: 'max' });
+    expect((await when('STALE', b + path)).numbers).toEqual(before.numbers);
+    expect(changes(before, await when('HIT', b + path))).toEqual(changed);
+    expect(errorOutput).not.toContain('CASHE_');
+  });
+});
+
+describe('express-session', () => {
+  let [a, b] = ['', ''];
+  beforeAll(async () => {
+    [a, b] = await startTwo('sessions.js');
+  }, SETUP_MS);
+
+  async function login() {
+    const response = await fetch(`${a}/login`);
+    const headers = { cookie: response.headers.get('set-cookie').split(';')[0] };
+    const get = async (url) => (await fetch(url, { headers })).json();
+    return { key: `sess:${await response.json()}`, headers, get };
+  }
+
+  it('shares a session', async () => {
+    const { get } = await login();
+    expect([await get(`${b}/visit`), await get(`${a}/visit`)]).toEqual([1, 2]);
+  });
+
+  it('does not undo a logout when an earlier request saves', async () => {
+    const { key, headers, get } = await login();
+    const slow = await fetch(`${a}/slow-visit`, { headers });
+    await get(`${b}/logout`);
+    await get(`${a}/resume`);
+    expect([await slow.text(), await cashe.has(key)]).toEqual(['1', false]);
+  });
+
+  it('reports and renews the expiry, and keeps a changed maxAge', async () => {
+    const { key, get } = await login();
+    const hours = (ms) => Math.round(ms / HOUR_MS);
+    await cashe.touch(key, { ttlMs: 5 * HOUR_MS });
+    expect([await get(`${b}/age`), await cashe.ttl(key)].map(hours)).toEqual([5, 1]);
+    await get(`${a}/remember`);
+    await get(`${b}/visit`);
+    expect(hours(await cashe.ttl(key))).toBe(10);
+  });
+
+  it('has the type of a store', async () => {
+    project.write(
+      'types.ts',
+      `import { connect } from '@cashe/client';
+      import { createSessionStore } from '@cashe/client/express-session';
+      import session from 'express-session';
+      const store = createSessionStore(session, connect());
+      session({ store, secret: 'test' });
+      store.length((_, count) => count?.toFixed());`,
+    );
+    const flags = ['--noEmit', '--strict', '--skipLibCheck', '--module', 'nodenext'];
+    const compiler = join(repository, 'node_modules/.bin/tsc');
+    expect(await project.run(compiler, ...flags, 'types.ts')).toBe('');
+  });
+});

@@ -1,0 +1,30 @@
+import { once } from 'node:events';
+import { connect } from '@cashe/client';
+import { createSessionStore } from '@cashe/client/express-session';
+import express from 'express';
+import session from 'express-session';
+
+const store = createSessionStore(session, connect({ lazy: true, timeoutMs: 100_000 }));
+const cookie = { maxAge: 3_600_000 };
+const app = express();
+app.use(session({ store, cookie, secret: 'test', resave: false, saveUninitialized: false }));
+app.get('/login', (request, response) => {
+  request.session.regenerate(() => {
+    request.session.visits = 0;
+    response.json(request.sessionID);
+  });
+});
+app.get('/visit', ({ session }, response) => response.json(++session.visits));
+app.get('/age', ({ session }, response) => response.json(session.cookie.maxAge));
+app.get('/remember', ({ session }, response) => {
+  session.cookie.maxAge = 10 * cookie.maxAge;
+  response.json(true);
+});
+app.get('/logout', ({ session }, response) => session.destroy(() => response.json(true)));
+app.get('/slow-visit', async ({ session }, response) => {
+  response.flushHeaders();
+  await once(app, 'resume');
+  response.end(`${++session.visits}`);
+});
+app.get('/resume', (_, response) => response.json(app.emit('resume')));
+app.listen(process.env.PORT, '127.0.0.1');
