@@ -111,14 +111,26 @@ const opValues = {
     ...names('decodeScanRange encodeTextRange decodeStepArguments encodeStep writeKeyCondition'),
   ],
   messages: {
+    ClearRange: { fields: { keyLayout: omittedIfZero } },
     ClearPage: { proto: 'ClearResponse' },
     Step: { fields: { renewTtl: absentIfZero } },
     StepArguments: { proto: 'Step', fields: { renewTtl: absentIfZero } },
     TextRange: { proto: 'ScanRange' },
     ScanRange: { fields: { start: view, end: view, delimiter: view } },
-    ScanPage: { proto: 'ScanResponse', fields: { cursor: view, slots: omittedIfZero } },
+    ScanPage: {
+      proto: 'ScanResponse',
+      fields: {
+        cursor: view,
+        slots: omittedIfZero,
+        keyEpoch: omittedIfZero,
+        keyLayout: omittedIfZero,
+      },
+    },
     ScannedKey: { fields: { key: view, type: collectionType } },
-    CountPage: { proto: 'CountResponse', fields: { cursor: view, slots: omittedIfZero } },
+    CountPage: {
+      proto: 'CountResponse',
+      fields: { cursor: view, slots: omittedIfZero, keyEpoch: omittedIfZero },
+    },
     WatchPart: { proto: 'WatchResponse' },
     Change: {
       fields: {

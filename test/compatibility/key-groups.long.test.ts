@@ -57,6 +57,26 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
     expect(await cashe.commands.dbsize()).toBe(0);
   });
 
+  it('counts every write once while its keys join a group', async () => {
+    const prefix = `new-${release}:`;
+    const keys = range(9).map((at) => prefix + at);
+    let count = 0;
+    const load = async () => {
+      await Promise.all(keys.flatMap((key) => [cashe.increment(key), cashe.commands.incr(key)]));
+      count += 2;
+      expect(await cashe.commands.mget(...keys)).toEqual(keys.map(() => `${count}`));
+    };
+    await load();
+    await beside(load, async () => {
+      const { settings } = await other.admin.getSettings({});
+      await other.admin.changeSettings({
+        changes: { keyGroups: `${settings.keyGroups}, ${prefix}*` },
+      });
+    });
+    await load();
+    expect([await cashe.count({ prefix }), await cashe.commands.dbsize()]).toEqual([9, 9]);
+  });
+
   it('reads values that do not fit into one response', async () => {
     const values = KEYS.map((key) => key.padEnd(600_000));
     await other.setMany(KEYS.map((key, at) => ({ key, value: values[at] })));

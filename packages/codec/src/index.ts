@@ -27,6 +27,12 @@ export {
   validateAccessPolicy,
 } from './access/access-rules.js';
 export {
+  ChangingGroups,
+  GroupChange,
+  isTransitSlot,
+  type RecordedChange,
+} from './cluster/group-change.js';
+export {
   commonPatterns,
   databasesOf,
   familyOf,
@@ -34,6 +40,13 @@ export {
   type UsedKey,
 } from './cluster/key-families.js';
 export { KeyGroups, noKeyGroups } from './cluster/key-groups.js';
+export {
+  decodeKeyMoves,
+  encodeKeyMoves,
+  epochsAgree,
+  type KeyMove,
+  type KeyMoves,
+} from './cluster/key-moves.js';
 export {
   addGroupsCommand,
   groupText,

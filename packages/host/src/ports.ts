@@ -157,6 +157,10 @@ export interface GroupState {
   readonly budgetSlots: number;
   /** See `StateMachine.changingKeys`. Older releases do not report it. */
   readonly changingKeys?: number | undefined;
+  /** See `SlotState.handedOver`. */
+  readonly handedOver?: number | undefined;
+  /** The memory that the import in progress has added. */
+  readonly importedBytes?: number | undefined;
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   readonly usedSlots: number;
   readonly revision: number;

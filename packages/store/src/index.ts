@@ -1,8 +1,9 @@
 export { slotsPerNode } from './cluster/group-budget.js';
-export { beginHistory, type ClusterStart } from './cluster/new-history.js';
+export { agreeOnKeyGroups, beginHistory, type ClusterStart } from './cluster/new-history.js';
 export { rangeMoves } from './cluster/range-moves.js';
 export {
   hasOneShard,
+  isKeyMove,
   isResharded,
   isReturning,
   mergeTarget,

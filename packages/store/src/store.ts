@@ -645,14 +645,26 @@ export class Store implements StateMachine {
     const response = this.settingsTable.apply(control, this.genesis.groupId);
     const { engine, slots } = this;
     if (this.settings().shardBudgets !== shardBudgets) slots.adoptBudget(this.settings());
-    // Only a cluster with one shard accepts key groups that give stored keys other slots.
-    const movesKeys = slots.count === SLOT_COUNT;
-    if (slots.regroup(this.settings())) engine.slotCounts.regroup(slots.keys, movesKeys);
+    this.followKeyGroups();
     engine.fieldTtls.resume();
     // Revisions are fencing tokens, so they must keep rising for a key that now belongs here.
     if (slots.count > 0) engine.revision = Math.max(engine.revision, this.settings().revisionMin);
     this.share();
     return response;
+  }
+
+  private followKeyGroups(): void {
+    const { engine, nodeTable, slots } = this;
+    const before = slots.keys;
+    if (!slots.regroup(this.settings())) return;
+    const { change, moves } = slots.keys;
+    // Stored keys are counted in other slots after any change in the only shard, and whenever
+    // transit slots begin or end.
+    const movesKeys = slots.count === SLOT_COUNT || change?.firstId !== before.change?.firstId;
+    engine.slotCounts.regroup(slots.keys, movesKeys);
+    if (this.genesis.groupId !== 0) return;
+    nodeTable.groups.followKeyMoves(before.moves, moves);
+    this.hashOfNodes = nodeTable.hash();
   }
 
   private share(): void {
@@ -666,11 +678,14 @@ export class Store implements StateMachine {
 
   /** Makes the engine tell its own keys from foreign ones, once a split affects this group. */
   private followSlots(): void {
-    const { engine, genesis, slots } = this;
+    const { engine, slots } = this;
     if (!slots.isPartial) return;
     engine.isForeign ??= (key) => !slots.has(key);
-    if (slots.count === SLOT_COUNT) engine.ownsSlot = undefined;
-    else engine.ownsSlot ??= (slot) => slots.state.map[slot] === genesis.groupId;
+    const { giving, hasStrays, taking } = slots.state;
+    // Without foreign keys, DBSIZE need not finish the recount that follows a change of the groups.
+    const hasOnlyOwn = slots.keys.moves.serial > 0 && !(giving || hasStrays || taking);
+    if (slots.count === SLOT_COUNT || hasOnlyOwn) engine.ownsSlot = undefined;
+    else engine.ownsSlot ??= (slot) => slots.owns(slot);
   }
 
   private shareOf(settings: Settings): Settings {

@@ -1,10 +1,13 @@
 import {
+  ChangingGroups,
   type ClearRange,
+  CodecError,
   compareBytes,
   decodeClearRange,
   decodeScanPage,
   encodeClearPage,
   encodeClearRange,
+  type KeyGroups,
   type Op,
   ofClear,
   opFor,
@@ -96,8 +99,8 @@ class ClearCall implements Caller {
 
   #checkPages(): void {
     const pages = [...this.#pages].flatMap(([group, page]) => (page ? [{ group, ...page }] : []));
-    const ownedSlots = new Map(pages.map(({ group, slots = [] }) => [group, slots]));
-    this.#groups.checkOwners(ownedSlots, (owners) => this.#remove(pages, owners));
+    const covered = new Map(pages.map((page) => [page.group, page]));
+    this.#groups.checkOwners(covered, (owners) => this.#remove(pages, owners));
   }
 
   #remove(pages: readonly GroupPage[], owners: readonly number[] | undefined): void {
@@ -106,18 +109,21 @@ class ClearCall implements Caller {
       this.send();
       return;
     }
-    const { before, slots } = this.#range.before.length > 0 ? this.#range : begun(pages, owners);
+    const began = this.#range.before.length > 0 ? this.#range : begun(pages, owners);
+    const { before, keyLayout = '', slots } = began;
     // The next page starts at the lowest cursor of any group. Keys that other groups listed beyond
     // that cursor are deleted now, so covering that range again is harmless.
     const [start] = pages.flatMap(({ cursor }) => cursor ?? []).sort(compareBytes);
-    this.#next = start && encodeClearRange({ start, before, slots, limit: this.#range.limit });
+    this.#next = start && encodeClearRange({ ...began, start, limit: this.#range.limit });
     const had = slots.length === 0 ? routes.initialOwners : unpackSlots(slots);
     this.#awaited += 1;
-    const hasMoved = slots.join() !== owners.join();
+    const wasRegrouped = pages.some(({ keyEpoch }) => keyEpoch !== undefined);
+    const hasMoved = wasRegrouped || slots.join() !== owners.join();
+    const keyGroups = (wasRegrouped && groupsOf(keyLayout)) || this.#groups.keyGroups.latest;
     const listed = pages.flatMap(({ group, keys }) => keys.map((key) => ({ group, ...key })));
     for (const { group, key: bytes, revision: ifRevision } of listed) {
       const key = textOf(bytes);
-      const owner = hasMoved ? had[this.#groups.keyGroups.latest.slotOfText(key)]! : group;
+      const owner = hasMoved ? had[keyGroups.slotOfText(key)]! : group;
       if (ifRevision >= (before[owner] ?? 0)) continue;
       this.#hasRemovals = true;
       this.#submit(provided(ofClear(opFor.delete(key)), { ifRevision }), 0);
@@ -158,10 +164,23 @@ class ClearCall implements Caller {
 function begun(
   pages: readonly GroupPage[],
   slots: readonly number[],
-): Pick<ClearRange, 'before' | 'slots'> {
+): Pick<ClearRange, 'before' | 'keyLayout' | 'slots'> {
   const before: number[] = [];
   for (const { group, revision } of pages) before[group] = revision;
-  return { before: Array.from(before, (revision = 0) => revision), slots };
+  const { keyLayout = '' } = pages.reduce((one, other) =>
+    (other.keyEpoch ?? 0) > (one.keyEpoch ?? 0) ? other : one,
+  );
+  return { before: Array.from(before, (revision = 0) => revision), keyLayout, slots };
+}
+
+/** Undefined if a caller has damaged the cursor, or a newer release has other kinds of patterns. */
+function groupsOf(layout: string): KeyGroups | undefined {
+  try {
+    return ChangingGroups.ofLayout(layout);
+  } catch (error) {
+    if (error instanceof CodecError) return undefined;
+    throw error;
+  }
 }
 
 const response = {

@@ -324,8 +324,8 @@ class ClientCore implements Core {
       routes: () => this.#lanes.routes,
       keyGroups: this.keyGroups,
       send: (caller, op, group) => this.#lanes.push(this.#accept(caller, op, group)),
-      checkOwners: (ownedSlots, then) => {
-        const owners = this.#lanes.routes?.ownersIn(ownedSlots);
+      checkOwners: (covered, then) => {
+        const owners = this.#lanes.routes?.ownersIn(covered);
         this.#lanes.spread.check(call, owners !== undefined, (mustRepeat) =>
           then(mustRepeat ? undefined : owners),
         );
@@ -428,7 +428,7 @@ class ClientCore implements Core {
 
   /** Requeues the calls that were held back to keep their order while slots migrate. */
   #releaseMoved(nowMs: number): void {
-    const pauseMs = this.#lanes.release(nowMs, this.keyGroups.isOutdated);
+    const pauseMs = this.#lanes.release(nowMs);
     if (pauseMs !== undefined) this.#ports.scheduler.schedule(pauseMs, () => this.#scheduleFlush());
   }
 

@@ -3,6 +3,7 @@ import type { CallLedger } from './call-ledger.js';
 import type { CasheError, CasheOutcome } from './error.js';
 import type { Caller, CallTrace, OpCall } from './op-call.js';
 import type { Groups } from './scan-call.js';
+import type { Coverage } from './scan-pages.js';
 
 /**
  * A tag invalidation, which is sent to every group. If slots migrate meanwhile, it is repeated
@@ -16,7 +17,7 @@ export class InvalidationCall implements Caller {
   readonly #ledger: CallLedger;
   readonly #groups: Groups;
   /** The slot map that each group returned with its response. */
-  readonly #done = new Map<number, readonly number[]>();
+  readonly #done = new Map<number, Coverage>();
   #awaited = 0;
   #revision = 0;
   #failure: CasheError | undefined;
@@ -50,7 +51,7 @@ export class InvalidationCall implements Caller {
     payload: OpPayload | undefined,
   ): void {
     this.#isDoneSomewhere = true;
-    this.#done.set(group, (payload?.result && decodeScanPage(payload.result).slots) ?? []);
+    this.#done.set(group, payload?.result ? decodeScanPage(payload.result) : {});
     this.#revision = Math.max(this.#revision, revision);
     this.#settled();
   }

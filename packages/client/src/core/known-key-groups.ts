@@ -21,10 +21,6 @@ export class KnownKeyGroups {
     return this.#adopted;
   }
 
-  get isOutdated(): boolean {
-    return this.#adopted !== this.latest;
-  }
-
   learn(text: string): void {
     if (text === this.#text) return;
     this.#text = text;

@@ -132,10 +132,10 @@ export class Lanes {
    * Queues the held calls that can be sent now. Returns the time in ms until the next
    * retry pause ends, if there is one.
    */
-  release(nowMs: number, hasOutdatedGroups: boolean): number | undefined {
+  release(nowMs: number): number | undefined {
     this.spread.resume();
     const moved = this.#moved.isEmpty ? undefined : this.#moved.take(nowMs);
-    if (moved !== undefined) this.#requeue(moved.calls, hasOutdatedGroups);
+    if (moved !== undefined) this.#requeue(moved.calls, true);
     if (!this.#coordinated.isEmpty) {
       const calls = this.#coordinated.take();
       const free = calls.filter((call) => call.isCoordinated || !this.#moved.holds(call));
@@ -145,10 +145,10 @@ export class Lanes {
     return moved?.pauseMs;
   }
 
-  #requeue(released: readonly OpCall[], hasOutdatedGroups: boolean): void {
+  #requeue(released: readonly OpCall[], wereMoved: boolean): void {
     const byLane = new Map<GroupLane, OpCall[]>();
     for (const call of released) {
-      const named = hasOutdatedGroups ? this.#namedGroup(call, released) : undefined;
+      const named = wereMoved ? this.#namedGroup(call, released) : undefined;
       const lane = this.#laneOf(named ?? this.groupFor(call));
       const calls = byLane.get(lane) ?? [];
       calls.push(call);
@@ -161,7 +161,7 @@ export class Lanes {
   }
 
   /**
-   * Under outdated key groups, the keys of one slot can have two owners, and a busy key would keep
+   * While key groups change, the keys of one slot can have two owners, and a busy key would keep
    * turning the route away from a read. So that follows its own redirect, unless it could overtake
    * a write. Writes need no such help, because they hold back the other calls on their slot.
    */

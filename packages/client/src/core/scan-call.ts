@@ -3,7 +3,7 @@ import type { CallLedger } from './call-ledger.js';
 import type { CasheError } from './error.js';
 import type { KnownKeyGroups } from './known-key-groups.js';
 import type { Caller, CallTrace, OpCall } from './op-call.js';
-import { mergePages, type Page, slotsOf } from './scan-pages.js';
+import { type Coverage, coverageOf, mergePages, type Page } from './scan-pages.js';
 import type { SlotRoutes } from './slot-routes.js';
 
 /** Access to all groups, for calls that fan out. */
@@ -20,7 +20,7 @@ export interface Groups {
    * groups must be asked again, because they have missed a slot or an earlier write of this client.
    */
   checkOwners(
-    ownedSlots: ReadonlyMap<number, readonly number[]>,
+    covered: ReadonlyMap<number, Coverage>,
     then: (owners: readonly number[] | undefined) => void,
   ): void;
 }
@@ -77,8 +77,8 @@ export class ScanCall implements Caller {
     this.#awaited -= 1;
     if (this.#awaited > 0 || this.#call.isSettled) return;
     const last = { ...result, value };
-    const maps = new Map([...this.#pages].map(([at, page]) => [at, slotsOf(page)]));
-    const isOnlyPage = maps.size === 1 && maps.get(group)?.length === 0;
+    const maps = new Map([...this.#pages].map(([at, page]) => [at, coverageOf(page)]));
+    const isOnlyPage = maps.size === 1 && maps.get(group)?.slots === undefined;
     this.#groups.checkOwners(maps, (owners) => {
       if (owners === undefined) this.send();
       else if (isOnlyPage) this.#ledger.read(this.#call, last, ageMs);

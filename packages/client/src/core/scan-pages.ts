@@ -24,10 +24,11 @@ type Merged =
   | { readonly value: Uint8Array; readonly again: undefined }
   | { readonly again: ReadonlyMap<number, Op> };
 
-/** The slot map in a group's response; empty before any split. */
-export function slotsOf({ op, value = nothing }: Page): readonly number[] {
-  const page = op.kind === 'count' ? decodeCountPage(value) : decodeScanPage(value);
-  return page.slots ?? [];
+/** Which keys a group's response covers; empty before any split. */
+export type Coverage = Pick<CountPage, 'keyEpoch' | 'slots'>;
+
+export function coverageOf({ op, value = nothing }: Page): Coverage {
+  return op.kind === 'count' ? decodeCountPage(value) : decodeScanPage(value);
 }
 
 export function mergePages(op: Op, pages: ReadonlyMap<number, Page>): Merged {

@@ -1,4 +1,5 @@
 import {
+  epochsAgree,
   groupOfKey,
   initialSlots,
   keyGroupCount,
@@ -8,6 +9,7 @@ import {
   slotOfKey,
   unpackSlots,
 } from '@cashe/codec';
+import type { Coverage } from './scan-pages.js';
 import type { SlotRange } from './status.js';
 
 /** Converts a packed slot map (flat pairs of a range's exclusive end and its group) to ranges. */
@@ -86,12 +88,13 @@ export class SlotRoutes {
   }
 
   /**
-   * Checks that the responses to a call on all groups cover every slot exactly once. `ownedSlots`
+   * Checks that the responses to a call on all groups cover every slot exactly once. `covered`
    * has the slot map that each group returned (empty before any split). If they do, returns the
    * combined map, packed. Otherwise records the new owners of unclaimed slots and returns
    * undefined.
    */
-  ownersIn(ownedSlots: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined {
+  ownersIn(covered: ReadonlyMap<number, Coverage>): readonly number[] | undefined {
+    const ownedSlots = new Map(Array.from(covered, ([group, { slots = [] }]) => [group, slots]));
     const hasInitialSlots = [...ownedSlots.values()].every((slots) => slots.length === 0);
     if (hasInitialSlots)
       return this.withKeys.every((group) => ownedSlots.has(group)) ? [] : undefined;
@@ -108,7 +111,8 @@ export class SlotRoutes {
       const requested = maps.find(({ group }) => group === this.map[slot]);
       if (owners.length === 0 && requested !== undefined) this.learn(slot, requested.map[slot]!);
     }
-    return areWhole ? packSlots(found) : undefined;
+    const epochs = Array.from(new Set(found), (group) => covered.get(group)?.keyEpoch ?? 0);
+    return areWhole && epochsAgree(epochs) ? packSlots(found) : undefined;
   }
 
   /** Records a group that is said to own the slot. */

@@ -82,6 +82,11 @@ export class KeyGroups {
     return new KeyGroups(words.map((group) => group.map(parsePattern)));
   }
 
+  /** A text that determines the slot of every key, also while the groups change. */
+  get layout(): string {
+    return this.text;
+  }
+
   get patterns(): readonly (readonly KeyPattern[])[] {
     return this.groups.map(({ patterns }) => patterns);
   }

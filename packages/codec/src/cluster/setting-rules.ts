@@ -15,6 +15,7 @@ import {
 } from '../limits.js';
 import { FeatureFormat } from '../log/feature-formats.js';
 import { KeyGroups } from './key-groups.js';
+import { decodeKeyMoves } from './key-moves.js';
 import { decodeKeyUse } from './key-use.js';
 import { KEYSPACE_EVENTS_MAX } from './keyspace-events.js';
 import { decodeShardBudgets } from './shard-budgets.js';
@@ -444,7 +445,7 @@ export class SettingRules {
     initial: '',
     parse: KeyGroups.parse,
     isOwn: true,
-    about: 'The requested key groups while the shards check them; set by the cluster.',
+    about: 'The requested key groups while their keys move; set by the cluster.',
   };
   readonly keyUse: TextRule<'cluster.key_use'> & { readonly isOwn: true } = {
     key: 'cluster.key_use',
@@ -491,6 +492,16 @@ export class SettingRules {
     parse: decodeShardBudgets,
     isOwn: true,
     about: "The latest plan of the shards' memory, in an internal format; set by the cluster.",
+  };
+  readonly keyMoves: TextRule<'cluster.key_moves'> & { readonly isOwn: true } = {
+    key: 'cluster.key_moves',
+    field: 85,
+    format: FeatureFormat.keyMoves,
+    kind: 'text',
+    initial: '',
+    parse: decodeKeyMoves,
+    isOwn: true,
+    about: 'The progress of a change of the key groups, in an internal format; set by the cluster.',
   };
   readonly suggestedKeyGroups: TextRule<'cluster.suggested_key_groups'> & { readonly isOwn: true } =
     {

@@ -33,6 +33,7 @@ export const changeableSettings: readonly ChangeableSetting[] = settingNames
 /** State that is kept among the settings. Requests cannot change it, but may send it back. */
 export const internalSettings: readonly SettingName[] = [
   'nextKeyGroups',
+  'keyMoves',
   'keyUse',
   'revisionMin',
   'shardBudgets',

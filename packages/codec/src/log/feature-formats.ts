@@ -66,6 +66,8 @@ export const FeatureFormat = {
   cancellations: 19,
   /** Writes carry idempotency tokens, and shards store their records. */
   idempotency: 19,
+  /** A change of the key groups moves stored keys. */
+  keyMoves: 19,
   /** A leaving node reports when it has drained its clients. */
   drainReports: 19,
   /** Nodes report busy keys, and the meta group suggests key groups for them. */

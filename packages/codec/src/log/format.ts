@@ -4,6 +4,7 @@
  */
 
 import type { AccessPolicy } from '../access/access-policy.js';
+import { isTransitSlot } from '../cluster/group-change.js';
 import {
   changeableSettings,
   formatOfChanges,
@@ -80,6 +81,7 @@ export function formatVersionOf(control: ControlOp | undefined): number {
     return cordoned === undefined && zone === undefined ? 1 : PLACES_FORMAT;
   }
   if (control?.kind === 'placeReplica' || control?.kind === 'dropReplica') return PLACES_FORMAT;
+  if (control?.kind === 'moveSlots' && isTransitSlot(control.first)) return FeatureFormat.keyMoves;
   if (control !== undefined && isForCancellations(control)) return FeatureFormat.cancellations;
   if (control?.kind === 'moveKeys' && movesIdempotencyRecords(control.keys)) {
     return FeatureFormat.idempotency;

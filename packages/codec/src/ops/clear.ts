@@ -14,6 +14,8 @@ export interface ClearRange {
   readonly before: readonly number[];
   /** The run-length encoded slot map when the clear began; empty if no shard had been split. */
   readonly slots: readonly number[];
+  /** `KeyGroups.layout` when the clear began. */
+  readonly keyLayout?: string;
   /** Maximum keys to examine per group; 0 means the server's maximum. */
   readonly limit: number;
 }

@@ -57,10 +57,14 @@ export interface ScanPage {
    * The responding group's run-length encoded slot map; absent if no split has affected the group.
    */
   readonly slots?: readonly number[];
+  /** See `epochsAgree`. */
+  readonly keyEpoch?: number;
+  /** In the page of a clear: the group's `KeyGroups.layout`. */
+  readonly keyLayout?: string;
 }
 
 /** Like a scan page, but with only the number of keys. */
-export interface CountPage extends Pick<ScanPage, 'cursor' | 'slots'> {
+export interface CountPage extends Pick<ScanPage, 'cursor' | 'keyEpoch' | 'slots'> {
   readonly count: number;
 }
 

@@ -40,6 +40,8 @@ export interface Environment {
     /** Whether the key is unavailable, because it is joining or leaving a group. */
     isChanging(key: Bytes, database: number): boolean;
   };
+  /** See `epochsAgree`. */
+  readonly keyEpoch?: number;
   /** Set while the cluster has one shard, and on the coordinator. */
   readonly keyObserver?: KeyObserver | undefined;
   /** Called when a command or script needs another shard for lack of a key group. */

@@ -504,10 +504,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   shard(): number[] {
-    const { group = 0, ownsSlot } = this.environment;
-    if (ownsSlot === undefined) return [group, 0, SLOT_COUNT];
+    const { group = 0, keyEpoch, ownsSlot } = this.environment;
+    // The epoch has the form of an empty range, which released SDKs ignore.
+    const epoch = keyEpoch ? [keyEpoch, keyEpoch] : [];
+    if (ownsSlot === undefined) return [group, 0, SLOT_COUNT, ...epoch];
     this.charge(SLOT_COUNT / 4);
-    return [group, ...ownedBounds(ownsSlot)];
+    return [group, ...ownedBounds(ownsSlot), ...epoch];
   }
 
   stamp(): Reply {

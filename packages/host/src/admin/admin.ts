@@ -28,6 +28,7 @@ import { KeyUseRecorder } from '../placement/key-learning.js';
 import type { NodeMemory } from '../placement/large-slots.js';
 import { Merges } from '../placement/merges.js';
 import { Placement } from '../placement/placement.js';
+import { Regrouping } from '../placement/regrouping.js';
 import { hostsOf } from '../placement/replica-hosts.js';
 import { Splits } from '../placement/splits.js';
 import type {
@@ -101,6 +102,7 @@ export class Admin {
   readonly #splits: Splits;
   readonly #merges: Merges;
   readonly #cancellations: Cancellations;
+  readonly #regrouping: Regrouping;
   readonly #drains: DrainWaits | undefined;
   readonly #keyUse: KeyUseRecorder;
   readonly #suggestions: GroupSuggestions;
@@ -125,6 +127,7 @@ export class Admin {
     this.#splits = new Splits(parts, meta);
     this.#merges = new Merges(parts, meta);
     this.#cancellations = new Cancellations(parts, meta);
+    this.#regrouping = new Regrouping(parts, meta);
     if (parts.drainMs !== undefined)
       this.#drains = new DrainWaits(meta, parts.clock, parts.drainMs);
     this.#keyUse = new KeyUseRecorder(meta, parts.clock);
@@ -137,7 +140,7 @@ export class Admin {
       ? leavingNodeBlockers(this.#meta, (one) => this.#isHost(one))
       : [];
     const shards = [...this.#splits.waitsFor, ...this.#merges.waitsFor];
-    return [...shards, ...this.#placement.waitsFor, ...leavingNodes];
+    return [...this.#regrouping.waitsFor, ...shards, ...this.#placement.waitsFor, ...leavingNodes];
   }
 
   get delaysJoiningNodes(): boolean {
@@ -178,7 +181,8 @@ export class Admin {
     } else if (call.kind === 'mergeGroup') {
       this.#merges.start(call, deadlineMs, done);
     } else if (call.kind === 'cancelReshard') {
-      this.#cancellations.start(deadlineMs, done);
+      if (this.#regrouping.isRunning) this.#regrouping.cancel(deadlineMs, done);
+      else this.#cancellations.start(deadlineMs, done);
     } else if (call.kind === 'reportDrained') {
       this.#drains?.drained(call.nodeId);
       this.#desiredState.execute({ kind: 'getSettings' }, caller, done);
@@ -214,8 +218,10 @@ export class Admin {
     this.#autoRemove.step();
     this.#keyUse.step();
     this.#suggestions.step();
-    this.#splits.step(this.#placement.waitsFor.length > 0);
-    this.#merges.step(this.#placement.waitsFor.length > 0);
+    const isMoving = this.#placement.waitsFor.length > 0 || this.#regrouping.isRunning;
+    this.#splits.step(isMoving);
+    this.#merges.step(isMoving);
+    this.#regrouping.step();
     this.#cancellations.step();
     this.#dropNode();
   }
@@ -316,7 +322,8 @@ export class Admin {
       const groups = {
         replicas: this.#parts.places(),
         slots: isResharded(table) ? packSlots(table.slots) : [],
-        splitting: table.split?.group,
+        // A backup that began between two moves of regrouped keys would have to start over.
+        splitting: table.split?.group ?? (this.#regrouping.isRunning ? table.slots[0] : undefined),
         mergingInto: mergeTarget(table),
         slotsRevision: rangeMoves(table).at(-1)?.id,
       };

@@ -21,14 +21,16 @@ import {
   validateSettings,
 } from '@cashe/codec';
 import { encodeAccessPolicy, hasOneShard } from '@cashe/store';
+import { outdatedMember } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
 import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budget.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
+import { beginRegrouping } from '../placement/regrouping.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import { Regrouping } from './regrouping.js';
+import { UpgradeRegrouping } from './upgrade-regrouping.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
@@ -77,13 +79,15 @@ type WaitForGroups = (wait: {
   readonly missing: () => string;
 }) => void;
 
+/** Callers retry ABORTED, which would start the change again. */
+const CANCELLED = rejection(Code.INVALID_ARGUMENT, 'the change of the key groups was cancelled');
 const UNREPORTED: ReportedRevisions = { accessRevision: 0, settingsRevision: 0, revision: 0 };
 
 export class DesiredState {
   readonly #parts: DesiredStateParts;
   readonly #meta: StateReplica;
   readonly #wait: WaitForGroups;
-  readonly #regrouping: Regrouping;
+  readonly #regrouping: UpgradeRegrouping;
   /** Shards with an update in flight. */
   readonly #updating: Set<number> = new Set();
   /**
@@ -96,7 +100,7 @@ export class DesiredState {
     this.#parts = parts;
     this.#meta = meta;
     this.#wait = wait;
-    this.#regrouping = new Regrouping(parts, meta);
+    this.#regrouping = new UpgradeRegrouping(parts, meta);
   }
 
   /**
@@ -285,23 +289,28 @@ export class DesiredState {
     else this.#regroup(settings.keyGroups, caller, done, change);
   }
 
-  /** Calls `next` once the shards have accepted the key groups. */
+  /** Calls `next` once the key groups are in effect. A repeated request waits for the first. */
   #regroup(keyGroups: string, caller: AdminContext, done: Done, next: () => void): void {
-    const changes = { nextKeyGroups: keyGroups || NO_KEY_GROUPS };
-    const control = { kind: 'changeSettings', changes, revision: 0 } as const;
+    const { store } = this.#meta;
+    const nextKeyGroups = keyGroups || NO_KEY_GROUPS;
+    const moving = beginRegrouping(store, keyGroups);
+    const checking = { kind: 'changeSettings', changes: { nextKeyGroups }, revision: 0 } as const;
+    const canMove = outdatedMember(store.nodes(), moving) === undefined;
     const check = (): AdminResponse | undefined => {
       const now = this.#meta.store.settings();
-      if (now.nextKeyGroups === changes.nextKeyGroups) return undefined;
-      return now.keyGroups === keyGroups ? this.#settingsResponse() : this.#regrouping.rejection;
+      if (now.nextKeyGroups === nextKeyGroups) return undefined;
+      if (now.keyGroups === keyGroups) return this.#settingsResponse();
+      return canMove ? CANCELLED : this.#regrouping.rejection;
     };
-    runControl(this.#meta, control, caller.deadlineMs, done, () => {
+    const wait = (): void =>
       this.#wait({
         caller,
         check,
         done: (response) => (response.result === 'rejected' ? done(response) : next()),
-        missing: () => 'the shards are still checking the key groups',
+        missing: () => 'the change of the key groups continues in the background: see cashe status',
       });
-    });
+    if (store.settings().nextKeyGroups === nextKeyGroups) wait();
+    else runControl(this.#meta, canMove ? moving : checking, caller.deadlineMs, done, wait);
   }
 
   /** Allows any change that does not increase memory use, even if a node is already over budget. */

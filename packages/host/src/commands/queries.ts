@@ -102,7 +102,8 @@ export class Queries {
   serve(op: DecodedOp): ReadResult {
     if (op.request !== undefined && op.bytes.length === 0) {
       const found = this.#commands.ownsKey(firstKeyOf(op.request), op.request.database);
-      if (!found) return resultOf(Code.WRONG_GROUP, '', noValue, 0);
+      if (!found || this.#commands.postpones(op.request))
+        return resultOf(Code.WRONG_GROUP, '', noValue, 0);
       const commands = this.#evaluate(op.request);
       return Object.assign(resultOf(Code.UNSPECIFIED, '', noValue, 0), { commands });
     }

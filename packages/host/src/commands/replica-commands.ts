@@ -82,12 +82,14 @@ export class ReplicaCommands {
   #wallOffsetMs = Number.NEGATIVE_INFINITY;
   #followsWallOffset = false;
   #slotCount: number;
+  #keySlots: object;
   #knownLayout: { readonly state: object; readonly keys: object; readonly text: Bytes } | undefined;
 
   constructor(replica: CommandsOwner, context: ReplicaContext) {
     this.#replica = replica;
     this.#context = context;
     this.#slotCount = replica.store.slots.count;
+    this.#keySlots = replica.store.slots.keys;
     this.versions = new ReadVersions(replica);
     this.keyChanges = new KeyChanges(() => replica.store);
     this.keyFeed = new KeyFeed(replica, this.keyChanges);
@@ -176,6 +178,7 @@ export class ReplicaCommands {
       ownsSlot: isSharded ? (slot) => map[slot] === group : undefined,
       onSpannedSlots: isSharded || isHeld ? undefined : this.#holdSplits,
       keySlots: store.slots.keys,
+      keyEpoch: store.slots.keys.epochOf(group),
       keyObserver: isSharded ? undefined : this.keyObserver,
       onCrossSlot: this.#countCrossSlot,
       onManyKeys: this.#noteManyKeys,
@@ -224,7 +227,13 @@ export class ReplicaCommands {
       return this.ownsKey(key, database) ? undefined : state.map[keys.groups.slotOf(key, database)];
     }
     const owner = state.map[slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd)];
-    return owner === group ? undefined : owner;
+    return owner === group && !(request && this.postpones(request)) ? undefined : owner;
+  }
+
+  /** A command on all shards is sent back while keys may be in neither shard of a move. */
+  postpones({ units }: CommandRequest): boolean {
+    const { isHandingOver } = this.#replica.store.slots.keys;
+    return isHandingOver && units.some(({ commands }) => commands[0]?.[0] === 'cashe.shard');
   }
 
   /**
@@ -244,11 +253,12 @@ export class ReplicaCommands {
   applied(): void {
     this.waiters.applied();
     this.versions.applied(this.#loggedEvaluator);
-    const { count } = this.#replica.store.slots;
+    const { count, keys } = this.#replica.store.slots;
     // A merge may return the slots, and their keys may have changed in the other shard.
-    if (count < this.#slotCount)
+    if (count < this.#slotCount || keys !== this.#keySlots)
       this.watches.retain((key) => this.ownsKey(keyOfStored(key), databaseOfStored(key)));
     this.#slotCount = count;
+    this.#keySlots = keys;
   }
 
   tick(nowMs: number): void {
@@ -296,7 +306,8 @@ export class ReplicaCommands {
     const { group, store } = this.#replica;
     const { keys, state } = store.slots;
     if (this.#knownLayout?.state !== state || this.#knownLayout.keys !== keys) {
-      const described = bytesOfBinary(`${packSlots(state.map)} ${keys.groups.text}`);
+      const moves = keys.moves.count > 0 ? ` ${keys.moves.count}` : '';
+      const described = bytesOfBinary(`${packSlots(state.map)} ${keys.groups.layout}${moves}`);
       this.#knownLayout = { state, keys, text: `${group}.${murmur3(described, 0)}` };
     }
     return this.#knownLayout.text;

@@ -107,8 +107,8 @@ export class GroupHeartbeats {
     const state = stateOf(replica);
     const { term } = replica;
     const repeatMs = meter.sample(nowMs()) ? URGENT_REPEAT_MS : REPEAT_MS;
-    // Every write changes these two, so they wait for the next report.
-    const text = JSON.stringify([term, { ...state, usedSlots: 0, revision: 0 }]);
+    // Every write changes these, so they wait for the next report.
+    const text = JSON.stringify([term, { ...state, usedSlots: 0, revision: 0, importedBytes: 0 }]);
     const last = this.#sent.get(replica.group);
     if (last?.text === text && nowMs() - last.atMs < repeatMs) return;
     this.#sent.set(replica.group, { text, atMs: nowMs() });
@@ -155,7 +155,7 @@ export function settledReport(
 
 function stateOf({ group, isSettled, replicaId, raft, store }: ReplicaView): GroupState {
   const caughtUp = raft.ablePeers().filter((peer) => peer.state === 'replicate');
-  const { grant, reshard } = store.slots.state;
+  const { grant, handedOver, reshard } = store.slots.state;
   return {
     group,
     leaderId: replicaId,
@@ -172,5 +172,7 @@ function stateOf({ group, isSettled, replicaId, raft, store }: ReplicaView): Gro
     revision: store.revision,
     reshard: reshard?.id ?? 0,
     changingKeys: store.changingKeys(),
+    handedOver,
+    importedBytes: grant?.imported.bytes,
   };
 }

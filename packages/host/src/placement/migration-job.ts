@@ -1,5 +1,5 @@
 /** Finds the work that a split or merge has for this node, from the replicas that it leads. */
-import { isReturning, type SlotPart, type Split } from '@cashe/store';
+import { isKeyMove, isReturning, type SlotPart, type Split } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
 import { currentPart } from './split-leaders.js';
 
@@ -20,8 +20,9 @@ export interface Job {
   /**
    * After a cancellation, `stop` ends what `source` had begun; its `target` is the same shard
    * unless slots are being handed off. `return` then moves slots back to their former shard.
+   * `regroup` moves a transit slot, and `tidy` only cleans up after that move has been closed.
    */
-  readonly kind: 'move' | 'stop' | 'return';
+  readonly kind: 'move' | 'stop' | 'return' | 'regroup' | 'tidy';
   readonly source: MovingReplica;
   readonly target: MovingReplica;
   readonly part: SlotPart;
@@ -47,8 +48,14 @@ export function nextJob(replicaOf: ReplicaOf): Job | undefined {
   const isOutdated = [source, target].some((one) => reshardOf(one) > (split.id ?? 0));
   const job: Job = isReturning(split)
     ? { kind: 'return', source: target, target: source, part, reshard: split.id }
-    : { kind: 'move', source, target, part, reshard: split.id };
+    : { kind: forwardKind(split, [source, target]), source, target, part, reshard: split.id };
   return isOutdated ? undefined : job;
+}
+
+function forwardKind(split: Split, shards: readonly MovingReplica[]): Job['kind'] {
+  if (!isKeyMove(split)) return 'move';
+  const moves = shards.map(({ store }) => store.slots.keys.moves.move);
+  return moves.every((move) => move?.id === split.id && !move?.isClosed) ? 'regroup' : 'tidy';
 }
 
 /** The source comes last, because only its target knows how a hand-off has ended. */

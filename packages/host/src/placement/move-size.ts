@@ -3,6 +3,8 @@
  * exceeds its cache limits by their size. That is a sixteenth if the data is spread evenly, but one
  * hash tag or collection can be most of the cache. See docs/internals/sharding.md#memory.
  */
+
+import { isTransitSlot } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 
@@ -62,7 +64,10 @@ export class MoveSize {
     const { clock, freeBytes, log } = this.#ports;
     if (freeBytes === undefined) return false;
     const copiedBytes = target.stats().bytes - this.#bytesBefore;
-    if (isReserved(copiedBytes, target) || copyBytesMax(freeBytes()) >= 0) return false;
+    if (isReserved(copiedBytes, target)) return false;
+    // A key group can collect more from all shards than one node may hold.
+    const isOverfull = isTransitSlot(first) && target.stats().bytes > target.settings().bytesMax;
+    if (!isOverfull && copyBytesMax(freeBytes()) >= 0) return false;
     this.#slots = Math.ceil((end - first) / 2);
     if (end - first === 1) {
       this.#retryAtMs = clock.nowMs() + RETRY_MS;

@@ -85,6 +85,8 @@ export class SlotMigration {
   /** `appliedBytes` at the last step, plus the migration's own chunks since. */
   #seenBytes = 0;
   #aligning = { reshard: 0, untilMs: 0 };
+  /** The id of the move of a transit slot that this node last attempted. */
+  #keyMove: number | undefined;
   #movedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: MigrationParts) {
@@ -138,7 +140,7 @@ export class SlotMigration {
       // Only the target's state shows whether the last migration attempt succeeded, so wait until
       // the target has applied the entry that began it.
       if (target.store.appliedIndex < giving.attempt) return false;
-      const isOpen = theirs[giving.first] === target.group;
+      const isOpen = target.store.slots.owns(giving.first);
       return this.#take(source, isOpen ? 'gone' : 'keep', giving);
     }
     if (hasOthers) return this.#sweep(target);
@@ -147,10 +149,12 @@ export class SlotMigration {
       this.#size.reset();
       return this.#take(source, 'stop', { ...nothing, reshard });
     }
+    if (job.kind === 'tidy') return false;
     // Once a slot has left, DBSIZE would have to finish the count of the keys in one step.
     if (source.store.changingKeys() === undefined) return false;
     // The source decides by its own key groups which keys a slot has.
     if (this.#isBehind(source) || this.#isBehind(target) || this.#awaitsReplicas(job)) return false;
+    if (job.kind === 'regroup') return this.#beginKeyMove(job);
     const first = map.indexOf(source.group, part.first);
     if (first < 0 || first >= part.end) {
       this.#budget.finish(...partnersOf(job));
@@ -168,6 +172,20 @@ export class SlotMigration {
     if (slots === 0) return false;
     const last = theirs.indexOf(target.group, first);
     const end = Math.min(first + slots, part.end, last < 0 ? part.end : last);
+    return this.#copy(job, first, end);
+  }
+
+  #beginKeyMove(job: Job): boolean {
+    const { part, reshard, target } = job;
+    const { store } = target;
+    if (store.slots.owns(part.first) || store.changingKeys() === undefined) return false;
+    if (this.#keyMove !== reshard) this.#size.reset();
+    this.#keyMove = reshard;
+    if (!this.#budget.grant(target) || this.#size.begin(store) === 0) return false;
+    return this.#copy(job, part.first, part.end);
+  }
+
+  #copy({ reshard, source, target }: Job, first: number, end: number): boolean {
     const { moves } = this.#parts.replicaOf(0)?.store.groups() ?? {};
     const revision = moves?.findLast((one) => one.target === target.group)?.revision;
     const move = { group: source.group, first, end, attempt: 0, reshard, revision };
@@ -222,10 +240,10 @@ export class SlotMigration {
     into: MovingReplica,
     { attempt, end, first }: { attempt: number; end: number; first: number },
   ): void {
-    const { map } = from.store.slots.state;
+    const { slots } = from.store;
     const isWalked =
       attempt === 0
-        ? (slot: number) => map[slot] !== from.group
+        ? (slot: number) => !slots.owns(slot)
         : (slot: number) => slot >= first && slot < end;
     const walk = from.store.walkKeys({ isWanted: isWalked, keysOnly: attempt === 0 });
     const terms = [from.term, into.term] as const;
@@ -344,7 +362,7 @@ function partnersOf({ kind, source, target }: Job): [MovingReplica, MovingReplic
 
 /** A cancellation ends a copy, but not the deletion of keys. */
 function isWanted({ attempt }: Walk, job: Job | undefined): boolean {
-  return job !== undefined && (attempt === 0 || job.kind !== 'stop');
+  return job !== undefined && (attempt === 0 || (job.kind !== 'stop' && job.kind !== 'tidy'));
 }
 
 const nothing = { attempt: 0, end: 0, first: 0, group: 0 };

@@ -68,6 +68,17 @@ export class SplitBudget {
     this.#propose(target, setBudget(wanted));
   }
 
+  /**
+   * Returns true once the shard has a grant, which an import raises by what it adds. After the move
+   * of a transit slot, the planner takes that memory from the source.
+   */
+  grant(target: Party): boolean {
+    if (this.#inFlight > 0) return false;
+    if (target.store.slots.state.grant !== undefined) return true;
+    this.#propose(target, setBudget(budgetOf(target.store)));
+    return false;
+  }
+
   /** Sets the final budgets once the target has all its slots. The source's is set last. */
   finish(source: Party, target: Party): void {
     const { grant } = source.store.slots.state;

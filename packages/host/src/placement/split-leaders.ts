@@ -2,7 +2,13 @@
  * Plans leader transfers during a split, because slot migration needs one node to lead both groups.
  */
 import type { ReplicaId } from '@cashe/raft';
-import type { PlacedReplica, SlotPart, SlotState, Split } from '@cashe/store';
+import {
+  isKeyMove,
+  type PlacedReplica,
+  type SlotPart,
+  type SlotState,
+  type Split,
+} from '@cashe/store';
 
 interface Voter {
   readonly nodeUid: string;
@@ -28,6 +34,7 @@ interface LeaderTransfer {
 
 /** The split's next slot range that is still migrating or returning, or undefined if none is. */
 export function currentPart(split: Split, slots: SlotState): SlotPart | undefined {
+  if (isKeyMove(split)) return split.parts[0];
   const { giving, grant, hasStrays, map } = slots;
   const partner = split.parts.find(({ group }) => group === grant?.partner);
   if (partner !== undefined) return partner;

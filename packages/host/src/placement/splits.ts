@@ -13,6 +13,7 @@ import {
 } from '@cashe/codec';
 import {
   type GroupsState,
+  isKeyMove,
   mergeTarget,
   type NodeRecord,
   namedShard,
@@ -96,7 +97,7 @@ export class Splits {
   /** A human-readable status while a split or merge is in progress, or a split is imminent. */
   get waitsFor(): readonly string[] {
     const { split } = this.#meta.store.groups();
-    if (split === undefined) {
+    if (split === undefined || isKeyMove(split)) {
       const next = this.#comingGroup();
       return next === undefined ? [] : [`group ${next} will be split to use the new nodes`];
     }
@@ -111,7 +112,7 @@ export class Splits {
   /** The slot counts of the split or merge in progress, or undefined if there is none. */
   get progress(): Pick<MoveProgress, 'slotsMoved' | 'slotsToMove'> | undefined {
     const { split } = this.#meta.store.groups();
-    if (split === undefined) return undefined;
+    if (split === undefined || isKeyMove(split)) return undefined;
     const { all, moved } = this.#progress(split);
     return { slotsMoved: moved, slotsToMove: all };
   }
@@ -196,7 +197,7 @@ export class Splits {
    * Records the end of a split or merge once all groups involved report that the migration is done.
    */
   #end(split: Split): void {
-    if (this.#isEnding || !this.#progress(split).isOver) return;
+    if (this.#isEnding || isKeyMove(split) || !this.#progress(split).isOver) return;
     const { group } = split;
     const into = mergeTarget(this.#meta.store.groups());
     this.#isEnding = this.#meta.proposeControl(
@@ -392,6 +393,7 @@ function describeMigration(groups: GroupsState): string {
 function errorWith(groups: GroupsState, group: number): string | undefined {
   const { count, slots, split } = groups;
   if (group >= count) return `there is no group ${group}: groups are 0 to ${count - 1}`;
+  if (isKeyMove(split)) return 'cluster.key_groups is still changing: wait until it finishes';
   if (split !== undefined) {
     const change = mergeTarget(groups) === undefined ? 'split' : 'merged';
     return `group ${split.group} is still being ${change}: wait until it finishes`;

@@ -115,8 +115,10 @@ export class NodeCalls implements Calls {
     return this.#cluster?.groupsWith(slot) ?? [];
   }
   slotHistory(): SlotHistory {
-    const groups = this.#cluster?.replicas.get(0)?.store.groups() ?? this.#history.groups;
-    if (this.#history.groups !== groups) this.#history = new SlotHistory(groups);
+    const meta = this.#cluster?.replicas.get(0)?.store;
+    if (meta !== undefined && this.#history.groups !== meta.groups()) {
+      this.#history = new SlotHistory(meta.groups(), undefined, meta.slots.keys.moves.changes);
+    }
     return this.#history;
   }
   outdatedMember(format: number): string | undefined {

@@ -8,9 +8,11 @@ import {
   BATCH_BYTES_TARGET,
   type Change,
   type ChangePosition,
-  type KeyGroups,
+  GroupChange,
+  isTransitSlot,
   type KeySpan,
   type Origin,
+  type RecordedChange,
 } from '@cashe/codec';
 import type { ChangeObserver, StateMachine } from '@cashe/store';
 import { callerName, Quotas } from '../access/quotas.js';
@@ -65,7 +67,7 @@ export class ChangeHistory implements ChangeObserver {
   #recall: ChangeFeed | undefined;
   #recallsLeft: number = RECALLED_CHANGES_MAX;
   #hasStarted = false;
-  #keyGroups: KeyGroups | undefined;
+  #keySlots: StateMachine['slots']['keys'] | undefined;
   /** A value may exceed the shard's whole history, which then holds one such change at a time. */
   readonly #chargeMax: number;
 
@@ -210,12 +212,18 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   /**
-   * No move orders a regrouped key's earlier changes before those in its new shard, so a watcher
+   * Unless a move orders a regrouped key's earlier changes before those in its new shard, a watcher
    * that has yet to read them gets a gap instead.
    */
-  followKeyGroups({ keys: { groups }, state }: StateMachine['slots'], group: number): void {
-    const before = this.#keyGroups ?? groups;
-    this.#keyGroups = groups;
+  followKeyGroups({ keys, state }: StateMachine['slots'], group: number): void {
+    const { groups: before, moves } = this.#keySlots ?? keys;
+    const { groups } = keys;
+    this.#keySlots = keys;
+    if (moves.serial !== keys.moves.serial) {
+      const oldestId = keys.moves.changes[0]?.firstId ?? 0;
+      for (const one of moves.changes) if (one.firstId < oldestId) this.#forgetChange(one);
+      return;
+    }
     if (before.text === groups.text) return;
     for (const feed of this.feeds) {
       const last = feed.changes.findLastIndex(({ key }) => {
@@ -223,6 +231,15 @@ export class ChangeHistory implements ChangeObserver {
         return state.map[slot] !== group && slot !== before.slotAt(key, 0, key.length);
       });
       for (let at = 0; at <= last; at++) feed.dropOldest();
+    }
+  }
+
+  /** The watch of a single key can no longer tell in which shards that has been. */
+  #forgetChange(recorded: RecordedChange): void {
+    const change = new GroupChange(recorded);
+    for (const feed of this.feeds) {
+      const { isKey, prefix } = feed.range;
+      if (isKey && isTransitSlot(change.slotOfText(prefix))) this.#incomplete.add(feed);
     }
   }
 

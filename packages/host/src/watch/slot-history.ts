@@ -3,7 +3,13 @@
  * so a group's revisions are divided into stages: each move into the group starts one, after the
  * move's `revision`. See docs/internals/events.md#watches.
  */
-import { initialSlots, SLOT_COUNT } from '@cashe/codec';
+import {
+  GroupChange,
+  initialSlots,
+  isTransitSlot,
+  type RecordedChange,
+  SLOT_COUNT,
+} from '@cashe/codec';
 import { type GroupsState, type RangeMove, rangeMoves } from '@cashe/store';
 
 /**
@@ -21,8 +27,15 @@ export class SlotHistory {
   /** The id of the split or merge in progress, or 0. */
   readonly runningId: number;
   readonly groups: GroupsState;
+  /** The latest changes of the key groups, oldest first. */
+  readonly #changes: readonly GroupChange[];
 
-  constructor(groups: GroupsState, moves: readonly RangeMove[] = rangeMoves(groups)) {
+  constructor(
+    groups: GroupsState,
+    moves: readonly RangeMove[] = rangeMoves(groups),
+    changes: readonly RecordedChange[] = [],
+  ) {
+    this.#changes = changes.map((change) => new GroupChange(change));
     this.groups = groups;
     this.moves = moves;
     this.runningId = groups.split === undefined ? 0 : this.lastId;
@@ -42,9 +55,23 @@ export class SlotHistory {
     return this.groups.moves?.at(-1)?.id ?? this.groups.later.at(-1)?.voters[0] ?? 0;
   }
 
-  ofSlot(slot: number): SlotHistory {
-    const moves = this.moves.filter(({ end, first }) => first <= slot && slot < end);
+  /** The moves of the slots that the key had at their time. */
+  ofKey(key: string, presentSlot: number): SlotHistory {
+    const changes = this.#changes;
+    const moves = this.moves.filter(({ end, first, id }) => {
+      const slot = isTransitSlot(first)
+        ? changes.findLast(({ firstId }) => firstId <= id)?.slotOfText(key)
+        : (changes.find(({ firstId }) => firstId > id)?.from.slotOfText(key) ?? presentSlot);
+      return slot !== undefined && first <= slot && slot < end;
+    });
     return new SlotHistory(this.groups, moves);
+  }
+
+  /** The two shards between which a change of the key groups is moving watched keys. */
+  get regrouping(): readonly number[] {
+    const move = this.moves.at(-1);
+    const isRunning = move?.id === this.runningId && isTransitSlot(move.first);
+    return isRunning ? [move.source, move.target] : [];
   }
 
   /** False if this node has not applied the split that created the group. */

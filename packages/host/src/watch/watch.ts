@@ -120,7 +120,7 @@ export class Watch {
     const slot = this.#slot;
     if (slot === undefined) return all;
     if (this.#watched?.groups !== all.groups || slot !== this.#watchedSlot) {
-      this.#watched = all.ofSlot(slot);
+      this.#watched = all.ofKey(this.#query.prefix, slot);
       this.#watchedSlot = slot;
     }
     return this.#watched;
@@ -420,7 +420,7 @@ export class Watch {
   }
 
   #groupsNow(): readonly number[] {
-    return this.#ports.groupsWith(this.#slot);
+    return [...new Set([...this.#ports.groupsWith(this.#slot), ...this.#history.regrouping])];
   }
 
   /** The slot of a single watched key. */

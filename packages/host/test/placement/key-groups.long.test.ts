@@ -19,6 +19,14 @@ async function start(options = {}) {
     client,
     plan: async (more = {}) => (await call({ kind: 'planSplit', group: 0, into: 2, ...more })).plan,
     regroup: (keyGroups) => call({ kind: 'changeSettings', changes: { keyGroups } }),
+    /** Changes the groups as a cluster does during an upgrade. Resolves to those in effect. */
+    check: async (nextKeyGroups) => {
+      const { replica } = sim.leader();
+      const control = { kind: 'changeSettings', changes: { nextKeyGroups }, revision: 0 };
+      replica.proposeControl(control, Infinity, () => undefined);
+      await sim.time.run(1_000);
+      return replica.store.settings().keyGroups;
+    },
     settings: () => sim.leader().replica.store.settings(),
     halve: async (more = {}) => {
       await sim.time.run(1_000);
@@ -140,19 +148,19 @@ describe('the key groups that are learned for an SDK before 0.6.0', () => {
 });
 
 describe('a change of the key groups with several shards', () => {
-  it('is accepted only if it moves no stored key', async () => {
-    const { sim, client, regroup, halve, fill, settings } = await start();
+  it('is accepted only if it moves no stored key, during an upgrade', async () => {
+    const { sim, client, check, halve, fill, settings } = await start();
     await fill('old:', 5);
     await halve();
-    expect((await regroup('old:*')).message).toMatch(/would move stored keys/);
+    expect(await check('old:*')).toBe('');
     expect(await client.run('INCR old:1')).toBe(2);
-    expect((await regroup('new:*')).result).toBe('settings');
+    expect(await check('new:*')).toBe('new:*');
     await fill('new:', 5);
-    expect((await regroup('new:*, other new:*')).result).toBe('settings');
+    expect(await check('new:*, other new:*')).toContain('other');
     expect(await client.run('RENAMENX new:1 other')).toBe(1);
-    expect((await regroup('none')).code).toBe(Code.INVALID_ARGUMENT);
+    expect(await check('none')).toContain('other');
     await client.flush(0);
-    expect((await regroup('none')).result).toBe('settings');
+    await check('none');
     expect(settings()).toMatchObject({ keyGroups: '', nextKeyGroups: '' });
     expect(await keyCounts(sim)).toEqual([0, 0]);
   });
@@ -162,13 +170,13 @@ describe('a change of the key groups with several shards', () => {
   const key = [...'abcdef'].map((end) => `k:${end}`).find((one) => isLow(one) !== isLow('k:'));
 
   it("gives a gap only to a watcher that lags behind a regrouped key's changes", async () => {
-    const { sim, client, regroup, halve } = await start({ nodes: 1 });
+    const { sim, client, check, halve } = await start({ nodes: 1 });
     await halve();
     const [live, away] = [new Watcher(sim), new Watcher(sim)];
     for (const watcher of [live, away]) await watcher.at(sim.nodes[0]);
     away.stop();
     for (const command of ['INCR', 'DEL']) await client.run(`${command} ${key}`);
-    await regroup('k:*');
+    await check('k:*');
     await client.run(`SET ${key} 2`);
     await away.at(sim.nodes[0]);
     await sim.time.run(500);
@@ -204,13 +212,13 @@ describe('a change of the key groups with several shards', () => {
   });
 
   it('lets no shard continue below a revision that another has issued', async () => {
-    const { sim, regroup, halve, fill } = await start({ nodes: 1 });
+    const { sim, check, halve, fill } = await start({ nodes: 1 });
     await halve();
     await fill('{busy}', 20);
     const revisions = () => [1, 2].map((group) => replicaOf(sim.nodes[0], group).store.revision);
     const before = revisions();
     expect(before[0]).not.toBe(before[1]);
-    await regroup('lock*');
+    await check('lock*');
     expect(Math.min(...revisions())).toBeGreaterThanOrEqual(Math.max(...before));
   });
 

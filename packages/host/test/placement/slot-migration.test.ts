@@ -80,6 +80,7 @@ class World {
       keyView: () => ({ libraries: { version: 0 } }),
       slots: {
         count: SLOTS,
+        owns: (slot: number) => world.#states.get(group)?.map[slot] === group,
         get state(): SlotState | undefined {
           return world.#states.get(group);
         },

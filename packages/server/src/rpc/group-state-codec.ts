@@ -17,6 +17,8 @@ export function encodeGroupState(state: GroupState): Uint8Array {
     ...message,
     changingKeys: state.changingKeys,
     demand: state.demand,
+    handedOver: state.handedOver,
+    importedBytes: state.importedBytes,
   }).finish();
 }
 
@@ -44,6 +46,8 @@ export function decodeGroupState(bytes: Uint8Array | undefined): GroupState {
     reshard: rest.reshard,
     changingKeys: rest.changingKeys,
     demand: rest.demand,
+    handedOver: rest.handedOver,
+    importedBytes: rest.importedBytes,
   };
 }
 

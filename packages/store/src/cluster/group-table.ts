@@ -8,6 +8,7 @@ import {
   Code,
   type ControlOp,
   initialSlots,
+  type KeyMoves,
   packSlots,
   SLOT_COUNT,
   type TargetShard,
@@ -17,7 +18,7 @@ import type { Hash64 } from '../digest/hash.js';
 import { GROUPS_MAX } from '../limits.js';
 import type { GroupsState, RangeMove, SlotPart, Split } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica } from '../types.js';
-import { withMoves } from './range-moves.js';
+import { rangeMoves, withMoves } from './range-moves.js';
 import { isResharded, isReturning, retiredGroups, shardsOf, splitRanges } from './shards.js';
 
 type SplitGroup = Extract<ControlOp, { kind: 'splitGroup' }>;
@@ -96,6 +97,24 @@ export class GroupTable {
     const parts = [{ ...source, group: into.group }];
     this.state = { ...this.state, ...this.#recorded({ group, parts }, index, [into]), choice };
     return controlDone;
+  }
+
+  /** Records the start or the end of a move, so that it is treated like any other migration. */
+  followKeyMoves(before: KeyMoves, { frontier, move }: KeyMoves): void {
+    const ended = before.move;
+    if (ended?.id === move?.id) return;
+    if (ended !== undefined) {
+      // A move that was closed before its hand-over has taken no key to its target.
+      const isVoid = ({ id }: RangeMove): boolean => id === ended.id && frontier !== ended.frontier;
+      const moves = rangeMoves(this.state).map((one) =>
+        isVoid(one) ? { ...one, end: one.first } : one,
+      );
+      this.state = { ...this.state, split: undefined, moves };
+    }
+    if (move === undefined) return;
+    const { id, revision, slot, source, target: group } = move;
+    const begun = { group: source, parts: [{ group, first: slot, end: slot + 1 }] };
+    this.state = { ...this.state, ...this.#recorded(begun, id, [{ group, revision }]) };
   }
 
   keepShards(shardsMin: number): ControlResponse {

@@ -4,7 +4,7 @@
  * as fencing tokens and ETags) that this one never saw. The group therefore continues from a much
  * higher index and revision. See docs/internals/membership.md#recovery.
  */
-import type { SlotMap } from '@cashe/codec';
+import { encodeKeyMoves, isTransitSlot, type SlotMap } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
 import { noUsage } from '../slots/slot-table.js';
 import { Store } from '../store.js';
@@ -32,8 +32,52 @@ export interface ClusterStart {
    */
   readonly accessRevision: number;
   readonly settingsRevision: number;
-  /** The newest `cluster.key_groups` of any group, because its keys are placed by them. */
-  readonly keyGroups?: string | undefined;
+}
+
+/**
+ * Gives all groups the newest key groups of any of them, because its keys are placed by those. A
+ * move in progress ends, and counts as done if its target serves the keys. The change then goes on.
+ */
+export function agreeOnKeyGroups(machines: readonly StateMachine[]): void {
+  const stores = machines.filter((machine) => machine instanceof Store);
+  const { change, moves, rules } = stores.reduce((one, other) =>
+    other.settingsRevision() > one.settingsRevision() ? other : one,
+  ).slots.keys;
+  const { move } = moves;
+  const target = stores.find(({ genesis }) => genesis.groupId === move?.target);
+  const hasArrived = move !== undefined && target?.slots.state.handedOver === move.id;
+  const frontier = hasArrived ? move.frontier : moves.frontier;
+  const ended = { ...moves, frontier, count: moves.count + 1, move: undefined };
+  const groups = { keyGroups: rules.keyGroups, nextKeyGroups: change ? rules.nextKeyGroups : '' };
+  for (const store of stores) {
+    const adopt = (keyMoves: string): void => {
+      const revision = store.settingsRevision() + 1;
+      store.changeSettings({ kind: 'changeSettings', changes: { ...groups, keyMoves }, revision });
+    };
+    if (store.genesis.groupId === 0) adopt(rules.keyMoves);
+    if (rules.keyMoves === '') continue;
+    const isAffected = change !== undefined || !store.slots.keys.follows(rules);
+    // An unfinished import may have half a collection.
+    const { taking } = store.slots.state;
+    if (taking && isTransitSlot(taking.first)) dropForeignKeys(store);
+    adopt(encodeKeyMoves(ended));
+    if (isAffected) dropForeignKeys(store);
+  }
+}
+
+/** Also ends the shard's part in the move of a transit slot. */
+function dropForeignKeys(store: Store): void {
+  const { engine, slots } = store;
+  const { giving, grant, taking } = slots.state;
+  const running = giving ?? taking;
+  if (running !== undefined && !isTransitSlot(running.first)) return;
+  for (let record = 1; record < engine.records.end; record++) {
+    if (!engine.records.isLive(record)) continue;
+    const key = engine.pages.peek(record);
+    if (!slots.has(key)) engine.forget(key);
+  }
+  const idle = { taking: undefined, giving: undefined, hasStrays: false, room: slots.count };
+  store.restoreSlots({ ...slots.state, ...idle, grant: grant && { ...grant, imported: noUsage } });
 }
 
 export function beginHistory(machine: StateMachine, start: HistoryStart): void {
@@ -62,9 +106,8 @@ function beginCluster(machine: Store, { nodes, placement, ...start }: ClusterSta
   nodeTable.records = nodes;
   nodeTable.placement.replicas = placement;
   accessTable.revision = start.accessRevision;
-  const { keyGroups = machine.settings().keyGroups } = start;
   // The single remaining node hosts every group, so all groups share its capacity.
-  const changes = { groupsPerNode: 0, slotsPerNode: 0, keyGroups, nextKeyGroups: '' };
+  const changes = { groupsPerNode: 0, slotsPerNode: 0 };
   machine.changeSettings({ kind: 'changeSettings', changes, revision: 0 });
   settingsTable.revision = start.settingsRevision;
 }

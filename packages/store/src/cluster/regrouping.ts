@@ -1,15 +1,24 @@
 /**
- * The meta group's rules for changing key groups. A change must move no stored key to another
- * shard, and must not overlap with a migration. See docs/internals/sharding.md#key-groups.
+ * The meta group's rules for changing key groups. A change must not overlap with another one, a
+ * split or a merge. See docs/internals/sharding.md#changing-the-groups.
  */
-import { Code, type ControlOp, changedSettings, NO_KEY_GROUPS, type Settings } from '@cashe/codec';
+import {
+  Code,
+  type ControlOp,
+  changedSettings,
+  decodeKeyMoves,
+  NO_KEY_GROUPS,
+  packSlots,
+  type Settings,
+  validateSettings,
+} from '@cashe/codec';
 import type { ControlResponse } from '../control-response.js';
 import type { GroupsState } from '../slots/types.js';
 import { hasOneShard } from './shards.js';
 
 const changing: ControlResponse = {
   code: Code.ABORTED,
-  message: 'the shards are checking a change of cluster.key_groups: retry',
+  message: 'cluster.key_groups is still changing: see cashe status, and retry',
 };
 const migrating: ControlResponse = {
   code: Code.ABORTED,
@@ -27,15 +36,35 @@ export function regroupingRejection(
   groups: GroupsState,
 ): ControlResponse | undefined {
   const pending = before.nextKeyGroups;
-  if (control.kind === 'splitGroup' || control.kind === 'mergeGroup') {
+  if (['splitGroup', 'mergeGroup', 'cancelSplit'].includes(control.kind)) {
     return pending === '' ? undefined : changing;
   }
   if (control.kind !== 'changeSettings') return undefined;
-  const { keyGroups, nextKeyGroups, shardBudgets } = changedSettings(before, control.changes);
+  const after = changedSettings(before, control.changes);
+  const { keyGroups, nextKeyGroups, shardBudgets } = after;
   if (shardBudgets !== before.shardBudgets && groups.split !== undefined) return dividing;
+  if (after.keyMoves !== before.keyMoves) return stepRejection(before, after, groups);
   if (keyGroups === before.keyGroups && nextKeyGroups === pending) return undefined;
+  if (decodeKeyMoves(before.keyMoves).stage !== 'over') return changing;
   if (groups.split !== undefined) return migrating;
   if (pending !== '' && nextKeyGroups !== '') return changing;
   const wasChecked = (keyGroups || NO_KEY_GROUPS) === pending;
   return keyGroups === before.keyGroups || wasChecked || hasOneShard(groups) ? undefined : changing;
+}
+
+/** Rejects a step of `cluster.key_moves` that was planned for another state. */
+function stepRejection(
+  before: Settings,
+  after: Settings,
+  groups: GroupsState,
+): ControlResponse | undefined {
+  // The settings table rejects these.
+  if (validateSettings(after) !== undefined) return undefined;
+  const [last, next] = [decodeKeyMoves(before.keyMoves), decodeKeyMoves(after.keyMoves)];
+  if (next.serial !== last.serial + 1) return changing;
+  const { firstId, from, slots } = next.changes.at(-1)!;
+  if (firstId === last.changes.at(-1)?.firstId) return undefined;
+  if (before.nextKeyGroups !== '' || from !== before.keyGroups) return changing;
+  const hasSameSlots = slots.join() === packSlots(groups.slots).join();
+  return groups.split === undefined && hasSameSlots ? undefined : migrating;
 }

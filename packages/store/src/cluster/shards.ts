@@ -1,4 +1,6 @@
 /** Questions about the meta group's table of groups. */
+
+import { isTransitSlot } from '@cashe/codec';
 import type { GroupsState, SlotPart, Split } from '../slots/types.js';
 
 type SlotRange = Pick<SlotPart, 'first' | 'end'>;
@@ -17,10 +19,15 @@ export function retiredGroups({ count, moves, slots, split }: GroupsState): numb
   return Array.from({ length: count }, (_, group) => group).filter((group) => !active.has(group));
 }
 
+/** Whether a change of the key groups has begun this migration, rather than a split or merge. */
+export function isKeyMove(split: Split | undefined): boolean {
+  return isTransitSlot(split?.parts[0]?.first ?? 0);
+}
+
 /** The shard that receives the slots, if a merge is in progress. */
 export function mergeTarget({ slots, split }: GroupsState): number | undefined {
   const target = split?.parts[0]?.group;
-  return target !== undefined && slots.includes(target) ? target : undefined;
+  return target !== undefined && slots.includes(target) && !isKeyMove(split) ? target : undefined;
 }
 
 /** Whether the slots of a cancelled split or merge are moving back. */

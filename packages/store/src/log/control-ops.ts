@@ -11,6 +11,7 @@ import {
   changeableSettings,
   createWriter,
   decodeMovedKeys,
+  isTransitSlot,
   type SettingsChanges,
   type SettingValue,
   SLOT_COUNT,
@@ -130,7 +131,8 @@ function fromMessage({ $case: kind, value }: ControlMessage): ControlOp {
     case 'moveSlots': {
       const step = steps.find((one) => stepNumbers[one] === value.step);
       if (step === undefined) throw new CodecError('MoveSlotsCommand: unknown step');
-      if (value.first > value.end || value.end > SLOT_COUNT) {
+      const isTransit = isTransitSlot(value.first) && value.end === value.first + 1;
+      if (value.first > value.end || (value.end > SLOT_COUNT && !isTransit)) {
         throw new CodecError('MoveSlotsCommand: invalid slot range');
       }
       return { kind, ...value, step };

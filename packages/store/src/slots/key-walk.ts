@@ -128,7 +128,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   removed(key: KeyPlace): void {
     const { isWanted, keysOnly } = this.#options;
     const { bytes, keyEnd, keyStart } = key;
-    if (keysOnly || !isWanted(this.#engine.slotCounts.keySlots.slotAt(key))) return;
+    if (keysOnly || !isWanted(this.#engine.slotCounts.keySlots.movingSlotAt(key))) return;
     this.#forget(key);
     if (this.#gone.length >= GONE_KEYS_MAX || this.#goneBytes >= GONE_BYTES_MAX) {
       this.isBroken = true;
@@ -206,7 +206,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   #visit(record: number, writer: MovedKeysWriter, nowMs: number): void {
     const { collections, databases, pages, tags } = this.#engine;
     const item = pages.peek(record);
-    if (!this.#options.isWanted(this.#engine.slotCounts.keySlots.slotAt(item))) return;
+    if (!this.#options.isWanted(this.#engine.slotCounts.keySlots.movingSlotAt(item))) return;
     if (this.#options.keysOnly) {
       writer.gone(item);
       return;

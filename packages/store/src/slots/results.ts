@@ -11,7 +11,6 @@ import {
   HASH_CLOCK,
   type MovedKey,
   type OpKind,
-  packSlots,
   type ReadResult,
 } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
@@ -154,20 +153,24 @@ export function elsewhere(group: number): ReadResult {
  * Encodes the slot map as an empty scan page. A write that is sent to every shard returns it, to
  * show which slots this group covered.
  */
-export function slotsPayload({ state }: Pick<SlotTable, 'state'>): Uint8Array {
-  return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(state.map) });
+export function slotsPayload({ coverage }: SlotTable): Uint8Array {
+  return encodeScanPage({ keys: [], cursor: undefined, ...coverage });
 }
 
 /**
  * Adds the slot map to a page, so the client can check that all pages together cover every slot.
  */
-export function withSlots(kind: OpKind, result: ReadResult, { state }: SlotTable): ReadResult {
+export function withSlots(
+  kind: OpKind,
+  result: ReadResult,
+  { coverage, keys }: SlotTable,
+): ReadResult {
   if (!result.found) return result;
-  const slots = packSlots(state.map);
+  const keyLayout = kind === 'clear' ? keys.groups.layout : '';
   const value =
     kind === 'count'
-      ? encodeCountPage({ ...decodeCountPage(result.value), slots })
-      : encodeScanPage({ ...decodeScanPage(result.value), slots });
+      ? encodeCountPage({ ...decodeCountPage(result.value), ...coverage })
+      : encodeScanPage({ ...decodeScanPage(result.value), ...coverage, keyLayout });
   return { ...result, value };
 }
 

@@ -89,8 +89,8 @@ export class SlotCounts {
   #add(key: KeyPlace, toSlot: number, toChanging: number): void {
     const { bytes, keyStart } = key;
     const database = bytes[keyStart] === EXTENDED_KEY_MARK ? bytes[keyStart + 1]! : 0;
-    this.#counts[database] ??= new Int32Array(SLOT_COUNT);
-    if (toSlot !== 0) this.#counts[database][this.keySlots.slotAt(key)]! += toSlot;
+    this.#counts[database] ??= new Int32Array(this.keySlots.change?.slotsEnd ?? SLOT_COUNT);
+    if (toSlot !== 0) this.#counts[database][this.keySlots.movingSlotAt(key)]! += toSlot;
     if (this.keySlots.isChangingAt(key)) this.#changing[database]! += toChanging;
   }
 }

@@ -17,6 +17,7 @@ import {
   type ControlOp,
   decodeShardBudgets,
   initialSlots,
+  isTransitSlot,
   type KeyPlace,
   packSlots,
   type Settings,
@@ -27,7 +28,7 @@ import { type ControlResponse, controlDone } from '../control-response.js';
 import { Hash64 } from '../digest/hash.js';
 import type { StoreGenesis } from '../types.js';
 import { KeySlots } from './key-slots.js';
-import type { Grant, SlotState, SlotsView, Usage } from './types.js';
+import type { Grant, SlotMove, SlotState, SlotsView, Usage } from './types.js';
 
 type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
@@ -62,7 +63,7 @@ export class SlotTable implements SlotsView {
   /** Adopts the key groups of the settings. Returns true if they have changed. */
   regroup(settings: Settings): boolean {
     if (this.keys.follows(settings)) return false;
-    this.keys = new KeySlots(settings);
+    this.keys = new KeySlots(settings, this.#state.handedOver);
     this.#expectStrayOps();
     return true;
   }
@@ -92,6 +93,26 @@ export class SlotTable implements SlotsView {
     return this.#state.map[this.keys.slotAt(key)]!;
   }
 
+  owns(slot: number): boolean {
+    const owner = isTransitSlot(slot) ? this.keys.ownerOfTransit(slot) : this.#state.map[slot];
+    return owner === this.#own;
+  }
+
+  /**
+   * What the group covers of a call on all groups. Released SDKs ignore the epoch, so during a
+   * hand-over it also claims a slot of the other shard, which makes every SDK repeat the call.
+   */
+  get coverage(): { readonly slots: number[]; readonly keyEpoch: number } {
+    const { change, isHandingOver, moves } = this.keys;
+    let { map } = this.#state;
+    if (isHandingOver) {
+      const { source, target } = moves.move!;
+      const slot = change!.firstSlotOf(source === this.#own ? target : source);
+      map = this.#with(slot, slot + 1, this.#own);
+    }
+    return { slots: packSlots(map), keyEpoch: this.keys.epochOf(this.#own) };
+  }
+
   has(key: KeyPlace): boolean {
     return this.#count === SLOT_COUNT || this.groupOf(key) === this.#own;
   }
@@ -104,7 +125,7 @@ export class SlotTable implements SlotsView {
   /** Whether the key's slot is being imported by this group. */
   takes(key: KeyPlace): boolean {
     const { taking } = this.#state;
-    const slot = this.keys.slotAt(key);
+    const slot = this.keys.movingSlotAt(key);
     return taking !== undefined && slot >= taking.first && slot < taking.end;
   }
 
@@ -114,11 +135,14 @@ export class SlotTable implements SlotsView {
    */
   gives(key: KeyPlace): boolean {
     const { giving } = this.#state;
-    const slot = this.keys.slotAt(key);
+    const slot = this.keys.movingSlotAt(key);
     return giving !== undefined && slot >= giving.first && slot < giving.end;
   }
 
   restore(state: SlotState): void {
+    const { handedOver } = state;
+    if (handedOver !== this.#state.handedOver)
+      this.keys = new KeySlots(this.keys.rules, handedOver);
     this.isInitial = false;
     this.#state = state;
     this.#count = countOf(state.map, this.#own);
@@ -190,18 +214,17 @@ export class SlotTable implements SlotsView {
     const state = this.#state;
     const { giving, hasStrays, taking } = state;
     const isIdle = taking === undefined && giving === undefined;
-    const isReady = isIdle && !hasStrays && end > first;
+    const isReady = isIdle && !hasStrays && end > first && this.#isAnnounced(control);
     switch (step) {
       case 'take': {
         if (!isReady || this.#hasAny(first, end)) return undefined;
         const begun = { attempt: index, group, first, end, portions: 0 };
-        const room = this.count + end - first;
+        const room = this.count + (isTransitSlot(first) ? 0 : end - first);
         return { ...state, map: this.#with(first, end, group), taking: begun, room };
       }
       case 'open': {
         if (taking?.attempt !== attempt || taking.portions !== portions) return undefined;
-        const map = this.#with(taking.first, taking.end, this.#own);
-        return { ...state, map, taking: undefined };
+        return { ...this.#assigned(taking, this.#own), taking: undefined };
       }
       case 'drop':
         if (taking?.attempt !== attempt) return undefined;
@@ -209,12 +232,11 @@ export class SlotTable implements SlotsView {
       case 'give': {
         if (!isReady || !this.#hasAll(first, end)) return undefined;
         const given = { attempt, group, first, end };
-        return { ...state, map: this.#with(first, end, group), giving: given };
+        return { ...this.#assigned(given, group), giving: given };
       }
       case 'keep': {
         if (giving?.attempt !== attempt) return undefined;
-        const map = this.#with(giving.first, giving.end, this.#own);
-        return { ...state, map, giving: undefined };
+        return { ...this.#assigned(giving, this.#own), giving: undefined };
       }
       case 'gone':
         if (giving?.attempt !== attempt) return undefined;
@@ -224,6 +246,19 @@ export class SlotTable implements SlotsView {
       case 'clean':
         return isIdle ? { ...state, hasStrays: false, room: this.count } : undefined;
     }
+  }
+
+  /** A transit slot may begin to move only while the shard's own settings say so. */
+  #isAnnounced({ first, reshard }: MoveSlots): boolean {
+    if (!isTransitSlot(first)) return true;
+    const { move } = this.keys.moves;
+    return move?.slot === first && move.id === reshard && !move.isClosed;
+  }
+
+  #assigned({ first, end }: SlotMove, owner: number): SlotState {
+    if (!isTransitSlot(first)) return { ...this.#state, map: this.#with(first, end, owner) };
+    const { move } = this.keys.moves;
+    return { ...this.#state, handedOver: owner === move?.target ? move.id : undefined };
   }
 
   /** Every entry's digest needs this, and computing it visits all slots. */
@@ -243,6 +278,7 @@ export class SlotTable implements SlotsView {
     hash.word(room);
     if (grant !== undefined) for (const number of numbersOfGrant(grant)) hash.integer(number);
     for (const number of reshard ? [reshard.id, reshard.revision] : []) hash.integer(number);
+    if (this.#state.handedOver !== undefined) hash.integer(this.#state.handedOver);
     hash.finish();
     this.#hashed = { state: this.#state, hash };
     return hash;
@@ -253,11 +289,12 @@ export class SlotTable implements SlotsView {
   }
 
   #hasAny(first: number, end: number): boolean {
-    return this.#state.map.subarray(first, end).includes(this.#own);
+    return this.owns(first) || this.#state.map.subarray(first, end).includes(this.#own);
   }
 
   #hasAll(first: number, end: number): boolean {
-    return this.#state.map.subarray(first, end).every((group) => group === this.#own);
+    const owners = this.#state.map.subarray(first, end);
+    return this.owns(first) && owners.every((group) => group === this.#own);
   }
 }
 

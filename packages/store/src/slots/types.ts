@@ -29,6 +29,8 @@ export interface SlotState {
    * Absent until the group takes part in the cluster's first merge, or in a later split or merge.
    */
   readonly reshard?: LatestReshard | undefined;
+  /** The id of the latest `KeyMove` whose keys the shard has given up or opened. */
+  readonly handedOver?: number | undefined;
 }
 
 /** The latest split or merge that a shard took part in. */
@@ -73,6 +75,8 @@ export interface SlotsView {
    * not own.
    */
   readonly isPartial: boolean;
+  /** Whether the group serves the slot, which may be a transit slot. */
+  owns(slot: number): boolean;
 }
 
 export interface KeyWalkOptions {
@@ -119,7 +123,10 @@ export interface SlotPart {
   readonly end: number;
 }
 
-/** A split in progress, or a merge, whose only part has all slots of `group`. */
+/**
+ * A split in progress. The only part of a merge has all slots of `group`, and that of a `KeyMove`
+ * has its transit slot.
+ */
 export interface Split {
   /** The group that gives up slots. */
   readonly group: number;

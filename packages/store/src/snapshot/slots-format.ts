@@ -2,7 +2,7 @@
  * The snapshot messages that format 11 added for splits: a group's slot state (field 12) and group
  * 0's table of groups (field 13). Both are omitted until a split happens. Format 16 added the
  * grant to the slot state, and format 18 what merges need to both. Format 19 added the id of a
- * cancellation to the table.
+ * cancellation to the table, and `handedOver` to the slot state.
  */
 import { CodecError, createReader, packSlots, type ShardChoice, unpackSlots } from '@cashe/codec';
 import { numbersOfMove } from '../cluster/group-table.js';
@@ -33,6 +33,7 @@ export function writeSlots(writer: Writer, state: SlotState): void {
   writer.uint(5, state.room);
   if (state.grant !== undefined) writer.packed(6, numbersOfGrant(state.grant));
   if (state.reshard !== undefined) writer.packed(7, [state.reshard.id, state.reshard.revision]);
+  writer.uint(8, state.handedOver ?? 0);
   writer.end();
 }
 
@@ -43,7 +44,7 @@ export function readSlots(body: Uint8Array): SlotState {
   let giving: SlotMove | undefined;
   let grant: Grant | undefined;
   let reshard: LatestReshard | undefined;
-  let [hasStrays, room] = [false, 0];
+  let [hasStrays, room, handedOver] = [false, 0, 0];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) reader.packed(map);
     else if (tag === 0x12) {
@@ -52,6 +53,7 @@ export function readSlots(body: Uint8Array): SlotState {
     } else if (tag === 0x1a) giving = moveOf(readNumbers(reader, 4));
     else if (tag === 0x20) hasStrays = reader.bool();
     else if (tag === 0x28) room = reader.uint32();
+    else if (tag === 0x40) handedOver = reader.uint();
     else if (tag === 0x32) grant = grantOf(readNumbers(reader, 5));
     else if (tag === 0x3a) {
       const [id = 0, revision = 0] = readNumbers(reader, 2);
@@ -66,6 +68,7 @@ export function readSlots(body: Uint8Array): SlotState {
     room,
     grant,
     ...(reshard && { reshard }),
+    ...(handedOver > 0 && { handedOver }),
   };
 }
 

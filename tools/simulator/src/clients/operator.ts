@@ -55,6 +55,7 @@ export class Operator {
     if (leader === undefined) return 'there is no leader';
     const { split } = leader.replica?.store.groups() ?? {};
     if (split !== undefined) return `group ${split.group} is being split or merged`;
+    if (leader.replica?.store.settings().nextKeyGroups) return 'the key groups are changing';
     const records = recordsAt(leader);
     for (const watched of groups.all) {
       const error = this.#unfinishedIn(watched, hostsAt(leader, watched.group));

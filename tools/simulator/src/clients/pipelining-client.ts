@@ -3,7 +3,7 @@
  * Meanwhile it counts keys, because the pages of a count change its routes too. `OwnWrites` checks
  * the order of its calls.
  */
-import { opFor, slotOfKey } from '@cashe/codec';
+import { isTransitSlot, opFor } from '@cashe/codec';
 import type { World } from '../run/world.js';
 import { SimClient } from './client.js';
 
@@ -58,12 +58,16 @@ export class PipeliningClient extends SimClient {
   /** Chooses a key in the slots that some shard is importing. */
   #aim(): void {
     const { groups, time } = this.#world;
-    const taking = groups.all.find(({ ledger }) => ledger.taking !== undefined)?.ledger.taking;
-    if (taking === undefined) return;
-    const isMoving = (key: string): boolean => {
-      return slotOfKey(key) >= taking.first && slotOfKey(key) < taking.end;
-    };
-    for (let number = 0; !isMoving(this.#key); number += 1) this.#key = `o${number}`;
+    const target = groups.all.find(({ ledger }) => ledger.taking !== undefined)?.ledger;
+    if (target === undefined) return;
+    // A transit slot may have none of these keys.
+    const numberMax = isTransitSlot(target.taking!.first) ? 20 : Infinity;
+    let key = this.#key;
+    for (let number = 0; !target.takes(key); number += 1) {
+      if (number === numberMax) return;
+      key = `o${number}`;
+    }
+    this.#key = key;
     this.#untilMs = time.nowMs + LINGER_MS;
   }
 

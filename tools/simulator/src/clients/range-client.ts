@@ -42,8 +42,8 @@ const firstPage = encodeClearRange({
   limit: KEYS_PER_PAGE,
 });
 
-/** Maps each shard to its log index when the operation began. */
-type From = ReadonlyMap<number, number>;
+/** `Groups.overall.index` when the operation began. */
+type From = number;
 
 export class RangeClient implements RunClient {
   readonly name: string;
@@ -86,7 +86,7 @@ export class RangeClient implements RunClient {
     this.#world.time.after(this.#random.between(0, 2 * PAUSE_MS), () => {
       if (this.#isStopped) return;
       const prefix = this.#random.pick(['k', 'k1', 'k2']);
-      const from = new Map(this.#groups.map(({ group, ledger }) => [group, ledger.index]));
+      const from = this.#world.groups.overall.index;
       if (this.#random.chance(0.3)) this.#scan(prefix, from, [], '');
       else if (this.#random.chance(0.5)) this.#count(prefix, from, 0, '');
       else this.#clear(prefix, from, undefined);
@@ -199,8 +199,8 @@ export class RangeClient implements RunClient {
   }
 
   #statesOf(key: string, from: From): readonly (ReferenceRecord | undefined)[] {
-    const ledger = this.#world.groups.ledgerOf(key);
-    return ledger.timeline.states(key, from.get(ledger.group) ?? 0, ledger.index);
+    const { index, timeline } = this.#world.groups.overall;
+    return timeline.states(key, from, index);
   }
 
   #fail(what: string): void {

@@ -34,7 +34,6 @@ const REJECTED = /^(OOM|NOPERM|EXECABORT .*NOPERM|ERR no such key)/;
 const SOURCE_TTL_MS = 2_000;
 /** The SDK sends a script of this size only to a leader that it does not expect to have it. */
 const SOURCE_BYTES = 1_100;
-const REGROUPING = /^(EXECABORT .*)?TRYAGAIN the key is joining or leaving/;
 
 export class SpanClient {
   openCalls = 0;
@@ -243,8 +242,7 @@ export class SpanClient {
     const error = errorTextOf(
       isArrayReply(reply) && reply.length === 1 ? (reply[0] ?? null) : reply,
     );
-    const isRegrouping = this.#world.swarm.regroupGapMs > 0 && REGROUPING.test(error ?? '');
-    if (error !== undefined && !REJECTED.test(error) && !isRegrouping) {
+    if (error !== undefined && !REJECTED.test(error)) {
       fail(`${call.id} failed with ${error}`);
     }
     const hasRun = error === undefined && reply !== null && reply !== 0;

@@ -45,7 +45,8 @@ export class Watcher {
 
   start(): void {
     this.#connect();
-    if (this.#world.swarm.mergeGapMs > 0) this.#goAwayLater();
+    const { mergeGapMs, regroupGapMs } = this.#world.swarm;
+    if (mergeGapMs + regroupGapMs > 0) this.#goAwayLater();
   }
 
   stop(): void {

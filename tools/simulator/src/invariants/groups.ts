@@ -14,6 +14,7 @@ import { SlotsBetween } from '../reference/reference-slots.js';
 import type { ReferenceGenesis } from '../reference/reference-store.js';
 import { Removals } from '../reference/removals.js';
 import { SpanHistory } from '../reference/span-history.js';
+import { Timeline } from '../reference/timeline.js';
 import { TtlCheck } from '../reference/ttl-check.js';
 import { ShardCoverage } from '../run/shard-coverage.js';
 import { CanonicalHistory } from './canonical-history.js';
@@ -41,6 +42,10 @@ export class Groups {
   readonly #history: History;
   readonly #sets: Map<string, Executed> = new Map();
   readonly ttlCheck: TtlCheck = new TtlCheck();
+  readonly overall: { readonly timeline: Timeline; index: number } = {
+    timeline: new Timeline(),
+    index: 0,
+  };
 
   constructor(
     genesis: Omit<ReferenceGenesis, 'group' | 'between'>,
@@ -65,7 +70,7 @@ export class Groups {
     return this.#all.length;
   }
 
-  /** Whether a split or merge has begun. */
+  /** Whether a split, a merge or a move of regrouped keys has begun. */
   get isSplit(): boolean {
     return this.count > this.initialCount || this.#genesis.between.hasMoved;
   }
@@ -81,6 +86,7 @@ export class Groups {
         commands: this.commands,
         spans: this.spans,
         ttlCheck: this.ttlCheck,
+        overall: this.overall,
       };
       const ledger = new Ledger(next, shared);
       this.#all.push({ group: next.group, canon: new CanonicalHistory(next.group), ledger });

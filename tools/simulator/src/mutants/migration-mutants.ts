@@ -20,8 +20,8 @@ export const migrationMutants: readonly Mutant[] = [
     name: 'hand-off-keeps-serving',
     breaks: 'the source serves slots that it has handed off',
     test: 'arrive with the final state of their keys',
-    find: 'map: this.#with(first, end, group), giving: given',
-    put: 'giving: given',
+    find: '...this.#assigned(given, group), giving: given',
+    put: '...state, giving: given',
   },
   {
     name: 'open-before-hand-off',

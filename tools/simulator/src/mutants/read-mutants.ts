@@ -55,8 +55,8 @@ export const readMutants: readonly Mutant[] = [
     name: 'local-read-of-moved-slot',
     breaks: 'a direct read stays with a shard that no longer owns its slot',
     test: 'is declined if its slot has moved by its read index',
-    find: "if (!found) return resultOf(Code.WRONG_GROUP, '', noValue, 0);",
-    put: '',
+    find: 'if (!found || this.#commands.postpones(op.request))',
+    put: 'if (this.#commands.postpones(op.request))',
   },
   {
     name: 'follower-hits-lost',

@@ -18,7 +18,7 @@ const CUT_MS_MAX = 2_000;
 
 export function crashAtHandOff(context: FaultContext): boolean {
   const { swarm, network, traps } = context.world;
-  if (swarm.splitGapMs === 0) return false;
+  if (swarm.splitGapMs + swarm.regroupGapMs === 0) return false;
   traps.arm({
     matches: ({ kind, from }) => {
       const isBusy = network.muted.size > 0 || network.isCut(from.nodeId, PIPELINING);
@@ -33,7 +33,8 @@ export function crashAtHandOff(context: FaultContext): boolean {
 function handOffAt({ cluster }: SimulatedNode): { source: number; target: number } | undefined {
   for (const { group, leads, store } of cluster?.host.replicas.values() ?? []) {
     const { giving, map } = store.slots.state;
-    if (!leads || giving === undefined || map[giving.first - 1] !== giving.group) continue;
+    if (!leads || giving === undefined) continue;
+    if (giving.first < map.length && map[giving.first - 1] !== giving.group) continue;
     return { source: group, target: giving.group };
   }
   return undefined;

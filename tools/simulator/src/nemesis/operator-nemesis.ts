@@ -17,6 +17,7 @@ import { UNARY } from '../clients/principals.js';
 import type { SeededRandom } from '../environment/random.js';
 import { SPAN_PREFIX } from '../reference/span-history.js';
 import { SimulationFailure } from '../run/failure.js';
+import { KEY_GROUPS } from '../run/swarm-sharding.js';
 import type { World } from '../run/world.js';
 
 type Change = 'settings' | 'access' | 'split' | 'merge' | 'cancel' | 'regroup';
@@ -116,11 +117,18 @@ export class OperatorNemesis {
     }
   }
 
-  /** Adds or drops a group of two keys that transactions use. Only the second changes its slot. */
+  /** Regroups the keys of any kind of client, or cancels the change in progress. */
   #regroup(random: SeededRandom): AdminCall {
-    const { keyGroups: initial, spanKeys } = this.#world.swarm;
-    const added = `${SPAN_PREFIX}0 ${SPAN_PREFIX}${1 + random.below(spanKeys)}`;
-    const keyGroups = random.chance(0.3) ? initial : `${initial}, ${added}`;
+    const { groups, swarm } = this.#world;
+    const isRunning = groups.meta.ledger.settings.nextKeyGroups !== '';
+    if (isRunning && random.chance(0.15)) return { kind: 'cancelReshard' };
+    const pair = `${SPAN_PREFIX}0 ${SPAN_PREFIX}${1 + random.below(swarm.spanKeys || 1)}`;
+    const choices = [
+      [...KEY_GROUPS, 'k*', ''],
+      [pair, `${SPAN_PREFIX}*`, ''],
+      ['o1* of-transactions', ''],
+    ];
+    const keyGroups = choices.flatMap((some) => random.pick(some) || []).join(', ');
     return { kind: 'changeSettings', changes: { keyGroups } };
   }
 

@@ -44,6 +44,8 @@ interface Shared {
   readonly commands: CommandLedger;
   readonly spans: SpanHistory;
   readonly ttlCheck: TtlCheck;
+  /** The states of all keys, whichever shard has them, by the number of entries in all logs. */
+  readonly overall: { readonly timeline: Timeline; index: number };
 }
 
 /**
@@ -80,6 +82,9 @@ export class Ledger {
   /** All changes that watchers must receive. */
   readonly changes: Effect[] = [];
   readonly #history: History;
+  readonly #overall: Shared['overall'];
+  /** The keys that have come from another shard, whose revisions they may still have. */
+  readonly #arrived: Set<string> = new Set();
   readonly #removals: Removals;
   readonly #commands: CommandLedger;
   readonly #spans: SpanHistory;
@@ -104,6 +109,8 @@ export class Ledger {
   /** The highest index a leader is known to have applied. Later leaders apply it before serving. */
   #leaderIndex = 0;
   #clearedMax = Number.POSITIVE_INFINITY;
+  /** The number of sets in all shards when `#clearedMax` was set. */
+  #clearedSets = 0;
   /** Principal of the batch being executed. */
   #principal = '';
   #nowMs = 0;
@@ -112,6 +119,7 @@ export class Ledger {
     const { history, removals, sets, commands, spans, ttlCheck } = shared;
     this.ttlCheck = ttlCheck;
     this.#spans = spans;
+    this.#overall = shared.overall;
     this.group = genesis.group;
     this.#sets = sets;
     this.#commands = commands;
@@ -129,7 +137,10 @@ export class Ledger {
       },
       onEvaluated: (op) =>
         spans.hasResult(op.result) ? op.applyEffects() : commands.evaluated(this.group, op),
-      onArrived: (key) => ttlCheck.moved(key),
+      onArrived: (key) => {
+        this.#arrived.add(key);
+        ttlCheck.moved(key);
+      },
       onRemovedInTransit: (effect) => {
         if (databaseOfStored(effect.key) === 0) this.changes.push(effect);
       },
@@ -181,6 +192,10 @@ export class Ledger {
   /** The slots that the group is importing, if any. */
   get taking(): ReferenceSlots['taking'] {
     return this.#reference.slots.taking;
+  }
+
+  takes(key: string): boolean {
+    return this.#reference.slots.takes(key);
   }
 
   get partCounts(): ReferenceStore['parts']['counts'] {
@@ -244,6 +259,7 @@ export class Ledger {
       fail(`${who} applied entry ${entry.index}, but no replica has applied ${this.index + 1}`);
     }
     this.index = entry.index;
+    this.#overall.index += 1;
     this.term = entry.term;
     this.#nowMs = nowMs;
     const isNormal = entry.kind === 'normal';
@@ -277,6 +293,7 @@ export class Ledger {
       return;
     }
     this.timeline.add(this.index, effect);
+    this.#overall.timeline.add(this.#overall.index, effect);
     this.ttlCheck.onEffect(effect, this.term, this.#nowMs);
     switch (kind) {
       case 'set':
@@ -318,10 +335,13 @@ export class Ledger {
    */
   clearing(revision: number | undefined): void {
     this.#clearedMax = revision ?? Number.POSITIVE_INFINITY;
+    this.#clearedSets = this.#sets.size;
   }
 
   #checkCleared(key: string, before: ReferenceRecord | undefined): void {
     if (before === undefined || before.revision <= this.#clearedMax) return;
+    if (this.#arrived.has(key) && (this.setOf(before.value)?.order ?? 0) < this.#clearedSets)
+      return;
     fail(`${key}=${before.value} @${before.revision} was removed by a clear that began earlier`);
   }
 

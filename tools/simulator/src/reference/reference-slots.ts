@@ -6,14 +6,17 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   Code,
   type ControlOp,
+  decodeKeyMoves,
   encodeScanPage,
   initialSlots,
+  type KeyMoves,
   packSlots,
   type Settings,
+  SLOT_COUNT,
 } from '@cashe/codec';
 import { fail } from '../run/failure.js';
 import type { ReferenceRecord } from './reference-cache.js';
-import { slotsUnder } from './reference-key-groups.js';
+import { ReferenceChange, slotsUnder } from './reference-key-groups.js';
 
 type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
 type Records = ReadonlyMap<string, ReferenceRecord>;
@@ -64,7 +67,9 @@ export class ReferenceSlots {
   readonly #between: SlotsBetween;
   readonly #map: Uint16Array;
   readonly #hasPeers: boolean;
-  #slotOf = slotsUnder('');
+  #groupedSlotOf = slotsUnder('');
+  #moves: KeyMoves = decodeKeyMoves('');
+  #change: ReferenceChange | undefined;
   #taking: (Move & { portions: number }) | undefined;
   #giving: Move | undefined;
   #hasStrays = false;
@@ -88,16 +93,29 @@ export class ReferenceSlots {
   }
 
   /** Adopts the key groups, which must leave the group all the records that it serves. */
-  regroup({ keyGroups, nextKeyGroups }: Settings, records: Records = new Map()): void {
+  regroup({ keyGroups, keyMoves, nextKeyGroups }: Settings, records: Records = new Map()): void {
     const served = [...records.keys()].filter((key) => this.has(key));
-    this.#slotOf = slotsUnder(keyGroups);
-    if (this.#hasPeers && keyGroups + nextKeyGroups !== '') this.hasInitialSlots = false;
+    this.#groupedSlotOf = slotsUnder(keyGroups);
+    this.#moves = decodeKeyMoves(keyMoves);
+    const change = this.#moves.stage === 'over' ? undefined : this.#moves.changes.at(-1);
+    if (change?.firstId !== this.#change?.firstId)
+      this.#change = change && new ReferenceChange(change);
+    if (this.#hasPeers && keyGroups + keyMoves + nextKeyGroups !== '') this.hasInitialSlots = false;
     const stranded = served.find((key) => !this.has(key));
     if (stranded !== undefined) fail(`new key groups strand ${stranded} in group ${this.#group}`);
   }
 
   has(key: string): boolean {
-    return this.#map[this.#slotOf(key)] === this.#group;
+    return this.#owns(this.slotOf(key));
+  }
+
+  /** The key's transit slot, if it has one. */
+  slotOf(key: string): number {
+    return this.#change?.transitSlotOf(key) ?? this.#groupedSlotOf(key);
+  }
+
+  #owns(slot: number): boolean {
+    return (this.#map[slot] ?? this.#change?.ownerOf(slot)) === this.#group;
   }
 
   takes(key: string): boolean {
@@ -156,19 +174,23 @@ export class ReferenceSlots {
     const { attempt, end, first, group, reshard = 0, step } = control;
     const [taking, giving] = [this.#taking, this.#giving];
     const isFree = taking === undefined && giving === undefined;
-    const owned = this.#map.slice(first, end).filter((owner) => owner === this.#group).length;
-    const isReady = isFree && !this.#hasStrays && end > first && reshard >= this.#reshard;
+    const slots = Array.from({ length: end - first }, (_, at) => first + at);
+    const owned = slots.filter((slot) => this.#owns(slot)).length;
+    const { move } = this.#moves;
+    const isWanted = first < SLOT_COUNT ? end > first : move?.id === reshard && !move.isClosed;
+    const isReady = isFree && !this.#hasStrays && isWanted && reshard >= this.#reshard;
     if (step === 'take' && isReady && owned === 0) {
       this.#reshard = reshard;
       this.#between.hasMoved = true;
       this.#taking = { attempt: index, group, first, end, portions: 0 };
       this.#map.fill(group, first, end);
-      this.room = this.count() + end - first;
+      this.room = this.count() + this.#map.slice(first, end).length;
     } else if (step === 'give' && isReady && owned === end - first) {
       this.#reshard = reshard;
       this.#giving = { attempt, group, first, end };
       const given = [...records].filter(([key]) => this.#isIn(control, key));
       this.#between.give(this.#group, this.#giving, new Map(given));
+      this.#change?.owners.set(first, group);
       this.#map.fill(group, first, end);
     } else if (step === 'open' && taking?.attempt === attempt) {
       if (taking.portions !== control.portions) return false;
@@ -194,6 +216,7 @@ export class ReferenceSlots {
 
   #own({ first, end }: Move): void {
     this.#map.fill(this.#group, first, end);
+    this.#change?.owners.set(first, this.#group);
     for (let slot = first; slot < end; slot += 1) this.#between.has(this.#group, slot);
   }
 
@@ -236,11 +259,21 @@ export class ReferenceSlots {
    * to all shards.
    */
   reported(): Uint8Array {
-    return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(this.#map) });
+    const { count, frontier, move } = this.#moves;
+    const map = this.#map.slice();
+    let keyEpoch = 2 * count;
+    if (move !== undefined && move.frontier !== frontier) {
+      const [other = 0, third] = [move.source, move.target].filter((one) => one !== this.#group);
+      if (third !== undefined) keyEpoch += 1;
+      else if (this.#change?.ownerOf(move.slot) === move.target) {
+        map[this.#change.map.indexOf(other)] = this.#group;
+      }
+    }
+    return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(map), keyEpoch });
   }
 
   #isIn({ end, first }: Pick<Move, 'first' | 'end'>, key: string): boolean {
-    const slot = this.#slotOf(key);
+    const slot = this.slotOf(key);
     return slot >= first && slot < end;
   }
 

@@ -311,7 +311,8 @@ export class ReferenceStore {
   #change({ changes, revision }: ChangeSettings): Code {
     const { group } = this.#genesis;
     const regroups =
-      (changes.keyGroups ?? changes.nextKeyGroups ?? changes.shardBudgets) !== undefined;
+      (changes.keyGroups ?? changes.keyMoves ?? changes.nextKeyGroups ?? changes.shardBudgets) !==
+      undefined;
     if (group === 0 && regroups && !this.mayRegroup) return Code.ABORTED;
     const isNew = group === 0 || revision > this.settingsRevision;
     const before = this.#settings;

@@ -204,6 +204,6 @@ export function namesOf({ swarm }: Pick<World, 'swarm'>): readonly string[] {
     ...names('u', swarm.unaryCount),
     ...names('r', swarm.rogueCount),
     ...(swarm.ranges ? [RANGES] : []),
-    ...(swarm.splitGapMs > 0 ? [PIPELINING] : []),
+    ...(swarm.splitGapMs + swarm.regroupGapMs > 0 ? [PIPELINING] : []),
   ];
 }

@@ -1,10 +1,13 @@
 /** Counts what a run has done with shards, so that a search can show what it has checked. */
-import type { StateMachine } from '@cashe/store';
+import { isKeyMove, type StateMachine } from '@cashe/store';
 
 type ShardEvent =
   | 'splits'
   | 'merges'
   | 'regroupings'
+  | 'key moves'
+  | 'gathered during key moves'
+  | 'commits during key moves'
   | 'cross-shard commits'
   | 'gathered commits'
   | 'gathered during splits'
@@ -15,7 +18,7 @@ type ShardEvent =
 export class ShardCoverage {
   readonly counts: Map<ShardEvent, number> = new Map();
   #index = 0;
-  #running: 'splits' | 'merges' | undefined;
+  #running: 'splits' | 'merges' | 'key moves' | undefined;
   #keyGroups: string | undefined;
   /** The shards in which each transaction has written. */
   readonly #shards = new Map<string, Set<number>>();
@@ -35,6 +38,8 @@ export class ShardCoverage {
     if (split === undefined) {
       if (this.#running !== undefined) this.#count(this.#running);
       this.#running = undefined;
+    } else if (isKeyMove(split)) {
+      this.#running = 'key moves';
     } else {
       const isMerge = split.parts.some(
         ({ group }) => group !== split.group && slots.includes(group),

@@ -7,18 +7,27 @@ import type { FaultKind } from '../nemesis/kinds.js';
 import { type Swarm, withLargeBlocks } from './swarm.js';
 
 /** Groups of the keys of key-value clients, of Redis commands, and of both. */
-const KEY_GROUPS: readonly string[] = ['k1*', 'k0 k2, *commands*', 'k1 of-commands-0, k2* k3'];
+export const KEY_GROUPS: readonly string[] = [
+  'k1*',
+  'k0 k2, *commands*',
+  'k1 of-commands-0, k2* k3',
+];
 
 export function withSharding(random: SeededRandom, drawn: Swarm): Swarm {
   if (drawn.splitGapMs === 0 && drawn.shardCount === 1) return drawn;
   const swarm = random.chance(0.4) ? withBusySpans(random, drawn) : drawn;
   if (!random.chance(1 / 3)) return swarm;
+  // `RogueClient` expects no redirects.
+  const grouped = { ...swarm, keyGroups: random.pick(KEY_GROUPS), rogueCount: 0 };
+  const regroupGapMs = random.pick([0, 300, 500, 1_500]);
+  if (regroupGapMs === 0) return grouped;
   return {
-    ...swarm,
-    keyGroups: random.pick(KEY_GROUPS),
-    regroupGapMs: swarm.spanClients > 0 ? random.pick([0, 500, 1_500]) : 0,
-    // `RogueClient` expects no redirects.
-    rogueCount: 0,
+    ...grouped,
+    regroupGapMs,
+    ranges: swarm.splitGapMs === 0,
+    keyWatcherCount: 3,
+    watcherCount: 4,
+    faults: [...swarm.faults, 'crashAtHandOff'],
   };
 }
 

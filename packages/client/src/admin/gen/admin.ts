@@ -102,7 +102,8 @@ export interface Admin {
   /**
    * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
    * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
-   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
+   * moving keys. Requires the admin permission.
    */
   cancelReshard(
     request?: Input<messages.CancelReshardRequest>,
@@ -142,7 +143,8 @@ export interface Admin {
   ): Promise<messages.GetSettingsResponse>;
   /**
    * ChangeSettings changes replicated settings at run time, and returns once group 0 has applied
-   * the change. After a limit is lowered, the cluster shrinks to it gradually. Requires the admin
+   * the change. After a limit is lowered, the cluster shrinks to it gradually. A change of the key
+   * groups first moves their keys, which continues after the deadline. Requires the admin
    * permission.
    */
   changeSettings(

@@ -385,7 +385,7 @@ export interface CacheSettings {
   commandMsMax?: number | undefined;
   /** Patterns of keys that share a slot, such as "bull:*, jobs jobs:*". Commas separate the groups. */
   keyGroups?: string | undefined;
-  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  /** The requested key groups while their keys move. Only the cluster sets it. */
   nextKeyGroups?: string | undefined;
   /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
   keyUse?: string | undefined;
@@ -397,6 +397,8 @@ export interface CacheSettings {
   readonly pipelineOrderName?: PipelineOrderName | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
   shardBudgets?: string | undefined;
+  /** The progress of a change of the key groups, in an internal format. Only the cluster sets it. */
+  keyMoves?: string | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
   suggestedKeyGroups?: string | undefined;
 }
@@ -645,7 +647,10 @@ export interface ListMembersResponse {
    * slots are listed under their source group.
    */
   slots: number[];
-  /** The group whose slots are migrating in a split or merge, if any. */
+  /**
+   * The group whose slots are migrating in a split or merge, if any. Also set while a change of the
+   * key groups moves keys.
+   */
   splitting?: number | undefined;
   /** In a merge, the shard that receives the slots of `splitting`. */
   mergingInto?: number | undefined;
@@ -850,7 +855,7 @@ export interface CancelReshardRequest {
 
 /** CancelReshardResponse describes the split or merge that is being undone. */
 export interface CancelReshardResponse {
-  /** The shard that gets its slots back. */
+  /** The shard that gets its slots back, or 0 for a change of the key groups. */
   group: number;
 }
 
@@ -1057,7 +1062,7 @@ export interface SettingsChanges {
   commandMsMax?: number | undefined;
   /** Patterns of keys that share a slot, such as "bull:*, jobs jobs:*". Commas separate the groups. */
   keyGroups?: string | undefined;
-  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  /** The requested key groups while their keys move. Only the cluster sets it. */
   nextKeyGroups?: string | undefined;
   /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
   keyUse?: string | undefined;
@@ -1069,6 +1074,8 @@ export interface SettingsChanges {
   readonly pipelineOrderName?: PipelineOrderName | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
   shardBudgets?: string | undefined;
+  /** The progress of a change of the key groups, in an internal format. Only the cluster sets it. */
+  keyMoves?: string | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
   suggestedKeyGroups?: string | undefined;
 }

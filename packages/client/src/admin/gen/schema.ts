@@ -105,6 +105,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
     {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
     {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
+    {"number":85,"name":"keyMoves","kind":"string","isOptional":true},
     {"number":90,"name":"suggestedKeyGroups","kind":"string","isOptional":true},
   ],
   StepProgress: [
@@ -423,6 +424,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
     {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
     {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
+    {"number":85,"name":"keyMoves","kind":"string","isOptional":true},
     {"number":90,"name":"suggestedKeyGroups","kind":"string","isOptional":true},
   ],
   ChangeSettingsResponse: [

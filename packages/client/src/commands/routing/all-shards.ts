@@ -2,7 +2,7 @@
  * Runs the commands that cover a whole database. It needs no slot map: each shard reports the slots
  * that it owns with its reply, and the next request goes to the first slot that is still missing.
  */
-import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
+import { type CommandArgs, epochsAgree, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
 import { runFunctionCommand } from './functions.js';
 import { scanShards } from './shard-scan.js';
 import {
@@ -61,8 +61,9 @@ async function visitShards(
 ): Promise<readonly Reply[] | undefined> {
   const visited = new Uint8Array(SLOT_COUNT);
   const replies: Reply[] = [];
+  const epochs: number[] = [];
   for (let slot = 0; slot >= 0; slot = visited.indexOf(0)) {
-    const { reply, runs } = await query(slot);
+    const { keyEpoch, reply, runs } = await query(slot);
     if (errorTextOf(reply) !== undefined) return [reply];
     for (const { start, end } of runs) {
       if (!isWrite && visited.subarray(start, end).includes(1)) return undefined;
@@ -70,8 +71,9 @@ async function visitShards(
     }
     if (visited[slot] === 0) return undefined;
     replies.push(reply);
+    epochs.push(keyEpoch);
   }
-  return replies;
+  return epochsAgree(epochs) ? replies : undefined;
 }
 
 function merged(name: string, replies: readonly Reply[]): Reply {

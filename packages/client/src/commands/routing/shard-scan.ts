@@ -2,7 +2,8 @@
  * SCAN across shards. It visits runs (ranges of adjacent hash slots with the same owning shard) in
  * ascending order. The cursor packs three numbers: the run's first slot, a fingerprint of the run's
  * owner and length, and the owner's own SCAN cursor. If a shard split changes the fingerprint, the
- * run starts over, so keys may repeat but none is missed.
+ * run starts over, so keys may repeat but none is missed. A change of the key groups can move a key
+ * to an earlier run, so the fingerprint counts such moves, and then the whole scan starts over.
  *
  * Cursors stay below 2^53, because some clients keep them in a double. In an unsharded cluster the
  * packed cursor equals the shard's own cursor.
@@ -48,25 +49,30 @@ async function scanRun(args: CommandArgs, shards: Shards): Promise<Reply> {
   const place = (cursor - own) / SHARD_CURSORS;
   const slot = Math.floor(place / FINGERPRINTS);
 
-  const { reply, shard, runs } = await queryShard([name, String(own), ...options], slot, shards);
+  const { keyEpoch, reply, shard, runs } = await queryShard(
+    [name, String(own), ...options],
+    slot,
+    shards,
+  );
   const [next, keys] = itemsOf(reply);
   if (keys === undefined) return reply;
   const run = runs.find(({ start, end }) => start <= slot && slot < end);
-  if (run === undefined) return [cursorOf(slot, 1, 0), []];
-  const fingerprint = fingerprintOf(shard, run);
-  if (own !== 0 && place % FINGERPRINTS !== fingerprint) return [cursorOf(slot, 1, 0), []];
+  const moves = Math.floor(keyEpoch / 2);
+  // At the start of a run, the fingerprint has only the moves. It is not 0, which ends a scan.
+  const atStart = 1 + (moves % (FINGERPRINTS - 1));
+  const again = [cursorOf(moves > 0 ? 0 : slot, atStart, 0), []];
+  if (run === undefined) return again;
+  const fingerprint = fingerprintOf(shard, run, moves);
+  const isChecked = own !== 0 || (slot > 0 && moves > 0);
+  if (isChecked && place % FINGERPRINTS !== (own === 0 ? atStart : fingerprint)) return again;
   if (next !== '0') return [cursorOf(slot, fingerprint, Number(next)), keys];
-  return [run.end === SLOT_COUNT ? '0' : cursorOf(run.end, 1, 0), keys];
+  return [run.end === SLOT_COUNT ? '0' : cursorOf(run.end, atStart, 0), keys];
 }
 
-function fingerprintOf(shard: number, { start, end }: SlotRun): number {
-  return (shard * 731 + SLOT_COUNT - (end - start)) % FINGERPRINTS;
+function fingerprintOf(shard: number, { start, end }: SlotRun, moves: number): number {
+  return (shard * 731 + moves * 1223 + SLOT_COUNT - (end - start)) % FINGERPRINTS;
 }
 
-/**
- * Packs a cursor. At the start of a slot range the fingerprint is not checked, and callers pass 1
- * so that the result is never 0, which would end the scan.
- */
 function cursorOf(slot: number, fingerprint: number, own: number): string {
   return String((slot * FINGERPRINTS + fingerprint) * SHARD_CURSORS + own);
 }

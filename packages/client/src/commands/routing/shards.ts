@@ -58,6 +58,8 @@ export interface ShardReply {
   readonly shard: number;
   /** The slot ranges that the shard owned when it ran the command. Empty for an error reply. */
   readonly runs: readonly SlotRun[];
+  /** See `epochsAgree`. */
+  readonly keyEpoch: number;
 }
 
 export const ABORTED: RegExp = /^EXECABORT Transaction discarded because of: /;
@@ -72,7 +74,7 @@ export async function queryShard(
   const replies = await shards.run(unit, slot);
   const error = errorTextOf(replies) ?? itemsOf(replies).map(errorTextOf).find(Boolean);
   if (error !== undefined) {
-    return { reply: errorReply(error.replace(ABORTED, '')), shard: 0, runs: [] };
+    return { reply: errorReply(error.replace(ABORTED, '')), shard: 0, runs: [], keyEpoch: 0 };
   }
   const [owned = null, reply = null] = itemsOf(replies);
   const [shard = 0, ...bounds] = itemsOf(owned).map(Number);
@@ -80,7 +82,8 @@ export async function queryShard(
   for (let at = 0; at < bounds.length; at += 2) {
     runs.push({ start: bounds[at]!, end: bounds[at + 1]! });
   }
-  return { reply, shard, runs };
+  const keyEpoch = runs.find(({ start, end }) => start === end)?.start ?? 0;
+  return { reply, shard, runs, keyEpoch };
 }
 
 export function itemsOf(reply: Reply): readonly Reply[] {

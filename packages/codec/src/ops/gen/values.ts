@@ -11,6 +11,7 @@ export function decodeClearRange(bytes: Uint8Array): ClearRange {
   const before$: number[] = [];
   const slots$: number[] = [];
   let limit$: number = 0;
+  let keyLayout$: string | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -25,20 +26,25 @@ export function decodeClearRange(bytes: Uint8Array): ClearRange {
       case 40:
         limit$ = reader.uint32();
         break;
+      case 178:
+        keyLayout$ = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
   }
-  return {
+  const message: ClearRange = {
     start: start$,
     before: before$,
     slots: slots$,
     limit: limit$,
   };
+  if (keyLayout$) message.keyLayout = keyLayout$;
+  return message;
 }
 
 export function encodeClearRange(message: ClearRangeInput): Uint8Array {
-  const writer = createWriter(96 + message.start.length);
+  const writer = createWriter(120 + message.start.length + (message.keyLayout?.length ?? 0));
   writeClearRange(writer, message);
   return writer.finish();
 }
@@ -76,6 +82,7 @@ export function decodeCountPage(bytes: Uint8Array): CountPage {
   let count$: number = 0;
   let cursor$: Uint8Array | undefined;
   const slots$: number[] = [];
+  let keyEpoch$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -87,6 +94,9 @@ export function decodeCountPage(bytes: Uint8Array): CountPage {
       case 162:
         reader.packed(slots$);
         break;
+      case 168:
+        keyEpoch$ = reader.uint();
+        break;
       default:
         reader.skip(tag);
     }
@@ -96,11 +106,12 @@ export function decodeCountPage(bytes: Uint8Array): CountPage {
     cursor: cursor$,
   };
   if (slots$.length > 0) message.slots = slots$;
+  if (keyEpoch$) message.keyEpoch = keyEpoch$;
   return message;
 }
 
 export function encodeCountPage(message: CountPageInput): Uint8Array {
-  const writer = createWriter(72 + (message.cursor?.length ?? 0));
+  const writer = createWriter(96 + (message.cursor?.length ?? 0));
   writeCountPage(writer, message);
   return writer.finish();
 }
@@ -221,6 +232,8 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
   const keys$: ScannedKey[] = [];
   let cursor$: Uint8Array | undefined;
   const slots$: number[] = [];
+  let keyEpoch$: number | undefined;
+  let keyLayout$: string | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -232,6 +245,12 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
       case 162:
         reader.packed(slots$);
         break;
+      case 168:
+        keyEpoch$ = reader.uint();
+        break;
+      case 178:
+        keyLayout$ = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
@@ -241,6 +260,8 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
     cursor: cursor$,
   };
   if (slots$.length > 0) message.slots = slots$;
+  if (keyEpoch$) message.keyEpoch = keyEpoch$;
+  if (keyLayout$) message.keyLayout = keyLayout$;
   return message;
 }
 
@@ -256,6 +277,12 @@ export function writeScanPage(writer: WireWriter, message: ScanPageInput): void 
   }
   if (message.slots !== undefined) {
     writer.packed(20, message.slots);
+  }
+  if (message.keyEpoch !== undefined) {
+    writer.uint(21, message.keyEpoch);
+  }
+  if (message.keyLayout !== undefined) {
+    writer.string(22, message.keyLayout);
   }
 }
 
@@ -457,6 +484,7 @@ interface ClearRange {
   readonly before: number[];
   readonly slots: number[];
   readonly limit: number;
+  keyLayout?: string;
 }
 
 const noBytes: Uint8Array = new Uint8Array(0);
@@ -466,6 +494,7 @@ interface ClearRangeInput {
   readonly before: readonly number[];
   readonly slots: readonly number[];
   readonly limit: number;
+  readonly keyLayout?: string | undefined;
 }
 
 function writeClearRange(writer: WireWriter, message: ClearRangeInput): void {
@@ -473,6 +502,9 @@ function writeClearRange(writer: WireWriter, message: ClearRangeInput): void {
   writer.packed(2, message.before);
   writer.packed(3, message.slots);
   writer.uint(5, message.limit);
+  if (message.keyLayout !== undefined) {
+    writer.string(22, message.keyLayout);
+  }
 }
 
 interface ClearPage {
@@ -496,12 +528,14 @@ interface CountPage {
   readonly count: number;
   readonly cursor: Uint8Array | undefined;
   slots?: number[];
+  keyEpoch?: number;
 }
 
 interface CountPageInput {
   readonly count: number;
   readonly cursor?: Uint8Array | undefined;
   readonly slots?: readonly number[] | undefined;
+  readonly keyEpoch?: number | undefined;
 }
 
 function writeCountPage(writer: WireWriter, message: CountPageInput): void {
@@ -511,6 +545,9 @@ function writeCountPage(writer: WireWriter, message: CountPageInput): void {
   }
   if (message.slots !== undefined) {
     writer.packed(20, message.slots);
+  }
+  if (message.keyEpoch !== undefined) {
+    writer.uint(21, message.keyEpoch);
   }
 }
 
@@ -669,6 +706,8 @@ interface ScanPage {
   readonly keys: ScannedKey[];
   readonly cursor: Uint8Array | undefined;
   slots?: number[];
+  keyEpoch?: number;
+  keyLayout?: string;
 }
 
 interface ScannedKey {
@@ -685,6 +724,8 @@ interface ScanPageInput {
   readonly keys: readonly ScannedKeyInput[];
   readonly cursor?: Uint8Array | undefined;
   readonly slots?: readonly number[] | undefined;
+  readonly keyEpoch?: number | undefined;
+  readonly keyLayout?: string | undefined;
 }
 
 function writeScannedKey(writer: WireWriter, message: ScannedKeyInput): void {

@@ -252,7 +252,8 @@ export class FetchedView implements KeyView {
     }
     if (lacking.length > 0) return [];
     const { frozen } = this.#fetches;
-    if (routes.every((group, slot) => frozen.get(group)?.slots[slot] === group)) {
+    const hasAllKeys = !groups.some((group) => frozen.get(group)?.isHandingOver);
+    if (hasAllKeys && routes.every((group, slot) => frozen.get(group)?.slots[slot] === group)) {
       this.#allGroups = groups;
     } else this.footprint.isBlocked = true;
     return this.#allGroups ?? [];

@@ -7,6 +7,8 @@ import type { FrozenState } from './freeze.js';
 
 interface Frozen extends FrozenState {
   readonly slots: SlotMap;
+  /** Some keys may be in neither shard of a move, although all slots have an owner. */
+  readonly isHandingOver: boolean;
 }
 
 interface Wanted {
@@ -80,12 +82,12 @@ export class Fetches {
 
   #accept(group: number, message: Reply): boolean {
     const [numbers, packed, listed] = listOf(message);
-    const [index = 0, clusterTimeMs = 0, wallMs = 0] = listOf(numbers).map(countOf);
+    const [index = 0, clusterTimeMs = 0, wallMs = 0, flag] = listOf(numbers).map(countOf);
     const earlier = this.frozen.get(group);
     // A new leader has frozen the shard again, and may have other keys.
     if (earlier !== undefined && earlier.index !== index) return false;
     const slots = earlier?.slots ?? unpackSlots(listOf(packed).map(countOf));
-    this.frozen.set(group, { index, clusterTimeMs, wallMs, slots });
+    this.frozen.set(group, { index, clusterTimeMs, wallMs, slots, isHandingOver: flag === 1 });
     const items = this.#wanted.get(group) ?? new Map<string, Wanted>();
     const results = listOf(listed);
     if (results.length === 0) throw malformed();

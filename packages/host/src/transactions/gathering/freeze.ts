@@ -143,6 +143,7 @@ export class Freeze {
       }),
     );
     const numbers = [state.index, state.clusterTimeMs, state.wallMs];
+    if (store.slots.keys.isHandingOver) numbers.push(1);
     return results && [numbers, packSlots(store.slots.state.map), results];
   }
 }

@@ -15,7 +15,13 @@ import {
   writeSnapshot,
 } from '@cashe/host';
 import type { LogIndex, ReplicaId } from '@cashe/raft';
-import { beginHistory, type ClusterStart, createStore, isResharded } from '@cashe/store';
+import {
+  agreeOnKeyGroups,
+  beginHistory,
+  type ClusterStart,
+  createStore,
+  isResharded,
+} from '@cashe/store';
 import { completed } from '@cashe/wal';
 import {
   isLive,
@@ -56,6 +62,7 @@ export async function makeOnlyVoter(
 ): Promise<void> {
   const meta = groups.find(({ log }) => log.group === 0);
   const starts = groups.map((one) => startOf(survivor, one, { wal, meta }));
+  if (meta !== undefined) agreeOnKeyGroups(groups.map(({ store }) => store));
   const cluster = meta && clusterOf(survivor, groups, starts);
   const ended: GroupRecords[] = [];
   const begun: GroupRecords[] = [];
@@ -125,16 +132,12 @@ function clusterOf(
     const { replicaId } = starts[at] as Start;
     return group === 0 ? [] : [{ group, nodeUid: own.nodeUid, replicaId, leaving: false }];
   });
-  const newest = groups
-    .map(({ store }) => store)
-    .reduce((one, other) => (other.settingsRevision() > one.settingsRevision() ? other : one));
   return {
     // The sole survivor stays a member even if it was leaving.
     nodes: [{ ...own, leaving: false }],
     placement,
     accessRevision: 1 + Math.max(...groups.map(({ store }) => store.accessRevision())),
-    settingsRevision: 1 + newest.settingsRevision(),
-    keyGroups: newest.settings().keyGroups,
+    settingsRevision: 1 + Math.max(...groups.map(({ store }) => store.settingsRevision())),
   };
 }
 

@@ -396,7 +396,10 @@ export interface ListMembersResponse {
    * slots are listed under their source group.
    */
   slots: number[];
-  /** The group whose slots are migrating in a split or merge, if any. */
+  /**
+   * The group whose slots are migrating in a split or merge, if any. Also set while a change of the
+   * key groups moves keys.
+   */
   splitting?:
     | number
     | undefined;
@@ -596,7 +599,7 @@ export interface CancelReshardRequest {
 
 /** CancelReshardResponse describes the split or merge that is being undone. */
 export interface CancelReshardResponse {
-  /** The shard that gets its slots back. */
+  /** The shard that gets its slots back, or 0 for a change of the key groups. */
   group: number;
 }
 

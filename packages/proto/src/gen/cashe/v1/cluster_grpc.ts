@@ -230,7 +230,8 @@ export const ClusterService = {
   /**
    * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
    * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
-   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
+   * moving keys. Requires the admin permission.
    */
   cancelReshard: {
     path: "/cashe.v1.Cluster/CancelReshard" as const,
@@ -298,7 +299,8 @@ export const ClusterService = {
   },
   /**
    * ChangeSettings changes replicated settings at run time, and returns once group 0 has applied
-   * the change. After a limit is lowered, the cluster shrinks to it gradually. Requires the admin
+   * the change. After a limit is lowered, the cluster shrinks to it gradually. A change of the key
+   * groups first moves their keys, which continues after the deadline. Requires the admin
    * permission.
    */
   changeSettings: {
@@ -422,7 +424,8 @@ export type ClusterServer = UntypedServiceImplementation & {
   getSettings: handleUnaryCall<GetSettingsRequest, GetSettingsResponse>;
   /**
    * ChangeSettings changes replicated settings at run time, and returns once group 0 has applied
-   * the change. After a limit is lowered, the cluster shrinks to it gradually. Requires the admin
+   * the change. After a limit is lowered, the cluster shrinks to it gradually. A change of the key
+   * groups first moves their keys, which continues after the deadline. Requires the admin
    * permission.
    */
   changeSettings: handleUnaryCall<ChangeSettingsRequest, ChangeSettingsResponse>;
@@ -452,7 +455,8 @@ export type ClusterServer = UntypedServiceImplementation & {
   /**
    * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
    * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
-   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
+   * moving keys. Requires the admin permission.
    */
   cancelReshard?: handleUnaryCall<CancelReshardRequest, CancelReshardResponse>;
 };
@@ -687,7 +691,8 @@ export interface ClusterClient extends Client {
   /**
    * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
    * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
-   * fails with NOT_FOUND if none is running. Requires the admin permission.
+   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
+   * moving keys. Requires the admin permission.
    */
   cancelReshard(
     request: CancelReshardRequest,
@@ -782,7 +787,8 @@ export interface ClusterClient extends Client {
   ): ClientUnaryCall;
   /**
    * ChangeSettings changes replicated settings at run time, and returns once group 0 has applied
-   * the change. After a limit is lowered, the cluster shrinks to it gradually. Requires the admin
+   * the change. After a limit is lowered, the cluster shrinks to it gradually. A change of the key
+   * groups first moves their keys, which continues after the deadline. Requires the admin
    * permission.
    */
   changeSettings(

@@ -395,7 +395,7 @@ export interface CacheSettings {
   keyGroups?:
     | string
     | undefined;
-  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  /** The requested key groups while their keys move. Only the cluster sets it. */
   nextKeyGroups?:
     | string
     | undefined;
@@ -413,6 +413,10 @@ export interface CacheSettings {
     | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
   shardBudgets?:
+    | string
+    | undefined;
+  /** The progress of a change of the key groups, in an internal format. Only the cluster sets it. */
+  keyMoves?:
     | string
     | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
@@ -579,7 +583,7 @@ export interface SettingsChanges {
   keyGroups?:
     | string
     | undefined;
-  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  /** The requested key groups while their keys move. Only the cluster sets it. */
   nextKeyGroups?:
     | string
     | undefined;
@@ -597,6 +601,10 @@ export interface SettingsChanges {
     | undefined;
   /** The latest plan of the shards' memory, in an internal format. Only the cluster sets it. */
   shardBudgets?:
+    | string
+    | undefined;
+  /** The progress of a change of the key groups, in an internal format. Only the cluster sets it. */
+  keyMoves?:
     | string
     | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
@@ -628,6 +636,7 @@ function createBaseCacheSettings(): CacheSettings {
     revisionMin: undefined,
     pipelineOrder: undefined,
     shardBudgets: undefined,
+    keyMoves: undefined,
     suggestedKeyGroups: undefined,
   };
 }
@@ -702,6 +711,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.shardBudgets !== undefined) {
       writer.uint32(674).string(message.shardBudgets);
+    }
+    if (message.keyMoves !== undefined) {
+      writer.uint32(682).string(message.keyMoves);
     }
     if (message.suggestedKeyGroups !== undefined) {
       writer.uint32(722).string(message.suggestedKeyGroups);
@@ -906,6 +918,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.shardBudgets = reader.string();
             continue;
           }
+          case 85: {
+            if (tag !== 682) {
+              break;
+            }
+
+            message.keyMoves = reader.string();
+            continue;
+          }
           case 90: {
             if (tag !== 722) {
               break;
@@ -1035,6 +1055,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.shard_budgets)
         ? globalThis.String(object.shard_budgets)
         : undefined,
+      keyMoves: isSet(object.keyMoves)
+        ? globalThis.String(object.keyMoves)
+        : isSet(object.key_moves)
+        ? globalThis.String(object.key_moves)
+        : undefined,
       suggestedKeyGroups: isSet(object.suggestedKeyGroups)
         ? globalThis.String(object.suggestedKeyGroups)
         : isSet(object.suggested_key_groups)
@@ -1114,6 +1139,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.shardBudgets !== undefined) {
       obj.shardBudgets = message.shardBudgets;
     }
+    if (message.keyMoves !== undefined) {
+      obj.keyMoves = message.keyMoves;
+    }
     if (message.suggestedKeyGroups !== undefined) {
       obj.suggestedKeyGroups = message.suggestedKeyGroups;
     }
@@ -1148,6 +1176,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.revisionMin = object.revisionMin ?? undefined;
     message.pipelineOrder = object.pipelineOrder ?? undefined;
     message.shardBudgets = object.shardBudgets ?? undefined;
+    message.keyMoves = object.keyMoves ?? undefined;
     message.suggestedKeyGroups = object.suggestedKeyGroups ?? undefined;
     return message;
   },
@@ -1626,6 +1655,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     revisionMin: undefined,
     pipelineOrder: undefined,
     shardBudgets: undefined,
+    keyMoves: undefined,
     suggestedKeyGroups: undefined,
   };
 }
@@ -1715,6 +1745,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.shardBudgets !== undefined) {
       writer.uint32(674).string(message.shardBudgets);
+    }
+    if (message.keyMoves !== undefined) {
+      writer.uint32(682).string(message.keyMoves);
     }
     if (message.suggestedKeyGroups !== undefined) {
       writer.uint32(722).string(message.suggestedKeyGroups);
@@ -1959,6 +1992,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.shardBudgets = reader.string();
             continue;
           }
+          case 85: {
+            if (tag !== 682) {
+              break;
+            }
+
+            message.keyMoves = reader.string();
+            continue;
+          }
           case 90: {
             if (tag !== 722) {
               break;
@@ -2113,6 +2154,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.shard_budgets)
         ? globalThis.String(object.shard_budgets)
         : undefined,
+      keyMoves: isSet(object.keyMoves)
+        ? globalThis.String(object.keyMoves)
+        : isSet(object.key_moves)
+        ? globalThis.String(object.key_moves)
+        : undefined,
       suggestedKeyGroups: isSet(object.suggestedKeyGroups)
         ? globalThis.String(object.suggestedKeyGroups)
         : isSet(object.suggested_key_groups)
@@ -2207,6 +2253,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.shardBudgets !== undefined) {
       obj.shardBudgets = message.shardBudgets;
     }
+    if (message.keyMoves !== undefined) {
+      obj.keyMoves = message.keyMoves;
+    }
     if (message.suggestedKeyGroups !== undefined) {
       obj.suggestedKeyGroups = message.suggestedKeyGroups;
     }
@@ -2246,6 +2295,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.revisionMin = object.revisionMin ?? undefined;
     message.pipelineOrder = object.pipelineOrder ?? undefined;
     message.shardBudgets = object.shardBudgets ?? undefined;
+    message.keyMoves = object.keyMoves ?? undefined;
     message.suggestedKeyGroups = object.suggestedKeyGroups ?? undefined;
     return message;
   },

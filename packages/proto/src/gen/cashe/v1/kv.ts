@@ -979,6 +979,15 @@ export interface ScanResponse {
    * ServerHello.slots. The pages of all groups are complete if together they cover every slot.
    */
   slots: number[];
+  /**
+   * With `slots`, once the key groups have changed. If the epochs of two pages differ by more than
+   * 1, keys have moved between the groups, and all pages must be requested again.
+   */
+  keyEpoch?:
+    | number
+    | undefined;
+  /** With `slots`, in the page of a clear: the key groups, in an internal format. */
+  keyLayout?: string | undefined;
 }
 
 /** CountRequest requests one page of the count of keys with a prefix. */
@@ -1034,6 +1043,8 @@ export interface ClearRange {
   slots: number[];
   /** Maximum number of keys to examine. 0 and values above 1,024 mean 1,024. */
   limit: number;
+  /** ScanResponse.key_layout when the clear started. */
+  keyLayout?: string | undefined;
 }
 
 /** CountRange selects a range within a prefix. Field numbers match ScanRange. */
@@ -1059,6 +1070,8 @@ export interface CountResponse {
     | undefined;
   /** As ScanResponse.slots. */
   slots: number[];
+  /** As ScanResponse.key_epoch. */
+  keyEpoch?: number | undefined;
 }
 
 /** ScannedKey is a key, or a folder of keys. */
@@ -5754,7 +5767,7 @@ export const ScanRange: MessageFns<ScanRange> = {
 };
 
 function createBaseScanResponse(): ScanResponse {
-  return { keys: [], cursor: undefined, slots: [] };
+  return { keys: [], cursor: undefined, slots: [], keyEpoch: undefined, keyLayout: undefined };
 }
 
 export const ScanResponse: MessageFns<ScanResponse> = {
@@ -5771,6 +5784,12 @@ export const ScanResponse: MessageFns<ScanResponse> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.keyEpoch !== undefined) {
+      writer.uint32(168).uint64(message.keyEpoch);
+    }
+    if (message.keyLayout !== undefined) {
+      writer.uint32(178).string(message.keyLayout);
     }
     return writer;
   },
@@ -5822,6 +5841,22 @@ export const ScanResponse: MessageFns<ScanResponse> = {
 
             break;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.keyEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.keyLayout = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5839,6 +5874,16 @@ export const ScanResponse: MessageFns<ScanResponse> = {
       keys: globalThis.Array.isArray(object?.keys) ? object.keys.map((e: any) => ScannedKey.fromJSON(e)) : [],
       cursor: isSet(object.cursor) ? globalThis.String(object.cursor) : undefined,
       slots: globalThis.Array.isArray(object?.slots) ? object.slots.map((e: any) => globalThis.Number(e)) : [],
+      keyEpoch: isSet(object.keyEpoch)
+        ? globalThis.Number(object.keyEpoch)
+        : isSet(object.key_epoch)
+        ? globalThis.Number(object.key_epoch)
+        : undefined,
+      keyLayout: isSet(object.keyLayout)
+        ? globalThis.String(object.keyLayout)
+        : isSet(object.key_layout)
+        ? globalThis.String(object.key_layout)
+        : undefined,
     };
   },
 
@@ -5853,6 +5898,12 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     if (message.slots?.length) {
       obj.slots = message.slots.map((e) => Math.round(e));
     }
+    if (message.keyEpoch !== undefined) {
+      obj.keyEpoch = Math.round(message.keyEpoch);
+    }
+    if (message.keyLayout !== undefined) {
+      obj.keyLayout = message.keyLayout;
+    }
     return obj;
   },
 
@@ -5864,6 +5915,8 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     message.keys = object.keys?.map((e) => ScannedKey.fromPartial(e)) || [];
     message.cursor = object.cursor ?? undefined;
     message.slots = object.slots?.map((e) => e) || [];
+    message.keyEpoch = object.keyEpoch ?? undefined;
+    message.keyLayout = object.keyLayout ?? undefined;
     return message;
   },
 };
@@ -6229,7 +6282,7 @@ export const ClearOp: MessageFns<ClearOp> = {
 };
 
 function createBaseClearRange(): ClearRange {
-  return { start: new Uint8Array(0), before: [], slots: [], limit: 0 };
+  return { start: new Uint8Array(0), before: [], slots: [], limit: 0, keyLayout: undefined };
 }
 
 export const ClearRange: MessageFns<ClearRange> = {
@@ -6253,6 +6306,9 @@ export const ClearRange: MessageFns<ClearRange> = {
     }
     if (message.limit !== 0) {
       writer.uint32(40).uint32(message.limit);
+    }
+    if (message.keyLayout !== undefined) {
+      writer.uint32(178).string(message.keyLayout);
     }
     return writer;
   },
@@ -6322,6 +6378,14 @@ export const ClearRange: MessageFns<ClearRange> = {
             message.limit = reader.uint32();
             continue;
           }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.keyLayout = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6340,6 +6404,11 @@ export const ClearRange: MessageFns<ClearRange> = {
       before: globalThis.Array.isArray(object?.before) ? object.before.map((e: any) => globalThis.Number(e)) : [],
       slots: globalThis.Array.isArray(object?.slots) ? object.slots.map((e: any) => globalThis.Number(e)) : [],
       limit: isSet(object.limit) ? globalThis.Number(object.limit) : 0,
+      keyLayout: isSet(object.keyLayout)
+        ? globalThis.String(object.keyLayout)
+        : isSet(object.key_layout)
+        ? globalThis.String(object.key_layout)
+        : undefined,
     };
   },
 
@@ -6357,6 +6426,9 @@ export const ClearRange: MessageFns<ClearRange> = {
     if (message.limit !== 0) {
       obj.limit = Math.round(message.limit);
     }
+    if (message.keyLayout !== undefined) {
+      obj.keyLayout = message.keyLayout;
+    }
     return obj;
   },
 
@@ -6369,6 +6441,7 @@ export const ClearRange: MessageFns<ClearRange> = {
     message.before = object.before?.map((e) => e) || [];
     message.slots = object.slots?.map((e) => e) || [];
     message.limit = object.limit ?? 0;
+    message.keyLayout = object.keyLayout ?? undefined;
     return message;
   },
 };
@@ -6475,7 +6548,7 @@ export const CountRange: MessageFns<CountRange> = {
 };
 
 function createBaseCountResponse(): CountResponse {
-  return { count: 0, cursor: undefined, slots: [] };
+  return { count: 0, cursor: undefined, slots: [], keyEpoch: undefined };
 }
 
 export const CountResponse: MessageFns<CountResponse> = {
@@ -6492,6 +6565,9 @@ export const CountResponse: MessageFns<CountResponse> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.keyEpoch !== undefined) {
+      writer.uint32(168).uint64(message.keyEpoch);
     }
     return writer;
   },
@@ -6543,6 +6619,14 @@ export const CountResponse: MessageFns<CountResponse> = {
 
             break;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.keyEpoch = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6560,6 +6644,11 @@ export const CountResponse: MessageFns<CountResponse> = {
       count: isSet(object.count) ? globalThis.Number(object.count) : 0,
       cursor: isSet(object.cursor) ? globalThis.String(object.cursor) : undefined,
       slots: globalThis.Array.isArray(object?.slots) ? object.slots.map((e: any) => globalThis.Number(e)) : [],
+      keyEpoch: isSet(object.keyEpoch)
+        ? globalThis.Number(object.keyEpoch)
+        : isSet(object.key_epoch)
+        ? globalThis.Number(object.key_epoch)
+        : undefined,
     };
   },
 
@@ -6574,6 +6663,9 @@ export const CountResponse: MessageFns<CountResponse> = {
     if (message.slots?.length) {
       obj.slots = message.slots.map((e) => Math.round(e));
     }
+    if (message.keyEpoch !== undefined) {
+      obj.keyEpoch = Math.round(message.keyEpoch);
+    }
     return obj;
   },
 
@@ -6585,6 +6677,7 @@ export const CountResponse: MessageFns<CountResponse> = {
     message.count = object.count ?? 0;
     message.cursor = object.cursor ?? undefined;
     message.slots = object.slots?.map((e) => e) || [];
+    message.keyEpoch = object.keyEpoch ?? undefined;
     return message;
   },
 };

@@ -8,6 +8,7 @@ import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js
 import { isUnavailable, withNode } from '../../connection/with-node.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { regroup } from '../cluster/regroup.js';
 import { membersBetweenSplits } from '../cluster/split-wait.js';
 import type { OpenKv } from '../keys/kv-commands.js';
 import type { BackupActions } from './backup-command.js';
@@ -84,7 +85,7 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       const settings = async () =>
         (await withNode(openCluster, options, (api) => api.status())).cache;
       const setKeyGroups = (keyGroups: string) =>
-        withNode(openCluster, options, (api) => api.changeSettings({ keyGroups }));
+        withNode(openCluster, options, (api) => regroup(api, keyGroups, io));
       return restore(openKv, io, file, options, settings, setKeyGroups);
     },
   };

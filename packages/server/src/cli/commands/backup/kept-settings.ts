@@ -37,7 +37,7 @@ export function settingDifferences(saved: CacheSettings, current: CacheSettings)
 export type SetKeyGroups = (text: string) => Promise<unknown>;
 
 /**
- * Adds the backup's key groups, which a sharded cluster allows only before it has their keys. The
+ * Adds the backup's key groups before their keys, which would otherwise have to move. The
  * learned ones count too, since a rare script may not run again before a split. Returns notes.
  */
 export async function addKeyGroups(

@@ -83,8 +83,12 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
       split(open, io, { group, into, ...(ignoreLearned && { ignoreLearned }) }, options),
     merge: (request, options) => merge(open, io, request, options),
     cancel: async (options) => {
-      const group = await withNode(open, options, (api) => api.cancelReshard());
-      await io.write(`keys return to group ${group}: see cashe groups for progress\n`);
+      const place = await withNode(open, options, async (api) => {
+        const { nextKeyGroups } = (await api.getSettings()).settings;
+        const group = await api.cancelReshard();
+        return nextKeyGroups === '' ? `group ${group}` : 'their former shards';
+      });
+      await io.write(`keys return to ${place}: see cashe groups for progress\n`);
       return exitCodes.ok;
     },
     transfer: async (id, options) => {

@@ -52,8 +52,10 @@ function unlessRejected(error: unknown): undefined {
   throw error;
 }
 
-function lineOf({ mergingInto, progress, splitting }: ListMembersResponse): string {
+function lineOf({ mergingInto, progress, splitting, waitsFor }: ListMembersResponse): string {
   const { slotsMoved = 0, slotsToMove = 0 } = progress ?? {};
+  // A change of the key groups moves no slots.
+  if (slotsToMove === 0 && waitsFor[0] !== undefined) return waitsFor[0];
   const change = mergingInto === undefined ? 'split' : 'merged';
   return `group ${splitting} is being ${change}, ${slotsMoved} of ${slotsToMove} slots have moved`;
 }

@@ -6,6 +6,7 @@ import { withNode } from '../../connection/with-node.js';
 import type { Io } from '../../io/io.js';
 import { table } from '../../io/table.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { regroup } from '../cluster/regroup.js';
 import type { ConfigSetActions } from './config-set-command.js';
 import { type Settable, settableOf, settables } from './settable.js';
 
@@ -48,6 +49,7 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
       const { revision } = await withNode(open, options, async (api) => {
         const changes = settable.changes(value);
         await requireKnown(api, key, changes);
+        if (changes.keyGroups !== undefined) return regroup(api, changes.keyGroups, io);
         return api.changeSettings(changes);
       });
       await io.write(`${shown} on all nodes (settings at revision ${revision})\n`);

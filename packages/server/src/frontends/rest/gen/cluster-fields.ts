@@ -196,11 +196,12 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"replyBytesMax","jsonName":"reply_bytes_max","kind":"uint32","isOptional":true,"description":"Maximum bytes of the reply and the changes of one command or transaction; otherwise as above."},
     {"name":"commandMsMax","jsonName":"command_ms_max","kind":"uint32","isOptional":true,"description":"Maximum time of one command, transaction or script, in ms. 0 means 3,000."},
     {"name":"keyGroups","jsonName":"key_groups","kind":"string","isOptional":true,"description":"Patterns of keys that share a slot, such as \"bull:*, jobs jobs:*\". Commas separate the groups."},
-    {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
+    {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while their keys move. Only the cluster sets it."},
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
     {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
     {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
+    {"name":"keyMoves","jsonName":"key_moves","kind":"string","isOptional":true,"description":"The progress of a change of the key groups, in an internal format. Only the cluster sets it."},
     {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding, in the form of key_groups. Only the cluster sets it."},
   ],
   StepProgress: [
@@ -326,7 +327,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"replicas","jsonName":"replicas","kind":"message","type":"ReplicaPlace","isRepeated":true,"description":"All replicas, by group and node id."},
     {"name":"waitsFor","jsonName":"waits_for","kind":"string","isRepeated":true,"description":"Human-readable descriptions of the remaining rebalancing work; empty if the cluster is balanced."},
     {"name":"slots","jsonName":"slots","kind":"uint32","isRepeated":true,"description":"The slot map after a split, packed as in ServerHello.slots; empty before any split. Migrating slots are listed under their source group."},
-    {"name":"splitting","jsonName":"splitting","kind":"uint32","isOptional":true,"description":"The group whose slots are migrating in a split or merge, if any."},
+    {"name":"splitting","jsonName":"splitting","kind":"uint32","isOptional":true,"description":"The group whose slots are migrating in a split or merge, if any. Also set while a change of the key groups moves keys."},
     {"name":"mergingInto","jsonName":"merging_into","kind":"uint32","isOptional":true,"description":"In a merge, the shard that receives the slots of `splitting`."},
     {"name":"slotsRevision","jsonName":"slots_revision","kind":"uint64","isOptional":true,"description":"Grows whenever a split or merge starts; absent before the first."},
     {"name":"progress","jsonName":"progress","kind":"message","type":"MoveProgress","isOptional":true,"description":"Progress of rebalancing; absent if nothing remains or it is not known yet."},
@@ -430,7 +431,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
   CancelReshardRequest: [
   ],
   CancelReshardResponse: [
-    {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gets its slots back."},
+    {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gets its slots back, or 0 for a change of the key groups."},
   ],
   TransferLeadershipRequest: [
     {"name":"group","jsonName":"group","kind":"uint32"},
@@ -514,11 +515,12 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"replyBytesMax","jsonName":"reply_bytes_max","kind":"uint32","isOptional":true,"description":"The limit on a command's reply and changes, as in CacheSettings; at most 268,435,456."},
     {"name":"commandMsMax","jsonName":"command_ms_max","kind":"uint32","isOptional":true,"description":"The time limit of a command, as in CacheSettings; at most 60,000."},
     {"name":"keyGroups","jsonName":"key_groups","kind":"string","isOptional":true,"description":"Patterns of keys that share a slot, such as \"bull:*, jobs jobs:*\". Commas separate the groups."},
-    {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
+    {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while their keys move. Only the cluster sets it."},
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
     {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
     {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
+    {"name":"keyMoves","jsonName":"key_moves","kind":"string","isOptional":true,"description":"The progress of a change of the key groups, in an internal format. Only the cluster sets it."},
     {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding, in the form of key_groups. Only the cluster sets it."},
   ],
   ChangeSettingsResponse: [

@@ -513,7 +513,7 @@ export interface MoveSlotsCommand {
   step: SlotStep;
   /** The other group of the migration. */
   group: number;
-  /** First slot of the range. */
+  /** First slot of the range. From 1,024 on, a transit slot of CacheSettings.key_moves (format 19). */
   first: number;
   /** End of the range, exclusive. */
   end: number;

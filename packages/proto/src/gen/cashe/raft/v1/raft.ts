@@ -414,7 +414,15 @@ export type GroupState = {
     | number
     | undefined;
   /** Absent in the reports of releases before 0.6.0. */
-  demand?: MemoryDemand | undefined;
+  demand?:
+    | MemoryDemand
+    | undefined;
+  /** The latest move of CacheSettings.key_moves whose keys the shard has given up or opened. */
+  handedOver?:
+    | number
+    | undefined;
+  /** The memory that the import in progress has added. */
+  importedBytes?: number | undefined;
 } & ({
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   usedSlots: number;
@@ -3621,6 +3629,8 @@ function createBaseGroupState(): GroupState {
     reshard: 0,
     changingKeys: undefined,
     demand: undefined,
+    handedOver: undefined,
+    importedBytes: undefined,
   };
 }
 
@@ -3674,6 +3684,12 @@ export const GroupState: MessageFns<GroupState> = {
     }
     if (message.demand !== undefined) {
       MemoryDemand.encode(message.demand, writer.uint32(322).fork()).join();
+    }
+    if (message.handedOver !== undefined) {
+      writer.uint32(328).uint64(message.handedOver);
+    }
+    if (message.importedBytes !== undefined) {
+      writer.uint32(336).uint64(message.importedBytes);
     }
     return writer;
   },
@@ -3821,6 +3837,22 @@ export const GroupState: MessageFns<GroupState> = {
             message.demand = MemoryDemand.decode(reader, reader.uint32());
             continue;
           }
+          case 41: {
+            if (tag !== 328) {
+              break;
+            }
+
+            message.handedOver = longToNumber(reader.uint64());
+            continue;
+          }
+          case 42: {
+            if (tag !== 336) {
+              break;
+            }
+
+            message.importedBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3882,6 +3914,16 @@ export const GroupState: MessageFns<GroupState> = {
         ? globalThis.Number(object.changing_keys)
         : undefined,
       demand: isSet(object.demand) ? MemoryDemand.fromJSON(object.demand) : undefined,
+      handedOver: isSet(object.handedOver)
+        ? globalThis.Number(object.handedOver)
+        : isSet(object.handed_over)
+        ? globalThis.Number(object.handed_over)
+        : undefined,
+      importedBytes: isSet(object.importedBytes)
+        ? globalThis.Number(object.importedBytes)
+        : isSet(object.imported_bytes)
+        ? globalThis.Number(object.imported_bytes)
+        : undefined,
     };
   },
 
@@ -3932,6 +3974,12 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.demand !== undefined) {
       obj.demand = MemoryDemand.toJSON(message.demand);
     }
+    if (message.handedOver !== undefined) {
+      obj.handedOver = Math.round(message.handedOver);
+    }
+    if (message.importedBytes !== undefined) {
+      obj.importedBytes = Math.round(message.importedBytes);
+    }
     return obj;
   },
 
@@ -3959,6 +4007,8 @@ export const GroupState: MessageFns<GroupState> = {
     message.demand = (object.demand !== undefined && object.demand !== null)
       ? MemoryDemand.fromPartial(object.demand)
       : undefined;
+    message.handedOver = object.handedOver ?? undefined;
+    message.importedBytes = object.importedBytes ?? undefined;
     return message;
   },
 };

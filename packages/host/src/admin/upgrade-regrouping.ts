@@ -1,8 +1,8 @@
 /**
- * Decides a change of the key groups in a cluster with several shards. While
+ * Decides a change of the key groups while a member's release cannot move keys. While
  * `cluster.next_key_groups` is set, no shard serves a key whose slot would change, and each reports
  * how many it stores. The change takes effect only if there are none. See
- * docs/internals/sharding.md#key-groups.
+ * docs/internals/sharding.md#changing-the-groups.
  */
 import { Code, NO_KEY_GROUPS, type SettingsChanges } from '@cashe/codec';
 import { shardsOf } from '@cashe/store';
@@ -22,7 +22,7 @@ interface RegroupingParts {
 /** How long a shard may take to report. It counts several hundred thousand keys per second. */
 const CHECK_MS_MAX = 300_000;
 
-export class Regrouping {
+export class UpgradeRegrouping {
   /** Why this node last dropped a change. */
   rejection: AdminResponse = rejection(Code.ABORTED, 'the change was interrupted: retry');
   readonly #parts: RegroupingParts;
@@ -38,7 +38,7 @@ export class Regrouping {
   step(): void {
     const { leads, store } = this.#meta;
     const { nextKeyGroups } = store.settings();
-    if (nextKeyGroups === '' || !leads || this.#isDeciding) {
+    if (!store.slots.keys.hasNext || !leads || this.#isDeciding) {
       this.#sinceMs = undefined;
       return;
     }
@@ -56,9 +56,7 @@ export class Regrouping {
     }
     if (stored > 0) {
       const cause = `the change would move stored keys (at least ${stored}) to another slot`;
-      const remedy =
-        'delete them first, or run cashe merge --shards 1, repeat this and split again';
-      this.rejection = rejection(Code.INVALID_ARGUMENT, `${cause}: ${remedy}`);
+      this.rejection = rejection(Code.INVALID_ARGUMENT, `${cause}: upgrade all nodes first`);
       this.#decide({});
     } else if (silent.length === 0) {
       this.#decide({
