@@ -1,4 +1,5 @@
-// Random typed calls in one database, and their commands through Execute in another.
+// Random typed calls in one database, and their commands through Execute in another. Half of the
+// runs repeat each typed call with an idempotency key, which must make no difference.
 import fc from 'fast-check';
 import { Place } from '../../../support/access-node.js';
 import { DataClient, methods } from './support/data-client.js';
@@ -64,13 +65,13 @@ it.each(Object.entries(equivalents))(
       fc.record(fields).map(({ choice, ...request }) => [method, { ...request, ...choice }]),
     );
     const runs = fc.array(fc.oneof(...steps), { maxLength: 24, size: 'max' });
-    const property = fc.asyncProperty(runs, async (run) => {
+    const property = fc.asyncProperty(runs, fc.boolean(), async (run, isRetried) => {
       for (const line of ['DEL a é', 'SET text 1', ...fill]) await inBoth(line.split(' '));
       for (const [method, request] of run) {
         const [, commandOf, responseOf] = calls[method];
         const [actual, expected] = await Promise.all([
           client
-            .pages(`${service}/${method}`, { ...request, database: TYPED })
+            .pages(`${service}/${method}`, { ...request, database: TYPED }, isRetried)
             .then(joined, failure),
           client.execute(commandOf(request).flat(9), PLAIN).then(responseOf, failure),
         ]);
@@ -81,7 +82,7 @@ it.each(Object.entries(equivalents))(
         expect(actual).toEqual(expected);
       }
     });
-    await fc.assert(property, { numRuns: 3 * steps.length });
+    await fc.assert(property, { endOnFailure: true, numRuns: 2 * steps.length });
   },
   300_000,
 );

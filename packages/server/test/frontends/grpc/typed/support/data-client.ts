@@ -1,4 +1,5 @@
 /** Calls data.proto through its generated stubs, with binary strings in the place of bytes. */
+import { randomUUID } from 'node:crypto';
 import { ExecuteRequest, KVService, type Reply } from '@cashe/proto';
 import * as stubs from '@cashe/proto/data';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
@@ -46,13 +47,19 @@ export class DataClient extends Client {
     return (await this.#send(KVService.execute, request, new Metadata())).reply;
   }
 
-  /** Follows the page tokens to the end. */
-  async pages(name: string, request: object) {
+  /** Follows the page tokens to the end. With `isRetried`, each call is sent twice. */
+  async pages(name: string, request: object, isRetried: boolean = false) {
     const pages = [];
     let pageToken = '';
     do {
       if (pages.length > 1000) throw new Error(`the pages of ${name} do not end`);
-      const { nextPageToken = '', ...page } = await this.call(name, { ...request, pageToken });
+      const metadata = new Metadata();
+      const send = () => this.call(name, { ...request, pageToken }, metadata);
+      if (isRetried) {
+        metadata.set('idempotency-key', randomUUID());
+        await Promise.allSettled([send()]);
+      }
+      const { nextPageToken = '', ...page } = await send();
       pages.push(page);
       pageToken = nextPageToken;
     } while (pageToken !== '');
