@@ -74,7 +74,7 @@ cluster:
   # advertised Raft address (NAT, proxies). Default: none.
   # peer_routes: { raft1: "127.0.0.1:4001" }
   # --replication-factor, CASHE_CLUSTER_REPLICATION_FACTOR: target number of voters per group, 1
-  # to 9; rounded down to an odd number that the members can provide. Further members are spares;
+  # to 9; rounded down to an odd number that the members can provide. More members allow a split;
   # replicated.
   replication_factor: 3
   # CASHE_CLUSTER_REPAIR_AFTER_MS: permanently remove a node that is unreachable for this long, as

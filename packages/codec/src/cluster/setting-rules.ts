@@ -149,7 +149,7 @@ export class SettingRules {
       flag: { name: '--replication-factor', argument: 'N' },
       help:
         'target number of voters per group, 1 to 9; rounded down to an odd number that the ' +
-        'members can provide. Further members are spares',
+        'members can provide. More members allow a split',
     },
   };
   readonly valueBytesMax: NumberRule<'cache.max_value_bytes'> = {

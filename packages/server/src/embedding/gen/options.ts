@@ -6,7 +6,7 @@ import type { EmbeddedValue } from '../option-source.js';
 export type EmbeddedSettings = {
   /**
    * `cluster.replication_factor`: target number of voters per group, 1 to 9; rounded down to an
-   * odd number that the members can provide. Further members are spares. Default: 3.
+   * odd number that the members can provide. More members allow a split. Default: 3.
    */
   readonly replicationFactor?: EmbeddedValue<'cluster.replication_factor'>;
   /**
