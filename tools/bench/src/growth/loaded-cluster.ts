@@ -1,5 +1,5 @@
 /** A cluster with a Redis port on every node, and the clients that give each node the same load. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PipelineOrder } from '@cashe/proto';
 import { settled, waitForMembers } from '../cluster/balance.js';
@@ -36,6 +36,8 @@ const callTimeoutMs = 30_000;
 const config = { limits: { call_deadline_ms: callTimeoutMs } };
 /** The rate that the first run of redis-benchmark is sized for. */
 const firstOpsPerSecond = 2_000;
+/** The main threads' share of the nodes' CPU time. It is about a half while the JIT is busy. */
+const warmMainShare = 0.75;
 const orders = { connection: PipelineOrder.CONNECTION, key: PipelineOrder.KEY } as const;
 
 export class LoadedCluster {
@@ -102,11 +104,20 @@ export class LoadedCluster {
     };
   }
 
-  /** Runs the workload for about this long, however slow the cold nodes are. */
-  async warmUp(workload: Workload, seconds: number): Promise<void> {
-    const endMs = performance.now() + seconds * 1_000;
-    do await this.measure(workload, 0.5);
-    while (performance.now() < endMs);
+  /**
+   * Runs the workload until the JIT has compiled it, or for at most `secondsMax`. Six nodes on two
+   * cores need a minute for that, and until then an op costs up to five times as much.
+   */
+  async warmUp(workload: Workload, secondsMax: number): Promise<void> {
+    const endMs = performance.now() + secondsMax * 1_000;
+    const total = (micros: typeof mainThreadMicros): number =>
+      this.cluster.nodes.reduce((sum, node) => sum + micros(node), 0);
+    do {
+      const [main, all] = [total(mainThreadMicros), total(allThreadsMicros)];
+      await this.measure(workload, Math.min(2, 0.5 + secondsMax));
+      const mainShare = (total(mainThreadMicros) - main) / (total(allThreadsMicros) - all);
+      if (mainShare >= warmMainShare) return;
+    } while (performance.now() < endMs);
   }
 
   /** Returns the result of `run`, and the CPU time of each node's main thread meanwhile. */
@@ -157,5 +168,14 @@ export function busiestMicros({ microsPerOp }: Measured): number {
 
 /** The main thread limits a node that has cores to spare for disk syncs, the JIT and the GC. */
 function mainThreadMicros({ pid }: { readonly pid: number | undefined }): number {
-  return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[0]) / 1_000;
+  return threadMicros(`/proc/${pid}`);
+}
+
+function allThreadsMicros({ pid }: { readonly pid: number | undefined }): number {
+  const dir = `/proc/${pid}/task`;
+  return readdirSync(dir).reduce((sum, thread) => sum + threadMicros(join(dir, thread)), 0);
+}
+
+function threadMicros(dir: string): number {
+  return Number(readFileSync(join(dir, 'schedstat'), 'utf8').split(' ')[0]) / 1_000;
 }

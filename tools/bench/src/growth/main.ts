@@ -41,7 +41,7 @@ Redis pipelines for both values of cluster.pipeline_order. Needs Linux and redis
   --nodes LIST     sizes, ascending from 3 (default 3,6,9)
   --groups N       initial number of shards; they split as the cluster grows (default 1)
   --callers N      concurrent requests per node (default 256)
-  --warm-up N      warm-up seconds per case and node, as the nodes share CPUs (default 1)
+  --warm-up N      the longest wait for the JIT, in seconds per case and node (default 12)
   --rounds N       default 3
   --seconds N      the duration of a case in each round (default 1.5)
   --capacity       also fill the cluster at each size, and count its entries`;
@@ -168,7 +168,7 @@ function parseOptions(args: readonly string[]): Options | undefined {
     options: {
       nodes: { ...text, default: '3,6,9' },
       groups: { ...text, default: '1' },
-      'warm-up': { ...text, default: '1' },
+      'warm-up': { ...text, default: '12' },
       callers: { ...text, default: '256' },
       rounds: { ...text, default: '3' },
       seconds: { ...text, default: '1.5' },

@@ -22,7 +22,7 @@ values of cluster.pipeline_order. The cases alternate in rounds. Needs Linux and
 
   --callers N   concurrent requests per node: pipelines on 16 connections of redis-benchmark, or
                 the calls on one connection of ioredis, or of one SDK client for all (default 256)
-  --warm-up N   seconds per case (default 2)
+  --warm-up N   the longest wait for the JIT, in seconds per case (default 30)
   --rounds N    default 5
   --seconds N   the duration of a case in each round (default 0.6)
   --profile DIR also profiles the meta group's leader under pipelined SETs, in all three cases`;
@@ -92,7 +92,7 @@ async function run(args: readonly string[]): Promise<number> {
     args: [...args],
     options: {
       callers: { ...text, default: '256' },
-      'warm-up': { ...text, default: '2' },
+      'warm-up': { ...text, default: '30' },
       rounds: { ...text, default: '5' },
       seconds: { ...text, default: '0.6' },
       profile: text,
