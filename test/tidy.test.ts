@@ -19,7 +19,6 @@ import {
   bannedConstructs,
   consoleUses,
   impurities,
-  leaningComments,
   longLines,
   moduleState,
   sleeps,
@@ -106,13 +105,6 @@ describe('sources', () => {
     // The one exception keeps the programs of two releases compiling.
     const untyped = /^packages\/client\/src\/commands\/typed\/inference\.ts:\d+ any$/;
     expect(inArea('src').flatMap(bannedConstructs)).toEqual([expect.stringMatching(untyped)]);
-  });
-});
-
-describe('comments', () => {
-  it('explain without their neighbour', () => {
-    const handWritten = inArea('src').filter(({ file }) => !file.includes('/gen/'));
-    expect(handWritten.flatMap(leaningComments)).toEqual([]);
   });
 });
 

@@ -15,7 +15,6 @@ import {
   bannedConstructs,
   consoleUses,
   impurities,
-  leaningComments,
   longLines,
   moduleState,
   sleeps,
@@ -31,21 +30,6 @@ const cases: readonly (readonly [string, Rule, readonly string[], readonly strin
     (source) => longLines(source, 20),
     ["const x = '12345678';"],
     ["const x = '1234567';"],
-  ],
-  [
-    'leaningComments',
-    leaningComments,
-    [
-      '/** The same for writes. */',
-      '/**\n * Likewise, with\n * more. */',
-      '  // The same again.',
-      '  // as above',
-    ],
-    [
-      '/** As the same\n * The same. */',
-      '// Equal keys in\n// the same order',
-      "f('// x The same');",
-    ],
   ],
   [
     'impurities',

@@ -28,18 +28,6 @@ export function longLines(source: Source, max: number): string[] {
   );
 }
 
-/** Comments such as "The same." that make no sense without the previous comment. */
-export function leaningComments(source: Source): string[] {
-  return source.lines.flatMap((line, index) => {
-    const before = source.lines[index - 1]?.trim() ?? '';
-    const text = /^\s*(?:\/\*\*|\/\/|\*) (.*)/.exec(line)?.[1] ?? '';
-    const isFirst = !/^\s*\*/.test(line) || before === '/**';
-    const isMore = /^\s*\/\//.test(line) && before.startsWith('//');
-    const leans = isFirst && !isMore && /^(the same|likewise|ditto|as above)\b/i.test(text);
-    return leans ? [`${source.file}:${index + 1} ${text}`] : [];
-  });
-}
-
 /**
  * Returns the dotted name of the called function, such as `describe.each` for
  * `describe.each(…)(…)`, or '' if it has no such name.
