@@ -19,7 +19,7 @@ import type { Rival } from './subjects.js';
 const redis: ForeignProgram = { command: 'redis-server', debianPackage: 'redis-server' };
 const etcd: ForeignProgram = { command: 'etcd', debianPackage: 'etcd-server' };
 const node: ForeignProgram = { command: process.execPath, debianPackage: 'nodejs' };
-const bareFile = fileURLToPath(new URL('../../dist/skeleton/bare-server.js', import.meta.url));
+const bareFile = fileURLToPath(new URL('../../dist/bare/bare-server.js', import.meta.url));
 const etcdNodes = 3;
 const redisReplicas = 2;
 const startTimeoutMs = 30_000;

@@ -38,7 +38,6 @@ Subcommands (each has its own --help):
   redis       the Redis port, compared with Redis
   memory      resident bytes per entry and per connection, compared with Redis
   engine      the store alone, compared with lru-cache
-  skeleton    Cashe's overhead over bare networking and fsync
   trace       hit ratio on an access trace, compared with an exact LRU cache
   mixed       how large values affect the latency of small ones
   split       speed on three shards compared with one

@@ -1,4 +1,4 @@
-/** The worker thread that writes and syncs the skeleton's log. */
+/** The worker thread that writes and syncs the bare server's log. */
 import { fdatasyncSync, writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import { JOB, LENGTH, OFFSET, type SyncWorkerData } from './sync-memory.js';

@@ -1,4 +1,4 @@
-/** Layout of the memory shared between the skeleton's log and its writer thread. */
+/** Layout of the memory shared between the bare server's log and its writer thread. */
 
 /**
  * Indexes into the shared control array. `JOB` counts the blocks handed to the writer thread.

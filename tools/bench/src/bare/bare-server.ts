@@ -5,7 +5,7 @@
  */
 import { connect, createServer, type Socket } from 'node:net';
 import { hostAndPort } from '../clients/redis-client.js';
-import { SkeletonLog } from './log.js';
+import { BareLog } from './log.js';
 
 const OK = '+OK\r\n';
 
@@ -19,7 +19,7 @@ interface Request {
 
 class BareServer {
   readonly values = new Map<string, string>();
-  readonly #log: SkeletonLog;
+  readonly #log: BareLog;
   readonly #followers: readonly Socket[];
   readonly #waiting: Request[] = [];
   /** How many SETs each server has synced, this one first. */
@@ -29,7 +29,7 @@ class BareServer {
   #isLogging = false;
 
   constructor(file: string, addresses: readonly string[]) {
-    this.#log = new SkeletonLog(file);
+    this.#log = new BareLog(file);
     this.#synced = [0, ...addresses.map(() => 0)];
     this.#followers = addresses.map((address, at) => {
       const socket = connect({ ...hostAndPort(address), noDelay: true });

@@ -1,18 +1,18 @@
 /**
- * A minimal WAL for the skeleton benchmark: a preallocated file and a thread that writes and syncs
+ * A minimal WAL for the bare server: a preallocated file and a thread that writes and syncs
  * one block at a time.
  */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 import { CONTROL_BYTES, JOB, LENGTH, OFFSET, type SyncWorkerData } from './sync-memory.js';
 
-const workerUrl = new URL('../../dist/skeleton/sync-worker.js', import.meta.url);
+const workerUrl = new URL('../../dist/bare/sync-worker.js', import.meta.url);
 
 const fileBytes = 64 * 1024 * 1024;
 const blockBytes = 4_096;
 const bufferBytes = 8 * 1024 * 1024;
 
-export class SkeletonLog {
+export class BareLog {
   readonly #control = new Int32Array(new SharedArrayBuffer(CONTROL_BYTES));
   readonly #block = new Uint8Array(new SharedArrayBuffer(bufferBytes));
   #offset = 0;
