@@ -70,6 +70,18 @@ describe('failOpen', () => {
     expect([await cashe.get('new'), await cashe.get('k')]).toEqual([undefined, 'v']);
   });
 
+  it.each([{}, { lock: 'cluster' }])('returns a value that it cannot store: %j', async (how) => {
+    cluster.start();
+    await cluster.advance(5_000);
+    const load = async () => {
+      cluster.stop();
+      return 'loaded';
+    };
+    expect(await after(600, cashe.getOrSet('new', load, { ...how, timeoutMs: 500 }))).toBe(
+      'loaded',
+    );
+  });
+
   it('still reports invalid arguments', async () => {
     cluster.start();
     await cluster.advance(5_000);

@@ -31,6 +31,8 @@ export class Flight {
    * Whether the loader was called. Before that, the load may be waiting for the cluster-wide lock.
    */
   hasStarted = false;
+  /** The loader's result, for callers that fail open and cannot wait until it is stored. */
+  loaded: { readonly value: Uint8Array | undefined } | undefined;
   /** Why the last attempt did not get the cluster-wide lock. Used in timeout error messages. */
   blockedBy: string | undefined;
   /** The client wrote the key after the loader was called, so the result must not be stored. */

@@ -132,6 +132,8 @@ export class ReadThrough {
     try {
       return await this.#waitFor(limits, key, flight);
     } catch (error) {
+      const isLate = error instanceof CasheError && error.code === 'DEADLINE_EXCEEDED';
+      if (failsOpen && isLate && flight.loaded !== undefined) return flight.loaded.value;
       const hasFailed = !(error instanceof NotStorableError);
       if (hasFailed && entry !== undefined && isServed(onErrorMs)) return entry.value;
       throw error;
@@ -267,8 +269,9 @@ export class ReadThrough {
     // the lock so that another caller can load again. That is no longer needed: a write from now on
     // is ordered after the `set` below, and overwrites the loaded value.
     flight.onOutdated = undefined;
-    if (loaded === undefined) return undefined;
-    const value = bytesOf(key, loaded);
+    const value = loaded === undefined ? undefined : bytesOf(key, loaded);
+    flight.loaded = { value };
+    if (value === undefined) return undefined;
     const { graceMs, held, revision, tags, ttlMs } = plan;
     if (revision === undefined) return value;
     const storedTtlMs = typeof ttlMs === 'number' ? ttlMs + graceMs : ttlMs;
