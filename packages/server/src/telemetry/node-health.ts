@@ -2,7 +2,7 @@
  * The one source of what /readyz, INFO, `cashe status` and the console say about a node's health:
  * its failed readiness checks, and the faults that leave it ready.
  */
-import { unpackSlots } from '@cashe/codec';
+import { type Settings, shardBytesMin, unpackSlots } from '@cashe/codec';
 import type { Calls, GroupView, HealthView, NodeView } from '@cashe/host';
 import { readinessChecks } from './metrics/health.js';
 import type { NodeSources } from './metrics/sources.js';
@@ -90,7 +90,8 @@ export class NodeHealth {
     if (settings === undefined || settings.eviction === 'lru') return [];
     const isNear = (limit: number, name: 'bytes' | 'entries'): boolean =>
       limit > 0 && groups.reduce((sum, { stats }) => sum + stats[name], 0) >= FULL_SHARE * limit;
-    if (!isNear(settings.bytesMax, 'bytes') && !isNear(settings.entriesMax, 'entries')) return [];
+    if (!isNear(usableBytes(settings, groups), 'bytes') && !isNear(settings.entriesMax, 'entries'))
+      return [];
     const full = `The cache on ${nodeId} is nearly full, and`;
     if (settings.eviction === 'noeviction') return [`${full} eviction is off.`];
     const mayEvict = this.#calls
@@ -106,6 +107,15 @@ export class NodeHealth {
     for (const { group, leader } of replicas) if (leader) used.delete(group);
     return [...used];
   }
+}
+
+/** The node's limit, less the room for one value that each shard but the largest keeps free. */
+function usableBytes({ bytesMax, valueBytesMax }: Settings, groups: readonly GroupView[]): number {
+  const bytesMin = shardBytesMin(valueBytesMax);
+  const sizes = groups.flatMap(({ slots, stats }) => (slots > 0 ? stats.bytes : []));
+  const others = sizes.sort((a, b) => b - a).slice(1);
+  const kept = others.reduce((sum, bytes) => sum + Math.max(0, bytesMin - bytes), 0);
+  return kept === 0 ? bytesMax : Math.max(bytesMax - kept, Math.min(bytesMax, bytesMin));
 }
 
 function positionOf({ group, raft }: GroupView): string {

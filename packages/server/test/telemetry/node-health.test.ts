@@ -21,6 +21,7 @@ function healthyNode() {
   const replica = { group: 0, leaderKnown: true, leaderSilentMs: 0, electionMsMax: 320, ageMs: 0 };
   return {
     group,
+    others: [],
     replica,
     condition: { log: { state: 'ready' }, replicas: [replica], failures: new Map() },
     peer: { nodeId: 'b', connected: true },
@@ -34,7 +35,12 @@ function healthyNode() {
 async function reportsOf(state, ms = 10_000) {
   let nowMs = 0;
   const members = ['a', 'b'].map((nodeId) => ({ nodeId, clientAddress: nodeId }));
-  const own = { nodeId: 'a', waitingFor: '', groups: [state.group], settings: state.settings };
+  const own = {
+    nodeId: 'a',
+    waitingFor: '',
+    groups: [state.group, ...state.others],
+    settings: state.settings,
+  };
   const node = { ...own, members, health: () => health.of(node, 0) };
   const sources = {
     view: () => node,
@@ -126,6 +132,18 @@ it.each(faults)('all agree that the node is %s: %s', async (level, cause, field,
   expect(readyz).toEqual({ status: level === 'unready' ? 503 : 200, text });
   expect(status).toEqual({ code: 1, text });
   for (const part of [`cashe_status:${level}\r\n`, cause, field]) expect(info).toContain(part);
+});
+
+it.each([
+  [13.9, 1],
+  [13, 0],
+])('counts the memory that empty shards keep, beside %d of 16 MiB', async (mib, code) => {
+  const state = healthyNode();
+  state.settings = { eviction: 'noeviction', bytesMax: 16 * 2 ** 20, valueBytesMax: 2 ** 20 };
+  state.others = [0, 0, mib * 2 ** 20].map((bytes, at) => {
+    return { ...state.group, group: at + 1, slots: 341, stats: { bytes, entries: 1 } };
+  });
+  expect((await reportsOf(state)).status.code).toBe(code);
 });
 
 it('reports no brief wait, and no full cache that can evict', async () => {
