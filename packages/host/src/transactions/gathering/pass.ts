@@ -242,12 +242,16 @@ function writtenKeys(effects: EffectList): Set<Bytes> {
  * A unit that has missed something may loop for ever on what it has assumed. So it goes on only for
  * the short budget, or for as long again as it has run.
  */
-function untilMissed(limit: WorkLimit, hasMissed: () => boolean): WorkLimit {
+function untilMissed(limit: WorkLimit, hasMissed: () => boolean): Required<WorkLimit> {
   let certainSteps = 0;
   return {
     beginRequest: (request) => hasMissed() || (limit.beginRequest?.(request) ?? true),
     beforeStall: () => limit.beforeStall?.(),
     finished: () => limit.finished?.(),
+    nowMs: () => limit.nowMs?.() ?? 0,
+    ran: (args, sinceMs) => {
+      if (!hasMissed()) limit.ran?.(args, sinceMs);
+    },
     check: (unit, steps, pendingSteps) => {
       if (!hasMissed()) {
         certainSteps = steps;

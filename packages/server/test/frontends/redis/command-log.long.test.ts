@@ -63,6 +63,25 @@ it('a pause is listed with the slowest command of its transaction', async () => 
   expect(args.slice(0, 3)).toEqual(['cashe.pause', 'command', 'evalsha']);
 });
 
+it('SLOWLOG names a slow script that uses several shards', async () => {
+  const tuning = { api: { callDeadlineMs: 60_000 }, redis: { slowMs: 5 } };
+  const options = { maxCommandMs: 60_000, tuning };
+  const sharded = await startRedisNodes(2, options, { cluster: { groups: 3 } });
+  try {
+    const [client, other] = sharded.nodes.map((node) => sharded.connect(node));
+    const script = "for i = 1, 16 do redis.call('INCR', 'k' .. i) end for i = 1, 1e7 do end";
+    await client.call('EVAL', script, 0);
+    // The client's own node would list the script anyway, as a request that has waited.
+    const args = await waitUntil('the entry', 30_000, async () => {
+      const listed = (await other.call('SLOWLOG', 'GET', -1)).map((entry) => entry[3]);
+      return listed.find(([name]) => name === 'evalsha');
+    });
+    expect(args).toEqual(['evalsha', digestOf(script), '0']);
+  } finally {
+    await sharded.stop();
+  }
+});
+
 function digestOf(script) {
   return createHash('sha1').update(script).digest('hex');
 }
