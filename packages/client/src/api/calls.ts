@@ -1,9 +1,11 @@
 /** The steps that all API methods share: validating the options and submitting the ops. */
+
 import { type Op, opRule, transferMs } from '@cashe/codec/api';
 import type { AnnouncedPauses, Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, requireKey } from '../options/known-options.js';
 import type { ReadOptions } from '../options/options.js';
+import { LOCK_TTL_MS_DEFAULT } from '../recipes/lock.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import {
   abortedError,
@@ -19,7 +21,6 @@ import { ManyCaller } from './many-caller.js';
  * The default for an omitted options argument. It is recognized by identity, to skip validation.
  */
 export const noOptions: Readonly<Record<never, never>> = {};
-const lockTtlMs = 10_000;
 
 export interface CallSettings {
   readonly timeoutMs: number;
@@ -141,6 +142,10 @@ function allowingFor(bytes: number, policy: CallPolicy): CallPolicy {
 }
 
 /** The TTL of a lock: how long it stays held after its holder stops renewing it. */
-export function lockTtlOf({ ttlMs = lockTtlMs }: { readonly ttlMs?: number | undefined }): number {
+export function lockTtlOf({
+  ttlMs = LOCK_TTL_MS_DEFAULT,
+}: {
+  readonly ttlMs?: number | undefined;
+}): number {
   return ttlMs;
 }

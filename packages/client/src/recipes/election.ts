@@ -6,16 +6,16 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { CasheError, type CasheErrorCode } from '../core/error.js';
 import { invalid } from '../options/known-options.js';
-import type {
-  CallOptions,
-  ElectOptions,
-  Leadership,
-  Lock,
-  WatchEvent,
-  Watching,
-} from '../options/options.js';
+import type { CallOptions, ElectOptions, Leadership, Lock, Watching } from '../options/options.js';
 import { RetryDelays, sleep, type Time } from '../platform/time.js';
 import { isLockQuotaError, type LockClient, tryToAcquire } from './lock.js';
+import {
+  CANDIDATE_BYTES_MAX,
+  candidateOf,
+  followHolder,
+  type HolderState,
+  holderValue,
+} from './lock-holder.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 
 /** Errors that retrying cannot fix. */
@@ -26,17 +26,8 @@ const PERMANENT_ERRORS: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'CLUSTER_MISMATCH',
   'CLOSED',
 ]);
-const CANDIDATE_BYTES_MAX = 256;
-/** The length of the UUID and the space that precede the candidate name in the lock's value. */
-const ID_CHARACTERS = 37;
 
 type Watch = (options: { readonly key: string; readonly signal: AbortSignal }) => Watching<string>;
-
-/** The lock's value and revision as last observed. `holder` is undefined if the lock was free. */
-interface HolderState {
-  readonly holder: string | undefined;
-  readonly revision: number;
-}
 
 interface Candidacy {
   readonly key: string;
@@ -83,7 +74,7 @@ export class Elections {
   /** Returns the current leader's candidate name, or undefined if there is no leader. */
   async elected(key: string, options: CallOptions): Promise<string | undefined> {
     const entry = await this.#client.getEntry(key, { ...options, as: 'string', failOpen: false });
-    return entry?.value.slice(ID_CHARACTERS);
+    return candidateOf(entry?.value);
   }
 
   /**
@@ -92,24 +83,7 @@ export class Elections {
   async *follow(key: string, signal?: AbortSignal): AsyncIterableIterator<string | undefined> {
     const stop = this.#stopSignal(signal);
     const changes = this.#watch({ key, signal: stop });
-    try {
-      await changes.ready;
-      let seen = await this.#readHolder(key, stop);
-      if (stop.aborted) return;
-      yield seen.holder?.slice(ID_CHARACTERS);
-      for await (const event of changes) {
-        if (event.kind !== 'gap' && event.revision <= seen.revision) continue;
-        const { holder } = seen;
-        if (event.kind === 'gap') seen = await this.#readHolder(key, stop);
-        else seen = { holder: holderAfter(event), revision: event.revision };
-        // An aborted read returns no holder, which must not be reported as "no leader".
-        if (stop.aborted) return;
-        // Renewals rewrite the same value, and are not a change of leader.
-        if (seen.holder !== holder) yield seen.holder?.slice(ID_CHARACTERS);
-      }
-    } finally {
-      await changes[Symbol.asyncDispose]();
-    }
+    yield* followHolder(changes, () => this.#readHolder(key, stop), stop);
   }
 
   /**
@@ -187,7 +161,7 @@ export class Elections {
       while (!stop.aborted) {
         // Each attempt has its own id, so that the late cleanup of a failed attempt cannot release
         // the lock of the next one.
-        const claim = { owner: `${randomUUID()} ${candidate}`, ttlMs, time };
+        const claim = { owner: holderValue(randomUUID(), candidate), ttlMs, time };
         const limits = { deadlineMs: time.nowMs() + ttlMs, signal: stop };
         try {
           const lock = await tryToAcquire(this.#client, key, claim, limits);
@@ -205,10 +179,6 @@ export class Elections {
       waiter.end();
     }
   }
-}
-
-function holderAfter(event: Exclude<WatchEvent<string>, { kind: 'gap' }>): string | undefined {
-  return event.kind === 'set' ? event.value : undefined;
 }
 
 function isPermanent(error: unknown): boolean {

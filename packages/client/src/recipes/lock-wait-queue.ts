@@ -4,10 +4,10 @@
  * with backoff while there is no working watch. In case a wake-up is lost, every waiter also polls
  * slowly: the first every 10 s, and those behind it every 60 s.
  */
-import type { Watching } from '../options/options.js';
 import { RetryDelays, sleep, type Time } from '../platform/time.js';
+import type { LockWatch } from './lock-holder.js';
 
-type OpenWatch = (key: string) => Watching<unknown>;
+type OpenWatch = (key: string) => LockWatch<unknown>;
 
 /** Maximum lock keys that one client watches. Waiters for further locks poll. */
 const WATCHES_MAX = 64;
@@ -47,6 +47,36 @@ export class LockWaitQueues {
     return new LockWaiter(this.time, signal, () => this.#queueFor(key));
   }
 
+  /**
+   * Repeats `attempt` until it acquires the lock. Returns undefined if the lock is still held at
+   * the deadline. An attempt must throw once the signal is aborted.
+   */
+  async contend<Held>(
+    key: string,
+    limits: { readonly deadlineMs: number; readonly signal: AbortSignal | undefined },
+    attempt: (wasHeld: boolean) => Promise<Held | undefined>,
+  ): Promise<Held | undefined> {
+    const waiter = this.createWaiter(key, limits.signal);
+    try {
+      const leftMs = (): number => limits.deadlineMs - this.time.nowMs();
+      let wasHeld = false;
+      do {
+        const held = await attempt(wasHeld);
+        if (held !== undefined) return held;
+        wasHeld = true;
+        if (leftMs() > 0) await waiter.next(leftMs());
+      } while (leftMs() > 0);
+      return undefined;
+    } finally {
+      waiter.end();
+    }
+  }
+
+  /** Closes the watches that were kept for reuse. Call it only when nobody waits. */
+  end(): void {
+    for (const queue of this.#waitQueues.values()) queue.end();
+  }
+
   #queueFor(key: string): WaitQueue {
     const known = this.#waitQueues.get(key);
     if (known !== undefined) return known;
@@ -59,7 +89,7 @@ export class LockWaitQueues {
     return queue;
   }
 
-  #watchFor(queue: WaitQueue, key: string): Watching<unknown> | undefined {
+  #watchFor(queue: WaitQueue, key: string): LockWatch<unknown> | undefined {
     if (this.#watched.size >= WATCHES_MAX) {
       const left = [...this.#watched].find(({ isEmpty }) => isEmpty);
       if (left === undefined) return undefined;
@@ -73,7 +103,7 @@ export class LockWaitQueues {
 
 interface WaitQueuePorts {
   /** Returns undefined if the client has reached its limit of lock watches. */
-  watch(): Watching<unknown> | undefined;
+  watch(): LockWatch<unknown> | undefined;
   unwatched(): void;
   ended(): void;
 }
@@ -83,7 +113,7 @@ class WaitQueue {
   readonly #ports: WaitQueuePorts;
   /** In arrival order. */
   readonly #waiters: Set<LockWaiter> = new Set();
-  #watch: Watching<unknown> | undefined;
+  #watch: LockWatch<unknown> | undefined;
   #rejectedUntilMs = Number.NEGATIVE_INFINITY;
   #cancelEnd: (() => void) | undefined;
 
@@ -148,7 +178,7 @@ class WaitQueue {
     this.#follow(watch).then(isOver, isOver);
   }
 
-  async #follow(watch: Watching<unknown>): Promise<void> {
+  async #follow(watch: LockWatch<unknown>): Promise<void> {
     await watch.ready;
     // The lock may have been released before the watch was established.
     this.#wakeFirst();

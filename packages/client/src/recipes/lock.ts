@@ -55,11 +55,12 @@ export interface WaitLimits {
   readonly wasHeld?: boolean;
 }
 
+export const LOCK_TTL_MS_DEFAULT = 10_000;
 /**
  * The fraction of the TTL for which the holder considers the lock valid. The remaining 1% is a
  * margin for clock drift.
  */
-const VALIDITY_FRACTION = 0.99;
+export const VALIDITY_FRACTION = 0.99;
 /** The renewal interval and timeout, as a fraction of the TTL. It leaves time for retries. */
 const RENEWAL_FRACTION = 1 / 3;
 /** The delay before a failed renewal is retried, as a fraction of the TTL. */
@@ -80,22 +81,12 @@ export async function acquire(
 ): Promise<Lock> {
   const { time } = waitQueues;
   const claim = { ttlMs, time, owner: randomUUID() };
-  const waiter = waitQueues.createWaiter(key, limits.signal);
-  try {
-    const leftMs = (): number => limits.deadlineMs - time.nowMs();
-    let wasHeld = false;
-    do {
-      const lock = await tryToAcquire(client, key, claim, { ...limits, wasHeld });
-      if (lock !== undefined) return lock;
-      wasHeld = true;
-      // If the signal is aborted during the wait, the next attempt reports that.
-      if (leftMs() > 0) await waiter.next(leftMs());
-    } while (leftMs() > 0);
-    const details = { outcome: 'notCommitted', key } as const;
-    throw new CasheError('DEADLINE_EXCEEDED', 'another owner holds the lock', details);
-  } finally {
-    waiter.end();
-  }
+  const lock = await waitQueues.contend(key, limits, (wasHeld) =>
+    tryToAcquire(client, key, claim, { ...limits, wasHeld }),
+  );
+  if (lock !== undefined) return lock;
+  const details = { outcome: 'notCommitted', key } as const;
+  throw new CasheError('DEADLINE_EXCEEDED', 'another owner holds the lock', details);
 }
 
 /** Makes one attempt. Returns undefined if another owner holds the lock. */
