@@ -6,6 +6,7 @@ import type {
   ServerUnaryCall,
   StatusObject,
 } from '@grpc/grpc-js';
+import { endWithEarlyTrailers } from '../../net/early-trailers.js';
 import { forgetChunks, streamOf } from '../../net/grpc-js/call-stream.js';
 import type { Authentication } from '../shared/authenticate.js';
 import type { ResponseStream } from '../shared/call-output.js';
@@ -66,7 +67,11 @@ export class UnaryMethods {
       };
       this.#serve(verb, call.request, head, handler)
         .then(
-          (response) => callback(null, response),
+          (response) => {
+            callback(null, response);
+            const stream = streamOf(call);
+            if (stream !== undefined) endWithEarlyTrailers(stream);
+          },
           (error: unknown) => callback(this.#statusOf(error, verb)),
         )
         .catch((error: unknown) => this.#options.dispatcher.internalFailure(verb, error));

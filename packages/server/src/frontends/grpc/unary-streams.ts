@@ -8,6 +8,7 @@ import { framed } from '@cashe/client/core';
 import type { Logger } from '@cashe/host';
 import { Metadata, type Server, type StatusObject, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
+import { endWithEarlyTrailers } from '../../net/early-trailers.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
@@ -111,9 +112,11 @@ const prefixBytes = 5;
 const COPIED_BYTES_MAX = 16 * 1024;
 
 function send(stream: ServerHttp2Stream, message: Uint8Array): void {
+  if (!beginResponse(stream)) return;
   if (message.length <= COPIED_BYTES_MAX) {
-    succeed(stream, framed(message));
-  } else if (beginResponse(stream)) {
+    stream.write(framed(message));
+    if (!endWithEarlyTrailers(stream)) succeed(stream);
+  } else {
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(message.length, 1);
     // Ending the stream uncorks it, so that both parts leave together.
