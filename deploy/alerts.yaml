@@ -118,9 +118,10 @@ groups:
 
   - name: cashe-calls
     rules:
+      # On a healthy cluster, Acquire waits and fails whenever the lock is held.
       - alert: CasheErrors
         expr: |
-          sum by (job) (rate(cashe_call_duration_seconds_count{outcome="error"}[5m]))
+          sum by (job) (rate(cashe_call_duration_seconds_count{outcome="error", verb!="locks.acquire"}[5m]))
           / sum by (job) (rate(cashe_call_duration_seconds_count[5m])) > 0.01
         for: 5m
         labels: { severity: warning }
@@ -130,7 +131,7 @@ groups:
       - alert: CasheSlow
         expr: |
           histogram_quantile(0.99, sum by (job, surface, le)
-            (rate(cashe_call_duration_seconds_bucket{outcome="ok"}[5m]))) > 0.5
+            (rate(cashe_call_duration_seconds_bucket{outcome="ok", verb!="locks.acquire"}[5m]))) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -214,6 +214,7 @@ const unaryRequests = {
   exports: [
     ...each('decode', 'GetRequest SetRequest DeleteRequest ScanRequest ClearRequest'),
     ...each('decode', 'GetManyRequest SetManyRequest DeleteManyRequest InvalidateTagRequest'),
+    ...each('decode', 'AcquireRequest RenewRequest GetHolderRequest'),
   ],
   messages: {
     GetRequest: { fields: { consistency } },

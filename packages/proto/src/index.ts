@@ -9,5 +9,7 @@ export * from './gen/cashe/v1/cluster_grpc.js';
 export * from './gen/cashe/v1/cluster_log.js';
 export * from './gen/cashe/v1/kv.js';
 export * from './gen/cashe/v1/kv_grpc.js';
+export * from './gen/cashe/v1/lock.js';
+export * from './gen/cashe/v1/lock_grpc.js';
 export * from './gen/grpc/health/v1/health.js';
 export * from './gen/grpc/health/v1/health_grpc.js';

@@ -29,6 +29,6 @@ describe('the descriptor set', () => {
       expect(file.dependency.filter((name) => !seen.has(name))).toEqual([]);
       seen.add(file.name);
     }
-    expect(seen.size).toBe(6);
+    expect(seen.size).toBe(7);
   });
 });

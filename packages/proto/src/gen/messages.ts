@@ -5,4 +5,5 @@ export * from './cashe/raft/v1/raft.js';
 export * from './cashe/v1/cluster.js';
 export * from './cashe/v1/cluster_log.js';
 export * from './cashe/v1/kv.js';
+export * from './cashe/v1/lock.js';
 export * from './grpc/health/v1/health.js';

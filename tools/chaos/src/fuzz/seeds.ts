@@ -10,6 +10,7 @@ import {
   ExecuteRequest,
   HealthService,
   KVService,
+  LocksService,
   type SessionRequest,
   SetAccessRequest,
   SetRequest,
@@ -41,6 +42,7 @@ export function clientSeeds(facts: SeedFacts): readonly MethodSeed[] {
     ...keySeeds(facts),
     ...dataSeeds(),
     ...clusterSeeds(facts),
+    ...lockSeeds(),
     ...seedsOf(HealthService, { check: health, list: {}, watch: health }, ['watch']),
     ...['v1', 'v1alpha'].map((version) => ({
       path: `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
@@ -92,6 +94,15 @@ function keySeeds({ clusterId }: SeedFacts): readonly MethodSeed[] {
     session: sessionMessages(clusterId),
   };
   return seedsOf(KVService, requests, ['watch', 'subscribe']);
+}
+
+/** Acquire does not wait here, because a call that waits looks like a missing response. */
+function lockSeeds(): readonly MethodSeed[] {
+  const claim = { key: `${key}:lock`, owner: 'fuzzer', name: 'name', ttlMs: 100 };
+  const held = { claim, token: 1 };
+  const acquire = { claim, waitMs: 0 };
+  const requests = { acquire, renew: held, release: held, getHolder: { key }, observe: { key } };
+  return seedsOf(LocksService, requests, ['observe']);
 }
 
 type SessionKind = NonNullable<SessionRequest['kind']>;

@@ -1,7 +1,7 @@
 /** The client port of a node: serves the `cashe.v1` services, health and reflection over gRPC. */
 import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
-import { ClusterService as clusterDefinition, HealthService } from '@cashe/proto';
+import { ClusterService as clusterDefinition, HealthService, LocksService } from '@cashe/proto';
 import { Server, type ServerOptions } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { HostPort } from '../../net/address.js';
@@ -24,6 +24,7 @@ import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import { ClusterService } from './cluster-service.js';
 import { Health } from './health.js';
 import { KvService } from './kv-service.js';
+import { LockService } from './locks/lock-service.js';
 import type { NodeConfiguration } from './node-configuration.js';
 import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';
@@ -138,6 +139,7 @@ export class GrpcServer {
       limitSource: () => limitSource('request', hasOldLimits(calls.hello()?.limits)),
       log,
     });
+    new LockService({ dispatcher, unary, watches, principalOf }).addToServer(this.#server);
     const streams = { watches: topology, backups };
     const cluster = { dispatcher, unary, ...streams, configuration, version, principalOf };
     const { relay, overview } = options;
@@ -196,6 +198,7 @@ export class GrpcServer {
         subscribeMethod.path,
         clusterDefinition.watchTopology.path,
         HealthService.watch.path,
+        LocksService.observe.path,
       ],
       onRefused: (reason) => {
         this.#dispatcher.reporters?.rejected(reason);

@@ -251,6 +251,67 @@ export function decodeInvalidateTagRequest(bytes: Uint8Array): InvalidateTagRequ
   };
 }
 
+export function decodeAcquireRequest(bytes: Uint8Array): AcquireRequest {
+  const reader = createReader(bytes);
+  let claim$: LockClaim | undefined;
+  let waitMs$: number = 0;
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    switch (tag) {
+      case 10:
+        claim$ = readLockClaim(reader);
+        break;
+      case 16:
+        waitMs$ = reader.uint();
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  return {
+    claim: claim$,
+    waitMs: waitMs$,
+  };
+}
+
+export function decodeRenewRequest(bytes: Uint8Array): RenewRequest {
+  const reader = createReader(bytes);
+  let claim$: LockClaim | undefined;
+  let token$: number = 0;
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    switch (tag) {
+      case 10:
+        claim$ = readLockClaim(reader);
+        break;
+      case 16:
+        token$ = reader.uint();
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  return {
+    claim: claim$,
+    token: token$,
+  };
+}
+
+export function decodeGetHolderRequest(bytes: Uint8Array): GetHolderRequest {
+  const reader = createReader(bytes);
+  let key$: string = '';
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    switch (tag) {
+      case 10:
+        key$ = reader.string();
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  return {
+    key: key$,
+  };
+}
+
 interface GetRequest {
   readonly key: string;
   readonly consistency: ReturnType<typeof knownConsistency>;
@@ -481,4 +542,58 @@ interface DeleteManyRequest {
 
 interface InvalidateTagRequest {
   readonly tag: string;
+}
+
+function readLockClaim(reader: WireReader): LockClaim {
+  const outer = reader.enter();
+  let key$: string = '';
+  let owner$: string = '';
+  let name$: string = '';
+  let ttlMs$: number = 0;
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    switch (tag) {
+      case 10:
+        key$ = reader.string();
+        break;
+      case 18:
+        owner$ = reader.string();
+        break;
+      case 26:
+        name$ = reader.string();
+        break;
+      case 32:
+        ttlMs$ = reader.uint();
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  reader.leave(outer);
+  return {
+    key: key$,
+    owner: owner$,
+    name: name$,
+    ttlMs: ttlMs$,
+  };
+}
+
+interface AcquireRequest {
+  readonly claim: LockClaim | undefined;
+  readonly waitMs: number;
+}
+
+interface LockClaim {
+  readonly key: string;
+  readonly owner: string;
+  readonly name: string;
+  readonly ttlMs: number;
+}
+
+interface RenewRequest {
+  readonly claim: LockClaim | undefined;
+  readonly token: number;
+}
+
+interface GetHolderRequest {
+  readonly key: string;
 }

@@ -1,0 +1,102 @@
+/**
+ * The ops by which one contender takes, keeps and frees a lock.
+ *
+ * Copies of a retried call can run on several nodes in any order, so no copy may undo what another
+ * has promised. A renewal therefore only touches the key, which keeps its revision as the token.
+ * The TTL is part of the contender's identity, so a late copy cannot shorten it. And a node never
+ * frees a lock because its caller has left: that caller may have got it through another node.
+ */
+import { createHash } from 'node:crypto';
+import {
+  CANDIDATE_BYTES_MAX,
+  HOLDER_ID_CHARACTERS,
+  type HolderState,
+  holderValue,
+  LOCK_TTL_MS_DEFAULT,
+} from '@cashe/client/core';
+import { type Op, Outcome, opFor, validateKey } from '@cashe/codec';
+import type { LockClaim } from '@cashe/proto';
+import { CallError, hostFailure, invalidArgument } from '../../shared/failure.js';
+import { opOf, readOf, type SettledOp, writtenOf } from '../../shared/ops.js';
+import { transactionOp, transactionResultOf } from '../../shared/transactions.js';
+
+type RunOp = (op: Op) => Promise<SettledOp>;
+
+const OWNER_BYTES_MAX = 256;
+const TTL_MS_MAX = 2 ** 31 - 1;
+
+export class Claim {
+  readonly key: string;
+  readonly ttlMs: number;
+  readonly #holder: string;
+  readonly #run: RunOp;
+
+  /** Throws if the claim is invalid. */
+  constructor(claim: LockClaim | undefined, principal: string, run: RunOp) {
+    if (claim === undefined) throw invalidArgument('claim is missing');
+    const { key, owner, name, ttlMs } = claim;
+    requireKey(key);
+    if (owner === '' || Buffer.byteLength(owner) > OWNER_BYTES_MAX) {
+      throw invalidArgument(`owner must be a unique id of 1 to ${OWNER_BYTES_MAX} bytes`);
+    }
+    if (Buffer.byteLength(name) > CANDIDATE_BYTES_MAX) {
+      throw invalidArgument(`name may have at most ${CANDIDATE_BYTES_MAX} bytes`);
+    }
+    if (ttlMs > TTL_MS_MAX) throw invalidArgument(`ttl_ms is ${ttlMs}; up to 2^31 - 1 is allowed`);
+    this.key = key;
+    this.ttlMs = ttlMs || LOCK_TTL_MS_DEFAULT;
+    // Nodes of every release must derive the same id, or an upgrade would end the held locks.
+    const hash = createHash('sha256').update(JSON.stringify([principal, owner, this.ttlMs]));
+    this.#holder = holderValue(hash.digest('hex').slice(0, HOLDER_ID_CHARACTERS), name);
+    this.#run = run;
+  }
+
+  /**
+   * Returns the token, or undefined if the lock has another holder. It reads first, so waiters add
+   * nothing to the log. It repeats only if the key changed meanwhile, and ends at the deadline.
+   */
+  async tryToAcquire(): Promise<number | undefined> {
+    const { key, ttlMs } = this;
+    for (;;) {
+      const { holder, revision } = await readHolder(key, this.#run);
+      if (holder === undefined) {
+        const value = Buffer.from(this.#holder);
+        const op = opOf({ kind: 'set', key, value, ttlMs, ifAbsent: true, lock: true });
+        const written = writtenOf(await this.#run(op));
+        if (written.isApplied) return written.revision;
+      } else if (holder !== this.#holder) return undefined;
+      else if (await this.renew(revision)) return revision;
+    }
+  }
+
+  /** Returns false if the lock was lost. */
+  renew(token: number): Promise<boolean> {
+    return this.#runIfHeld(opOf({ kind: 'touch', key: this.key, ttlMs: this.ttlMs }), token);
+  }
+
+  async release(token: number | undefined): Promise<void> {
+    await this.#runIfHeld(opFor.delete(this.key), token);
+  }
+
+  async #runIfHeld(op: Op, revision: number | undefined): Promise<boolean> {
+    const conditions = [{ key: this.key, value: Buffer.from(this.#holder), revision }];
+    const settled = await this.#run(transactionOp({ conditions, ops: [op], elseOps: [] }));
+    return transactionResultOf(settled).succeeded;
+  }
+}
+
+export function requireKey(key: string): void {
+  const error = validateKey(key);
+  if (error) throw new CallError(hostFailure(error.code, Outcome.NOT_COMMITTED, error.message));
+}
+
+export async function readHolder(key: string, run: RunOp): Promise<HolderState> {
+  const { found, value, revision } = readOf(await run(opFor.get(key))).result;
+  return { holder: found ? holderIn(value) : undefined, revision };
+}
+
+/** A value that is too long for a lock counts as a holder without a name. */
+export function holderIn(value: Uint8Array): string {
+  const isLock = value.length <= HOLDER_ID_CHARACTERS + 1 + CANDIDATE_BYTES_MAX;
+  return isLock ? Buffer.from(value).toString() : '';
+}

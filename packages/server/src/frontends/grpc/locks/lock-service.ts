@@ -1,0 +1,161 @@
+/** The gRPC Locks service. */
+import { candidateOf, followHolder, type HolderState, VALIDITY_FRACTION } from '@cashe/client/core';
+import {
+  type AcquireRequest,
+  type AcquireResponse,
+  type GetHolderRequest,
+  type GetHolderResponse,
+  LocksService,
+  type ObserveRequest,
+  type ObserveResponse,
+  type ReleaseRequest,
+  type ReleaseResponse,
+  type RenewRequest,
+  type RenewResponse,
+} from '@cashe/proto';
+import type { Server, ServerWritableStream } from '@grpc/grpc-js';
+import { realClock } from '../../../system/real-time.js';
+import type { Dispatcher } from '../../shared/dispatcher.js';
+import { CallError, failureOf, invalidArgument, rejectedCall } from '../../shared/failure.js';
+import {
+  decodeAcquireRequest,
+  decodeGetHolderRequest,
+  decodeRenewRequest,
+} from '../gen/requests.js';
+import type { PrincipalOf } from '../principal.js';
+import { type Received, receiving } from '../received.js';
+import { toStatus } from '../status.js';
+import type { StreamGuard } from '../stream-guard.js';
+import type { UnaryHandler, UnaryMethods } from '../unary-methods.js';
+import { Claim, readHolder, requireKey } from './claim.js';
+import { LocalWatch } from './local-watch.js';
+import { LockWaits } from './waits.js';
+
+const definition = {
+  acquire: receiving(LocksService.acquire, decodeAcquireRequest),
+  renew: receiving(LocksService.renew, decodeRenewRequest),
+  release: receiving(LocksService.release, decodeRenewRequest),
+  getHolder: receiving(LocksService.getHolder, decodeGetHolderRequest),
+  observe: receiving(LocksService.observe, decodeGetHolderRequest),
+};
+
+/** A wait ends this long before the deadline, so that its last attempt can finish. */
+const WAIT_MARGIN_MS = 500;
+
+type ObserveCall = ServerWritableStream<Received<ObserveRequest>, ObserveResponse>;
+
+interface LockServiceOptions {
+  readonly dispatcher: Dispatcher;
+  readonly unary: UnaryMethods;
+  /** Observers count as watches. */
+  readonly watches: StreamGuard;
+  readonly principalOf: PrincipalOf;
+}
+
+export class LockService {
+  readonly #options: LockServiceOptions;
+  readonly #waits: LockWaits;
+
+  constructor(options: LockServiceOptions) {
+    this.#options = options;
+    this.#waits = new LockWaits(options.dispatcher);
+  }
+
+  addToServer(server: Server): void {
+    const { dispatcher, unary } = this.#options;
+    server.addService(definition, {
+      acquire: unary.handle('locks.acquire', retryable(this.#acquire)),
+      renew: unary.handle('locks.renew', retryable(renew)),
+      release: unary.handle('locks.release', retryable(release)),
+      getHolder: unary.handle('locks.getHolder', getHolder),
+      observe: (call: ObserveCall) => {
+        this.#observe(call).catch((error: unknown) => {
+          const failure = failureOf(error) ?? dispatcher.internalFailure('locks.observe', error);
+          if (!call.cancelled && !call.writableEnded) call.emit('error', toStatus(failure));
+        });
+      },
+    });
+  }
+
+  readonly #acquire: UnaryHandler<AcquireRequest, AcquireResponse> = async (request, call) => {
+    const { origin } = call;
+    const { run, signal, remainingMs } = call.inSteps(request.waitMs);
+    const claim = new Claim(request.claim, origin.principal, run);
+    const marginMs = Math.min(WAIT_MARGIN_MS, remainingMs / 2);
+    const waitMs = Math.min(request.waitMs, remainingMs - marginMs);
+    const startedMs = realClock.nowMs();
+    let waitedMs = 0;
+    const token = await this.#waits.contend({ origin, key: claim.key, waitMs, signal }, () => {
+      waitedMs = realClock.nowMs() - startedMs;
+      return claim.tryToAcquire();
+    });
+    if (token !== undefined) return { token, validMs: validMsOf(waitedMs + claim.ttlMs) };
+    throw rejectedCall('CONDITION_FAILED', 'another owner holds the lock', { reason: 'LOCK_HELD' });
+  };
+
+  async #observe(call: ObserveCall): Promise<void> {
+    const { dispatcher, principalOf, watches } = this.#options;
+    const caller = principalOf(call);
+    if (!caller.ok) throw new CallError(caller.failure);
+    if (!call.request.ok) throw new CallError(call.request.failure);
+    const { key } = call.request.value;
+    requireKey(key);
+    if (!watches.take(call)) return;
+    const changes = new LocalWatch(dispatcher, caller, key);
+    const left = new AbortController();
+    call.once('cancelled', () => {
+      left.abort();
+      void changes[Symbol.asyncDispose]();
+    });
+    const received = {
+      verb: 'locks.observe',
+      origin: caller.origin,
+      leftMs: undefined,
+      traceparent: call.metadata.get('traceparent')[0],
+      onCancelled: (): void => undefined,
+    } as const;
+    const read = (): Promise<HolderState> =>
+      dispatcher.serve('unary', received, (context) => readHolder(key, context.inSteps().run));
+    for await (const name of followHolder(changes, read, left.signal)) {
+      if (call.writableEnded) return;
+      await new Promise((resolve) => call.write(holderResponse(name), resolve));
+    }
+  }
+}
+
+const renew: UnaryHandler<RenewRequest, RenewResponse> = async (request, call) => {
+  const claim = new Claim(request.claim, call.origin.principal, call.inSteps().run);
+  if (request.token === 0) throw invalidArgument('token is missing: pass the one from Acquire');
+  if (await claim.renew(request.token)) return { validMs: validMsOf(claim.ttlMs) };
+  const message = 'the lock has expired or was removed, or the claim or token is not the same';
+  throw rejectedCall('CONDITION_FAILED', message, { reason: 'LOCK_LOST' });
+};
+
+const release: UnaryHandler<ReleaseRequest, ReleaseResponse> = async (request, call) => {
+  const claim = new Claim(request.claim, call.origin.principal, call.inSteps().run);
+  await claim.release(request.token || undefined);
+  return {};
+};
+
+const getHolder: UnaryHandler<GetHolderRequest, GetHolderResponse> = async ({ key }, call) =>
+  holderResponse(candidateOf((await readHolder(key, call.inSteps().run)).holder));
+
+function holderResponse(name: string | undefined): GetHolderResponse {
+  return { holder: name === undefined ? undefined : { name } };
+}
+
+function validMsOf(ms: number): number {
+  return Math.floor(ms * VALIDITY_FRACTION);
+}
+
+/** Reports an unknown outcome as UNAVAILABLE, the status that clients retry. */
+function retryable<Request, Response>(
+  handler: UnaryHandler<Request, Response>,
+): UnaryHandler<Request, Response> {
+  return (request, call) =>
+    handler(request, call).catch((error: unknown) => {
+      const failure = failureOf(error);
+      if (failure?.code !== 'UNKNOWN_OUTCOME') throw error;
+      throw new CallError({ ...failure, code: 'UNAVAILABLE' });
+    });
+}
