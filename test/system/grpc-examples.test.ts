@@ -1,5 +1,5 @@
 // Runs the examples in docs/grpc.md as printed, except for the address, and compares their output
-// with the page's. Needs grpcurl, protoc and Debian's python3-grpcio.
+// with the page's. Needs grpcurl.
 import { spawn } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,8 +14,6 @@ let cluster: ClusterProcess;
 const runners = {
   sh: (code) => project.run('bash', '-e', '-o', 'pipefail', '-c', code),
   js: (code) => project.run('node', '--input-type=module', '--eval', code),
-  // Debian's interpreter sees Debian's packages, whichever Python is first on the PATH.
-  python: (code) => project.run('/usr/bin/python3', '-c', code),
   ts: async (code) => {
     project.write('example.mts', code);
     const flags = ['--strict', '--erasableSyntaxOnly', '--module', 'nodenext', '--types', 'node'];
@@ -30,6 +28,8 @@ const sections = readFileSync(join(repository, 'docs/grpc.md'), 'utf8')
     title: text.split('\n')[0],
     blocks: [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)],
   }))
+  // grpc-failover.test.ts runs those.
+  .filter(({ title }) => title !== 'Examples in Go and Python')
   .filter(({ blocks }) => blocks.length > 0);
 
 beforeAll(async () => {

@@ -1,0 +1,30 @@
+// Runs one of the examples. docs/grpc.md says how.
+package main
+
+import (
+	"context"
+	"log"
+	"os"
+
+	"google.golang.org/grpc"
+)
+
+var examples = map[string]func(context.Context, *grpc.ClientConn){
+	"counter": counter, "leaderboard": leaderboard, "worker": worker, "lock": lock,
+}
+
+func main() {
+	if len(os.Args) != 2 || examples[os.Args[1]] == nil {
+		log.Fatal("usage: go run . counter|leaderboard|worker|lock")
+	}
+	conn := connect()
+	defer conn.Close()
+	examples[os.Args[1]](context.Background(), conn)
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}

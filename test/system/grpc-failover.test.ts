@@ -1,0 +1,164 @@
+// Runs the Go and Python programs of examples/grpc together, on the same keys, against three nodes
+// with mutual TLS that are killed in turn. Needs Debian's Go, Python and gRPC packages.
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { ClusterProcess } from '@cashe/bench';
+import { type Cashe, connect } from '@cashe/client';
+import { credentials } from '@grpc/grpc-js';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { TestCa } from '../../packages/server/test/support/certificates.js';
+import { Project, repository } from './support/projects.js';
+
+const TIMEOUT_MS = 600_000;
+const KILLS = 3;
+/** The inputs that each example gets for one kill. */
+const BURST = 18;
+
+const project = new Project();
+const running: ChildProcessWithoutNullStreams[] = [];
+let cluster: ClusterProcess;
+let cashe: Cashe<'string'>;
+
+/** One example in both languages. */
+class Example {
+  /** What both programs have printed. */
+  readonly lines: string[] = [];
+  readonly exited: Promise<unknown>;
+  readonly #programs: ChildProcessWithoutNullStreams[];
+  #onLine = (): void => undefined;
+
+  constructor(name: string) {
+    const options = { cwd: project.directory, env: project.env };
+    this.#programs = [
+      spawn('./example', [name], options),
+      spawn('/usr/bin/python3', ['-u', `${name}.py`], options),
+    ];
+    running.push(...this.#programs);
+    this.exited = Promise.all(this.#programs.map((program) => this.#follow(program)));
+    this.exited.catch(() => undefined);
+  }
+
+  feed(line: string, count: number): void {
+    for (const { stdin } of this.#programs) stdin.write(`${line}\n`.repeat(count / 2));
+  }
+
+  /** Rejects if a program fails first. */
+  printed(count: number): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#onLine = () => void (this.lines.length >= count && resolve(undefined));
+      this.#onLine();
+      this.exited.catch(reject);
+    });
+  }
+
+  async #follow(program: ChildProcessWithoutNullStreams): Promise<void> {
+    const errors = program.stderr.toArray();
+    createInterface(program.stdout).on('line', (line) => {
+      this.lines.push(line);
+      this.#onLine();
+    });
+    const [code] = await once(program, 'close');
+    if (code !== 0) throw new Error(`${program.spawnargs.join(' ')}: ${(await errors).join('')}`);
+  }
+}
+
+beforeAll(async () => {
+  Object.assign(project.env, {
+    // Debian installs Go libraries as a GOPATH, and its grpc-go retries only on request.
+    GO111MODULE: 'off',
+    GOPATH: `${project.directory}:/usr/share/gocode`,
+    GOCACHE: join(repository, '.tsbuild/go'),
+    GRPC_GO_RETRY: 'on',
+    no_grpc_proxy: '127.0.0.1',
+  });
+  const prepare = join(repository, 'examples/grpc/prepare.sh');
+  await project.run(prepare, 'python', '.');
+  await project.run(prepare, 'go', 'src/example');
+  // Unoptimized code compiles faster.
+  await project.run(
+    'go',
+    'build',
+    '-gcflags=google.golang.org/...=-N -l -dwarf=false',
+    '-ldflags=-w',
+    'example',
+  );
+
+  const ca = new TestCa();
+  const client = ca.client('example');
+  const pairs = { client, n0: ca.node('n0'), n1: ca.node('n1'), n2: ca.node('n2') };
+  project.write('certs/ca.crt', ca.cert);
+  for (const [name, { cert, key }] of Object.entries(pairs)) {
+    project.write(`certs/${name}.crt`, cert);
+    project.write(`certs/${name}.key`, key);
+  }
+  const file = (name: string) => project.path(`certs/${name}`);
+  const tls = { ca: file('ca.crt'), cert: file('<id>.crt'), key: file('<id>.key') };
+  const [root, key, cert] = [ca.cert, client.key, client.cert].map((pem) => Buffer.from(pem));
+  cluster = await ClusterProcess.start({
+    config: { tls: { ...tls, client_auth: 'require' } },
+    credentials: credentials.createSsl(root, key, cert),
+  });
+  const { endpoints } = cluster;
+  project.env['CASHE_ADDRESSES'] = endpoints.join(',');
+  cashe = await connect({ endpoints, tls: { ca: ca.cert, ...client }, timeoutMs: 120_000 });
+}, TIMEOUT_MS);
+
+afterAll(async () => {
+  const alive = running.filter((program) => program.kill('SIGKILL'));
+  await Promise.all(alive.map((program) => once(program, 'exit')));
+  await cashe?.close();
+  await cluster?.stop('kill');
+  project.remove();
+});
+
+const ascending = (numbers: number[]) => numbers.toSorted((a, b) => a - b);
+const upTo = (count: number) => Array.from({ length: count }, (_, at) => at + 1);
+
+it(
+  'the examples count exactly, without retry code, while nodes are killed',
+  async () => {
+    // Both workers then have to recognize the error for an existing group.
+    await cashe.commands.execute(['XGROUP', 'CREATE', 'jobs', 'workers', '0', 'MKSTREAM']);
+    const examples = ['counter', 'leaderboard', 'worker', 'lock'].map((name) => new Example(name));
+    const [counter, leaderboard, worker, lock] = examples;
+    const addJob = (job: string | number) =>
+      cashe.commands.execute(['XADD', 'jobs', '*', 'job', job]);
+    let total = 0;
+    const burst = async (player: string, meanwhile?: () => Promise<unknown>) => {
+      const jobs = upTo(BURST).map((job) => addJob(total + job));
+      counter.feed('home', BURST);
+      leaderboard.feed(player, BURST);
+      lock.feed('1', BURST);
+      await counter.printed(total + BURST / 3);
+      await meanwhile?.();
+      total += BURST;
+      await Promise.all([...jobs, ...examples.map((example) => example.printed(total))]);
+    };
+
+    await burst('ada');
+    for (let kill = 0; kill < KILLS; kill++) {
+      const leader = await cluster.leader(TIMEOUT_MS);
+      const victim = kill % 2 === 0 ? leader : cluster.nodes.find((node) => node !== leader);
+      await burst('bob', () => victim.kill());
+      victim.start();
+      await cluster.waitUntilServing();
+    }
+    await Promise.all([addJob('stop'), addJob('stop')]);
+    for (const { stdin } of running) stdin.end();
+    await Promise.all(examples.map(({ exited }) => exited));
+
+    expect(ascending(counter.lines.map(Number))).toEqual(upTo(total));
+    expect(await cashe.get('visits:home')).toBe(String(total));
+    expect(leaderboard.lines).toContain(`bob=${10 * KILLS * BURST} ada=${10 * BURST}`);
+    expect(await cashe.commands.zscore('scores', 'bob')).toBe(10 * KILLS * BURST);
+    expect(ascending(worker.lines.slice(0, -2).map(Number))).toEqual(upTo(total));
+    expect(await cashe.commands.execute(['XPENDING', 'jobs', 'workers', '-', '+', 1])).toEqual([]);
+    const holds = lock.lines.map((line) => line.split(' ').map(Number));
+    const inTokenOrder = holds.toSorted(([, a], [, b]) => a - b);
+    expect(inTokenOrder.map(([balance]) => balance)).toEqual(upTo(total));
+    expect(await cashe.get('balance')).toBe(String(total));
+  },
+  TIMEOUT_MS,
+);
