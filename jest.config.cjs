@@ -19,6 +19,7 @@ module.exports = {
     '^@cashe/codec/api$': '<rootDir>/packages/codec/src/api.ts',
     '^@cashe/host/blocking$': '<rootDir>/packages/host/src/blocking.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
+    '^@cashe/client/locks$': '<rootDir>/packages/client/src/recipes/lock-parts.ts',
     '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',
     '^@cashe/server/config$': '<rootDir>/packages/server/src/config/index.ts',
     '^@cashe/server/([^/]+)$': '<rootDir>/packages/server/src/$1.ts',

@@ -52,7 +52,10 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['client', /^(?!@cashe\/(?!codec(\/api)?$)|@grpc\/)/],
   [
     'server',
-    /^(?!@cashe\/(?!proto|(codec|commands|raft|store|host|wal|lua|client(\/core|\/commands)?)$))/,
+    new RegExp(
+      '^(?!@cashe/(?!proto|(codec|commands|raft|store|host|wal|lua)$|' +
+        'client(/core|/commands|/locks)?$))',
+    ),
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto(\/data)?|simulator)$))/],

@@ -1,17 +1,5 @@
 // @cashe/client/core is internal: it may change in any release.
 
-export { LOCK_TTL_MS_DEFAULT, VALIDITY_FRACTION } from '../recipes/lock.js';
-export {
-  CANDIDATE_BYTES_MAX,
-  candidateOf,
-  followHolder,
-  HOLDER_ID_CHARACTERS,
-  type HolderState,
-  holderValue,
-  type LockEvent,
-  type LockWatch,
-} from '../recipes/lock-holder.js';
-export { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 export { CompressedMessage, FrameReader, framed, OversizedMessage } from '../transport/framing.js';
 export type { AnnouncedPauses } from './announced-pauses.js';
 export { type Core, createCore } from './core.js';

@@ -12,7 +12,7 @@ const NODE_MAJOR_MAX = 24;
 const isKnownNode: boolean = Number.parseInt(process.versions.node, 10) <= NODE_MAJOR_MAX;
 /** A larger response must keep its stream open, and so stay charged, until it has been written. */
 const BYTES_MAX = 16 * 1024;
-/** Node's packed header list: the name and value, each ended by NUL, a flags byte, and the count. */
+/** Node's packed header list: name and value, each ended by NUL, a flags byte, and the count. */
 const OK_TRAILERS = ['grpc-status\x000\x00\x00', 1] as const;
 
 interface NativeStream {

@@ -196,7 +196,7 @@ it('names what is wrong with a request', async () => {
   }
 });
 
-it('has one holder at a time with rising tokens, among SDK holders and through a split', async () => {
+it('has one holder and rising tokens, among SDK holders and through a split', async () => {
   const kept = claimOf('kept', 'a');
   const { token: keptToken } = await one.acquire(kept);
   const tokens: number[] = [];
@@ -221,7 +221,7 @@ it('has one holder at a time with rising tokens, among SDK holders and through a
   await other.renew(kept, keptToken);
 });
 
-it('ends a wait before its deadline, over the quota, when its caller leaves and at a stop', async () => {
+it('ends a wait before its deadline, over the quota, on a cancel and at a stop', async () => {
   const api = await ApiFixture.start({ deadlineMarginMs: 3_000 });
   try {
     const locks = locksAt({ clientAddress: api.address });

@@ -13,7 +13,7 @@ import {
   type HolderState,
   holderValue,
   LOCK_TTL_MS_DEFAULT,
-} from '@cashe/client/core';
+} from '@cashe/client/locks';
 import { type Op, Outcome, opFor, validateKey } from '@cashe/codec';
 import type { LockClaim } from '@cashe/proto';
 import { CallError, hostFailure, invalidArgument } from '../../shared/failure.js';

@@ -1,5 +1,5 @@
 /** A watch of a lock's key on this node, in the form that the SDK's lock recipes take. */
-import type { LockEvent, LockWatch } from '@cashe/client/core';
+import type { LockEvent, LockWatch } from '@cashe/client/locks';
 import { decodeWatchPart } from '@cashe/codec';
 import { realClock } from '../../../system/real-time.js';
 import type { Authenticated } from '../../shared/authenticate.js';

@@ -1,5 +1,10 @@
 /** The gRPC Locks service. */
-import { candidateOf, followHolder, type HolderState, VALIDITY_FRACTION } from '@cashe/client/core';
+import {
+  candidateOf,
+  followHolder,
+  type HolderState,
+  VALIDITY_FRACTION,
+} from '@cashe/client/locks';
 import {
   type AcquireRequest,
   type AcquireResponse,

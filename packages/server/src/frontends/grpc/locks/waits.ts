@@ -2,7 +2,8 @@
  * The Acquire calls that wait on this node. Each principal or anonymous address has the wait queues
  * of one SDK client, so its calls for a lock share a watch, and a release wakes only the first.
  */
-import { LockWaitQueues, realTimers } from '@cashe/client/core';
+import { realTimers } from '@cashe/client/core';
+import { LockWaitQueues } from '@cashe/client/locks';
 import type { Origin } from '@cashe/codec';
 import { callerName } from '@cashe/host';
 import type { Dispatcher } from '../../shared/dispatcher.js';
