@@ -96,13 +96,13 @@ function keySeeds({ clusterId }: SeedFacts): readonly MethodSeed[] {
   return seedsOf(KVService, requests, ['watch', 'subscribe']);
 }
 
-/** Acquire does not wait here, because a call that waits looks like a missing response. */
+/** A mutated Acquire may wait for a minute, so the fuzzer expects no response to it. */
 function lockSeeds(): readonly MethodSeed[] {
   const claim = { key: `${key}:lock`, owner: 'fuzzer', name: 'name', ttlMs: 100 };
   const held = { claim, token: 1 };
   const acquire = { claim, waitMs: 0 };
   const requests = { acquire, renew: held, release: held, getHolder: { key }, observe: { key } };
-  return seedsOf(LocksService, requests, ['observe']);
+  return seedsOf(LocksService, requests, ['acquire', 'observe']);
 }
 
 type SessionKind = NonNullable<SessionRequest['kind']>;
