@@ -69,14 +69,15 @@ it('SLOWLOG names a slow script that uses several shards', async () => {
   const sharded = await startRedisNodes(2, options, { cluster: { groups: 3 } });
   try {
     const [client, other] = sharded.nodes.map((node) => sharded.connect(node));
-    const script = "for i = 1, 16 do redis.call('INCR', 'k' .. i) end for i = 1, 1e7 do end";
-    await client.call('EVAL', script, 0);
+    const script = "for i = 1, 16 do redis.call('INCR', 'k' .. i) end for i = 1, ARGV[1] do end";
+    // The first call compiles the script, which may count as slow on its first shard.
+    for (const turns of ['0', '1e7']) await client.call('EVAL', script, 0, turns);
     // The client's own node would list the script anyway, as a request that has waited.
     const args = await waitUntil('the entry', 30_000, async () => {
       const listed = (await other.call('SLOWLOG', 'GET', -1)).map((entry) => entry[3]);
-      return listed.find(([name]) => name === 'evalsha');
+      return listed.find((one) => one[3] === '1e7');
     });
-    expect(args).toEqual(['evalsha', digestOf(script), '0']);
+    expect(args).toEqual(['evalsha', digestOf(script), '0', '1e7']);
   } finally {
     await sharded.stop();
   }
