@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ServerProcess } from '../processes/support/server-process.js';
 import { Project, repository } from './support/projects.js';
 
-const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
+const { scripts, version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
 const readme = readFileSync(join(repository, 'README.md'), 'utf8');
 const [, readmeSpec] = /npm install (\S*git\+[^\s`]+)/.exec(readme);
 
@@ -191,6 +191,27 @@ describe.each([
       renameSync(plain, aliased);
     }
   });
+});
+
+it('npm start builds without a type check, which the next typecheck makes up for', async () => {
+  const project = new Project();
+  const run = (script) => project.run('sh', '-c', script.split('&&')[0]);
+  project.env.PATH = `${join(repository, 'node_modules/.bin')}${delimiter}${project.env.PATH}`;
+  const config = {
+    extends: join(repository, 'tsconfig.base.json'),
+    compilerOptions: { types: [], outDir: 'dist' },
+  };
+  project.write('package.json', '{ "type": "module" }');
+  project.write('tsconfig.json', '{ "files": [], "references": [{ "path": "packages/server" }] }');
+  project.write('packages/server/tsconfig.json', JSON.stringify(config));
+  project.write('packages/server/wrong.ts', "export const count: number = 'one';");
+  try {
+    await run(scripts.start);
+    expect(existsSync(project.path('packages/server/dist/wrong.js'))).toBe(true);
+    await expect(run(scripts.typecheck)).rejects.toThrow('TS2322');
+  } finally {
+    project.remove();
+  }
 });
 
 describe('the release script', () => {
