@@ -56,7 +56,7 @@ beforeAll(async () => {
   project.env.ORIGIN = `http://127.0.0.1:${origin.address().port}`;
   project.env.NEXT_TELEMETRY_DISABLED = '1';
   project.env.NODE_ENV = 'production';
-  // The build needs no cluster. If it tried to connect, it would not accept this URL.
+  // The build must not reach a cluster that happens to run on this machine.
   project.env.CASHE_URL = 'none://';
   await project.run('node', next, 'build');
   cluster = await ClusterProcess.start({ size: 1 });

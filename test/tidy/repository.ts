@@ -83,6 +83,8 @@ function readManifest(root: string, name: string): Manifest {
   for (const [subpath, target] of Object.entries(json['exports'] ?? {})) {
     const path: unknown = target?.default;
     if (typeof path === 'string') exports.set(subpath, sourceOf(path));
+    const edge: unknown = target?.['edge-light'];
+    if (typeof edge === 'string') exports.set(`${subpath} (edge)`, sourceOf(edge));
   }
   // A private package is never installed, so its sources may use dev dependencies.
   const tools = json['private'] === undefined ? {} : json['devDependencies'];

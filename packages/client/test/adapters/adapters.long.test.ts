@@ -36,8 +36,8 @@ describe('the Next.js cache handler', () => {
   const now = () => performance.timeOrigin + performance.now();
 
   function instance(buildId = 'one') {
-    const connect = () => cluster.connect({ timeoutMs });
-    const Handler = createCacheHandler({ connect, onError: (error) => errors.push(error) });
+    const connection = cluster.connect({ timeoutMs });
+    const Handler = createCacheHandler({ connection, onError: (error) => errors.push(error) });
     const request = () => new Handler({ serverDistDir: '.', fs: { readFileSync: () => buildId } });
     const has = async (key, kind = 'APP_PAGE') => (await request().get(key, { kind })) !== null;
     async function render(key, value, meanwhile?) {

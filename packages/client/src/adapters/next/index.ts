@@ -2,6 +2,7 @@
 import type { Cashe } from '../../api/cashe.js';
 import { connect } from '../../connect.js';
 import { invalid } from '../../options/known-options.js';
+import type { ConnectOptions } from '../../options/options.js';
 import { type ClientSource, checkOptions, clientOf } from '../options.js';
 import { buildEntries, sharedEntries } from './entries.js';
 import { type FunctionCache, functionCache } from './function-cache.js';
@@ -9,10 +10,10 @@ import { type PageCache, pageCache } from './page-cache.js';
 
 export interface CacheHandlerOptions {
   /**
-   * Called on first use, and never by `next build`. Default: a lazy client of `CASHE_URL` with
-   * `breakAfterMs: 1000`.
+   * A URL, the options of `connect`, or a client. Default: `CASHE_URL`. The handler connects on
+   * first use, by default with `breakAfterMs: 1000`.
    */
-  readonly connect?: (() => ClientSource) | undefined;
+  readonly connection?: string | URL | ConnectOptions | ClientSource | undefined;
   /** Precedes every key. Give each application its own. Default: `next:`. */
   readonly keyPrefix?: string | undefined;
   /** The longest life of an entry, which must be the same in all instances. Default: 7 days. */
@@ -26,21 +27,19 @@ const WARNING_INTERVAL_MS = 60_000;
 /** Returns a handler for both `cacheHandler` and `cacheHandlers` in Next.js's configuration. */
 export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache & FunctionCache {
   const {
-    connect: open = () => connect({ lazy: true, breakAfterMs: 1000 }),
+    connection = {},
     keyPrefix = 'next:',
     ttlMs = 7 * 86_400_000,
     onError = throttledWarner(),
     ...unknown
   } = options;
-  if (typeof open !== 'function' || 'then' in Object(options) || Object.keys(unknown).length > 0) {
-    throw invalid(
-      'createCacheHandler takes { connect: () => connect(url), keyPrefix, ttlMs, onError }',
-    );
+  if ('then' in Object(options) || Object.keys(unknown).length > 0) {
+    throw invalid('createCacheHandler takes { connection, keyPrefix, ttlMs, onError }');
   }
   checkOptions(keyPrefix, ttlMs);
   let opened: Promise<Cashe> | undefined;
   const client = (): Promise<Cashe> => {
-    opened ??= clientOf(open()).catch((error) => {
+    opened ??= clientOf(open(connection)).catch((error) => {
       opened = undefined;
       throw error;
     });
@@ -49,6 +48,14 @@ export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache
   const isBuild = process.env['NEXT_PHASE'] === 'phase-production-build';
   const entries = isBuild ? buildEntries() : sharedEntries(client, keyPrefix, ttlMs, onError);
   return Object.assign(pageCache(entries), functionCache(entries));
+}
+
+function open(connection: NonNullable<CacheHandlerOptions['connection']>): ClientSource {
+  const defaults = { lazy: true, breakAfterMs: 1000 };
+  if (typeof connection === 'string' || connection instanceof URL)
+    return connect(connection, defaults);
+  if ('then' in connection || 'getEntry' in connection) return connection;
+  return connect({ ...defaults, ...connection, values: 'string' });
 }
 
 function throttledWarner(): (error: unknown) => void {
