@@ -1230,6 +1230,7 @@ export interface PublishedMessage {
  * Op is one operation in a batch. A batch's `ops` bytes hold length-delimited Ops. Decoding is
  * strict: an op with an unknown field, a repeated singular field, a key that is not UTF-8 or
  * trailing bytes is rejected.
+ * Field 13 of a write's request, and of a CommandUnit, is reserved for a node's idempotency token.
  */
 export interface Op {
   /**

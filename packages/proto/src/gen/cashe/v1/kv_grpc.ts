@@ -68,6 +68,9 @@ import {
  * Errors carry the trailer `cashe-outcome`: `committed`, `not_committed` (safe to retry) or
  * `unknown`. A missing trailer means unknown. A cache miss is a normal response, not an error.
  * The status details hold a google.rpc.ErrorInfo with a reason, such as WRONGTYPE.
+ *
+ * Send a unique value as the metadata `idempotency-key` to make any unary write safe to retry, in
+ * the typed services too. By default, a repeat within two minutes returns the first result.
  */
 export type KVService = typeof KVService;
 export const KVService = {
