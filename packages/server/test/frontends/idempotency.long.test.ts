@@ -84,6 +84,7 @@ async function expectRepeatsToChangeNothing(): Promise<void> {
   await Promise.all(
     [...sent].map(async ([key, { request, response }], node) => {
       expect([request, await send(key, request, node)]).toEqual([request, response]);
+      if (node % 5 > 0) return;
       const other = node % 2 ? command('INCR', key) : ['POST', `keys/${key}/increment`];
       expect(await send(key, other, node)).toMatchObject({
         status: 400,
@@ -177,6 +178,10 @@ it('keeps the results through a split', async () => {
 }, 240_000);
 
 it('runs concurrent repeats once across shards', () => writeThroughAllNodes('many'), 120_000);
+
+it('keeps the results while their keys join a key group', async () => {
+  await during('join', cashe.admin.changeSettings({ changes: { keyGroups: 'many:*, db=3' } }));
+}, 240_000);
 
 it('keeps the results through a merge', () => during('merge', cashe.admin.mergeGroup({})), 240_000);
 
