@@ -171,7 +171,7 @@ export class IdempotentCall {
       },
       coordinate: async (unit) => {
         await this.#bind(shards);
-        return shards.coordinate({ ...unit, idempotency: this.#token(place) });
+        return shards.coordinate({ ...unit, idempotency: this.#token({ ...place, step }) });
       },
     };
   }

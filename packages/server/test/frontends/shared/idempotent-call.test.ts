@@ -42,3 +42,17 @@ it('does not get the recorded replies when a flush must visit the shards again',
   const unit = newCall().unit(flush, { database: 0, protocol: 3, run }, false);
   expect(await unit.run(flush)).toBe('done');
 });
+
+it('gives SWAPDB the same record in one shard and across shards', async () => {
+  const tokens = [];
+  const run = async ({ value }) => {
+    const [{ commands, idempotency }] = decodeCommandRequest(value).units;
+    const isFirst = commands[0][0] === 'swapdb' && tokens.push(idempotency) === 1;
+    const crossing = isFirst ? { shard: 1, bounds: [] } : undefined;
+    const result = encodeCommandResult({ replies: ['+OK\r\n'], missingScripts: [], crossing });
+    return { kind: 'written', result: bytesOfBinary(result) };
+  };
+  const swap = unitOf(['swapdb', '0', '1']);
+  await newCall().unit(swap, { database: 0, protocol: 3, run }, false).run(swap);
+  expect(tokens).toEqual([tokens[0], tokens[0]]);
+});
