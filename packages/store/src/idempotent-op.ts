@@ -74,7 +74,7 @@ function recordsOf(engine: Engine): IdempotencyRecords {
       return isLive ? binaryOf(engine.pages.valueOf(record)) : undefined;
     },
     put: (key, value, ttlMs) => engine.putIdempotencyRecord(itemOf(key, value), ttlMs),
-    bytesLeft: (key) => engine.idempotency.bytesLeft(key, engine.capacity.settings),
+    bytesLeft: (key) => engine.idempotency.bytesLeft(key),
   };
 }
 

@@ -670,6 +670,8 @@ export class Store implements StateMachine {
   private share(): void {
     const share = this.shareOf(this.settings());
     this.engine.capacity.settings = share;
+    const withoutLoans = { ...this.slots.state, grant: undefined };
+    this.engine.idempotency.setLimit(this.shareOf(this.settings(), withoutLoans));
     // The meta group has no slots, but caches the replies of the transactions that it coordinates.
     const coordinates = this.genesis.groupId === 0 && this.engine.spans.hash !== undefined;
     this.sessions.settings = coordinates ? this.settings() : share;
@@ -688,12 +690,12 @@ export class Store implements StateMachine {
     else engine.ownsSlot ??= (slot) => slots.owns(slot);
   }
 
-  private shareOf(settings: Settings): Settings {
+  private shareOf(settings: Settings, slots: SlotState = this.slots.state): Settings {
     const { groupCount } = this.genesis;
     const isBootstrapped = !this.slots.isPartial && settings.slotsPerNode === 0;
     return isBootstrapped
       ? groupBudget(settings, groupCount)
-      : splitBudget(settings, groupCount, this.slots.state);
+      : splitBudget(settings, groupCount, slots);
   }
 
   restoreSpans(encoded: Uint8Array): void {

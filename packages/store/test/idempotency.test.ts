@@ -79,3 +79,13 @@ it('migrates the record of a write that changed nothing, in the format that has 
   migration.target.set('k', 'v');
   expect(migration.target.write([remove]).exceptions[0].code).toBe(Code.NOT_FOUND);
 });
+
+it('keeps its limit when the shard lends its memory', () => {
+  const { machine } = new Driver({ sessionBytesMax: 64 << 20, slotsPerNode: 1024 });
+  const bytesLeft = () => machine.keyView(0).idempotencyBytesLeft('');
+  const before = bytesLeft();
+  const grant = { slots: 1, partner: 0, pool: 0, imported: { bytes: 0, entries: 0 } };
+  machine.restoreSlots({ ...machine.slots.state, grant });
+  expect(machine.sessionBytesMax()).toBeLessThan(64 << 20);
+  expect(bytesLeft()).toBe(before);
+});

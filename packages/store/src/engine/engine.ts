@@ -141,6 +141,7 @@ export class Engine {
     this.index = new KeyIndex(this.pages);
     this.indexes = [this.index];
     this.capacity = new Capacity(settings);
+    this.idempotency.setLimit(settings);
     this.slotCounts = new SlotCounts(new KeySlots(settings), {
       end: () => this.records.end,
       keyOf: (record) => {

@@ -21,6 +21,12 @@ export class IdempotencyUsage {
   count = 0;
   bytes = 0;
   readonly #byOwner = new Map<Bytes, number>();
+  #bytesMax = 0;
+
+  /** Takes the shard's part of the limits by its slots, which no loan of memory changes. */
+  setLimit({ bytesMax, sessionBytesMax }: Settings): void {
+    this.#bytesMax = Math.max(sessionBytesMax, bytesMax * CACHE_PART);
+  }
 
   change({ bytes, keyStart, keyEnd, valueStart, valueEnd }: Item, by: 1 | -1): void {
     const owner = idempotencyOwner(binaryOf(bytes, keyStart, keyStart + IDEMPOTENCY_PREFIX_BYTES));
@@ -33,9 +39,8 @@ export class IdempotencyUsage {
   }
 
   /** What the principal of this record may still store. */
-  bytesLeft(key: Bytes, { bytesMax, sessionBytesMax }: Settings): number {
+  bytesLeft(key: Bytes): number {
     const owned = this.#byOwner.get(idempotencyOwner(key)) ?? 0;
-    const limit = Math.max(sessionBytesMax, bytesMax * CACHE_PART);
-    return (limit - (this.bytes - owned)) * PRINCIPAL_PART - owned;
+    return (this.#bytesMax - (this.bytes - owned)) * PRINCIPAL_PART - owned;
   }
 }

@@ -136,7 +136,7 @@ export class EngineView implements KeyView {
   }
 
   idempotencyBytesLeft(key: Bytes): number {
-    return this.engine.idempotency.bytesLeft(key, this.engine.capacity.settings);
+    return this.engine.idempotency.bytesLeft(key);
   }
 
   get isFlushing(): boolean {
