@@ -314,8 +314,7 @@ export class CallContext {
     node: CallNode,
   ) {
     this.origin = received.origin;
-    this.idempotent =
-      received.idempotencyKey === undefined ? undefined : new IdempotentCall(node, received);
+    this.idempotent = IdempotentCall.of(node, received);
     this.#received = received;
     this.#remainingMs = remainingMs;
     this.#deadlineMs = realClock.nowMs() + remainingMs;

@@ -72,7 +72,14 @@ export class IdempotentCall {
   #steps = 0;
   #isBound = false;
 
-  constructor(node: CallNode, received: IdempotencyHeaders) {
+  /** Older releases ignore the key, so a call that has one must not fail during an upgrade. */
+  static of(node: CallNode, received: IdempotencyHeaders): IdempotentCall | undefined {
+    if (received.idempotencyKey === undefined) return undefined;
+    if (node.calls.outdatedMember(FeatureFormat.idempotency) !== undefined) return undefined;
+    return new IdempotentCall(node, received);
+  }
+
+  private constructor(node: CallNode, received: IdempotencyHeaders) {
     this.#node = node;
     this.#received = received;
   }
@@ -194,10 +201,6 @@ export class IdempotentCall {
     const { idempotencyKey: header, preconditions = '' } = this.#received;
     if (typeof header !== 'string' || !KEY_PATTERN.test(header)) {
       throw invalidArgument('an idempotency key must have 1 to 255 printable ASCII characters');
-    }
-    const member = this.#node.calls.outdatedMember(FeatureFormat.idempotency);
-    if (member !== undefined) {
-      throw invalidArgument(`node ${member} runs a release without idempotency keys: upgrade it`);
     }
     this.#request = {
       id: digestOf([header]).slice(0, 12),

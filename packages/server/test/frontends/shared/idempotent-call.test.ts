@@ -13,7 +13,7 @@ import { IdempotentCall } from '../../../src/frontends/shared/idempotent-call.js
 function newCall(oldMember?: string): IdempotentCall {
   const calls = { hello: () => undefined, groupsWith: () => [0], outdatedMember: () => oldMember };
   const node = { calls, limits: { idempotencyTtlMs: 1000 }, shards: new NodeShards(calls) };
-  return new IdempotentCall(node, { idempotencyKey: 'key' });
+  return IdempotentCall.of(node, { idempotencyKey: 'key' });
 }
 
 it('fails a batch with a retryable code if one outcome is unknown', async () => {
@@ -24,9 +24,8 @@ it('fails a batch with a retryable code if one outcome is unknown', async () => 
   expect(call.explain(thrown).failure).toMatchObject({ code: 'UNAVAILABLE', outcome: 'unknown' });
 });
 
-it('names a member that is too old', async () => {
-  const written = newCall('n2').runOps([opFor.delete('a')], async () => []);
-  await expect(written).rejects.toThrow('node n2 runs a release without idempotency keys');
+it('ignores the key while an older member would', () => {
+  expect(newCall('n2')).toBeUndefined();
 });
 
 it('does not get the recorded replies when a flush must visit the shards again', async () => {
