@@ -116,7 +116,8 @@ describe('the Next.js cache handler', () => {
     const { Handler } = instance();
     await Handler.get('good', []);
     const result = async (value) => ({ value, tags: [], timestamp: now(), expire: 3600 });
-    void Handler.set('good', result(new Blob(['text']).stream()));
+    const slow = Handler.get('other', []).then(() => result(new Blob(['text']).stream()));
+    void Handler.set('good', slow);
     expect(await new Response((await Handler.get('good', [])).value).text()).toBe('text');
     await Handler.set('bad', result(new ReadableStream({ pull: (stream) => stream.error() })));
     expect(await Handler.get('bad', [])).toBeUndefined();
