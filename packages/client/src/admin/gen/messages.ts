@@ -1227,7 +1227,7 @@ export interface BackupPart {
   streamState: Uint8Array[];
   /** No further part of the key follows. */
   isLast: boolean;
-  /** The key's invalidation tags. Such a key is never a lock. */
+  /** The key's invalidation tags, which later parts may omit. Such a key is never a lock. */
   tags: string[];
 }
 

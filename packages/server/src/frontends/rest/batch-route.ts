@@ -188,7 +188,7 @@ export const opProperties: Schema = {
   tags: {
     type: 'array',
     items: { type: 'string' },
-    description: `${onlyOf('tags')}: up to 8 tags, for invalidating many keys at once.`,
+    description: `${onlyOf('tags')}: up to 256 tags, for invalidating many keys at once.`,
   },
 };
 

@@ -767,7 +767,7 @@ export interface InvalidateTagResponse {
 
 /** Tags group unrelated keys so that InvalidateTag can remove them together. */
 export interface Tags {
-  /** Up to 8, each of 1 to 256 bytes of UTF-8. */
+  /** Up to 256, each of 1 to 4,096 bytes of UTF-8, and 108 KiB in all. */
   names: string[];
 }
 
