@@ -108,14 +108,16 @@ function lockSeeds(): readonly MethodSeed[] {
 type SessionKind = NonNullable<SessionRequest['kind']>;
 
 function sessionMessages(clusterId: string): readonly SessionRequest[] {
-  const batch = { group: 1, session: 5, remainingMs: 500, traceparent };
+  // Ids are log indexes, so a low one could be that of the canary.
+  const session = 2 ** 40;
+  const batch = { group: 1, session, remainingMs: 500, traceparent };
   const reading = { ...batch, afterSequence: 0, consistency: 1 } as const;
   const kinds: Cases<SessionKind> = {
     hello: { protocolVersions: [1], clusterId, clientName: 'fuzz' },
     open: { transmission: 1, group: 1, remainingMs: 500 },
     write: { ...batch, transmission: 2, sequence: 1, firstOutstanding: 1, ops: batches.writes },
     read: { ...reading, transmission: 3, ops: batches.reads },
-    close: { transmission: 4, group: 1, session: 5 },
+    close: { transmission: 4, group: 1, session },
   };
   const changes = { ...reading, transmission: 5, ops: batches.changes };
   return [...casesOf<SessionKind>(kinds), { $case: 'read', value: changes } as const].map(
