@@ -82,7 +82,9 @@ export class CommandSender {
     this.openCalls += 1;
     // Key groups do not apply to a routing key.
     const isPlain = this.#world.swarm.keyGroups === '';
-    const key = isPlain ? `{${tag}}` : this.#routingKeys.ofSlot(groups.initialSlotOf(tag));
+    const hello = this.#world.nodes.find(({ replica }) => replica?.leads)?.calls?.hello();
+    const slot = hello?.keyGroups?.slotOfText(tag) ?? groups.initialSlotOf(tag);
+    const key = isPlain ? `{${tag}}` : this.#routingKeys.ofSlot(slot);
     core.submit(caller, opFor[kind](key, encodeCommandRequest(request)), 0);
   }
 

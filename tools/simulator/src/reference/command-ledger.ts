@@ -165,6 +165,10 @@ export class CommandLedger {
     const call = this.#calls.get(id) ?? fail(`the log has the unknown request ${brief(echo)}`);
     if (this.#results.has(id)) fail(`${id} was executed twice, or reported as not committed`);
     this.#results.set(id, op.result);
+    if (!op.owns(`{${call.family.tag}}`)) {
+      this.#misrouted(id, call, replies, op);
+      return;
+    }
     const states = this.#statesOf(call.family);
     if ((this.#groups.get(states) ?? group) !== group) this.counts.moved += 1;
     this.#groups.set(states, group);
@@ -196,6 +200,19 @@ export class CommandLedger {
       fail(`after ${id}, ${key} has the expiry ${expireAtMs}, expected ${expected}`);
     }
     states.push(after);
+  }
+
+  /** The ECHO has no key, so it also runs in a shard that regrouped keys have just left. */
+  #misrouted(id: string, call: CommandCall, replies: readonly Bytes[], op: EvaluatedOp): void {
+    for (const [at, reply] of replies.entries()) {
+      const unit = call.units[at] ?? fail(`${id} has more replies than units`);
+      const name = unit.commands[0]?.[0] ?? '';
+      const isAborted = unit.watches.length > 0 && reply === ABORTED;
+      if (isAborted || this.#isRejected(unit, reply)) continue;
+      if (!name.startsWith('FLUSH')) fail(`${id}: ${name} ran in the wrong shard: ${brief(reply)}`);
+      this.#flush(name, call.family, new RedisModel(new Map(), 0, 0), op);
+    }
+    op.applyEffects();
   }
 
   /**
