@@ -11,6 +11,7 @@ import {
   type ControlOp,
   changedSettings,
   changesWithin,
+  decodeKeyMoves,
   FORMAT_VERSION,
   internalSettings,
   NO_KEY_GROUPS,
@@ -274,6 +275,7 @@ export class DesiredState {
       ? 'no settings were provided to change'
       : (validateSettings(settings) ??
         this.#parts.settingsError?.(changes) ??
+        undoError(before, changes, given) ??
         this.#memoryBudgetError(before, settings));
     if (error !== undefined) {
       done(rejection(Code.INVALID_ARGUMENT, error));
@@ -330,6 +332,20 @@ export class DesiredState {
       this.#whenPropagated(caller, done, response);
     });
   }
+}
+
+/**
+ * Setting the former groups while keys move would seem to succeed, but not stop the change. A
+ * caller may still send back all the settings that it has read.
+ */
+function undoError(
+  before: Settings,
+  { keyGroups }: SettingsChanges,
+  given: SettingsChanges,
+): string | undefined {
+  if (keyGroups !== before.keyGroups || given.nextKeyGroups !== undefined) return undefined;
+  if (decodeKeyMoves(before.keyMoves).stage !== 'moving') return undefined;
+  return 'cluster.key_groups is still changing: to undo that, run cashe cancel';
 }
 
 function accessSet(revision: number): AdminResponse {

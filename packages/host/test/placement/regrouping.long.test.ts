@@ -115,6 +115,7 @@ it('reports its progress, and admits no other change meanwhile', async () => {
   const { splitting, waitsFor } = await call({ kind: 'listMembers' });
   expect([splitting, waitsFor[0]]).toEqual([1, expect.stringContaining('1 of 2 moves are done')]);
   const change = (keyGroups) => call({ kind: 'changeSettings', changes: { keyGroups } });
+  expect((await change('none')).message).toContain('cashe cancel');
   expect((await change('other*')).code).toBe(Code.ABORTED);
   expect((await call({ kind: 'splitGroup', group: 1, into: 2 })).message).toMatch(/still changing/);
   expect((await change('job:*')).settings.keyGroups).toBe('job:*');

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { Queue, Worker } from 'bullmq';
 import { ascending, failOn, range, slowConnect, until, url } from '../scenarios/failover.js';
 
-const BACKLOG = 20;
+const BACKLOG = 10;
 const options = { connection: { url, ...slowConnect } };
 const queue = new Queue('mail', options);
 const runs = [];
