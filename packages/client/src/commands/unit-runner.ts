@@ -224,8 +224,11 @@ export class UnitRunner {
       },
     };
     const mayJoin = isWrite && shards.isSharded && !isGlobal && attempt === undefined;
+    const start = () => (mayJoin ? this.#joined.run(unit, shards) : runUnit(unit, shards));
     try {
-      const reply = await (mayJoin ? this.#joined.run(unit, shards) : runUnit(unit, shards));
+      const reply = await (core.keyGroups.mustHold
+        ? new Promise<Reply>((resolve) => core.keyGroups.hold(() => resolve(start())))
+        : start());
       trace?.ended(undefined);
       return reply;
     } catch (error) {

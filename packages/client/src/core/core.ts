@@ -141,7 +141,7 @@ class ClientCore implements Core {
     this.#roomWaiters = new CapacityWaiters(ports.scheduler);
     this.#circuits = new CircuitBreakers(options.breakAfterMs);
     this.#ledger = new CallLedger(() => this.#releaseRoom());
-    this.keyGroups = new KnownKeyGroups(this.#ledger);
+    this.keyGroups = new KnownKeyGroups(this.#ledger, ports);
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);
     this.#coalescer = new Coalescer(ports, options.gatherMs, () => this.#scheduleFlush());
@@ -176,11 +176,26 @@ class ClientCore implements Core {
       this.#ledger.failed(call, failure);
       return call;
     }
+    // A command has been routed already, so its sender does the holding.
+    if (!call.isEvaluated && this.keyGroups.mustHold) this.#hold(call);
+    else this.#route(call);
+    return call;
+  }
+
+  #hold(call: OpCall): void {
+    this.keyGroups.hold(() => {
+      if (call.isSettled) return;
+      call.resubmit(++this.#lastPosition, this.keyGroups.current);
+      this.#route(call);
+    }, call);
+  }
+
+  #route(call: OpCall): void {
+    const { caller } = call;
     if (call.isForAll) this.#spread(call);
     else if (caller.place !== undefined) this.#lanes.pushAt(caller.place, call);
     else this.#lanes.push(call);
     this.#sweeper.start(caller.deadlineMs);
-    return call;
   }
 
   keepPlace({ caller, op, position }: OpCall): OpCall {
@@ -299,6 +314,7 @@ class ClientCore implements Core {
     }
     this.#onClosed.push(done);
     if (this.#state === 'closing') return;
+    this.keyGroups.release();
     this.#state = 'closing';
     for (const run of this.#onClosing) run();
     const { scheduler } = this.#ports;

@@ -1,17 +1,36 @@
 /**
  * The key groups by which a client routes. Shards redirect calls, so outdated groups only cost
- * round trips. Calls keep their order by slot, so new groups are adopted when none is pending.
+ * round trips. Calls keep their order by slot, so new groups are adopted when none is pending. A
+ * busy client has no such moment, so it makes one by briefly holding back new calls.
  */
 import { CodecError, KeyGroups, noKeyGroups } from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
+import type { Ports, TimerHandle } from './ports.js';
+
+/** The time until the first hold. It doubles after each hold in vain, as when a shard is down. */
+const HOLD_AFTER_MS = 1_000;
+const HOLD_MS_MAX = 250;
+const POLL_MS = 1;
+
+interface Held {
+  readonly start: () => void;
+  /** Set if the ledger already counts the call. */
+  readonly call: { readonly isSettled: boolean } | undefined;
+}
 
 export class KnownKeyGroups {
   latest: KeyGroups = noKeyGroups;
   readonly #ledger: Pick<CallLedger, 'openOps'>;
   #adopted: KeyGroups = noKeyGroups;
   #text = '';
+  readonly #ports: Pick<Ports, 'clock' | 'scheduler'>;
+  #held: Held[] | undefined;
+  #timer: TimerHandle | undefined;
+  #holdAfterMs = HOLD_AFTER_MS;
+  #holdAtMs = 0;
 
-  constructor(ledger: Pick<CallLedger, 'openOps'>) {
+  constructor(ledger: Pick<CallLedger, 'openOps'>, ports: Pick<Ports, 'clock' | 'scheduler'>) {
+    this.#ports = ports;
     this.#ledger = ledger;
   }
 
@@ -21,9 +40,44 @@ export class KnownKeyGroups {
     return this.#adopted;
   }
 
+  /** Whether a new call must be passed to `hold` before it is routed. */
+  get mustHold(): boolean {
+    if (this.#held !== undefined) return true;
+    return this.current !== this.latest && this.#ports.clock.nowMs() >= this.#holdAtMs;
+  }
+
+  hold(start: () => void, call?: Held['call']): void {
+    if (this.#held === undefined) this.#poll(this.#ports.clock.nowMs() + HOLD_MS_MAX);
+    this.#held ??= [];
+    this.#held.push({ start, call });
+  }
+
+  /** Starts the held calls in order, including those that they add. */
+  release(): void {
+    if (this.#timer !== undefined) this.#ports.scheduler.cancel(this.#timer);
+    this.#timer = undefined;
+    for (const { start } of this.#held ?? []) start();
+    this.#held = undefined;
+    this.#holdAfterMs *= 2;
+    this.#holdAtMs = this.#ports.clock.nowMs() + this.#holdAfterMs;
+  }
+
+  #poll(untilMs: number): void {
+    this.#timer = this.#ports.scheduler.schedule(POLL_MS, () => {
+      this.#timer = undefined;
+      const counted = this.#held?.filter(({ call }) => call?.isSettled === false).length;
+      const isDrained = this.#ledger.openOps === counted;
+      if (isDrained) this.#adopted = this.latest;
+      if (isDrained || this.#ports.clock.nowMs() >= untilMs) this.release();
+      else this.#poll(untilMs);
+    });
+  }
+
   learn(text: string): void {
     if (text === this.#text) return;
     this.#text = text;
+    this.#holdAfterMs = HOLD_AFTER_MS;
+    this.#holdAtMs = this.#ports.clock.nowMs() + HOLD_AFTER_MS;
     try {
       this.latest = KeyGroups.parse(text);
     } catch (error) {

@@ -85,7 +85,7 @@ export class OpCall {
   /** An upper bound on the op's encoded size. */
   bytes: number;
   /** Submission order within the core. A read waits for the writes submitted before it. */
-  readonly position: number;
+  position: number;
   readonly isWrite: boolean;
   /** Whether the op fans out to every group. For each per-group op, `index` is the group. */
   readonly isForAll: boolean;
@@ -108,7 +108,7 @@ export class OpCall {
   isEarly = false;
   /** True for a call that is never sent, and only holds back later ones. See `Core.keepPlace`. */
   isPlace = false;
-  readonly #keyGroups: KeyGroups;
+  #keyGroups: KeyGroups;
   #slot = -1;
   #slots: readonly number[] | undefined = undefined;
 
@@ -132,6 +132,14 @@ export class OpCall {
     this.bytes = bytesMaxOf(op);
     // The routing key of a command was chosen for its plain hash.
     this.#keyGroups = this.isEvaluated ? noKeyGroups : keyGroups;
+  }
+
+  /** Treats a call that is in no queue yet as if it had been submitted now. */
+  resubmit(position: number, keyGroups: KeyGroups): void {
+    this.position = position;
+    this.#keyGroups = keyGroups;
+    this.#slot = -1;
+    this.#slots = undefined;
   }
 
   /** Replaces the op of a call that is in a batch with one of the same kind and key. */

@@ -322,3 +322,25 @@ describe('under outdated key groups', () => {
     expect(node.of('read').map(({ group }) => group)).toEqual([0, 1, 2, 3, 2]);
   });
 });
+
+it.each([
+  ['adopts them once its earlier calls have ended', true],
+  ['goes on with the old ones if a call does not end', false],
+])('a busy client with new key groups %s', (_, ends) => {
+  harness.start([node.address]);
+  harness.set('a', 'v');
+  harness.time.settle();
+  harness.core.keyGroups.learn('job*');
+  harness.time.advance(900);
+  harness.set('b', 'v');
+  harness.time.settle();
+  succeed(0);
+  harness.time.advance(100);
+  for (const key of ['job1', 'job2']) harness.set(key, 'v');
+  harness.time.advance(20);
+  expect(written().join()).not.toContain('job');
+  if (ends) succeed(node.of('write').length - 1);
+  harness.time.advance(ends ? 20 : 250);
+  expect(written().join()).toMatch(/job1.*job2/);
+  expect(harness.core.keyGroups.current.text).toBe(ends ? 'job*' : '');
+});

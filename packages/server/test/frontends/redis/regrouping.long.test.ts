@@ -72,6 +72,19 @@ it('counts each regrouped key once, and keeps the order of commands on it', asyn
   );
 });
 
+it('an SDK under constant load keeps its order while it adopts the groups', async () => {
+  const lanes = keys.slice(0, 4).map((key) => async (turn: number) => {
+    const calls = [cashe.increment(key), cashe.commands.incr(key), cashe.increment(key)];
+    const last = 3 * turn;
+    expect(await Promise.all(calls)).toMatchObject([
+      { count: last - 2 },
+      last - 1,
+      { count: last },
+    ]);
+  });
+  await whileRegrouping(...lanes);
+});
+
 it('a flush and a tag invalidation reach every regrouped key', async () => {
   await whileRegrouping(async (turn) => {
     await Promise.all(keys.map((key) => cashe.set(key, 'v', { tags: ['tag'] })));
