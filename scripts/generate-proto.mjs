@@ -134,9 +134,28 @@ function reflectionSource() {
   for (const { sourceCodeInfo: info } of files) {
     info.location = info.location.filter(({ leadingComments }) => leadingComments !== '');
   }
-  const sources = files.map((file) => base64Source(FileDescriptorProtoSchema, file));
-  return `/** The FileDescriptorProtos of the client port, with their comments, base64. */
-export const publicFilesBase64: readonly string[] = [${sources.join(', ')}];\n`;
+  const sources = files.map((file) => {
+    const names = (list) => JSON.stringify(list.map(({ name }) => `${file.package}.${name}`));
+    return `{
+  name: '${file.name}',
+  imports: ${JSON.stringify(file.dependency)},
+  services: ${names(file.service)},
+  types: ${names([...file.messageType, ...file.enumType])},
+  base64: ${base64Source(FileDescriptorProtoSchema, file)},
+}`;
+  });
+  return `export interface PublicFile {
+  readonly name: string;
+  readonly imports: readonly string[];
+  readonly services: readonly string[];
+  /** The top-level messages and enums. */
+  readonly types: readonly string[];
+  /** The FileDescriptorProto, with its comments. */
+  readonly base64: string;
+}
+
+/** The files that reflection serves on the client port. */
+export const publicFiles: readonly PublicFile[] = [${sources.join(', ')}];\n`;
 }
 
 function write(name, content) {

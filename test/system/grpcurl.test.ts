@@ -23,6 +23,10 @@ it.each([
   expect(grpcurl(`describe cashe.v1.${name}`)).toMatch(text);
 });
 
+it('reports a name that does not exist', () => {
+  expect(grpcurl('describe cashe.v1.KVs')).toContain('Symbol not found');
+});
+
 it('makes typed calls, and prints the reason of an error', () => {
   const pushed = grpcurl('cashe.v1.Lists/Push', { key: 'k', elements: ['/w=='] });
   expect(JSON.parse(pushed)).toEqual({ length: '1' });

@@ -16,7 +16,7 @@ function packagesLoadedBy(entry) {
   return [...packages].sort();
 }
 
-it('keeps the stubs of data.proto and the comments out of what a node loads at its start', () => {
+it('keeps the stubs of data.proto and the comments out of the main entry point', () => {
   expect(Object.keys(main).filter((name) => /^(Hashes|publicFiles)/.test(name))).toEqual([]);
 });
 

@@ -1,5 +1,5 @@
 /**
- * The health and reflection libraries throw on a malformed request, which grpc-js reports as
+ * The decoders of health and reflection throw on a malformed request, which grpc-js reports as
  * INTERNAL. This wrapper returns INVALID_ARGUMENT instead, as our own services do (received.ts).
  */
 import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';

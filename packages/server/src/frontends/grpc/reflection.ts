@@ -1,18 +1,14 @@
 /**
- * Server reflection, v1 and v1alpha, for the services of the client port. The library and the
- * descriptors load with the first call, because most nodes never get one.
+ * Server reflection, v1 and v1alpha, from an index that gen.sh writes. @grpc/reflection would parse
+ * all descriptors at run time, which either slows the start or stalls a node that is serving.
  */
 import { Buffer } from 'node:buffer';
-import type {
-  handleBidiStreamingCall,
-  MethodDefinition,
-  Server,
-  ServerDuplexStream,
-} from '@grpc/grpc-js';
-import type { EnumTypeDefinition } from '@grpc/proto-loader';
+import { createReader, createWriter, type WireWriter } from '@cashe/codec';
+import { type PublicFile, publicFiles } from '@cashe/proto/reflection';
+import { type Server, type ServerDuplexStream, status } from '@grpc/grpc-js';
+import { shown } from '../shared/failure.js';
 import { rejectMalformed } from './library-requests.js';
 import { servesOnly } from './received.js';
-import { toInternalStatus } from './status.js';
 import { guardStreams, type StreamGuard } from './stream-guard.js';
 
 /** gRPC paths of the reflection methods, which take streaming requests. */
@@ -20,58 +16,96 @@ export const reflectionPaths: readonly string[] = ['v1', 'v1alpha'].map(
   (version) => `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
 );
 
-interface LibraryMethod extends MethodDefinition<unknown, unknown> {
-  readonly handle: handleBidiStreamingCall<unknown, unknown>;
+/** Field numbers of ServerReflectionRequest. 5 and 6 ask for extensions, which no file has. */
+const [HOST, BY_FILENAME, BY_SYMBOL, BY_EXTENSION, LIST_SERVICES] = [1, 3, 4, 5, 7];
+/** Field numbers of ServerReflectionResponse. */
+const [ORIGINAL_REQUEST, FILES, SERVICES, ERROR] = [2, 4, 6, 7];
+
+interface Query {
+  readonly bytes: Uint8Array;
+  host: string;
+  field: number | undefined;
+  name: string;
 }
 
 export function addReflection(server: Server, guard: StreamGuard): void {
   const host = guardStreams(rejectMalformed(server), guard);
-  let loading: Promise<readonly LibraryMethod[]> | undefined;
+  // The serializer builds each response, so a client that does not read holds only its queries.
+  const handle = (call: ServerDuplexStream<Query, Query>): void => {
+    call.on('data', (query: Query) => call.write(query));
+    call.on('end', () => call.end());
+  };
   for (const path of reflectionPaths) {
-    // grpc-js decodes no request until the library's handler reads from the call.
-    let method: LibraryMethod;
-    const info: MethodDefinition<unknown, unknown> = {
+    const info = {
       path,
       requestStream: true,
       responseStream: true,
       requestSerialize: servesOnly,
       responseDeserialize: servesOnly,
-      requestDeserialize: (bytes) => method.requestDeserialize(bytes),
-      responseSerialize: (response) => method.responseSerialize(response),
-    };
-    const handle = (call: ServerDuplexStream<unknown, unknown>): void => {
-      loading ??= loadMethods();
-      loading
-        .then((methods) => {
-          method = methods.find((one) => one.path === path)!;
-          if (call.writable) method.handle(call);
-        })
-        .catch((error: unknown) => call.emit('error', toInternalStatus(error)));
+      requestDeserialize: decodeQuery,
+      responseSerialize: encodeResponse,
     };
     host.addService({ info }, { info: handle });
   }
 }
 
-/**
- * Passes the compiler's raw descriptors to the library. proto-loader's output drops the comments
- * and the imports, so clients could not resolve messages defined in other files.
- */
-async function loadMethods(): Promise<readonly LibraryMethod[]> {
-  const { ReflectionService } = await import('@grpc/reflection');
-  const { publicFilesBase64 } = await import('@cashe/proto/reflection');
-  const all: EnumTypeDefinition = {
-    // The type requires a format, but the library does not read it.
-    format: 'Protocol Buffer 3 EnumDescriptorProto',
-    type: {},
-    fileDescriptorProtos: publicFilesBase64.map((file) => Buffer.from(file, 'base64')),
-  };
-  const methods: LibraryMethod[] = [];
-  new ReflectionService({ all }).addToServer({
-    addService: (definition, implementation) => {
-      for (const [name, method] of Object.entries(definition)) {
-        methods.push({ ...method, handle: implementation[name] as LibraryMethod['handle'] });
-      }
-    },
-  });
-  return methods;
+function decodeQuery(bytes: Uint8Array): Query {
+  const query: Query = { bytes, host: '', field: undefined, name: '' };
+  const reader = createReader(bytes);
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    const field = tag % 8 === 2 ? tag >>> 3 : 0;
+    const isQuery = field >= BY_FILENAME && field <= LIST_SERVICES;
+    if (isQuery) query.field = field;
+    if (field === HOST) query.host = reader.string();
+    else if (isQuery && field !== BY_EXTENSION) query.name = reader.string();
+    else reader.skip(tag);
+  }
+  return query;
+}
+
+function encodeResponse(query: Query): Buffer {
+  const writer = createWriter();
+  writer.string(HOST, query.host);
+  writer.bytesAlways(ORIGINAL_REQUEST, query.bytes);
+  const file = publicFiles.find((one) => matches(one, query));
+  if (file !== undefined) writeFiles(writer, file);
+  else if (query.field === LIST_SERVICES) writeServices(writer);
+  else if (query.field === undefined) writeError(writer, status.UNIMPLEMENTED, 'unknown request');
+  else writeError(writer, status.NOT_FOUND, `nothing was found for ${shown(query.name)}`);
+  const { buffer, byteOffset, length } = writer.finish();
+  return Buffer.from(buffer, byteOffset, length);
+}
+
+function matches(file: PublicFile, { field, name }: Query): boolean {
+  if (field === BY_FILENAME) return name === file.name;
+  const contains = (symbol: string): boolean => name === symbol || name.startsWith(`${symbol}.`);
+  return field === BY_SYMBOL && (file.services.some(contains) || file.types.some(contains));
+}
+
+/** Writes the file and all that it imports, directly or not. */
+function writeFiles(writer: WireWriter, first: PublicFile): void {
+  const files = new Set([first]);
+  writer.begin(FILES);
+  for (const { base64, imports } of files) {
+    writer.bytes(1, Buffer.from(base64, 'base64'));
+    for (const file of publicFiles) if (imports.includes(file.name)) files.add(file);
+  }
+  writer.end();
+}
+
+function writeServices(writer: WireWriter): void {
+  writer.begin(SERVICES);
+  for (const name of publicFiles.flatMap(({ services }) => services)) {
+    writer.begin(1);
+    writer.string(1, name);
+    writer.end();
+  }
+  writer.end();
+}
+
+function writeError(writer: WireWriter, code: status, message: string): void {
+  writer.begin(ERROR);
+  writer.uint(1, code);
+  writer.string(2, message);
+  writer.end();
 }
