@@ -269,7 +269,11 @@ const Streams = {
     doc: 'returns the entries after an ID, and can wait for some.',
     request: [
       key,
-      after('The last ID that the caller has seen, or `$` for only new entries.', '0'),
+      after(
+        'The last ID that the caller has seen. `$` returns only entries added during this call, ' +
+          'so start a loop with the newest ID, from a reverse Range.',
+        '0',
+      ),
       wait('uint32'),
     ],
     run: 'XREAD COUNT page_limit [BLOCK wait_ms] STREAMS key [page_token | after_id]',
@@ -288,7 +292,7 @@ const Streams = {
     variant: 'CREATE',
   },
   DeleteGroup: {
-    doc: 'deletes a consumer group.',
+    doc: 'deletes a consumer group. The stream must exist.',
     request: [key, group],
     run: 'XGROUP DESTROY key group',
     variant: 'DESTROY',
@@ -302,7 +306,7 @@ const Streams = {
     result: 'pending',
   },
   ListGroups: {
-    doc: 'returns the consumer groups of a stream, with their progress.',
+    doc: 'returns the consumer groups of a stream, with their progress. The stream must exist.',
     request: [key],
     run: 'XINFO GROUPS key',
     variant: 'GROUPS',

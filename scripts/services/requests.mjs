@@ -15,11 +15,14 @@ const parts = {
 };
 
 /** The fields that many calls share have fixed numbers, above those of a call's own fields. */
-const pageFields = [
+const pageFields = (paging) => [
   {
     number: 12,
     declaration: 'uint32 page_size',
-    comment: 'The most to return, up to 10,000. Large values make a page shorter.',
+    comment:
+      paging === 'cursor'
+        ? "Up to 10,000. Lower it if a page of large values exceeds the client's limit."
+        : 'The most to return, up to 10,000. Large values make a page shorter.',
     fallback: '100',
   },
   {
@@ -51,7 +54,7 @@ function fieldOf({ declaration, comment, ...options }, index) {
 
 export function requestOf({ request, paging }, { keys }) {
   const usesKeys = keys.first > 0 || keys.find !== undefined;
-  const shared = [...(paging ? pageFields : []), ...(usesKeys ? [database] : [])];
+  const shared = [...(paging ? pageFields(paging) : []), ...(usesKeys ? [database] : [])];
   return [...request, ...shared].map(fieldOf);
 }
 

@@ -98,7 +98,7 @@ export interface HashesScanRequest {
   key: string;
   /** A glob pattern, such as `user:*`, that names must match. */
   pattern: Uint8Array;
-  /** The most to return, up to 10,000. Large values make a page shorter. Default: `100`. */
+  /** Up to 10,000. Lower it if a page of large values exceeds the client's limit. Default: `100`. */
   pageSize: number;
   /** The previous response's `next_page_token`. Keep the other fields the same. */
   pageToken: string;
@@ -387,7 +387,7 @@ export interface SetsScanRequest {
   key: string;
   /** A glob pattern, such as `user:*`, that names must match. */
   pattern: Uint8Array;
-  /** The most to return, up to 10,000. Large values make a page shorter. Default: `100`. */
+  /** Up to 10,000. Lower it if a page of large values exceeds the client's limit. Default: `100`. */
   pageSize: number;
   /** The previous response's `next_page_token`. Keep the other fields the same. */
   pageToken: string;
@@ -645,7 +645,10 @@ export interface StreamsRangeResponse {
 export interface StreamsReadRequest {
   /** Required. */
   key: string;
-  /** The last ID that the caller has seen, or `$` for only new entries. Default: `0`. */
+  /**
+   * The last ID that the caller has seen. `$` returns only entries added during this call, so start
+   * a loop with the newest ID, from a reverse Range. Default: `0`.
+   */
   afterId: string;
   /**
    * How long to wait if there is nothing to return; 0 does not wait. The wait also ends shortly
@@ -854,7 +857,7 @@ export interface StreamsClaimIdleRequest {
   minIdleMs?:
     | number
     | undefined;
-  /** The most to return, up to 10,000. Large values make a page shorter. Default: `100`. */
+  /** Up to 10,000. Lower it if a page of large values exceeds the client's limit. Default: `100`. */
   pageSize: number;
   /** The previous response's `next_page_token`. Keep the other fields the same. */
   pageToken: string;

@@ -1375,7 +1375,7 @@ export const StreamsService = {
       Buffer.from(StreamsCreateGroupResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StreamsCreateGroupResponse => StreamsCreateGroupResponse.decode(value),
   },
-  /** DeleteGroup deletes a consumer group. It runs XGROUP. */
+  /** DeleteGroup deletes a consumer group. The stream must exist. It runs XGROUP. */
   deleteGroup: {
     path: "/cashe.v1.Streams/DeleteGroup" as const,
     requestStream: false as const,
@@ -1402,7 +1402,10 @@ export const StreamsService = {
       Buffer.from(StreamsDeleteConsumerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StreamsDeleteConsumerResponse => StreamsDeleteConsumerResponse.decode(value),
   },
-  /** ListGroups returns the consumer groups of a stream, with their progress. It runs XINFO. */
+  /**
+   * ListGroups returns the consumer groups of a stream, with their progress. The stream must exist.
+   * It runs XINFO.
+   */
   listGroups: {
     path: "/cashe.v1.Streams/ListGroups" as const,
     requestStream: false as const,
@@ -1500,14 +1503,17 @@ export interface StreamsServer extends UntypedServiceImplementation {
    * BUSYGROUP if the group exists. It runs XGROUP.
    */
   createGroup: handleUnaryCall<StreamsCreateGroupRequest, StreamsCreateGroupResponse>;
-  /** DeleteGroup deletes a consumer group. It runs XGROUP. */
+  /** DeleteGroup deletes a consumer group. The stream must exist. It runs XGROUP. */
   deleteGroup: handleUnaryCall<StreamsDeleteGroupRequest, StreamsDeleteGroupResponse>;
   /**
    * DeleteConsumer deletes a consumer, and counts its pending entries, which are not delivered
    * again. It runs XGROUP.
    */
   deleteConsumer: handleUnaryCall<StreamsDeleteConsumerRequest, StreamsDeleteConsumerResponse>;
-  /** ListGroups returns the consumer groups of a stream, with their progress. It runs XINFO. */
+  /**
+   * ListGroups returns the consumer groups of a stream, with their progress. The stream must exist.
+   * It runs XINFO.
+   */
   listGroups: handleUnaryCall<StreamsListGroupsRequest, StreamsListGroupsResponse>;
   /**
    * ReadGroup delivers entries to one consumer, and can wait for some. They are pending until Ack.
@@ -1646,7 +1652,7 @@ export interface StreamsClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: StreamsCreateGroupResponse) => void,
   ): ClientUnaryCall;
-  /** DeleteGroup deletes a consumer group. It runs XGROUP. */
+  /** DeleteGroup deletes a consumer group. The stream must exist. It runs XGROUP. */
   deleteGroup(
     request: StreamsDeleteGroupRequest,
     callback: (error: ServiceError | null, response: StreamsDeleteGroupResponse) => void,
@@ -1681,7 +1687,10 @@ export interface StreamsClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: StreamsDeleteConsumerResponse) => void,
   ): ClientUnaryCall;
-  /** ListGroups returns the consumer groups of a stream, with their progress. It runs XINFO. */
+  /**
+   * ListGroups returns the consumer groups of a stream, with their progress. The stream must exist.
+   * It runs XINFO.
+   */
   listGroups(
     request: StreamsListGroupsRequest,
     callback: (error: ServiceError | null, response: StreamsListGroupsResponse) => void,
