@@ -1,6 +1,6 @@
 import { balanced, ClusterProcess, nodeStatus, shrinkTo } from '@cashe/bench';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { casheCommand } from './support/example-cluster.js';
+import { cashe as command } from '../../packages/server/test/cli/support/command.js';
 import { Project } from './support/projects.js';
 import { Scenario } from './support/scenario.js';
 
@@ -15,18 +15,16 @@ let applications: Scenario;
 
 beforeAll(() => project.installRedisLibraries());
 
-async function start(size: number, ...flags: string[]): Promise<void> {
-  cluster = await ClusterProcess.start({
+function startCluster(size: number): Promise<ClusterProcess> {
+  return ClusterProcess.start({
     size,
-    args: [
-      '--redisaddr=127.0.0.1:0',
-      `--max-bytes=${CACHE_KIB}KiB`,
-      '--eviction=volatile-lru',
-      ...flags,
-    ],
+    args: ['--redisaddr=127.0.0.1:0', `--max-bytes=${CACHE_KIB}KiB`, '--eviction=volatile-lru'],
     config: { limits: { call_deadline_ms: timeoutMs } },
   });
-  const { redisAddress } = await nodeStatus(cluster.node(size >> 1).clientAddress, timeoutMs);
+}
+
+async function startApplications(node: number): Promise<void> {
+  const { redisAddress } = await nodeStatus(cluster.node(node).clientAddress, timeoutMs);
   const args = ['scaling/main.js', `redis://${redisAddress}`, process.env['SCENARIOS'] ?? ''];
   applications = new Scenario(project, process.execPath, args, caseMs);
 }
@@ -38,6 +36,13 @@ afterEach(async () => {
 });
 afterAll(() => project.remove());
 
+async function cashe(...args: string[]): Promise<string> {
+  const via = [`--endpoint=${cluster.node(0).clientAddress}`, `--timeout=${caseMs}`];
+  const ran = await command([...args, ...via]);
+  expect(ran).toMatchObject({ code: 0 });
+  return ran.text;
+}
+
 async function request(line: string): Promise<string> {
   applications.sendLine(line);
   const reply = await applications.nextLine();
@@ -48,7 +53,8 @@ async function request(line: string): Promise<string> {
 it(
   'BullMQ, Celery, RQ, Django, Rails, Laravel, Symfony and Keyv work on 3, 6 and 3 nodes',
   async () => {
-    await start(3);
+    cluster = await startCluster(3);
+    await startApplications(1);
     await request('work');
     const heldByThree = Number(await request(`fill ${CACHE_KIB}`));
     expect(heldByThree).toBeGreaterThan(CACHE_KIB / 2);
@@ -58,8 +64,7 @@ it(
     await cluster.waitUntilServing(caseMs);
     await request('work');
     // The Redis port holds the first split until the operator asks for it.
-    const via = [`--endpoint=${cluster.node(0).clientAddress}`, `--timeout=${caseMs}`];
-    await project.run(process.execPath, casheCommand, 'split', '0', ...via);
+    await cashe('split', '0');
     // The slot map has two numbers for each shard.
     expect((await balanced(cluster, 6)).slots).toHaveLength(2 * 6);
     await request('work');
@@ -76,9 +81,12 @@ it(
 );
 
 it(
-  'they also work if they are first started on four shards without key groups',
+  'they also work if they are first started after a split, without key groups',
   async () => {
-    await start(1, '--groups=4');
+    cluster = await startCluster(1);
+    await cashe('split', '0', '--into=4');
+    await balanced(cluster, 1);
+    await startApplications(0);
     await request('work');
     applications.closeInput();
     expect(await applications.outcome).toMatchObject({ exit: 0, stderr: '' });
