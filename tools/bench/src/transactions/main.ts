@@ -1,9 +1,5 @@
 /** `npm run bench -- transactions`: MULTI across two shards, next to MULTI within one. */
-import { once } from 'node:events';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
-import { groupOfKey } from '@cashe/codec';
-import { hostAndPort } from '../clients/redis-client.js';
 import { ClusterProcess } from '../cluster/cluster-process.js';
 import { ExtraPorts } from '../cluster/extra-ports.js';
 import { parseCommand, runCommand, wholeNumber } from '../common/command-line.js';
@@ -11,6 +7,7 @@ import { Latencies } from '../common/latencies.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
 import { delaysOf, roundFlags } from '../rounds/options.js';
+import { keyIn, type Load, repeat, set } from './loads.js';
 
 const usage = `usage: npm run bench -- transactions [options]
 
@@ -25,16 +22,6 @@ each of which connects to the next node.
 
 const WARM_UP_ROUNDS = 2;
 
-function keyIn(group: number, prefix: string): string {
-  for (let at = 0; ; at++) if (groupOfKey(prefix + at, 3) === group) return prefix + at;
-}
-
-interface Load {
-  readonly request: string;
-  readonly reply: string;
-  readonly connections: number;
-}
-
 function multi(secondGroup: number, connections: number): Load {
   const request = `MULTI\nSET ${keyIn(1, 'a')} 1\nSET ${keyIn(secondGroup, 'b')} 1\nEXEC\n`;
   return { request, reply: '+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n', connections };
@@ -46,10 +33,6 @@ function script(connections: number): Load {
   return { request, reply: '+OK\r\n', connections };
 }
 
-function set(connections: number): Load {
-  return { request: `SET ${keyIn(1, 'c')} 1\n`, reply: '+OK\r\n', connections };
-}
-
 /** The first load of a case is measured. */
 const cases: readonly (readonly [string, Load, Load?])[] = [1, 50].flatMap((connections) => [
   ['`MULTI` in one shard', multi(1, connections)],
@@ -59,24 +42,6 @@ const cases: readonly (readonly [string, Load, Load?])[] = [1, 50].flatMap((conn
   ['`SET` beside 10 connections of `MULTI` across two', set(connections), multi(2, 10)],
 ]);
 
-async function repeat(endpoint: string, load: Load, endMs: number, into: Latencies): Promise<void> {
-  const socket = connect({ ...hostAndPort(endpoint), noDelay: true }).setEncoding('latin1');
-  await once(socket, 'connect');
-  let [received, sentMs] = ['', performance.now()];
-  socket.write(load.request);
-  for await (const chunk of socket) {
-    received += chunk;
-    if (!load.reply.startsWith(received)) throw new Error(`unexpected reply: ${received}`);
-    if (received !== load.reply) continue;
-    const nowMs = performance.now();
-    if (nowMs >= endMs) return;
-    into.note(nowMs - sentMs);
-    [received, sentMs] = ['', nowMs];
-    socket.write(load.request);
-  }
-  throw new Error(`${endpoint} closed the connection`);
-}
-
 async function measure(endpoints: string[], rounds: number, caseMs: number): Promise<string[][]> {
   const results = cases.map(() => new Latencies());
   for (let round = -WARM_UP_ROUNDS; round < rounds; round++) {
@@ -84,7 +49,7 @@ async function measure(endpoints: string[], rounds: number, caseMs: number): Pro
     for (const [at, [, measured, other]] of cases.entries()) {
       const endMs = performance.now() + caseMs;
       const start = (load: Load, into = new Latencies()): Promise<void>[] =>
-        Array.from({ length: load.connections }, () => repeat(endpoint, load, endMs, into));
+        Array.from({ length: load.connections }, () => repeat(endpoint, load, { endMs }, into));
       const main = start(measured, round < 0 ? undefined : results[at]);
       await Promise.all([...main, ...(other ? start(other) : [])]);
     }
