@@ -40,8 +40,9 @@ export class SpanHistory {
 
   /** The logged results of all other clients begin with the string that names their request. */
   hasResult(result: Uint8Array): boolean {
-    const [first = '$'] = this.calls.length > 0 ? decodeCommandResult(result).replies : [];
-    return !first.startsWith('$');
+    const [first = '$'] = decodeCommandResult(result).replies;
+    // The source of a RENAME is set before its call is recorded.
+    return this.calls.length > 0 ? !first.startsWith('$') : first === '+OK\r\n';
   }
 
   /** A value ends with a space and the id of the call that wrote it. */
