@@ -128,6 +128,9 @@ export class Budgets {
         const budget = budgetSlots || share;
         this.#known.set(group, {
           ...demand,
+          // No key is evicted for the growth of a shard whose keys may be about to leave. The
+          // extra slot covers the rounding of an import.
+          ...(meta.settings().nextKeyGroups && { warmSlots: usedSlots + 1 }),
           budget,
           group,
           least,

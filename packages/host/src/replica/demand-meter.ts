@@ -13,6 +13,7 @@ export class DemandMeter {
   readonly #loanWait: LoanWait;
   #steps: { readonly atMs: number; readonly slots: number }[] = [];
   #last = { atMs: 0, used: 0, evictions: 0, limits: {} };
+  #handedOver: number | undefined;
 
   constructor(replica: ReplicaView, loanWait: LoanWait) {
     this.#replica = replica;
@@ -29,6 +30,9 @@ export class DemandMeter {
     const limits = store.isWithinLimits() ? store.slots.state : {};
     this.#last = { atMs: nowMs, used, evictions, limits };
     this.#steps = this.#steps.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
+    // The growth so far may have been that of regrouped keys which have left.
+    if (store.slots.state.handedOver !== this.#handedOver) this.#steps = [];
+    this.#handedOver = store.slots.state.handedOver;
     if (limits === last.limits && nowMs - last.atMs < WINDOW_MS) {
       const evicted = ((evictions - last.evictions) * used) / Math.max(1, entries);
       this.#steps.push({ atMs: nowMs, slots: used - last.used + evicted });

@@ -158,8 +158,6 @@ it.each(['lru', 'noeviction'])('memory follows regrouped keys under %s', async (
   const settings = { entriesMax: 300, eviction };
   const { sim, client, counts, regroup, stores } = await start({ nodes: 1, settings });
   for (const key of names('job:', 240)) await client.run(`INCR ${key}`);
-  // The planner would expect the burst to go on, and evict for it.
-  await sim.time.run(3_000);
   const before = await counts();
   await regroup('job:*');
   await sim.time.run(2_000);
