@@ -2,6 +2,7 @@
 // with mutual TLS that are killed in turn. Needs Debian's Go, Python and gRPC packages.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { type AddressInfo, createConnection, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { ClusterProcess } from '@cashe/bench';
@@ -9,6 +10,7 @@ import { type Cashe, connect } from '@cashe/client';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { TestCa } from '../../packages/server/test/support/certificates.js';
+import { until } from '../../packages/server/test/support/until.js';
 import { Project, repository } from './support/projects.js';
 
 const TIMEOUT_MS = 600_000;
@@ -20,6 +22,25 @@ const project = new Project();
 const running: ChildProcessWithoutNullStreams[] = [];
 let cluster: ClusterProcess;
 let cashe: Cashe<'string'>;
+const proxies: Server[] = [];
+/** The address of the node whose responses do not reach the examples. */
+let muted: string | undefined;
+
+async function proxyTo(address: string): Promise<string> {
+  const proxy = createServer({ noDelay: true }, (client) => {
+    const node = createConnection(Number(address.split(':')[1]), '127.0.0.1').setNoDelay();
+    let isMuted = false;
+    client.on('error', () => node.destroy()).pipe(node);
+    node.on('error', () => undefined).on('close', () => client.destroy());
+    node.on('data', (chunk) => {
+      isMuted ||= muted === address;
+      if (!isMuted) client.write(chunk);
+    });
+  });
+  proxies.push(proxy);
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  return `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
 
 /** One example in both languages. */
 class Example {
@@ -101,7 +122,7 @@ beforeAll(async () => {
     credentials: credentials.createSsl(root, key, cert),
   });
   const { endpoints } = cluster;
-  project.env['CASHE_ADDRESSES'] = endpoints.join(',');
+  project.env['CASHE_ADDRESSES'] = (await Promise.all(endpoints.map(proxyTo))).join(',');
   cashe = await connect({ endpoints, tls: { ca: ca.cert, ...client }, timeoutMs: 120_000 });
 }, TIMEOUT_MS);
 
@@ -110,6 +131,7 @@ afterAll(async () => {
   await Promise.all(alive.map((program) => once(program, 'exit')));
   await cashe?.close();
   await cluster?.stop('kill');
+  for (const proxy of proxies) proxy.close();
   project.remove();
 });
 
@@ -131,7 +153,6 @@ it(
       counter.feed('home', BURST);
       leaderboard.feed(player, BURST);
       lock.feed('1', BURST);
-      await counter.printed(total + BURST / 3);
       await meanwhile?.();
       total += BURST;
       await Promise.all([...jobs, ...examples.map((example) => example.printed(total))]);
@@ -141,7 +162,19 @@ it(
     for (let kill = 0; kill < KILLS; kill++) {
       const leader = await cluster.leader(TIMEOUT_MS);
       const victim = kill % 2 === 0 ? leader : cluster.nodes.find((node) => node !== leader);
-      await burst('bob', () => victim.kill());
+      // A kill alone rarely falls between a commit and its response.
+      muted = victim.clientAddress;
+      await burst('bob', async () => {
+        // The lost response may be an error, so the wait has a limit, below the TTL of the lock.
+        const limit = AbortSignal.timeout(5_000);
+        await until(async () => {
+          const unanswered = Number(await cashe.get('visits:home')) - counter.lines.length;
+          // A program that has not reconnected to this node yet finishes its half.
+          return unanswered >= 2 || counter.lines.length >= total + BURST / 2 || limit.aborted;
+        });
+        await victim.kill();
+        muted = undefined;
+      });
       victim.start();
       await cluster.waitUntilServing();
     }
