@@ -25,8 +25,6 @@ interface Limit {
 const AGE_RATIO = 9 / 8;
 /** The least fraction by which a shard can grow before it needs another plan. */
 const STEP = 1 / 32;
-/** Free memory of this fraction of the data is more than giving up the cold keys releases. */
-const AMPLE = 1 / 6;
 
 /**
  * Returns the next budgets, or undefined if they stay. A budget falls at once, but rises only into
@@ -63,9 +61,6 @@ export function divideMemory(shards: readonly BudgetShard[], limits: readonly Li
   grant(({ wantedSlots }) => wantedSlots);
   grant(({ pinnedSlots }) => pinnedSlots * (1 + STEP));
   grant(({ warmSlots }) => warmSlots);
-  // Growth is only a forecast, so it takes no keys while much memory is free.
-  const withSpare = shards.map(({ usedSlots }) => usedSlots * (1 + AMPLE));
-  if (fits(withSpare, limits)) grant(({ usedSlots }) => usedSlots * (1 + STEP));
   const growing = shards.filter(({ growthSlots }) => growthSlots > 0);
   for (const next of growing.sort((a, b) => a.coldAgeMs - b.coldAgeMs)) {
     grant((one) => (one.coldAgeMs <= next.coldAgeMs * AGE_RATIO ? keptBy(one) : 0));
