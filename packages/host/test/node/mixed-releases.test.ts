@@ -210,5 +210,7 @@ it('creates compact collections only once every member counts them alike', async
   await sim.time.run(100);
   expect(newest()).toBe(18);
   expect(older.replica.store.roundFormat).toBe(18);
+  const hasCaughtUp = () => older.replica.store.appliedIndex === leader.replica.store.appliedIndex;
+  await sim.time.until(hasCaughtUp, 1_000, 'the follower');
   expect(older.replica.store.digest()).toEqual(leader.replica.store.digest());
 });
