@@ -3,6 +3,7 @@
 //   node test/compatibility/build-release.mjs [COMMIT...]   default: all of releases.json
 //
 // A release is built below .tsbuild/, so it uses this checkout's compiler and libraries.
+// That is why @grpc/reflection, which only releases up to 0.5.0 import, is a dev dependency.
 import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
