@@ -28,6 +28,7 @@ import { History } from '../../src/checker/history.js';
 import { Ledger } from '../../src/reference/ledger.js';
 import { SlotsBetween } from '../../src/reference/reference-slots.js';
 import { Removals } from '../../src/reference/removals.js';
+import { Timeline } from '../../src/reference/timeline.js';
 import { TtlCheck } from '../../src/reference/ttl-check.js';
 
 const settings: Settings = {
@@ -211,7 +212,8 @@ function ledgerOf(given: Settings, group: number = 0): Ledger {
     sets: new Map(),
     ttlCheck: new TtlCheck(),
   };
-  return new Ledger({ ...groups, settings: given, access: openPolicy }, shared);
+  const overall = { timeline: new Timeline(), index: 0 };
+  return new Ledger({ ...groups, settings: given, access: openPolicy }, { ...shared, overall });
 }
 
 function storeOf(eviction: Settings['eviction'], group: number = 0): StateMachine {
