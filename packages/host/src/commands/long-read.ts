@@ -3,6 +3,8 @@ import type { Origin } from '@cashe/codec';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'longRuns' | 'wake'>;
+
 /** A turn is kept this long for a read that is not tried, for example because it has ended. */
 const CALLED_MS_MAX = 200;
 
@@ -12,11 +14,11 @@ export class LongRead implements LongRunTicket {
   /** Set once the pause has begun. */
   run: LongRun | undefined;
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   #state: 'queued' | 'called' | 'loggingTime' | 'ready' | 'over' = 'queued';
   #calledMs = 0;
 
-  constructor(replica: ReplicaView, context: ReplicaContext, origin: Origin) {
+  constructor(replica: ReplicaView, context: Context, origin: Origin) {
     this.group = replica.group;
     this.origin = origin;
     this.#replica = replica;

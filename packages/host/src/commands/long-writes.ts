@@ -9,6 +9,8 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
 import type { QueuedWrite, Writes } from '../writes/writes.js';
 
+type Context = Pick<ReplicaContext, 'longRuns' | 'pauses' | 'wake'>;
+
 /** How long a turn is kept for a command that was skipped, and that its client is sending again. */
 const RESEND_MS = 100;
 /** A skipped command is dropped from the queue if it is not sent again within this time. */
@@ -30,7 +32,7 @@ export class LongWrites {
   /** Whether the leader must not evaluate commands, because it is preparing a long run. */
   isHolding = false;
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #writes: Writes;
   /** By session and signature, oldest first. */
   readonly #places = new Map<string, Place>();
@@ -40,7 +42,7 @@ export class LongWrites {
   #run: LongRun | undefined;
   #parking: QueuedWrite | undefined;
 
-  constructor(replica: ReplicaView, context: ReplicaContext, writes: Writes) {
+  constructor(replica: ReplicaView, context: Context, writes: Writes) {
     this.#replica = replica;
     this.#context = context;
     this.#writes = writes;

@@ -42,6 +42,20 @@ import { UnitLimit } from './unit-limit.js';
 import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';
 
+type Context = Pick<
+  ReplicaContext,
+  | 'activity'
+  | 'clock'
+  | 'commands'
+  | 'config'
+  | 'holdSplits'
+  | 'keyObserver'
+  | 'longRuns'
+  | 'members'
+  | 'random'
+  | 'wake'
+>;
+
 /**
  * The offset between wall time and cluster time is kept until it is off by this much, so that an
  * absolute expiry reads back exactly as it was set.
@@ -74,7 +88,7 @@ export class ReplicaCommands {
   /** When this replica last evaluated a unit with thousands of keys. */
   manyKeysAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #replica: CommandsOwner;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #backlog = {
     fillsCache: false,
     awaitsMemory: (added: Usage) => this.#replica.awaitsMemory(added),
@@ -85,7 +99,7 @@ export class ReplicaCommands {
   #keySlots: object;
   #knownLayout: { readonly state: object; readonly keys: object; readonly text: Bytes } | undefined;
 
-  constructor(replica: CommandsOwner, context: ReplicaContext) {
+  constructor(replica: CommandsOwner, context: Context) {
     this.#replica = replica;
     this.#context = context;
     this.#slotCount = replica.store.slots.count;

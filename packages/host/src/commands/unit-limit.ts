@@ -20,6 +20,8 @@ import type { ReplicaContext } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { signatureOf } from '../pauses/long-units.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'commands' | 'longRuns' | 'members'>;
+
 /**
  * The short budget in time, for work that is slower than its steps suggest. It applies only from
  * TIMED_STEPS_MIN on, so that a busy machine does not make small commands look long.
@@ -37,14 +39,14 @@ interface Attempt {
 }
 
 export class UnitLimit implements WorkLimit {
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #origin: Origin;
   readonly #run: LongRun | undefined;
   #attempt: Attempt | undefined;
   #connection = 0;
 
   /** With `run`, the first unit that exceeds the short budget goes on under the long one. */
-  constructor(context: ReplicaContext, origin: Origin, run: LongRun | undefined) {
+  constructor(context: Context, origin: Origin, run: LongRun | undefined) {
     this.#context = context;
     this.#origin = origin;
     this.#run = run;

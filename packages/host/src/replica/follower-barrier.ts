@@ -6,17 +6,19 @@ import type { ReadIndexRequest } from '../read-index-messages.js';
 import type { Attempt } from '../reads/read-attempt.js';
 import type { PendingRead, ReadView } from '../reads/read-queue.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'send' | 'wake'>;
+
 export class FollowerBarrier implements PendingRead {
   readonly origin: Origin;
   readonly deadlineMs: number;
   readonly opCount = 1;
   readonly #request: ReadIndexRequest;
   readonly #leader: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   /** Set once `serve` may run after the loop iteration has sent its messages. */
   isDeferred = false;
 
-  constructor(request: ReadIndexRequest, leader: ReplicaView, context: ReplicaContext) {
+  constructor(request: ReadIndexRequest, leader: ReplicaView, context: Context) {
     const { clock, config } = context;
     this.origin = { principal: '', address: `replica ${request.from}` };
     this.deadlineMs = clock.nowMs() + config.electionTicksLimit * config.tickMs;

@@ -5,6 +5,8 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { Wal } from '../storage-ports.js';
 import { RepairBrake } from './repair-brake.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'log' | 'transport'>;
+
 /** The minimum interval between log messages about slowed writes. */
 const LOG_MS = 10_000;
 /** Every write to the WAL is padded to whole pages. */
@@ -12,14 +14,14 @@ const PADDING_BYTES = 4096;
 
 export class FollowerRepairs {
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #brake: RepairBrake;
   readonly #isSentSnapshot: (replicaId: ReplicaId) => boolean;
   #quietUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     replica: ReplicaView,
-    context: ReplicaContext,
+    context: Context,
     wal: Wal,
     isSentSnapshot: (replicaId: ReplicaId) => boolean,
   ) {

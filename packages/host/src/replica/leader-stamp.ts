@@ -11,10 +11,12 @@ import type { EntryStamp } from '../writes/writes.js';
 import type { LogStamp } from './log-stamp.js';
 import type { ReplicaDigests } from './replica-digests.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'config'>;
+
 export class LeaderStamp {
   readonly hints: RecencyHints = new RecencyHints();
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #digests: ReplicaDigests;
   readonly #log: LogStamp;
   /** The index of the entry that restarts TTLs, or 0 if it has not been proposed yet. */
@@ -27,12 +29,7 @@ export class LeaderStamp {
   #clockAtMs = 0;
   #isSettled = false;
 
-  constructor(
-    replica: ReplicaView,
-    context: ReplicaContext,
-    digests: ReplicaDigests,
-    log: LogStamp,
-  ) {
+  constructor(replica: ReplicaView, context: Context, digests: ReplicaDigests, log: LogStamp) {
     this.#replica = replica;
     this.#context = context;
     this.#digests = digests;

@@ -7,6 +7,8 @@ import type { Entry, Fetch, LogIndex, StoredEntries, Term } from '@cashe/raft';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { Wal } from '../storage-ports.js';
 
+type Context = Pick<ReplicaContext, 'fatal' | 'wake'>;
+
 interface Reply {
   readonly number: number;
   readonly stored: StoredEntries | undefined;
@@ -14,14 +16,14 @@ interface Reply {
 
 export class StoredReads {
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #wal: Wal;
   /** Queued fetches. The Raft core requests at most one per follower. */
   #waiting: Fetch[] = [];
   #reading: Fetch | undefined;
   #results: Reply[] = [];
 
-  constructor(replica: ReplicaView, context: ReplicaContext, wal: Wal) {
+  constructor(replica: ReplicaView, context: Context, wal: Wal) {
     this.#replica = replica;
     this.#context = context;
     this.#wal = wal;

@@ -5,6 +5,8 @@
 import type { HardState, Message, Ready } from '@cashe/raft';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'commit' | 'send'>;
+
 interface HeldMessages {
   readonly number: number;
   readonly messages: readonly Message[];
@@ -12,7 +14,7 @@ interface HeldMessages {
 
 export class Outbox {
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #snapshots: ReplicaSnapshots;
   #held: HeldMessages[] = [];
   /**
@@ -27,7 +29,7 @@ export class Outbox {
    */
   #lazy: HardState | undefined;
 
-  constructor(replica: ReplicaView, context: ReplicaContext, snapshots: ReplicaSnapshots) {
+  constructor(replica: ReplicaView, context: Context, snapshots: ReplicaSnapshots) {
     this.#replica = replica;
     this.#context = context;
     this.#snapshots = snapshots;

@@ -9,6 +9,8 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { ReadIndexResponse } from '../read-index-messages.js';
 import { latestWithin } from './leader-stamp.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'random' | 'send' | 'wake'>;
+
 /** A request that has had no response for this long may be lost, and is followed by another. */
 const RESEND_MS = 100;
 /** Recency hints wait this long for a message that is sent anyway, and then get their own. */
@@ -20,7 +22,7 @@ const none: readonly Bytes[] = Object.freeze([]);
 
 export class ReadIndexClient {
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #hints: RecencyHints;
   /** The requests in `(#respondedId, #lastId]` are in flight. */
   #lastId = 0;
@@ -33,7 +35,7 @@ export class ReadIndexClient {
   /** The read indexes that the local log has not committed yet, in ascending order. */
   #uncommitted: LogIndex[] = [];
 
-  constructor(replica: ReplicaView, context: ReplicaContext, hints: RecencyHints) {
+  constructor(replica: ReplicaView, context: Context, hints: RecencyHints) {
     this.#replica = replica;
     this.#context = context;
     this.#hints = hints;

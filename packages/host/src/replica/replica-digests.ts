@@ -9,17 +9,19 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { Digest, DigestDecision, DigestReport } from '../ports.js';
 import { DigestVotes } from './digest-votes.js';
 
+type Context = Pick<ReplicaContext, 'config' | 'fail' | 'send'>;
+
 class DivergenceError extends Error {
   override readonly name = 'DivergenceError';
 }
 
 export class ReplicaDigests {
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #votes: DigestVotes = new DigestVotes();
   #lastIndex: LogIndex = 0;
 
-  constructor(replica: ReplicaView, context: ReplicaContext) {
+  constructor(replica: ReplicaView, context: Context) {
     this.#replica = replica;
     this.#context = context;
   }

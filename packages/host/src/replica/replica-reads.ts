@@ -20,6 +20,11 @@ import { LeaseClock } from './lease-clock.js';
 import { Pacing } from './pacing.js';
 import { ReadIndexClient } from './read-index-client.js';
 
+type Context = Pick<
+  ReplicaContext,
+  'clock' | 'config' | 'observer' | 'pauses' | 'random' | 'send' | 'wake'
+>;
+
 /** Queued reads with this many ops do not wait for earlier ones. */
 const THROTTLED_OPS_MAX = 64;
 /** The client identity under which the node's own read barriers count against quotas. */
@@ -41,7 +46,7 @@ export class ReplicaReads {
   /** Every time that is passed to the Raft core must come from this clock. */
   readonly leaseClock: LeaseClock;
   readonly #replica: ReadsOwner;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #ports: ReadsPorts;
   readonly #queue: ReadQueue;
   readonly #evaluator: SharedEvaluator;
@@ -52,7 +57,7 @@ export class ReplicaReads {
   #servedTerm = 0;
   #servesAsFollower = false;
 
-  constructor(replica: ReadsOwner, context: ReplicaContext, ports: ReadsPorts) {
+  constructor(replica: ReadsOwner, context: Context, ports: ReadsPorts) {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;

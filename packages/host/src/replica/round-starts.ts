@@ -10,6 +10,8 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { Writes } from '../writes/writes.js';
 import { Pacing } from './pacing.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'members'>;
+
 /** No early round starts while this many entries are in flight. */
 const IN_FLIGHT_MAX = 16;
 /** If every early round misses, as on a hot key, one is tried after this many ordinary rounds. */
@@ -22,14 +24,14 @@ interface Leader extends ReplicaView {
 export class RoundStarts {
   readonly pacing: Pacing;
   readonly #leader: Leader;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #writes: Writes;
   readonly #writtenKeys = new WeakMap<DecodedEntry, ReadonlySet<Bytes>>();
   /** The ordinary rounds before the next early one, and how many the next miss will cost. */
   #roundsLeft = 0;
   #backoffRounds = 1;
 
-  constructor(leader: Leader, context: ReplicaContext, writes: Writes) {
+  constructor(leader: Leader, context: Context, writes: Writes) {
     this.pacing = new Pacing(Number.POSITIVE_INFINITY, context.config.quickCommitMs);
     this.#leader = leader;
     this.#context = context;

@@ -14,6 +14,8 @@ import { Arrival, type Done } from './receive.js';
 import { restoreSnapshot } from './restore.js';
 import type { SnapshotFiles } from './throttle.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'log' | 'wake'>;
+
 export interface InstallingReplica extends ReplicaView {
   /** Switches to a state machine with the same applied index. */
   replaceStore(store: StateMachine): void;
@@ -69,13 +71,13 @@ const LEADERLESS_MS_MAX = 30_000;
 
 export class SnapshotInstall {
   readonly #replica: InstallingReplica;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #ports: RebuildPorts;
   #state: State = IDLE;
   #restoredBytes = 0;
   #isStopped = false;
 
-  constructor(replica: InstallingReplica, context: ReplicaContext, ports: RebuildPorts) {
+  constructor(replica: InstallingReplica, context: Context, ports: RebuildPorts) {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;

@@ -8,6 +8,8 @@ import type { Work } from '../telemetry/progress.js';
 import { applyStored, CommittedEntries } from '../writes/committed-entries.js';
 import { restoreSnapshot } from './restore.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'wake'>;
+
 export interface RebuildPorts {
   readonly wal: Wal;
   readonly snapshots: SnapshotStore;
@@ -24,14 +26,14 @@ export class Rebuild {
   readonly #group: number;
   readonly #toIndex: LogIndex;
   readonly #ports: RebuildPorts;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #entries = new CommittedEntries();
   #store: StateMachine | undefined;
   #fromIndex: LogIndex = 0;
   #error: Error | undefined;
 
   /** All entries up to `toIndex` must be durable. */
-  constructor(group: number, toIndex: LogIndex, ports: RebuildPorts, context: ReplicaContext) {
+  constructor(group: number, toIndex: LogIndex, ports: RebuildPorts, context: Context) {
     this.#group = group;
     this.#toIndex = toIndex;
     this.#ports = ports;

@@ -18,6 +18,20 @@ import { type SnapshotFiles, throttled } from './throttle.js';
 import { SnapshotTransfers, type TakenSnapshot } from './transfers.js';
 import { type SnapshotWrite, verifySnapshot, writeSnapshot } from './write.js';
 
+type Context = Pick<
+  ReplicaContext,
+  | 'clock'
+  | 'commit'
+  | 'config'
+  | 'delaysNewReplicas'
+  | 'fail'
+  | 'log'
+  | 'members'
+  | 'observer'
+  | 'transport'
+  | 'wake'
+>;
+
 /** A lock that lets a node take only one snapshot at a time. */
 export interface SnapshotSlot {
   busy: boolean;
@@ -61,7 +75,7 @@ const superseded: Error = new Error('a backup needs a newer snapshot');
 export class Snapshots implements ReplicaSnapshots {
   readonly install: SnapshotInstall;
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #ports: SnapshotPorts;
   readonly #transfers: SnapshotTransfers;
   readonly #wanted: Set<Wanted> = new Set();
@@ -98,7 +112,7 @@ export class Snapshots implements ReplicaSnapshots {
 
   constructor(
     replica: InstallingReplica,
-    context: ReplicaContext,
+    context: Context,
     ports: SnapshotPorts,
     marker: SnapshotMarker | undefined,
     snapshotBytes: number,

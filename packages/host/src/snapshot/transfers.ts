@@ -10,6 +10,11 @@ import type { Scheduler, SnapshotSource } from '../ports.js';
 import { CHUNKS_PER_READ, type SnapshotReader, type Wal } from '../storage-ports.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 
+type Context = Pick<
+  ReplicaContext,
+  'clock' | 'config' | 'delaysNewReplicas' | 'log' | 'observer' | 'transport' | 'wake'
+>;
+
 /** A replica's newest snapshot. `index` is 0 if it has none. */
 export interface TakenSnapshot {
   readonly index: LogIndex;
@@ -64,11 +69,11 @@ export class SnapshotTransfers {
   /** The transfers that have started. */
   count = 0;
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #ports: TransferPorts;
   readonly #transfers: Map<ReplicaId, Transfer> = new Map();
 
-  constructor(replica: ReplicaView, context: ReplicaContext, ports: TransferPorts) {
+  constructor(replica: ReplicaView, context: Context, ports: TransferPorts) {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;

@@ -8,6 +8,8 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { Snapshots } from '../snapshot/snapshots.js';
 import type { SnapshotReader } from '../storage-ports.js';
 
+type Context = Pick<ReplicaContext, 'clock'>;
+
 /** How many backups may run at once, and how long a snapshot is kept for one. */
 export const CUTS_MAX = 4;
 export const CUT_MS = 3_600_000;
@@ -32,11 +34,11 @@ interface Pin {
 
 export class BackupCuts {
   readonly #replica: ReplicaView;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #snapshots: Snapshots;
   #pins: Pin[] = [];
 
-  constructor(replica: ReplicaView, context: ReplicaContext, snapshots: Snapshots) {
+  constructor(replica: ReplicaView, context: Context, snapshots: Snapshots) {
     this.#replica = replica;
     this.#context = context;
     this.#snapshots = snapshots;

@@ -37,6 +37,19 @@ import {
   type SpanRole,
 } from './span-role.js';
 
+type Context = Pick<
+  ReplicaContext,
+  | 'callLeader'
+  | 'clock'
+  | 'commands'
+  | 'longRuns'
+  | 'members'
+  | 'observer'
+  | 'pauses'
+  | 'random'
+  | 'wake'
+>;
+
 /** A span takes no further batch once it has this many bytes. */
 const SPAN_BYTES_TARGET: number = 256 * 1024;
 /** How long a shard may take to respond. It doubles after each timeout, for a slow cluster. */
@@ -69,7 +82,7 @@ interface Run {
 
 export class Coordinator implements SpanRole {
   readonly #replica: SpanReplica;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #log: SpanLog;
   #run: Run | undefined;
   readonly #choice = new GatheringChoice();
@@ -94,7 +107,7 @@ export class Coordinator implements SpanRole {
   /** The requests for a cut, which wait for the end of the span. */
   #cutters: { readonly deadlineMs: number; readonly respond: Respond }[] = [];
 
-  constructor(replica: SpanReplica, context: ReplicaContext, log: SpanLog) {
+  constructor(replica: SpanReplica, context: Context, log: SpanLog) {
     this.#replica = replica;
     this.#context = context;
     this.#log = log;

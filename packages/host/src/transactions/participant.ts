@@ -35,6 +35,19 @@ import {
   type SpanRole,
 } from './span-role.js';
 
+type Context = Pick<
+  ReplicaContext,
+  | 'callLeader'
+  | 'clock'
+  | 'commands'
+  | 'log'
+  | 'longRuns'
+  | 'members'
+  | 'observer'
+  | 'pauses'
+  | 'wake'
+>;
+
 /** A held shard asks for the decision at this interval, and waits this long for each response. */
 const INQUIRY_MS = 100;
 const INQUIRY_TIMEOUT_MS = 1_000;
@@ -59,7 +72,7 @@ interface Preparing extends Caller {
 
 export class Participant implements SpanRole {
   readonly #replica: SpanReplica;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #log: SpanLog;
   readonly #cuts: BackupCuts;
   readonly #freeze: Freeze;
@@ -77,7 +90,7 @@ export class Participant implements SpanRole {
   /** Until when the current hold has been reported. */
   #reportedMs: number | undefined;
 
-  constructor(replica: SpanReplica, context: ReplicaContext, log: SpanLog, cuts: BackupCuts) {
+  constructor(replica: SpanReplica, context: Context, log: SpanLog, cuts: BackupCuts) {
     this.#replica = replica;
     this.#context = context;
     this.#log = log;

@@ -30,6 +30,8 @@ import { type BarrierDone, type QueuedRead, rejectedRead } from '../reads/reads.
 import { ChangeHistory } from './change-history.js';
 import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
 
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport' | 'watchedIn'>;
+
 /** The part of Replica that this module uses. */
 interface WatchedReplica extends ReplicaView {
   readonly access: Pick<AccessGuard, 'checkOps'>;
@@ -62,7 +64,7 @@ const CHECK_TICKS = 10;
 
 export class ChangeReads {
   readonly #replica: WatchedReplica;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #history: ChangeHistory;
   readonly #registrations: WatchRegistrations;
   readonly #waiting = new Map<ChangeFeed, Set<Waiting>>();
@@ -80,7 +82,7 @@ export class ChangeReads {
   #slots: SlotState;
 
   /** `history` holds the changes rebuilt from the log at startup. */
-  constructor(replica: WatchedReplica, context: ReplicaContext, history?: ChangeHistory) {
+  constructor(replica: WatchedReplica, context: Context, history?: ChangeHistory) {
     this.#replica = replica;
     this.#context = context;
     this.#history = history ?? new ChangeHistory(context.config.changeBytesMax);

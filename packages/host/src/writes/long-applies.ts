@@ -8,6 +8,8 @@ import type { Entry, LogIndex } from '@cashe/raft';
 import { type DecodedEntry, decodeCommitted, effectCountOf } from '@cashe/store';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 
+type Context = Pick<ReplicaContext, 'pauses'>;
+
 /** Applying this many effects takes about 40 ms. */
 const EFFECTS_MAX = 16_384;
 /** A smaller entry cannot hold that many. */
@@ -24,7 +26,7 @@ export function hasManyEffects(decoded: DecodedEntry, bytes: number): boolean {
 
 export class LongApplies {
   readonly #replica: Pick<ReplicaView, 'group' | 'store'>;
-  readonly #context: ReplicaContext;
+  readonly #context: Context;
   readonly #onAnnounced: () => void;
   /** The entry for which a pause was last requested. */
   #index: LogIndex = 0;
@@ -32,7 +34,7 @@ export class LongApplies {
   /** `onAnnounced` is called when an entry that `admits` has rejected may be applied. */
   constructor(
     replica: Pick<ReplicaView, 'group' | 'store'>,
-    context: ReplicaContext,
+    context: Context,
     onAnnounced: () => void,
   ) {
     this.#replica = replica;
