@@ -19,7 +19,9 @@ it('has every name in the record, and reports recorded names that are missing', 
     writeFileSync(copy, record);
     const script = join(__dirname, 'check-surface.mjs');
     const run = spawnSync(process.execPath, [script, copy], { encoding: 'utf8' });
-    expect(run.stderr).toBe('');
+    // TypeScript's API stops the compiler by closing its input and sending SIGTERM. The compiler
+    // prints this line if the signal arrives first.
+    expect(run.stderr.replaceAll('context canceled\n', '')).toBe('');
     expect(run.stdout.trim().split('\n')).toEqual([
       'removed flags cashe get: --never-a-flag',
       'removed values @cashe/server: neverExported',
