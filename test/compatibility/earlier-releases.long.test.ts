@@ -107,12 +107,15 @@ const sourceOf = (file: string): string => file.replace(/\/dist\/(.*)\.js$/, '/s
 /** The type and labels of each metric. A test of the server keeps the page complete and true. */
 function documentedMetrics(checkout: string): string[] {
   const rows = monitoringPage(checkout).matchAll(
-    /^\| `(\w+)` \| (gauge|counter|histogram) \|([^|]*)/gm,
+    /^\| ([`\w, ]+) \| (gauge|counter|histogram) \|([^|]*)/gm,
   );
-  return [...rows].flatMap(([, name, type, labels]) => [
-    `# TYPE ${name} ${type}`,
-    ...(labels.match(/\w+/g) ?? []).map((label) => `${name}{${label}}`),
-  ]);
+  const namesIn = (cell: string): string[] => cell.match(/\w+/g) ?? [];
+  return [...rows].flatMap(([, names, type, labels]) =>
+    namesIn(names).flatMap((name) => [
+      `# TYPE ${name} ${type}`,
+      ...namesIn(labels).map((label) => `${name}{${label}}`),
+    ]),
+  );
 }
 
 describe.each(releases)('release %s', (release) => {
