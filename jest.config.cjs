@@ -16,7 +16,7 @@ module.exports = {
     '^@cashe/client/admin$': '<rootDir>/packages/client/src/admin/gen/index.ts',
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
-    '^@cashe/codec/api$': '<rootDir>/packages/codec/src/api.ts',
+    '^@cashe/(codec|migration)/([^/]+)$': '<rootDir>/packages/$1/src/$2.ts',
     '^@cashe/host/blocking$': '<rootDir>/packages/host/src/blocking.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
     '^@cashe/client/locks$': '<rootDir>/packages/client/src/recipes/lock-parts.ts',

@@ -12,10 +12,15 @@ import {
   isArrayReply,
   unitOf,
 } from '@cashe/codec';
+import type { Destination } from '@cashe/migration/writing';
+import {
+  EMPTY_STREAM,
+  KeyWriter,
+  type Page,
+  Skip,
+  streamStatePage,
+} from '@cashe/migration/writing';
 import type { BackupPart } from '@cashe/proto';
-import type { Destination } from '../import/destination.js';
-import { KeyWriter } from '../import/key-writer.js';
-import { EMPTY_STREAM, type Page, Skip, streamStatePage } from '../import/page.js';
 import type { KvApi } from '../keys/kv-commands.js';
 
 /** The result of restoring one key. */

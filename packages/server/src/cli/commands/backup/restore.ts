@@ -1,6 +1,7 @@
 /** `cashe restore`: writes the entries of a backup, then checks which of them the cluster holds. */
 import { type Cashe, CasheError, type CallOptions as SdkCallOptions } from '@cashe/client';
 import { lockFlag, quoted } from '@cashe/codec';
+import { clusterDestination, type Destination } from '@cashe/migration/writing';
 import type {
   BackupEntries,
   BackupEntry,
@@ -11,7 +12,6 @@ import type {
 import type { CallOptions } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodeOf, exitCodes } from '../../program/exit-codes.js';
-import { clusterDestination, type Destination } from '../import/destination.js';
 import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { readBackup } from './backup-file.js';
 import { keyCountOf, Progress } from './backup-progress.js';
