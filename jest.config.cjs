@@ -1,5 +1,9 @@
 // Tests run as CommonJS through swc, on the sources. A test that starts a process or a worker
 // thread runs what `npm run build` wrote to dist.
+const ioThreads = process.env.TEST_IO_THREADS;
+// Spawned nodes inherit this variable, and nodes within Jest get the mapping below.
+if (ioThreads) process.env.CASHE_NODE_IO_THREADS = ioThreads;
+
 module.exports = {
   testEnvironment: '<rootDir>/test/jest/environment.cjs',
   runtime: '<rootDir>/test/jest/runtime.cjs',
@@ -10,6 +14,7 @@ module.exports = {
   modulePathIgnorePatterns: ['<rootDir>/(packages|tools)/[^/]+/dist'],
   transform: { '^.+\\.ts$': '<rootDir>/test/jest/transformer.cjs' },
   moduleNameMapper: {
+    ...(ioThreads && { '/config/io-threads\\.js$': '<rootDir>/test/jest/io-threads.cjs' }),
     '^(\\.{1,2}/.*)\\.js$': '$1',
     '^fast-check$': '<rootDir>/test/jest/fast-check.cjs',
     '^unseeded-fast-check$': require.resolve('fast-check'),

@@ -25,6 +25,8 @@ import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatche
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
 import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.js';
+import { ioThreadCount } from '../config/io-threads.js';
+import { IoPool } from '../net/threads/pool.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { createTransport, type PeerTransport } from '../rpc/index.js';
@@ -39,7 +41,7 @@ import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
 import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
-import { MemoryLedger } from './memory-ledger.js';
+import { MemoryLedger, ownMemory } from './memory-ledger.js';
 import { NodeState } from './node-state.js';
 import { ScriptReadiness } from './script-readiness.js';
 import { warnAtStart, warnOfFewMappings, warnOfMissingMemory } from './start-warnings.js';
@@ -66,6 +68,8 @@ export class NodeServices {
   readonly log: Logger;
   readonly memory: NodeMemory;
   readonly ledger: MemoryLedger;
+  /** Undefined without I/O threads. */
+  readonly io: IoPool | undefined;
   readonly storage: Storage;
   /** Undefined without TLS. */
   readonly material: TlsMaterial | undefined;
@@ -103,7 +107,9 @@ export class NodeServices {
     this.material = material;
     const memory = tuning.memory ?? nodeMemory(options.memoryBytes);
     this.memory = memory;
-    this.ledger = new MemoryLedger(memory.bytes);
+    const count = ioThreadCount(options.ioThreads, memory.bytes);
+    this.io = count === 0 ? undefined : new IoPool({ count, log });
+    this.ledger = new MemoryLedger(memory.bytes, ownMemory(() => this.io?.collectGarbage()));
     this.genesisTerms = genesisTerms(options, defaultBytesMax(memory, options.raft.tailBytesMax));
     this.addresses = new AddressBook(options, storage.nodeUid, memory.bytes);
     this.calls = new NodeCalls({
@@ -213,6 +219,7 @@ export class NodeServices {
       clientScope: plans.client.reason,
       raft: this.addresses.raftAddress,
       raftScope: plans.raft.reason,
+      ...(this.options.ioThreads !== undefined && { ioThreads: this.io?.count ?? 0 }),
     });
     warnAtStart(this.log, this.options.insecure, process.versions.node);
     warnOfMissingMemory(this.log, this.options.memoryBytes, nodeMemory().bytes);
@@ -305,7 +312,7 @@ export class NodeServices {
     this.redis?.close();
     this.subscriptions.close();
     this.pubsub.close();
-    await this.transport.stop(graceMs);
+    await Promise.all([this.transport.stop(graceMs), this.io?.close()]);
     await this.http?.close();
     this.observation.close();
     this.activity.stop();

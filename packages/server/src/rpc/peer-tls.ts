@@ -9,10 +9,11 @@ import { endingWithChannel } from '../net/grpc-js/ending-credentials.js';
 import { identityOfNames, identityOfSocket, principalName } from '../net/peer-identity.js';
 import { RevocationGuard } from '../net/revocation-guard.js';
 import type { PortTls } from '../net/tls-acceptor.js';
+import type { TlsMaterial } from '../net/tls-material.js';
 import { shownName } from './hello.js';
 
 /** This node's current TLS material, or undefined if peers use plaintext. */
-export type PeerMaterial = PortTls['material'] | undefined;
+export type PeerMaterial = Pick<TlsMaterial, 'current' | 'onChange'> | undefined;
 
 /** Credentials for one connection to a peer. `onNode` receives the peer's certified node id. */
 export function dialCredentials(
