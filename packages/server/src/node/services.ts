@@ -12,6 +12,7 @@ import {
 } from '@cashe/host';
 import type { LuaEngine } from '@cashe/lua';
 import { defaultGrpcLimits, type GrpcLimits } from '../config/grpc-limits.js';
+import { ioThreadCount } from '../config/io-threads.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory, raisedBytesMax } from '../config/memory.js';
 import type { NodeOptions } from '../config/options.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
@@ -25,7 +26,6 @@ import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatche
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
 import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.js';
-import { ioThreadCount } from '../config/io-threads.js';
 import { IoPool } from '../net/threads/pool.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
@@ -109,7 +109,10 @@ export class NodeServices {
     this.memory = memory;
     const count = ioThreadCount(options.ioThreads, memory.bytes);
     this.io = count === 0 ? undefined : new IoPool({ count, log });
-    this.ledger = new MemoryLedger(memory.bytes, ownMemory(() => this.io?.collectGarbage()));
+    this.ledger = new MemoryLedger(
+      memory.bytes,
+      ownMemory(() => this.io?.collectGarbage()),
+    );
     this.genesisTerms = genesisTerms(options, defaultBytesMax(memory, options.raft.tailBytesMax));
     this.addresses = new AddressBook(options, storage.nodeUid, memory.bytes);
     this.calls = new NodeCalls({
@@ -200,6 +203,7 @@ export class NodeServices {
     this.#facts = {
       version: packageVersion(),
       memoryBytes: memory.bytes,
+      ioThreads: count,
       configFile: options.configFile ?? '',
       condition: sources.condition,
       peers: sources.peers,
@@ -260,6 +264,7 @@ export class NodeServices {
       changedKeys: this.#changedKeys,
       commandLog: this.commandLog,
       facts: this.#facts,
+      io: this.io,
       portLimits: this.#limits,
       tuning,
     });

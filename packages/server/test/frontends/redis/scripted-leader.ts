@@ -14,6 +14,7 @@ import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
 import { ChangedKeys } from '../../../src/frontends/shared/changed-keys/changed-keys.js';
 import { OutputBudget } from '../../../src/frontends/shared/output-budget.js';
 import { LargeInputs } from '../../../src/net/large-inputs.js';
+import { IoPool } from '../../../src/net/threads/pool.js';
 import { realClock, realScheduler } from '../../../src/system/real-time.js';
 import { fakeLogger } from '../../support/fake-logger.js';
 import { RespClient } from '../../support/resp-client.js';
@@ -81,7 +82,10 @@ export async function scriptedLeader({
     },
   };
   const log = fakeLogger();
+  const count = Number(process.env['TEST_IO_THREADS'] ?? 0);
+  const io = count > 0 ? new IoPool({ count, log }) : undefined;
   const server = new RedisServer({
+    io,
     dispatcher,
     log,
     limits: { ...defaultRedisLimits, ...limits },
@@ -106,6 +110,7 @@ export async function scriptedLeader({
     close: () => {
       for (const client of clients) client.close();
       server.close();
+      return io?.close();
     },
   };
 }
