@@ -22,7 +22,7 @@ module.exports = {
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
     '^@cashe/(codec|migration)/([^/]+)$': '<rootDir>/packages/$1/src/$2.ts',
-    '^@cashe/host/blocking$': '<rootDir>/packages/host/src/blocking.ts',
+    '^@cashe/host/(blocking|quotas)$': '<rootDir>/packages/host/src/$1.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
     '^@cashe/client/locks$': '<rootDir>/packages/client/src/recipes/lock-parts.ts',
     '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net';
 import type { Origin } from '@cashe/codec';
-import { ANONYMOUS, originAt } from '@cashe/host';
+import { ANONYMOUS, originAt } from '@cashe/host/quotas';
 import { formatAddress } from './address.js';
 import { socketOf } from './grpc-js/call-stream.js';
 import { principalOfSocket } from './peer-identity.js';

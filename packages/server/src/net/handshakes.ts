@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Origin } from '@cashe/codec';
-import { Quotas } from '@cashe/host';
+import { Quotas } from '@cashe/host/quotas';
 import { originOfSocket } from './connection-origins.js';
 import type { ConnectionLimits } from './limits.js';
 
