@@ -37,6 +37,7 @@ import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { NodeSources } from '../telemetry/metrics/sources.js';
 import { HEALTH_SAMPLE_MS, NodeHealth } from '../telemetry/node-health.js';
+import { SATURATION_SAMPLE_MS, saturationCheck } from '../telemetry/saturation.js';
 import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
 import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
@@ -90,7 +91,7 @@ export class NodeServices {
   readonly startProgress: ProgressMeter;
   readonly activity: Activity;
   readonly #health: NodeHealth;
-  #healthTimer: TimerHandle | undefined;
+  #timers: readonly TimerHandle[] = [];
   readonly #facts: NodeFacts;
   readonly #overview: Overview;
   readonly #changedKeys: ChangedKeys;
@@ -229,7 +230,10 @@ export class NodeServices {
     warnOfMissingMemory(this.log, this.options.memoryBytes, nodeMemory().bytes);
     const heapBytesMax = Math.min(getHeapStatistics().heap_size_limit, this.memory.bytes);
     warnOfFewMappings(this.log, heapBytesMax, mappingsMax());
-    this.#healthTimer = realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample());
+    this.#timers = [
+      realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample()),
+      realScheduler.every(SATURATION_SAMPLE_MS, saturationCheck(this.log, this.io?.count ?? 0)),
+    ];
     this.http = await HttpPorts.open({
       options: this.options,
       log: this.log,
@@ -312,7 +316,7 @@ export class NodeServices {
   }
 
   async closePorts(graceMs: number): Promise<void> {
-    this.#healthTimer?.cancel();
+    for (const timer of this.#timers) timer.cancel();
     this.grpc.forceClose();
     this.redis?.close();
     this.subscriptions.close();
