@@ -25,6 +25,8 @@ export async function scriptedLeader({
   portLimits = {},
   commands = [],
   valueBytesMax = 1024 * 1024,
+  ioThreads: count = Number(process.env['TEST_IO_THREADS'] ?? 0),
+  tls = undefined,
 } = {}) {
   const requests = [];
   const rejections = [];
@@ -82,10 +84,10 @@ export async function scriptedLeader({
     },
   };
   const log = fakeLogger();
-  const count = Number(process.env['TEST_IO_THREADS'] ?? 0);
   const io = count > 0 ? new IoPool({ count, log }) : undefined;
   const server = new RedisServer({
     io,
+    tls,
     dispatcher,
     log,
     limits: { ...defaultRedisLimits, ...limits },
@@ -98,11 +100,13 @@ export async function scriptedLeader({
   const port = await server.bind([{ host: '127.0.0.1', port: 0 }]);
   return {
     server,
+    port,
     requests,
     rejections,
     log,
     unsent: output.quotas,
-    connect: () => clients[clients.push(new RespClient(`127.0.0.1:${port}`)) - 1],
+    connect: (secure = undefined) =>
+      clients[clients.push(new RespClient(`127.0.0.1:${port}`, secure)) - 1],
     next: async () => {
       await until(() => requests.length > 0, 'a request');
       return requests.shift();
