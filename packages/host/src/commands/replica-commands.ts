@@ -32,8 +32,9 @@ import {
 } from '@cashe/commands';
 import type { RecencyHints, StateMachine, Usage } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { KeyUseObserver, ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
+import type { CommandCallbacks, KeyUseObserver } from './command-callbacks.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
 import { KeyFeed } from './key-feed.js';
 import { LongRead } from './long-read.js';
@@ -42,19 +43,11 @@ import { UnitLimit } from './unit-limit.js';
 import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';
 
-type Context = Pick<
-  ReplicaContext,
-  | 'activity'
-  | 'clock'
-  | 'commands'
-  | 'config'
-  | 'holdSplits'
-  | 'keyObserver'
-  | 'longRuns'
-  | 'members'
-  | 'random'
-  | 'wake'
->;
+type Context = CommandCallbacks &
+  Pick<
+    ReplicaContext,
+    'activity' | 'clock' | 'commands' | 'config' | 'longRuns' | 'members' | 'random' | 'wake'
+  >;
 
 /**
  * The offset between wall time and cluster time is kept until it is off by this much, so that an
@@ -125,7 +118,7 @@ export class ReplicaCommands {
   }
 
   get keyObserver(): KeyUseObserver | undefined {
-    return this.#context.keyObserver?.();
+    return this.#context.keyObserver();
   }
 
   /** The limit on the reply and the effects of one command, transaction or script. */

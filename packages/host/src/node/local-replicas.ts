@@ -13,6 +13,7 @@ import type { Host } from '../loop/host.js';
 import { bootReplica } from '../replica/boot.js';
 import { LogStamp } from '../replica/log-stamp.js';
 import { Replica } from '../replica/replica.js';
+import type { ReplicaCallbacks } from '../replica/replica-callbacks.js';
 import type { SnapshotSlot } from '../snapshot/snapshots.js';
 import type { GroupLog, GroupRecords, SnapshotMarker } from '../storage-ports.js';
 import type { ChangeHistory } from '../watch/change-history.js';
@@ -36,6 +37,7 @@ export class LocalReplicas {
   readonly #identity: ClusterIdentity;
   readonly #ports: ClusterPorts;
   readonly #host: Host;
+  readonly #callbacks: ReplicaCallbacks;
   /** Shared by all local replicas, so that only one takes a snapshot at a time. */
   readonly #slot: SnapshotSlot = { busy: false, appliedBytes: 0 };
   /** Groups whose replica is being created or deleted. */
@@ -43,10 +45,16 @@ export class LocalReplicas {
   /** Deleted replicas whose snapshot files remain, because they may still be in use. */
   readonly #ended: Map<number, Replica | undefined> = new Map();
 
-  constructor(identity: ClusterIdentity, ports: ClusterPorts, host: Host) {
+  constructor(
+    identity: ClusterIdentity,
+    ports: ClusterPorts,
+    host: Host,
+    callbacks: ReplicaCallbacks,
+  ) {
     this.#identity = identity;
     this.#ports = ports;
     this.#host = host;
+    this.#callbacks = callbacks;
   }
 
   /** The size of all log entries that the replicas have applied. */
@@ -210,7 +218,7 @@ export class LocalReplicas {
       ...parts,
       raft,
       clusterClock: new ClusterClock(),
-      context: { ...this.#host.context, config },
+      context: { ...this.#host.context, ...this.#callbacks, config },
       snapshotPorts: {
         wal,
         snapshots,

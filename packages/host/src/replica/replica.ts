@@ -71,6 +71,7 @@ import type { LogStamp } from './log-stamp.js';
 import { Outbox } from './outbox.js';
 import { Pacing } from './pacing.js';
 import { QuorumContact } from './quorum-contact.js';
+import type { ReplicaCallbacks } from './replica-callbacks.js';
 import { ReplicaDigests } from './replica-digests.js';
 import { ReplicaReads } from './replica-reads.js';
 import { ReplicaReporter } from './replica-reporter.js';
@@ -99,7 +100,7 @@ export class Replica implements ReplicaView {
   readonly cuts: BackupCuts;
   readonly progress: ProgressMeter;
   readonly #lag = new FollowerLag();
-  readonly #context: ReplicaContext;
+  readonly #context: ReplicaContext & ReplicaCallbacks;
   readonly #writes: Writes;
   readonly #rounds: RoundStarts;
   readonly #outbox: Outbox;
@@ -139,7 +140,7 @@ export class Replica implements ReplicaView {
     readonly store: StateMachine;
     readonly clusterClock: ClusterClock;
     readonly stamp: LogStamp;
-    readonly context: ReplicaContext;
+    readonly context: ReplicaContext & ReplicaCallbacks;
     readonly snapshotPorts: SnapshotPorts;
     /** The watch history rebuilt while replaying the log at startup. */
     readonly history?: ChangeHistory | undefined;
@@ -680,7 +681,7 @@ export class Replica implements ReplicaView {
     if (result === undefined) this.#store.skip(index);
     this.#context.onApplied?.(this.group, entry, result, this.#store);
     this.#writes.applied(index, term, result);
-    if (result?.metaChanged === true || kind === 'configuration') this.#context.onMembership(this);
+    if (result?.metaChanged === true || kind === 'configuration') this.#context.onMembership();
     if (result !== undefined) this.#digests.applied(index, result.digest);
   }
 
@@ -703,6 +704,6 @@ export class Replica implements ReplicaView {
     this.#leases.applied();
     this.changes.restart();
     this.setMayCampaign(this.#nodeMayCampaign);
-    this.#context.onMembership(this);
+    this.#context.onMembership();
   }
 }

@@ -15,22 +15,14 @@ import { type InstallingReplica, SnapshotInstall } from './install.js';
 import { retention } from './log-retention.js';
 import type { RebuildPorts } from './rebuild.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
-import { SnapshotTransfers, type TakenSnapshot } from './transfers.js';
+import { SnapshotTransfers, type TakenSnapshot, type TransferCallbacks } from './transfers.js';
 import { type SnapshotWrite, verifySnapshot, writeSnapshot } from './write.js';
 
-type Context = Pick<
-  ReplicaContext,
-  | 'clock'
-  | 'commit'
-  | 'config'
-  | 'delaysNewReplicas'
-  | 'fail'
-  | 'log'
-  | 'members'
-  | 'observer'
-  | 'transport'
-  | 'wake'
->;
+type Context = TransferCallbacks &
+  Pick<
+    ReplicaContext,
+    'clock' | 'commit' | 'config' | 'fail' | 'log' | 'members' | 'observer' | 'transport' | 'wake'
+  >;
 
 /** A lock that lets a node take only one snapshot at a time. */
 export interface SnapshotSlot {

@@ -10,10 +10,15 @@ import type { Scheduler, SnapshotSource } from '../ports.js';
 import { CHUNKS_PER_READ, type SnapshotReader, type Wal } from '../storage-ports.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 
-type Context = Pick<
-  ReplicaContext,
-  'clock' | 'config' | 'delaysNewReplicas' | 'log' | 'observer' | 'transport' | 'wake'
->;
+export interface TransferCallbacks {
+  /**
+   * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.
+   */
+  delaysNewReplicas(group: number): boolean;
+}
+
+type Context = TransferCallbacks &
+  Pick<ReplicaContext, 'clock' | 'config' | 'log' | 'observer' | 'transport' | 'wake'>;
 
 /** A replica's newest snapshot. `index` is 0 if it has none. */
 export interface TakenSnapshot {

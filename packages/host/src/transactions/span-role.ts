@@ -10,6 +10,16 @@ import type { BuiltEntry, EntryStamp, Writes } from '../writes/writes.js';
 import type { SlotOwners } from './division.js';
 import type { SpanCall } from './messages.js';
 
+export interface SpanCallbacks {
+  /** Sends a call of two-phase commit. `done` gets undefined if it fails, possibly at once. */
+  callLeader(
+    group: number,
+    call: Reply,
+    timeoutMs: number,
+    done: (response: Reply | undefined) => void,
+  ): void;
+}
+
 export interface SpanReplica extends ReplicaView {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;

@@ -30,7 +30,12 @@ import { type BarrierDone, type QueuedRead, rejectedRead } from '../reads/reads.
 import { ChangeHistory } from './change-history.js';
 import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
 
-type Context = Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport' | 'watchedIn'>;
+export interface WatchCallbacks {
+  /** The key ranges being watched on this node's replica of `group`, with their recent changes. */
+  watchedIn(group: number): readonly ChangeFeed[];
+}
+
+type Context = WatchCallbacks & Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport'>;
 
 /** The part of Replica that this module uses. */
 interface WatchedReplica extends ReplicaView {
