@@ -34,6 +34,7 @@ import type { RecencyHints, StateMachine, Usage } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
+import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import type { CommandCallbacks, KeyUseObserver } from './command-callbacks.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
 import { KeyFeed } from './key-feed.js';
@@ -64,8 +65,7 @@ const STALE_STEPS_PER_TICK = 100_000;
 interface CommandsOwner extends ReplicaView {
   readonly access: Pick<AccessGuard, 'authorizer'>;
   readonly limits: DerivedLimits;
-  readonly lookups: { crossSlots: number };
-  countLookup(found: boolean): void;
+  readonly lookups: LookupCounts;
   awaitsMemory(added: Usage): boolean;
 }
 
@@ -76,8 +76,6 @@ export class ReplicaCommands {
   #wasSettled = false;
   readonly waiters: Waiters;
   readonly watches: WatchRegistry;
-  /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
-  staleStepsLeft: number = STALE_STEPS_PER_TICK;
   /** When this replica last evaluated a unit with thousands of keys. */
   manyKeysAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #replica: CommandsOwner;
@@ -91,6 +89,7 @@ export class ReplicaCommands {
   #slotCount: number;
   #keySlots: object;
   #knownLayout: { readonly state: object; readonly keys: object; readonly text: Bytes } | undefined;
+  #staleStepsLeft = STALE_STEPS_PER_TICK;
 
   constructor(replica: CommandsOwner, context: Context) {
     this.#replica = replica;
@@ -115,6 +114,15 @@ export class ReplicaCommands {
       listen: (isWanted) => this.keyChanges.listen(this.waiters.keyChanged, isWanted),
       keysMax: context.config.waitedKeysMax,
     });
+  }
+
+  /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
+  get staleStepsLeft(): number {
+    return this.#staleStepsLeft;
+  }
+
+  chargeStaleSteps(steps: number): void {
+    this.#staleStepsLeft -= steps;
   }
 
   get keyObserver(): KeyUseObserver | undefined {
@@ -270,7 +278,7 @@ export class ReplicaCommands {
 
   tick(nowMs: number): void {
     const { pubsub } = this.#context.commands;
-    this.staleStepsLeft = STALE_STEPS_PER_TICK;
+    this.#staleStepsLeft = STALE_STEPS_PER_TICK;
     this.watches.tick(nowMs);
     this.waiters.tick(nowMs);
     this.versions.expire(nowMs);
@@ -325,13 +333,13 @@ export class ReplicaCommands {
   readonly #holdSplits = (): void => this.#context.holdSplits(SplitHold.SPANNED_SLOTS);
 
   readonly #countCrossSlot = (): void => {
-    this.#replica.lookups.crossSlots += 1;
+    this.#replica.lookups.countCrossSlot();
   };
 
   readonly #outdatedMember = (format: number): string | undefined =>
     this.#context.members().find((node) => node.formatVersionMax < format)?.nodeId;
 
-  readonly #looked = (found: boolean): void => this.#replica.countLookup(found);
+  readonly #looked = (found: boolean): void => this.#replica.lookups.count(found);
 
   readonly #noteManyKeys = (): void => {
     this.manyKeysAtMs = this.#context.clock.nowMs();

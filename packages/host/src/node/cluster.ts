@@ -376,7 +376,9 @@ export class Cluster {
       libraries: replica.store.keyView(0).libraries,
       arriving: replica.snapshots.install.arriving,
       stats: { ...replica.store.stats(), entries: replica.store.keyCount() },
-      ...replica.lookups,
+      hits: replica.lookups.hits,
+      misses: replica.lookups.misses,
+      crossSlots: replica.lookups.crossSlots,
       watchedBytes: replica.changes.bytes,
       slots: replica.store.slots.count,
     }));
@@ -480,7 +482,9 @@ export class Cluster {
   }
 
   #updateReach({ group, loanWait }: Replica): void {
-    loanWait.reach = reachOf(group, this.#meta().store, (other) => this.#groupHeartbeats.of(other));
+    loanWait.setReach(
+      reachOf(group, this.#meta().store, (other) => this.#groupHeartbeats.of(other)),
+    );
   }
 
   onMembership(): void {

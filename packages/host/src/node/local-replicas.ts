@@ -14,7 +14,7 @@ import { bootReplica } from '../replica/boot.js';
 import { LogStamp } from '../replica/log-stamp.js';
 import { Replica } from '../replica/replica.js';
 import type { ReplicaCallbacks } from '../replica/replica-callbacks.js';
-import type { SnapshotSlot } from '../snapshot/snapshots.js';
+import { SnapshotLock } from '../snapshot/snapshot-lock.js';
 import type { GroupLog, GroupRecords, SnapshotMarker } from '../storage-ports.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
@@ -38,8 +38,7 @@ export class LocalReplicas {
   readonly #ports: ClusterPorts;
   readonly #host: Host;
   readonly #callbacks: ReplicaCallbacks;
-  /** Shared by all local replicas, so that only one takes a snapshot at a time. */
-  readonly #slot: SnapshotSlot = { busy: false, appliedBytes: 0 };
+  readonly #snapshotLock = new SnapshotLock();
   /** Groups whose replica is being created or deleted. */
   readonly #changing: Set<number> = new Set();
   /** Deleted replicas whose snapshot files remain, because they may still be in use. */
@@ -59,7 +58,7 @@ export class LocalReplicas {
 
   /** The size of all log entries that the replicas have applied. */
   get appliedBytes(): number {
-    return this.#slot.appliedBytes;
+    return this.#snapshotLock.appliedBytes;
   }
 
   /** Loads all replicas from the WAL. */
@@ -225,7 +224,7 @@ export class LocalReplicas {
         scheduler,
         pageMemory: this.#ports.pageMemory,
         newStore: () => createStore(this.#identity.genesis(group), this.#ports.pageMemory),
-        slot: this.#slot,
+        lock: this.#snapshotLock,
         jitter: random(),
       },
     });

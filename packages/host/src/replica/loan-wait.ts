@@ -26,7 +26,7 @@ const GIVE_UP_MS = 30_000;
 const WANT_MS = 1_000;
 
 export class LoanWait {
-  reach: Reach = noReach;
+  #reach: Reach = noReach;
   /** The size, in slots, of the largest recent write that did not fit even with eviction. */
   #lacking = 0;
   /** The budget with which recent writes would fit without eviction, or 0. */
@@ -34,6 +34,10 @@ export class LoanWait {
   #wantedUntilMs = 0;
   #budget = 0;
   #waitingSinceMs: number | undefined;
+
+  setReach(reach: Reach): void {
+    this.#reach = reach;
+  }
 
   /** The budgets that recent writes have lacked, or 0. */
   demand(store: StateMachine, nowMs: number): { readonly wanted: number; readonly useful: number } {
@@ -48,7 +52,7 @@ export class LoanWait {
     const budget = budgetOf(store);
     if (budget !== this.#budget) this.#waitingSinceMs = undefined;
     this.#budget = budget;
-    const { evictable, free } = this.reach;
+    const { evictable, free } = this.#reach;
     const pinned = store.slotsPinned(added);
     const size = pinned - store.slotsPinned();
     // Other shards must not evict for a value that cannot fit anyway.

@@ -39,6 +39,7 @@ import { type BarrierDone, BatchRead, type QueuedRead } from '../reads/reads.js'
 import { type SnapshotPorts, Snapshots } from '../snapshot/snapshots.js';
 import type { SnapshotMarker } from '../storage-ports.js';
 import { observed } from '../telemetry/activity.js';
+import { LookupCounts } from '../telemetry/lookup-counts.js';
 import { ProgressMeter } from '../telemetry/progress.js';
 import { BackupCuts } from '../transactions/backup-cuts.js';
 import { Coordinator } from '../transactions/coordinator.js';
@@ -90,7 +91,7 @@ export class Replica implements ReplicaView {
    * replica lags.
    */
   readonly access: AccessGuard;
-  readonly lookups = { hits: 0, misses: 0, crossSlots: 0 };
+  readonly lookups: LookupCounts = new LookupCounts();
   /** Serves watch queries. */
   readonly changes: ChangeReads;
   readonly commands: ReplicaCommands;
@@ -159,15 +160,17 @@ export class Replica implements ReplicaView {
     this.#reporter = new ReplicaReporter(options.group, options.context);
     this.progress = new ProgressMeter(options.context.clock, options.context.log);
     this.#limits = new SizeLimits(options.context.config.payloadBytesDefault);
-    this.#writes = new Writes(options.context.config);
+    this.#writes = new Writes(options.context.config, (isAccepted) =>
+      this.#rounds.earlyRoundEnded(isAccepted),
+    );
     const { context, snapshotPorts, marker, snapshotBytes = 0 } = options;
-    this.snapshots = new Snapshots(this, context, snapshotPorts, marker, snapshotBytes);
+    const resume = (): void => this.#committed.release();
+    this.snapshots = new Snapshots(this, context, snapshotPorts, marker, snapshotBytes, resume);
     this.#storedReads = new StoredReads(this, options.context, options.snapshotPorts.wal);
     this.#repairs = new FollowerRepairs(this, context, snapshotPorts.wal, (replicaId) =>
       this.snapshots.isSending(replicaId),
     );
-    const longApplies = new LongApplies(this, options.context, () => this.#committed.release());
-    this.snapshots.onResume = () => this.#committed.release();
+    const longApplies = new LongApplies(this, options.context, resume);
     this.#committed = new CommittedEntries((entry) => {
       if (!this.snapshots.admits(entry)) return false;
       const known = this.#writes.decodedAt(entry.index, entry.term) ?? peekDecoded(entry);
@@ -302,12 +305,6 @@ export class Replica implements ReplicaView {
     return observed(this.#context, ops, done);
   }
 
-  /** Counts a hit or miss. Stale reads count here too, although they do not affect LRU order. */
-  countLookup(found: boolean): void {
-    if (found) this.lookups.hits += 1;
-    else this.lookups.misses += 1;
-  }
-
   setLogFull(full: boolean): void {
     this.#logFull = full;
   }
@@ -369,7 +366,7 @@ export class Replica implements ReplicaView {
         break;
       case 'heartbeatRequest':
         if (message.term >= this.#term) {
-          this.#freshness.isLeaderConfirmed = message.commitIndex !== 0;
+          this.#freshness.onHeartbeat(message.commitIndex);
           this.#observeLeader(message, message.commitIndex, nowMs);
         }
         this.reads.onHeartbeat(message);

@@ -36,10 +36,11 @@ export class RoundStarts {
     this.#leader = leader;
     this.#context = context;
     this.#writes = writes;
-    writes.onEarlyRound = (isAccepted) => {
-      if (!isAccepted) this.missed();
-      else if (this.#backoffRounds > 1) this.#backoffRounds -= 1;
-    };
+  }
+
+  earlyRoundEnded(isAccepted: boolean): void {
+    if (!isAccepted) this.missed();
+    else if (this.#backoffRounds > 1) this.#backoffRounds -= 1;
   }
 
   /** Returns 'wait' if no round may start now, and undefined for an ordinary round. */

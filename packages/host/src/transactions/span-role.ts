@@ -6,6 +6,7 @@ import type { LongWrites } from '../commands/long-writes.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
 import type { RoundSpans } from '../commands/round-spans.js';
 import type { ReplicaView } from '../context/replica-context.js';
+import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import type { BuiltEntry, EntryStamp, Writes } from '../writes/writes.js';
 import type { SlotOwners } from './division.js';
 import type { SpanCall } from './messages.js';
@@ -25,7 +26,7 @@ export interface SpanReplica extends ReplicaView {
   readonly commands: ReplicaCommands;
   readonly limits: DerivedLimits;
   readonly longWrites: LongWrites;
-  readonly lookups: { hits: number; misses: number };
+  readonly lookups: LookupCounts;
 }
 
 export interface SpanLog {
