@@ -26,9 +26,9 @@ import {
   outcomesBytes,
   type RecencyHints,
   type RoundAdmission,
-  type StateMachine,
 } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
+import type { StoreView } from '../context/replica-context.js';
 import type { HostConfig } from '../host-config.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { signatureOf } from '../pauses/long-units.js';
@@ -49,7 +49,7 @@ import { BatchBudget } from './work-budget.js';
 type Outcome = OpOutcome<Bytes, EffectList>;
 
 interface Leader {
-  readonly store: StateMachine;
+  readonly store: StoreView;
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly longWrites: LongWrites;

@@ -15,12 +15,28 @@ import type { HostTracer } from '../telemetry/tracer.js';
 import type { ClusterClock } from './cluster-clock.js';
 import type { GroupCommit } from './group-commit.js';
 
-/** The view of a replica that its components get. */
-export interface ReplicaView {
+/** The members of the Raft core that every part may use. They change nothing. */
+type RaftQuery = 'ablePeers' | 'hasVote' | 'isThrottled' | 'mayVote' | 'status';
+
+/** The store without what only the replica and its snapshots do: apply, save and drop state. */
+export type StoreView = Omit<
+  StateMachine,
+  | 'apply'
+  | 'skip'
+  | 'tick'
+  | 'beginSnapshot'
+  | 'scanSnapshot'
+  | 'endSnapshot'
+  | 'dropKeys'
+  | 'releaseKeys'
+>;
+
+/** What a part sees of its replica. `RaftCall` names the Raft methods that it needs in addition. */
+export interface ReplicaView<RaftCall extends keyof RaftCore = never> {
   readonly group: number;
   readonly replicaId: ReplicaId;
-  readonly raft: RaftCore;
-  readonly store: StateMachine;
+  readonly raft: Pick<RaftCore, RaftQuery | RaftCall>;
+  readonly store: StoreView;
   readonly clusterClock: ClusterClock;
   readonly leads: boolean;
   /**
@@ -32,8 +48,6 @@ export interface ReplicaView {
   readonly term: number;
   /** How stale the replica's state may be. Undefined until it has caught up with a leader. */
   ageMs(): number | undefined;
-  /** Called when every Raft Ready up to `number` is durable in the WAL. */
-  durable(number: number): void;
 }
 
 /** Called for every applied entry. `result` is undefined for no-op and configuration entries. */

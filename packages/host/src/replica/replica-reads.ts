@@ -31,7 +31,8 @@ const THROTTLED_OPS_MAX = 64;
 /** The client identity under which the node's own read barriers count against quotas. */
 const THIS_NODE: Origin = { principal: '', address: '' };
 
-interface ReadsOwner extends ReplicaView {
+interface ReadsOwner
+  extends ReplicaView<'commitEntry' | 'readIndex' | 'readIndexNow' | 'replicateNow'> {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly lookups: LookupCounts;

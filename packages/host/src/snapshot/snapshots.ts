@@ -5,6 +5,7 @@
 
 import type { Entry, InstallSnapshotRequest, LogIndex, ReplicaId, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
+import type { CommitClient } from '../context/group-commit.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
 import type { SnapshotSink } from '../ports.js';
 import type { SnapshotMarker, SnapshotReader } from '../storage-ports.js';
@@ -18,6 +19,10 @@ import type { SnapshotLock } from './snapshot-lock.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 import { SnapshotTransfers, type TakenSnapshot, type TransferCallbacks } from './transfers.js';
 import { type SnapshotWrite, verifySnapshot, writeSnapshot } from './write.js';
+
+type Owner = CommitClient &
+  InstallingReplica &
+  ReplicaView<'compact' | 'reportNoSnapshot' | 'reportSnapshot' | 'snapshotMeta' | 'unapplied'>;
 
 type Context = TransferCallbacks &
   Pick<
@@ -60,7 +65,7 @@ const superseded: Error = new Error('a backup needs a newer snapshot');
 
 export class Snapshots implements ReplicaSnapshots {
   readonly install: SnapshotInstall;
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #context: Context;
   readonly #ports: SnapshotPorts;
   readonly #transfers: SnapshotTransfers;
@@ -97,7 +102,7 @@ export class Snapshots implements ReplicaSnapshots {
   #lastTaken: SnapshotHistory['last'];
 
   constructor(
-    replica: InstallingReplica,
+    replica: Owner,
     context: Context,
     ports: SnapshotPorts,
     marker: SnapshotMarker | undefined,

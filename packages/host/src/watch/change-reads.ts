@@ -17,7 +17,7 @@ import {
   type Origin,
   type ReadResult,
 } from '@cashe/codec';
-import type { SlotState, StateMachine } from '@cashe/store';
+import type { SlotState } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import {
   type ChangeFeed,
@@ -25,7 +25,7 @@ import {
   FIRST_POSITION,
   isBefore,
 } from '../context/change-feed.js';
-import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ReplicaContext, ReplicaView, StoreView } from '../context/replica-context.js';
 import { type BarrierDone, type QueuedRead, rejectedRead } from '../reads/reads.js';
 import { ChangeHistory } from './change-history.js';
 import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
@@ -76,7 +76,7 @@ export class ChangeReads {
   /** When the replica would be too stale even without pauses, on the unpaused clock. */
   #staleAtMs = Number.NEGATIVE_INFINITY;
   /** The state machine whose changes are being recorded. Undefined if nothing is watched. */
-  #followed: StateMachine | undefined;
+  #followed: StoreView | undefined;
   #ticks = 0;
   #isOver = false;
   /**
