@@ -1,6 +1,6 @@
 /**
- * Views of the shards' memory, from the meta group's state and their reports. It is counted in
- * slots.
+ * Computes the shards' memory budgets and usage, in slots, from the meta group's state and the
+ * shards' reports.
  */
 import { FeatureFormat, type Settings, SLOT_COUNT, shardBytesMin } from '@cashe/codec';
 import { isResharded, type StateMachine, slotsPerNode } from '@cashe/store';

@@ -27,7 +27,10 @@ export class RoundStarts {
   readonly #context: Context;
   readonly #writes: Writes;
   readonly #writtenKeys = new WeakMap<DecodedEntry, ReadonlySet<Bytes>>();
-  /** The ordinary rounds before the next early one, and how many the next miss will cost. */
+  /**
+   * The number of ordinary rounds before the next early one. When an early round fails, it restarts
+   * from `#backoffRounds`.
+   */
   #roundsLeft = 0;
   #backoffRounds = 1;
 

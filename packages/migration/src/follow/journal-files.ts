@@ -45,7 +45,7 @@ export class JournalFiles implements Journal {
     this.recognize(source);
   }
 
-  /** Adds names of the source, which change with a restart or a failover. */
+  /** Records the source's current identifiers, which change with a restart or a failover. */
   recognize(source: SourceNames): void {
     const added = namesOf(source).filter((name) => !this.#names.has(name));
     if (added.length > 0) this.#saveNames([...this.#names, ...added].slice(-NAMES_MAX));

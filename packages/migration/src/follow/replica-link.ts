@@ -50,7 +50,10 @@ export class ReplicaLink {
     void this.#run();
   }
 
-  /** Resolves once the commands before the offset have been passed on. Rejects while it cannot. */
+  /**
+   * Resolves once all commands before `offset` are processed. Rejects if the link has failed or
+   * stalled.
+   */
   async reach(offset: number): Promise<void> {
     let [last, movedAtMs] = [this.#offset, performance.now()];
     for (; ; await setTimeout(POLL_MS)) {

@@ -165,7 +165,7 @@ export class ReplicationGroup implements Locator {
       return await stateOf(this.#connections, member.url);
     } catch (error) {
       if (!(error instanceof CommandError || error instanceof RedisError)) throw error;
-      // A quick failure delays no round, so the next attempt can come sooner.
+      // Retry sooner after a quick failure, because such an attempt does not delay the copying.
       const nowMs = performance.now();
       member.retryAtMs = nowMs + (isTransient(error) && nowMs - startMs < 1000 ? 1000 : BACKOFF_MS);
       return undefined;

@@ -105,7 +105,10 @@ export function withReserve(destination: Destination): Destination {
   };
 }
 
-/** Trying both layouts takes CPU time, and the compact one is smaller for all other contents. */
+/**
+ * Whether the plain layout could be smaller than the compact one. Only then is it worth the CPU
+ * time to try both.
+ */
 function mayBeSmallerPlain({ isLast, items, type }: BackupPart): boolean {
   if (type === 'list') return isLast;
   if (type.startsWith('stream')) return items.length === 0 || type === 'stream-groups';

@@ -70,7 +70,10 @@ export async function restore(
 
 interface Policy {
   readonly keepsTtl: boolean;
-  /** Not in a smaller cluster, where the restore would leave its consumers nothing. */
+  /**
+   * Whether the restore may use the memory that is reserved for queue consumers. False if the
+   * cluster is smaller than the backup's, because the restore could use all of it.
+   */
   readonly usesReserve: boolean;
 }
 
