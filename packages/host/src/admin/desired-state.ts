@@ -22,6 +22,7 @@ import {
   validateSettings,
 } from '@cashe/codec';
 import { encodeAccessPolicy, hasOneShard } from '@cashe/store';
+import { UpgradeRegrouping } from '../compat/upgrade-regrouping.js';
 import { outdatedMember } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
 import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budget.js';
@@ -31,7 +32,6 @@ import { beginRegrouping } from '../placement/regrouping.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import { UpgradeRegrouping } from './upgrade-regrouping.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<

@@ -6,7 +6,7 @@
  * The type parameter `T` of these methods shows how the compiler is using an overload: it is
  * `unknown` in the uses above, untyped when a fake is compared with it, and inferred in a call.
  */
-import type { CommandArgument } from './types.js';
+import type { CommandArgument } from '../commands/typed/types.js';
 
 /** The only type that a program can both assign and read in either form. */
 // biome-ignore lint/suspicious/noExplicitAny: a union would break programs that read such a result

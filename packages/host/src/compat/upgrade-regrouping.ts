@@ -1,5 +1,5 @@
 /**
- * Decides a change of the key groups while a member's release cannot move keys. While
+ * Decides a change of the key groups while a member runs 0.5.0, which cannot move keys. While
  * `cluster.next_key_groups` is set, no shard serves a key whose slot would change, and each reports
  * how many it stores. The change takes effect only if there are none. See
  * docs/internals/sharding.md#changing-the-groups.

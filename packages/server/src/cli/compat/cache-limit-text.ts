@@ -1,4 +1,4 @@
-/** The note in `cashe status` for a cluster whose `cache.max_bytes` an earlier release sized. */
+/** The note in `cashe status` for a cluster whose `cache.max_bytes` was chosen before 0.5.0. */
 import { FeatureFormat } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
 

@@ -5,17 +5,29 @@
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import { type StateMachine, shardsOf } from '@cashe/store';
-import type { ReportedGroup } from './group-heartbeats.js';
-import { canPlan, type Meta, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
+import type { GroupState } from '../ports.js';
+
+interface ClusterMemory {
+  /** The budget that equals one node's cache limits. */
+  readonly perNode: number;
+  /** The shards of each node. */
+  readonly nodes: readonly (readonly number[])[];
+  readonly reported: (group: number) => GroupState | undefined;
+}
+
+/** Estimates the budget that a shard keeps after it has lent all that it can. */
+export function keptAfterLoans({ budgetSlots, slots, usedSlots }: GroupState): number {
+  return Math.min(budgetSlots || slots, Math.max(slots / 4, 3 * usedSlots));
+}
 
 /** Returns the next budget of a shard that now has `budget`, or undefined if it stays. */
 export function upgradeLoan(
   own: { readonly group: number; readonly budget: number },
-  meta: Meta & Pick<StateMachine, 'slots'>,
-  reported: Reports,
+  meta: Pick<StateMachine, 'groups' | 'settingsRevision' | 'slots'>,
+  { nodes, perNode, reported }: ClusterMemory,
 ): number | undefined {
-  if (canPlan(meta) || meta.groups().split !== undefined) return undefined;
-  const shards: (ReportedGroup & { budget: number; isShort: boolean })[] = [];
+  if (meta.groups().split !== undefined) return undefined;
+  const shards: (GroupState & { budget: number; isShort: boolean })[] = [];
   for (const { end, first, group } of shardsOf(meta.groups())) {
     const report = reported(group);
     if (report?.slots !== end - first || report.isMovingSlots) return undefined;
@@ -24,8 +36,7 @@ export function upgradeLoan(
     const hasKeyGroup = meta.slots.keys.groups.groups.some(
       ({ slot }) => slot >= first && slot < end,
     );
-    const isShort =
-      hasKeyGroup && budget < nodeBudget(meta) && report.usedSlots > budget * (13 / 16);
+    const isShort = hasKeyGroup && budget < perNode && report.usedSlots > budget * (13 / 16);
     shards.push({ ...report, budget, isShort });
   }
   const self = shards.find(({ group, budget }) => group === own.group && budget === own.budget);
@@ -34,11 +45,11 @@ export function upgradeLoan(
     .sort((a, b) => b.usedSlots / b.budget - a.usedSlots / a.budget);
   if (self === undefined || borrower === undefined) return undefined;
   const free = shards.reduce((left, { budget }) => left - budget, SLOT_COUNT);
-  const loads = shardsByNode(meta)
+  const loads = nodes
     .filter((groups) => groups.includes(borrower.group))
     .map((groups) => shards.filter(({ group }) => groups.includes(group)))
     .map((hosted) => hosted.reduce((sum, { budget }) => sum + budget, 0));
-  const loan = Math.min(free, nodeBudget(meta) - Math.max(...loads));
+  const loan = Math.min(free, perNode - Math.max(...loads));
   if (loan > 0) return self === borrower ? self.budget + loan : undefined;
   const kept = Math.ceil(Math.max(self.budget * (3 / 4), self.slots / 4));
   return kept < self.budget && self.usedSlots <= kept / 2 ? kept : undefined;
