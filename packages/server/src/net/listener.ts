@@ -26,7 +26,7 @@ interface BindOptions {
   readonly onRefused: (address: string) => void;
 }
 
-interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
+export interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
 
 export interface ListeningPort {
   /** The port number, which is the same on all addresses. */
@@ -36,6 +36,8 @@ export interface ListeningPort {
   readonly connectionCount: number;
   /** Stops accepting connections; existing ones stay open. */
   close(): void;
+  /** Sends GOAWAY so that clients reconnect elsewhere; resolves when their open calls end. */
+  drain(): Promise<unknown>;
   /**
    * Closes all connections immediately. grpc-js's forceShutdown misses them when channelz is
    * disabled.
@@ -66,6 +68,7 @@ export async function listen(options: ListenOptions): Promise<ListeningPort> {
       closeAll(bound.sockets);
       connections.close();
     },
+    drain: () => new Promise((resolve) => options.server.tryShutdown(resolve)),
     destroy: () => connections.destroy(),
   };
 }
