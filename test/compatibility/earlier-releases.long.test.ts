@@ -26,8 +26,8 @@ beforeAll(() => {
 });
 afterAll(() => fs.rmSync(scratch, { recursive: true, force: true }));
 
-async function check(script: string, home: string) {
-  const args = [join(__dirname, script), home, current];
+async function check(script: string, ...homes: string[]) {
+  const args = [join(__dirname, script), ...homes, current];
   return JSON.parse((await run(process.execPath, args, { maxBuffer: 2 ** 28 })).stdout);
 }
 
@@ -118,6 +118,17 @@ function documentedMetrics(checkout: string): string[] {
   );
 }
 
+/** Shares the result of work that is the same for all releases. */
+function once<T>(work: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined;
+  return () => (result ??= work());
+}
+
+const typeReports = once(() => check('check-types.mjs', ...releases.map(builtRelease)));
+const currentMetrics = once(() =>
+  withNode({}, async ({ rest }) => (await fetch(`http://${rest}/metrics`)).text()),
+);
+
 describe.each(releases)('release %s', (release) => {
   let home = '';
   beforeAll(() => {
@@ -134,7 +145,9 @@ describe.each(releases)('release %s', (release) => {
   });
 
   it('has no use of its declarations that no longer compiles', async () => {
-    const { candidates, uses, validShare, broken } = await check('check-types.mjs', home);
+    const { candidates, uses, validShare, broken } = (await typeReports())[
+      releases.indexOf(release)
+    ];
     const unexpected = broken.filter((use) => !unservable.some((pattern) => pattern.test(use)));
     expect(unexpected.slice(0, 20)).toEqual([]);
     expect(uses).toBeGreaterThan(Math.max(5000, 0.9 * candidates));
@@ -191,9 +204,7 @@ describe.each(releases)('release %s', (release) => {
   it('exported metrics that are still exported, with their types and labels', async () => {
     const [before, now] = [documentedMetrics(home), documentedMetrics(current)];
     expect(before.length).toBeGreaterThan(50);
-    const scraped = await withNode({}, async ({ rest }) =>
-      (await fetch(`http://${rest}/metrics`)).text(),
-    );
+    const scraped = await currentMetrics();
     const isExported = (line: string): boolean =>
       line.startsWith('# TYPE') ? scraped.includes(`${line}\n`) : now.includes(line);
     expect(before.filter((line) => !isExported(line))).toEqual([]);
