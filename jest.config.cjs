@@ -9,8 +9,10 @@ module.exports = {
   runtime: '<rootDir>/test/jest/runtime.cjs',
   roots: ['<rootDir>/packages', '<rootDir>/tools', '<rootDir>/test'],
   testMatch: ['**/test/**/*.test.ts'],
-  // System tests need programs beyond Node: `npm run test:system`.
-  testPathIgnorePatterns: ['/node_modules/', '/dist/', '/system/'],
+  // System tests need programs beyond Node, so they run only if their suite is asked for.
+  ...(process.env.TEST_SUITES === undefined
+    ? { testPathIgnorePatterns: ['/node_modules/', '/system/'] }
+    : { filter: '<rootDir>/test/jest/filter.cjs' }),
   modulePathIgnorePatterns: ['<rootDir>/(packages|tools)/[^/]+/dist'],
   transform: { '^.+\\.ts$': '<rootDir>/test/jest/transformer.cjs' },
   moduleNameMapper: {
