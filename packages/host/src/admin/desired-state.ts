@@ -14,6 +14,7 @@ import {
   decodeKeyMoves,
   FORMAT_VERSION,
   internalSettings,
+  KeyGroups,
   NO_KEY_GROUPS,
   permissionsOf,
   type Settings,
@@ -28,6 +29,7 @@ import type { AdminContext } from '../control/admin-context.js';
 import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budget.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
+import { largeGroupError, measuredShards } from '../placement/group-fit.js';
 import { beginRegrouping } from '../placement/regrouping.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
@@ -61,6 +63,7 @@ interface DesiredStateParts {
   readonly ownMemoryBudget: Room;
   readonly otherMemoryBudgets: () => readonly Room[];
   readonly groupCount: number;
+  readonly replicas: () => Iterable<Replica>;
   /** The latest report from a shard's leader. */
   readonly reported: (group: number) => ReportedRevisions | undefined;
 }
@@ -311,7 +314,13 @@ export class DesiredState {
         done: (response) => (response.result === 'rejected' ? done(response) : next()),
         missing: () => 'the change of the key groups continues in the background: see cashe status',
       });
-    if (store.settings().nextKeyGroups === nextKeyGroups) wait();
+    if (store.settings().nextKeyGroups === nextKeyGroups) {
+      wait();
+      return;
+    }
+    const shards = measuredShards(this.#parts.replicas());
+    const tooLarge = largeGroupError(store, shards, KeyGroups.parse(keyGroups));
+    if (canMove && tooLarge !== undefined) done(rejection(Code.RESOURCE_EXHAUSTED, tooLarge));
     else runControl(this.#meta, canMove ? moving : checking, caller.deadlineMs, done, wait);
   }
 
