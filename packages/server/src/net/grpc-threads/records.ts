@@ -16,7 +16,7 @@ export const ToMain = {
   OPENED: 1,
   DATA: 2,
   ENDED: 3,
-  /** The length of the oldest unreported WRITE. */
+  /** The bytes written since the last such record. */
   WRITTEN: 4,
   CLOSED: 5,
   // With the id of a connection.
@@ -35,14 +35,16 @@ export const ToThread = {
   /** The response headers and their options. */
   RESPOND: 1,
   WRITE: 2,
-  TRAILERS: 3,
-  EARLY_TRAILERS: 4,
+  /** A WRITE that nothing waits for, so that it can be reported later. */
+  BUFFERED_WRITE: 3,
+  TRAILERS: 4,
+  EARLY_TRAILERS: 5,
   /** The HTTP/2 error code. */
-  RESET: 5,
-  PAUSE: 6,
-  RESUME: 7,
+  RESET: 6,
+  PAUSE: 7,
+  RESUME: 8,
   // With the id of a connection.
-  DISCONNECT: 8,
+  DISCONNECT: 9,
   // Without an id.
-  DRAIN: 9,
+  DRAIN: 10,
 } as const;

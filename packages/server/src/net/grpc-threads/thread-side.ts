@@ -20,6 +20,11 @@ import type { Channel } from '../threads/channel.js';
 import type { ThreadContext, ThreadSide } from '../threads/contract.js';
 import { type GrpcThreadOptions, ToMain, ToThread } from './records.js';
 
+/** Buffered writes are reported together after this long, to wake the main thread less often. */
+const REPORT_MS = 50;
+/** Merged writes complete together, so merging more would hide a slow reader's progress. */
+const MERGED_BYTES_MAX = 32 * 1024;
+
 export function serve(context: ThreadContext<GrpcThreadOptions>): ThreadSide {
   return new GrpcThreadSide(context);
 }
@@ -33,6 +38,9 @@ class GrpcThreadSide implements ThreadSide {
   readonly #sessionIds = new WeakMap<object, number>();
   readonly #streams = new Map<number, ServerHttp2Stream>();
   readonly #paused = new WeakSet<ServerHttp2Stream>();
+  /** Written bytes by stream id. */
+  readonly #unreported = new Map<number, number>();
+  #reportTimer: NodeJS.Timeout | undefined;
   #lastId = 0;
 
   constructor({ channel, options, limits, tls, onRejected }: ThreadContext<GrpcThreadOptions>) {
@@ -96,8 +104,6 @@ class GrpcThreadSide implements ThreadSide {
     this.#streams.set(id, stream);
     countStream(this.#server, stream);
     channel.send(ToMain.OPENED, id, JSON.stringify([sessionId, headers]));
-    // Merged writes would complete together, and hide a slow reader's progress.
-    Reflect.set(stream, '_writev', undefined);
     // Input is never buffered here, where no quota would count it. When `push` returns false,
     // Node.js stops extending the client's window until `_read` is called.
     stream.push = (chunk: Buffer | null): boolean => {
@@ -121,7 +127,8 @@ class GrpcThreadSide implements ThreadSide {
         stream.respond(...(JSON.parse(data as string) as Parameters<typeof stream.respond>));
         break;
       case ToThread.WRITE:
-        this.#write(stream, id, copiedIfSmall(data as Buffer));
+      case ToThread.BUFFERED_WRITE:
+        this.#write(stream, id, copiedIfSmall(data as Buffer), kind === ToThread.WRITE);
         break;
       case ToThread.TRAILERS:
         endWith(stream, JSON.parse(data as string));
@@ -141,11 +148,26 @@ class GrpcThreadSide implements ThreadSide {
     }
   }
 
-  #write(stream: ServerHttp2Stream, id: number, chunk: Buffer): void {
+  #write(stream: ServerHttp2Stream, id: number, chunk: Buffer, isAwaited: boolean): void {
+    const mayMerge = stream.writableLength + chunk.length <= MERGED_BYTES_MAX;
+    stream._writev = mayMerge ? Object.getPrototypeOf(stream)._writev : undefined;
     stream.write(chunk, () => {
-      // After early trailers or a reset, the main thread waits only for CLOSED.
-      if (!stream.writableEnded) this.#channel.send(ToMain.WRITTEN, id, chunk.length);
+      // After trailers or a reset, the main thread waits only for CLOSED.
+      if (stream.writableEnded) return;
+      this.#unreported.set(id, (this.#unreported.get(id) ?? 0) + chunk.length);
+      if (isAwaited) this.#report(id);
+      else this.#reportTimer ??= setTimeout(() => this.#reportAll(), REPORT_MS);
     });
+  }
+
+  #reportAll(): void {
+    this.#reportTimer = undefined;
+    for (const id of this.#unreported.keys()) this.#report(id);
+  }
+
+  #report(id: number): void {
+    this.#channel.send(ToMain.WRITTEN, id, this.#unreported.get(id));
+    this.#unreported.delete(id);
   }
 }
 

@@ -16,6 +16,12 @@ export const UNREAD_BYTES_MAX: number = 64 * 1024;
 const CHUNK_BYTES = 32 * 1024;
 /** The thread holds a copy of about this much of a stream's output at most. */
 export const PASSED_BYTES_MAX: number = 512 * 1024;
+/**
+ * Once a stream's first write is confirmed, small ones complete at once, as they do into a socket's
+ * buffer. Otherwise a stream could send only one message per round trip between the threads.
+ */
+const BUFFERED_BYTES_MAX = 16 * 1024;
+const BUFFERED_WRITES_MAX = 32;
 
 type Sender = Pick<Channel, 'send' | 'sendBytes'>;
 
@@ -37,9 +43,9 @@ export class ThreadConnection extends EventEmitter implements RpcConnection {
   }
 }
 
+/** A write that waits for the thread's confirmation, and its place in the stream's output. */
 interface Write {
-  readonly length: number;
-  /** The stream's `sentBytes` once this write is complete. */
+  readonly start: number;
   readonly end: number;
   readonly done: ((error?: Error) => void) | undefined;
 }
@@ -53,7 +59,6 @@ export class ThreadStream extends EventEmitter implements RpcStream {
   readableEnded = false;
   readableLength = 0;
   writableEnded = false;
-  writableLength = 0;
   sentBytes = 0;
   readonly #channel: Sender;
   readonly #id: number;
@@ -64,7 +69,9 @@ export class ThreadStream extends EventEmitter implements RpcStream {
   #isThreadPaused = false;
   readonly #writes: Write[] = [];
   readonly #unpassed: Uint8Array[] = [];
+  #outputBytes = 0;
   #passedBytes = 0;
+  #bufferedWritesLeft = 0;
   #wantsTrailers = false;
 
   constructor(connection: ThreadConnection, id: number) {
@@ -72,6 +79,11 @@ export class ThreadStream extends EventEmitter implements RpcStream {
     this.session = connection;
     this.#channel = connection.channel;
     this.#id = id;
+  }
+
+  /** A large write counts in full until it is complete, because it stays in memory. */
+  get writableLength(): number {
+    return this.#outputBytes - Math.min(this.sentBytes, this.#writes[0]?.start ?? this.sentBytes);
   }
 
   pause(): void {
@@ -96,9 +108,16 @@ export class ThreadStream extends EventEmitter implements RpcStream {
       if (done !== undefined) process.nextTick(done, new Error('the stream has ended'));
       return;
     }
-    const { length } = bytes;
-    this.#writes.push({ length, end: (this.#writes.at(-1)?.end ?? this.sentBytes) + length, done });
-    this.writableLength += length;
+    const start = this.#outputBytes;
+    this.#outputBytes += bytes.length;
+    const fits = this.#writes.length === 0 && this.writableLength <= BUFFERED_BYTES_MAX;
+    if (fits && this.#bufferedWritesLeft-- > 0) {
+      this.#passedBytes += bytes.length;
+      this.#channel.sendBytes(ToThread.BUFFERED_WRITE, this.#id, bytes);
+      if (done !== undefined) process.nextTick(done);
+      return;
+    }
+    this.#writes.push({ start, end: this.#outputBytes, done });
     this.#unpassed.push(bytes);
     this.#pass();
   }
@@ -153,7 +172,7 @@ export class ThreadStream extends EventEmitter implements RpcStream {
     const write = this.#writes[0];
     if (write?.end !== this.sentBytes) return;
     this.#writes.shift();
-    this.writableLength -= write.length;
+    this.#bufferedWritesLeft = BUFFERED_WRITES_MAX;
     write.done?.();
     this.#requestTrailers();
   }
@@ -207,7 +226,7 @@ export class ThreadStream extends EventEmitter implements RpcStream {
   }
 
   #requestTrailers(): void {
-    if (!this.#wantsTrailers || this.writableLength > 0 || this.closed) return;
+    if (!this.#wantsTrailers || this.#writes.length > 0 || this.closed) return;
     this.#wantsTrailers = false;
     this.emit('wantTrailers');
   }

@@ -79,6 +79,20 @@ it('passes on a large response as it is written, and counts it until then', asyn
   expect([stream.writableLength, events]).toEqual([0, ['written', 'trailers']]);
 });
 
+it.each([
+  [33, 10],
+  [5, 4096],
+])('sends %d messages of %d bytes per confirmation', async (count, bytes) => {
+  const { stream, report } = opened();
+  const writeNext = () => stream.write(Buffer.alloc(bytes), writeNext);
+  writeNext();
+  for (let trips = 0; trips < 2; trips++) {
+    report(ToMain.WRITTEN, stream.writableLength);
+    await new Promise(setImmediate);
+    expect(stream.writableLength).toBe(count * bytes);
+  }
+});
+
 it('does not take a stream that always has a write in flight for a slow reader', () => {
   jest.useFakeTimers();
   const { stream, report } = opened();
@@ -94,11 +108,11 @@ it('does not take a stream that always has a write in flight for a slow reader',
     serve: () => true,
   }).watch(server);
   http2ServersOf(server)[0].emit('stream', stream, headers);
-  const writeNext = () => stream.write(Buffer.alloc(10), writeNext);
-  writeNext();
+  stream.write(Buffer.alloc(10));
   for (let writes = 0; writes < 30; writes++) {
     jest.advanceTimersByTime(100);
     report(ToMain.WRITTEN, 10);
+    stream.write(Buffer.alloc(10));
   }
   expect(rejections).toEqual([]);
   jest.advanceTimersByTime(2000);

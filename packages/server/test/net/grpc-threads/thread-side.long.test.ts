@@ -7,6 +7,7 @@ import { Server, status } from '@grpc/grpc-js';
 import { afterAll, afterEach, expect, it, jest } from '@jest/globals';
 import { http2ServersOf } from '../../../src/net/grpc-js/http2-servers.js';
 import { listenOnThreads } from '../../../src/net/grpc-threads/listen.js';
+import { UNREAD_BYTES_MAX } from '../../../src/net/grpc-threads/thread-stream.js';
 import { defaultConnectionLimits as limits } from '../../../src/net/limits.js';
 import { IoPool } from '../../../src/net/threads/pool.js';
 import { Attacker } from '../../abuse/support/attacker.js';
@@ -31,7 +32,8 @@ async function started(changedLimits = {}): Promise<ApiFixture> {
   return api;
 }
 
-it('stops the sender of a paused stream until it is resumed', async () => {
+/** A call with `request` to a port without services. The server's stream is paused. */
+async function pausedCall(request: Buffer) {
   const connectionOptions = { 'grpc.enable_channelz': 0 };
   const server = new Server(connectionOptions);
   const port = await listenOnThreads(io, {
@@ -48,9 +50,25 @@ it('stops the sender of a paused stream until it is resumed', async () => {
   http2Server.on('stream', (stream) => stream.pause());
   const session = connect(`http://127.0.0.1:${port.port}`).on('error', ignore);
   cleanups.push(() => session.destroy(), port.close, port.destroy);
-  const request = Buffer.alloc(4 * 1024 * 1024, 'abcdefg');
   session.request({ ':method': 'POST' }).on('error', ignore).end(request);
   const [stream] = await once(http2Server, 'stream');
+  return { session, stream };
+}
+
+it('reports small writes even if nothing follows them', async () => {
+  const { stream } = await pausedCall(Buffer.of(1));
+  stream.respond({ ':status': 200 });
+  for (let writes = 0; writes < 3; writes++) {
+    stream.write(Buffer.alloc(10));
+    await until(() => stream.writableLength === 0);
+  }
+  expect(stream.sentBytes).toBe(30);
+});
+
+it('stops the sender of a paused stream until it is resumed', async () => {
+  const request = Buffer.alloc(4 * 1024 * 1024, 'abcdefg');
+  const { session, stream } = await pausedCall(request);
+  await until(() => stream.readableLength >= UNREAD_BYTES_MAX);
   // Without backpressure, the client could send another window in each round trip.
   for (let trips = 0; trips < 100; trips++) await promisify(session.ping).call(session);
   expect(stream.readableLength).toBeLessThan(request.length / 4);
