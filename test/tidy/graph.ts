@@ -55,7 +55,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
     'server',
     new RegExp(
       '^(?!@cashe/(?!proto|(codec|commands|raft|store|host|wal|lua)$|' +
-        '(codec/failures|migration/export|client(/core|/commands|/locks)?)$))',
+        '(codec/failures|host/quotas|migration/export|client(/core|/commands|/locks)?)$))',
     ),
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
