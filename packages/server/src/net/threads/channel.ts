@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { garbageCollector, YOUNG_BYTES } from '../../system/garbage.js';
+import { type Backlog, MainBacklog, ThreadBacklog } from './backlog.js';
 
 export interface RecordReceiver {
   onRecord(kind: number, id: number, data: unknown): void;
@@ -11,8 +12,8 @@ export interface RecordReceiver {
 
 export interface ChannelEnd {
   readonly port: MessagePort;
-  /** In shared memory: the bytes that the main thread has processed, modulo 2^32. */
-  readonly processed: Int32Array;
+  /** From `backlogCells`, and shared with the other end. */
+  readonly cells: Int32Array;
 }
 
 /** Triples of kind, id and data. With a negative kind, the data is a length within `bytes`. */
@@ -21,36 +22,30 @@ type Batch = [records: unknown[], size: number, bytes: ArrayBuffer | undefined];
 const BATCH_BYTES = 64 * 1024;
 /** What a record counts in addition to its text or bytes. */
 const RECORD_BYTES = 64;
-/** An I/O thread blocks while the main thread has yet to process more than this. */
-const BACKLOG_BYTES_MAX = 1024 * 1024;
-/** It also blocks once a batch has waited this long, so that a hung node responds to nothing. */
-const BACKLOG_MS_MAX = 200;
 
 export class Channel {
   readonly #port: MessagePort;
-  readonly #processed: Int32Array;
+  readonly #backlog: Backlog;
   readonly #isMain: boolean;
   #records: unknown[] = [];
   #size = 0;
   readonly #staged = new Uint8Array(BATCH_BYTES);
   #stagedLength = 0;
   #isScheduled = false;
-  /** The bytes posted, modulo 2^32. */
-  #posted = 0;
-  #isWatching = false;
-  /** Reported at the end of the pass, so that a busy thread cannot keep a pass from ending. */
-  #receivedBytes = 0;
   #garbageBytes = 0;
   readonly #collector = garbageCollector();
 
-  constructor({ port, processed }: ChannelEnd, side: 'main' | 'thread') {
+  constructor({ port, cells }: ChannelEnd, side: 'main' | 'thread') {
     this.#port = port;
-    this.#processed = processed;
+    this.#backlog = side === 'main' ? new MainBacklog(cells) : new ThreadBacklog(cells);
     this.#isMain = side === 'main';
   }
 
   listen(receiver: RecordReceiver): void {
     this.#port.on('message', ([records, size, bytes]: Batch) => {
+      this.#backlog.onReceived(size);
+      // A run of full batches would otherwise delay the confirmations of the earlier ones.
+      if (size >= BATCH_BYTES && !this.#isMain) this.flush();
       for (let at = 0, offset = 0; at < records.length; at += 3) {
         const kind = records[at] as number;
         const id = records[at + 1] as number;
@@ -62,12 +57,8 @@ export class Channel {
           offset += length;
         }
       }
-      if (this.#isMain) {
-        this.#receivedBytes += size;
-        this.#schedule();
-      } else {
-        this.#noteGarbage(size);
-      }
+      if (this.#isMain) this.#schedule();
+      else this.#noteGarbage(size);
     });
   }
 
@@ -79,7 +70,7 @@ export class Channel {
     this.#records.push(kind, id, data);
     this.#size += RECORD_BYTES + (typeof data === 'string' ? data.length : objectBytes);
     if (this.#size >= BATCH_BYTES) this.flush();
-    else this.#schedule();
+    this.#schedule();
   }
 
   /** Copies `bytes` now. They arrive as a Buffer that may share its memory with its batch. */
@@ -99,6 +90,7 @@ export class Channel {
   transfer(kind: number, id: number, buffer: ArrayBuffer): void {
     this.flush();
     this.#post([[-kind, id, buffer.byteLength], buffer.byteLength, buffer], [buffer]);
+    this.#schedule();
   }
 
   flush(): void {
@@ -120,10 +112,7 @@ export class Channel {
   readonly #onPassEnded = (): void => {
     this.#isScheduled = false;
     this.flush();
-    if (this.#receivedBytes === 0) return;
-    Atomics.add(this.#processed, 0, this.#receivedBytes);
-    Atomics.notify(this.#processed, 0);
-    this.#receivedBytes = 0;
+    this.#backlog.onPassEnded?.();
   };
 
   /** Frees an I/O thread's dead Buffers early, as the memory ledger does on the main thread. */
@@ -136,28 +125,7 @@ export class Channel {
 
   #post(batch: Batch, transferred: ArrayBuffer[] | undefined): void {
     this.#port.postMessage(batch, transferred);
-    if (this.#isMain) return;
-    this.#noteGarbage(batch[1]);
-    this.#posted = (this.#posted + batch[1]) | 0;
-    this.#blockUntil(this.#posted - BACKLOG_BYTES_MAX);
-    if (!this.#isWatching) this.#watch();
-  }
-
-  #watch(): void {
-    const posted = this.#posted;
-    this.#isWatching = true;
-    setTimeout(() => {
-      this.#blockUntil(posted);
-      this.#isWatching = false;
-      if (this.#posted !== posted) this.#watch();
-    }, BACKLOG_MS_MAX);
-  }
-
-  #blockUntil(position: number): void {
-    for (;;) {
-      const processed = Atomics.load(this.#processed, 0);
-      if (((position - processed) | 0) <= 0) return;
-      Atomics.wait(this.#processed, 0, processed);
-    }
+    if (!this.#isMain) this.#noteGarbage(batch[1]);
+    this.#backlog.onPosted(batch[1]);
   }
 }

@@ -6,6 +6,7 @@ import { originOfSocket } from '../connection-origins.js';
 import { Handshakes } from '../handshakes.js';
 import type { Rejection } from '../rejections.js';
 import type { PortCredentials } from '../revocation-guard.js';
+import { backlogCells } from './backlog.js';
 import { Channel } from './channel.js';
 import type { MainSide, PortSpec } from './contract.js';
 import type { IoThread } from './io-thread.js';
@@ -109,12 +110,12 @@ export class ThreadedPort {
   #openOn(thread: IoThread): Channel {
     const { module, options, limits, tls } = this.#spec;
     const { port1, port2 } = new MessageChannel();
-    const processed = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    const cells = backlogCells();
     thread.post(
       {
         kind: 'open',
         portId: this.#portId,
-        end: { port: port2, processed },
+        end: { port: port2, cells },
         module: module.href,
         options: options(),
         limits,
@@ -122,7 +123,7 @@ export class ThreadedPort {
       },
       port2,
     );
-    return new Channel({ port: port1, processed }, 'main');
+    return new Channel({ port: port1, cells }, 'main');
   }
 
   #adoptWaiting(): void {

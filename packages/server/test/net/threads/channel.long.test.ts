@@ -2,8 +2,9 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MessageChannel, Worker } from 'node:worker_threads';
-import { afterEach, expect, it } from '@jest/globals';
+import { afterEach, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
+import { backlogCells, MainBacklog, ThreadBacklog } from '../../../src/net/threads/backlog.js';
 import { Channel } from '../../../src/net/threads/channel.js';
 import { until, untilSteady } from '../../support/until.js';
 
@@ -14,7 +15,7 @@ let worker: Worker;
 /** Runs `script` on a thread, with its `channel` and a function that counts a `step`. */
 async function start(script: string) {
   const { port1, port2 } = new MessageChannel();
-  const [processed, steps] = [sharedCounter(), sharedCounter()];
+  const [cells, steps] = [backlogCells(), sharedCounter()];
   const source = `import(${JSON.stringify(built)}).then(({ Channel }) => {
     const { workerData, parentPort } = require('node:worker_threads');
     const channel = new Channel(workerData, 'thread');
@@ -22,14 +23,14 @@ async function start(script: string) {
     parentPort.postMessage('started');
     ${script}
   })`;
-  const workerData = { port: port2, processed, steps };
+  const workerData = { port: port2, cells, steps };
   worker = new Worker(source, { eval: true, workerData, transferList: [port2], execArgv: [] });
   await once(worker, 'message');
-  const channel = new Channel({ port: port1, processed }, 'main');
+  const channel = new Channel({ port: port1, cells }, 'main');
   return { channel, steps: () => Atomics.load(steps, 0) };
 }
 
-afterEach(() => worker.terminate());
+afterEach(() => worker?.terminate());
 
 it('delivers text and bytes of any size in order, in both directions', async () => {
   const { channel } = await start(`channel.listen({
@@ -72,4 +73,27 @@ it('blocks a thread while the main thread hangs', async () => {
   const blockedAt = await untilSteady(steps);
   channel.listen({ onRecord: () => undefined });
   await until(() => steps() > blockedAt, 'the thread to go on');
+});
+
+it('makes the main thread wait for a thread that is behind, unless it has stalled', () => {
+  const cells = backlogCells();
+  const [main, thread] = [new MainBacklog(cells), new ThreadBacklog(cells)];
+  const now = jest.spyOn(performance, 'now').mockReturnValue(0);
+  const wait = jest.spyOn(Atomics, 'wait').mockImplementation(() => {
+    thread.onReceived(2 ** 20);
+    return 'ok';
+  });
+  const waitsAfter = (mebibytes: number): number => {
+    wait.mockClear();
+    main.onPosted(mebibytes * 2 ** 20);
+    main.onPassEnded();
+    return wait.mock.calls.length;
+  };
+  // The positions wrap on the way.
+  const progressing = [4, 3, 1500, 1500, 1500].map(waitsAfter);
+  wait.mockReturnValue('timed-out');
+  const stalled = [9, 9].map(waitsAfter);
+  for (const spy of [now, wait]) spy.mockRestore();
+  expect(progressing).toEqual([0, 3, 1500, 1500, 1500]);
+  expect(stalled).toEqual([1, 0]);
 });
