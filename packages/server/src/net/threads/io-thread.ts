@@ -50,15 +50,16 @@ export class IoThread {
       this.#pipe.send(portId, id, socket, onFailed);
       return;
     }
-    const handle: { close(): void } = Reflect.get(socket, '_handle');
+    const handle: { readonly fd: number; close(): void } = Reflect.get(socket, '_handle');
     try {
       this.post({ kind: 'socket', portId, id, socket }, socket);
+      if (handle.fd < 0) return;
     } catch {
-      // Without a free descriptor, the transfer fails after the socket has let go of its handle.
-      if (socket.destroyed) handle.close();
-      onFailed();
+      socket.destroy();
     }
-    socket.destroy();
+    // Without a free descriptor for the copy, Node.js drops the message and leaves the handle open.
+    handle.close();
+    onFailed();
   }
 
   /** Call this after closing the thread's ports. */

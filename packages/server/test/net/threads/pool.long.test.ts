@@ -1,4 +1,5 @@
 // The pool of I/O threads, as the clients of a Redis port see it.
+import { execFileSync } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -82,6 +83,12 @@ describe('a thread that dies', () => {
     });
     await expect(opened).rejects.toThrow('cannot start the I/O threads: Error: broken');
   });
+});
+
+it('closes a connection that cannot move for lack of descriptors', () => {
+  const script = join(__dirname, 'few-descriptors.mjs');
+  const args = ['-c', 'ulimit -n 512 && exec "$@" 2>&1', 'sh', process.execPath, script];
+  expect(execFileSync('sh', args, { timeout: 120_000, encoding: 'utf8' })).toBe('');
 });
 
 it('uses no CPU while its connections are idle', async () => {
