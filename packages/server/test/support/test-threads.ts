@@ -6,7 +6,7 @@ const failures: unknown[] = [];
 const ignore = (): void => undefined;
 const log = { error: (...line) => failures.push(line), warn: ignore, info: ignore, debug: ignore };
 
-/** With TEST_IO_THREADS, the threads that all gRPC fixtures of a test file share. */
+/** With TEST_IO_THREADS, the threads that all fixtures of a test file share. */
 export const testThreads: IoPool | undefined = count === 0 ? undefined : new IoPool({ count, log });
 
 afterAll(async () => {

@@ -18,6 +18,7 @@ import { IoPool } from '../../../src/net/threads/pool.js';
 import { realClock, realScheduler } from '../../../src/system/real-time.js';
 import { fakeLogger } from '../../support/fake-logger.js';
 import { RespClient } from '../../support/resp-client.js';
+import { testThreads } from '../../support/test-threads.js';
 import { until } from '../../support/until.js';
 
 export async function scriptedLeader({
@@ -25,7 +26,7 @@ export async function scriptedLeader({
   portLimits = {},
   commands = [],
   valueBytesMax = 1024 * 1024,
-  ioThreads: count = Number(process.env['TEST_IO_THREADS'] ?? 0),
+  ioThreads: count = 0,
   tls = undefined,
 } = {}) {
   const requests = [];
@@ -86,7 +87,7 @@ export async function scriptedLeader({
   const log = fakeLogger();
   const io = count > 0 ? new IoPool({ count, log }) : undefined;
   const server = new RedisServer({
-    io,
+    io: io ?? testThreads,
     tls,
     dispatcher,
     log,
