@@ -10,6 +10,7 @@ import { identityOfNames, identityOfSocket, principalName } from '../net/peer-id
 import { RevocationGuard } from '../net/revocation-guard.js';
 import type { PortTls } from '../net/tls-acceptor.js';
 import type { TlsMaterial } from '../net/tls-material.js';
+import { DirectCall } from './direct-call.js';
 import { shownName } from './hello.js';
 
 /** This node's current TLS material, or undefined if peers use plaintext. */
@@ -64,7 +65,7 @@ export function callerError(
   nodeId: string,
 ): string | undefined {
   if (material === undefined) return undefined;
-  const session = connectionOf(call);
+  const session = call instanceof DirectCall ? call.stream.session : connectionOf(call);
   const identity = session && identityOfSocket(socketOf(session));
   if (identity?.kind === 'node' && identity.name === nodeId) return undefined;
   const principal = identity === undefined ? 'nobody' : principalName(identity);

@@ -20,6 +20,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { errorText } from '../system/errors.js';
+import type { DirectCall } from './direct-call.js';
 import type { CallRejection } from './errors.js';
 
 export type OutgoingStream = ClientDuplexStream<Buffer, Buffer>;
@@ -30,7 +31,7 @@ export type UnaryMethod = 'requestVote' | 'timeoutNow' | 'found' | 'introduce' |
 
 /** The methods that the peer server implements. */
 export interface RawRaftServer {
-  readonly appendEntries: handleBidiStreamingCall<Buffer, Buffer>;
+  readonly appendEntries: (call: DirectCall) => void;
   readonly requestVote: handleUnaryCall<Buffer, Buffer>;
   readonly installSnapshot: handleClientStreamingCall<Buffer, Buffer>;
   readonly timeoutNow: handleUnaryCall<Buffer, Buffer>;
