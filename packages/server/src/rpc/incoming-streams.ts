@@ -1,7 +1,7 @@
 import { type ReplicaAddress, ReplicaMap, type TimerHandle } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import type { DirectCall } from './direct-call.js';
+import type { DirectCall } from '../net/direct-call.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { Outbox } from './outbox.js';

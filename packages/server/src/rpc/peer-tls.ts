@@ -4,13 +4,13 @@
  * because an address does not identify a node.
  */
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
+import { DirectCall } from '../net/direct-call.js';
 import { connectionOf, socketOf } from '../net/grpc-js/call-stream.js';
 import { endingWithChannel } from '../net/grpc-js/ending-credentials.js';
 import { identityOfNames, identityOfSocket, principalName } from '../net/peer-identity.js';
 import { RevocationGuard } from '../net/revocation-guard.js';
 import type { PortTls } from '../net/tls-acceptor.js';
 import type { TlsMaterial } from '../net/tls-material.js';
-import { DirectCall } from './direct-call.js';
 import { shownName } from './hello.js';
 
 /** This node's current TLS material, or undefined if peers use plaintext. */

@@ -19,8 +19,8 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import type { DirectCall } from '../net/direct-call.js';
 import { errorText } from '../system/errors.js';
-import type { DirectCall } from './direct-call.js';
 import type { CallRejection } from './errors.js';
 
 export type OutgoingStream = ClientDuplexStream<Buffer, Buffer>;

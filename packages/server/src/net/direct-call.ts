@@ -1,13 +1,12 @@
 /**
- * The server's side of a streaming call, directly on its HTTP/2 stream. Every round sends a follower
- * one message, for which grpc-js would add two copies, several promises and two object streams.
+ * The server's side of a streaming call, directly on its HTTP/2 stream. For each message, grpc-js
+ * would add two copies, several promises and two object streams.
  */
 import { CompressedMessage, FrameReader, framed } from '@cashe/client/core';
-import { status } from '@grpc/grpc-js';
-import { falseCompressedFlag } from '../net/grpc-js/compressed-flag.js';
-import type { RpcStream } from '../net/rpc-stream.js';
+import { type StatusObject, status } from '@grpc/grpc-js';
 import { errorText } from '../system/errors.js';
-import type { CallRejection } from './errors.js';
+import { falseCompressedFlag } from './grpc-js/compressed-flag.js';
+import type { RpcStream } from './rpc-stream.js';
 
 const head = { ':status': 200, 'content-type': 'application/grpc+proto' };
 
@@ -34,7 +33,7 @@ export class DirectCall {
   }
 
   /** Sends the status after the messages so far, and discards any further input. */
-  end({ code, details }: CallRejection): void {
+  end({ code, details }: Pick<StatusObject, 'code' | 'details'>): void {
     if (this.#reader === undefined) return;
     this.#reader = undefined;
     this.onEnded?.();
