@@ -38,7 +38,6 @@ const published = [
   'host',
   'wal',
   'lua',
-  'migration',
   'server',
   'testing',
   'keyv',

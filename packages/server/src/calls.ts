@@ -4,7 +4,6 @@
  * command imports it.
  */
 
-export { unreadable } from '@cashe/codec/failures';
 export { ConfigError } from './config/errors.js';
 export { describeFailure } from './config/failure.js';
 export { redisFlagHint } from './config/redis-directives.js';
@@ -13,7 +12,7 @@ export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './system/errors.js';
 export { kindOf, PartialFile } from './system/partial-file.js';
-export { readTextFile } from './system/text-file.js';
+export { readTextFile, unreadable } from './system/text-file.js';
 export { packageVersion } from './system/version.js';
 export {
   BACKUP_FIRST_LINE,
@@ -21,3 +20,7 @@ export {
   BACKUP_HEAD_BYTES,
   backupFrame,
 } from './wire/backup-frames.js';
+
+export function loadRdbExport(): Promise<typeof import('./wire/rdb-export.js')> {
+  return import('./wire/rdb-export.js');
+}

@@ -3,8 +3,7 @@
  * only while there is a listener.
  */
 import { type Bytes, binaryOf } from '@cashe/codec';
-import type { KeyEvent, KeyListener } from '@cashe/store';
-import type { StoreView } from '../context/replica-context.js';
+import type { KeyEvent, KeyListener, StateMachine } from '@cashe/store';
 
 /**
  * Called in the middle of applying an entry, so it must not use the store. `key` is in the store's
@@ -13,10 +12,10 @@ import type { StoreView } from '../context/replica-context.js';
 export type KeyChangeListener = (kind: KeyEvent, key: Bytes, isEffect: boolean) => void;
 
 export class KeyChanges {
-  readonly #store: () => StoreView;
+  readonly #store: () => StateMachine;
   #listeners: readonly KeyChangeListener[] = [];
 
-  constructor(store: () => StoreView) {
+  constructor(store: () => StateMachine) {
     this.#store = store;
   }
 

@@ -26,13 +26,12 @@ import {
   outcomesBytes,
   type RecencyHints,
   type RoundAdmission,
+  type StateMachine,
 } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { StoreView } from '../context/replica-context.js';
 import type { HostConfig } from '../host-config.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { signatureOf } from '../pauses/long-units.js';
-import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import {
   keptReplyBytesMax,
   loggedResult,
@@ -49,14 +48,14 @@ import { BatchBudget } from './work-budget.js';
 type Outcome = OpOutcome<Bytes, EffectList>;
 
 interface Leader {
-  readonly store: StoreView;
+  readonly store: StateMachine;
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly longWrites: LongWrites;
   readonly spans: RoundSpans;
   readonly limits: DerivedLimits;
   readonly config: HostConfig;
-  readonly lookups: LookupCounts;
+  readonly lookups: { hits: number; misses: number };
 }
 
 /**
@@ -252,8 +251,8 @@ export class Round {
     this.#isParked = write.batch.ops.length > ROUND_BYTES_MAX || !this.#admission.admits(envelope);
     const outcomes = this.#isParked ? [] : this.#evaluate(write, envelope);
     if (this.#isParked) {
-      early.stop();
-      lookups.rewind(hits, misses);
+      early.hasStopped = true;
+      Object.assign(lookups, { hits, misses });
     } else {
       early.keep(this.#evaluator);
       for (const [request, count] of this.#uncounted.splice(0)) commands.evaluated(request, count);

@@ -3,12 +3,11 @@
  * stays empty, and setting one up costs about as much as evaluating a GET.
  */
 import type { Evaluator } from '@cashe/commands';
-import type { RecencyHints } from '@cashe/store';
-import type { StoreView } from '../context/replica-context.js';
+import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { ReplicaCommands } from './replica-commands.js';
 
 interface Owner {
-  readonly store: StoreView;
+  readonly store: StateMachine;
   readonly commands: ReplicaCommands;
 }
 

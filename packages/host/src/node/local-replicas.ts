@@ -13,8 +13,7 @@ import type { Host } from '../loop/host.js';
 import { bootReplica } from '../replica/boot.js';
 import { LogStamp } from '../replica/log-stamp.js';
 import { Replica } from '../replica/replica.js';
-import type { ReplicaCallbacks } from '../replica/replica-callbacks.js';
-import { SnapshotLock } from '../snapshot/snapshot-lock.js';
+import type { SnapshotSlot } from '../snapshot/snapshots.js';
 import type { GroupLog, GroupRecords, SnapshotMarker } from '../storage-ports.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
@@ -37,28 +36,22 @@ export class LocalReplicas {
   readonly #identity: ClusterIdentity;
   readonly #ports: ClusterPorts;
   readonly #host: Host;
-  readonly #callbacks: ReplicaCallbacks;
-  readonly #snapshotLock = new SnapshotLock();
+  /** Shared by all local replicas, so that only one takes a snapshot at a time. */
+  readonly #slot: SnapshotSlot = { busy: false, appliedBytes: 0 };
   /** Groups whose replica is being created or deleted. */
   readonly #changing: Set<number> = new Set();
   /** Deleted replicas whose snapshot files remain, because they may still be in use. */
   readonly #ended: Map<number, Replica | undefined> = new Map();
 
-  constructor(
-    identity: ClusterIdentity,
-    ports: ClusterPorts,
-    host: Host,
-    callbacks: ReplicaCallbacks,
-  ) {
+  constructor(identity: ClusterIdentity, ports: ClusterPorts, host: Host) {
     this.#identity = identity;
     this.#ports = ports;
     this.#host = host;
-    this.#callbacks = callbacks;
   }
 
   /** The size of all log entries that the replicas have applied. */
   get appliedBytes(): number {
-    return this.#snapshotLock.appliedBytes;
+    return this.#slot.appliedBytes;
   }
 
   /** Loads all replicas from the WAL. */
@@ -217,14 +210,14 @@ export class LocalReplicas {
       ...parts,
       raft,
       clusterClock: new ClusterClock(),
-      context: { ...this.#host.context, ...this.#callbacks, config },
+      context: { ...this.#host.context, config },
       snapshotPorts: {
         wal,
         snapshots,
         scheduler,
         pageMemory: this.#ports.pageMemory,
         newStore: () => createStore(this.#identity.genesis(group), this.#ports.pageMemory),
-        lock: this.#snapshotLock,
+        slot: this.#slot,
         jitter: random(),
       },
     });

@@ -68,9 +68,8 @@ export class Budgets {
   }
 
   /**
-   * Returns new budgets to log, or whether the next placement step may start. `perNode` is the
-   * value of `cluster.slots_per_node` after that step, and undefined if no step is pending.
-   * `isBalanced` means that no further step will follow.
+   * Returns the next plan, or whether the next step of the placement must wait. That step, if there
+   * is one, leaves `cluster.slots_per_node` at `perNode`. `isBalanced` means that none will follow.
    */
   next(
     meta: Meta,

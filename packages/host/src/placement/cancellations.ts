@@ -70,10 +70,7 @@ export class Cancellations {
     });
   }
 
-  /**
-   * Returns the cancellation's next step. Outdated reports are safe to use, because once a shard
-   * has stopped, its slots only move back.
-   */
+  /** A shard that has stopped only returns slots, so its old reports cannot mislead. */
   #next(split: Split, cancelId: number): ControlOp | undefined {
     const stopped = (group: number): Report | undefined => {
       const report = group === 0 ? this.#ownReport() : this.#parts.reported(group);

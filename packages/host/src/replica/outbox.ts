@@ -3,10 +3,7 @@
  * is stamped on them here, as late as possible.
  */
 import type { HardState, Message, Ready } from '@cashe/raft';
-import type { CommitClient } from '../context/group-commit.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
-
-type Owner = CommitClient & ReplicaView<'persisted'>;
 
 type Context = Pick<ReplicaContext, 'clock' | 'commit' | 'send'>;
 
@@ -16,7 +13,7 @@ interface HeldMessages {
 }
 
 export class Outbox {
-  readonly #replica: Owner;
+  readonly #replica: ReplicaView;
   readonly #context: Context;
   readonly #snapshots: ReplicaSnapshots;
   #held: HeldMessages[] = [];
@@ -32,7 +29,7 @@ export class Outbox {
    */
   #lazy: HardState | undefined;
 
-  constructor(replica: Owner, context: Context, snapshots: ReplicaSnapshots) {
+  constructor(replica: ReplicaView, context: Context, snapshots: ReplicaSnapshots) {
     this.#replica = replica;
     this.#context = context;
     this.#snapshots = snapshots;

@@ -75,8 +75,7 @@ export class RepairBrake {
 
   /** Called when the replica stops leading. */
   reset(): void {
-    // A follower calls this on every tick, and `clear` allocates a new table.
-    if (this.#repairs.size > 0) this.#repairs.clear();
+    this.#repairs.clear();
     this.limit = undefined;
   }
 

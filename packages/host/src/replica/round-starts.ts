@@ -27,10 +27,7 @@ export class RoundStarts {
   readonly #context: Context;
   readonly #writes: Writes;
   readonly #writtenKeys = new WeakMap<DecodedEntry, ReadonlySet<Bytes>>();
-  /**
-   * The number of ordinary rounds before the next early one. When an early round fails, it restarts
-   * from `#backoffRounds`.
-   */
+  /** The ordinary rounds before the next early one, and how many the next miss will cost. */
   #roundsLeft = 0;
   #backoffRounds = 1;
 
@@ -39,11 +36,10 @@ export class RoundStarts {
     this.#leader = leader;
     this.#context = context;
     this.#writes = writes;
-  }
-
-  earlyRoundEnded(isAccepted: boolean): void {
-    if (!isAccepted) this.missed();
-    else if (this.#backoffRounds > 1) this.#backoffRounds -= 1;
+    writes.onEarlyRound = (isAccepted) => {
+      if (!isAccepted) this.missed();
+      else if (this.#backoffRounds > 1) this.#backoffRounds -= 1;
+    };
   }
 
   /** Returns 'wait' if no round may start now, and undefined for an ordinary round. */

@@ -16,8 +16,7 @@ import type { SnapshotFiles } from './throttle.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config' | 'log' | 'wake'>;
 
-export interface InstallingReplica extends ReplicaView<'needsSnapshot' | 'step'> {
-  readonly store: StateMachine;
+export interface InstallingReplica extends ReplicaView {
   /** Switches to a state machine with the same applied index. */
   replaceStore(store: StateMachine): void;
 }

@@ -5,7 +5,6 @@
 
 import type { Entry, InstallSnapshotRequest, LogIndex, ReplicaId, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
-import type { CommitClient } from '../context/group-commit.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
 import type { SnapshotSink } from '../ports.js';
 import type { SnapshotMarker, SnapshotReader } from '../storage-ports.js';
@@ -15,23 +14,33 @@ import { snapshotBudget } from './budget.js';
 import { type InstallingReplica, SnapshotInstall } from './install.js';
 import { retention } from './log-retention.js';
 import type { RebuildPorts } from './rebuild.js';
-import type { SnapshotLock } from './snapshot-lock.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
-import { SnapshotTransfers, type TakenSnapshot, type TransferCallbacks } from './transfers.js';
+import { SnapshotTransfers, type TakenSnapshot } from './transfers.js';
 import { type SnapshotWrite, verifySnapshot, writeSnapshot } from './write.js';
 
-type Owner = CommitClient &
-  InstallingReplica &
-  ReplicaView<'compact' | 'reportNoSnapshot' | 'reportSnapshot' | 'snapshotMeta' | 'unapplied'>;
+type Context = Pick<
+  ReplicaContext,
+  | 'clock'
+  | 'commit'
+  | 'config'
+  | 'delaysNewReplicas'
+  | 'fail'
+  | 'log'
+  | 'members'
+  | 'observer'
+  | 'transport'
+  | 'wake'
+>;
 
-type Context = TransferCallbacks &
-  Pick<
-    ReplicaContext,
-    'clock' | 'commit' | 'config' | 'fail' | 'log' | 'members' | 'observer' | 'transport' | 'wake'
-  >;
+/** A lock that lets a node take only one snapshot at a time. */
+export interface SnapshotSlot {
+  busy: boolean;
+  /** The bytes of all entries that the node has applied, with which a snapshot keeps pace. */
+  appliedBytes: number;
+}
 
 export interface SnapshotPorts extends RebuildPorts {
-  readonly lock: SnapshotLock;
+  readonly slot: SnapshotSlot;
   /** Between 0 and 1. Randomizes the trigger so that replicas do not all snapshot at once. */
   readonly jitter: number;
 }
@@ -65,7 +74,7 @@ const superseded: Error = new Error('a backup needs a newer snapshot');
 
 export class Snapshots implements ReplicaSnapshots {
   readonly install: SnapshotInstall;
-  readonly #replica: Owner;
+  readonly #replica: ReplicaView;
   readonly #context: Context;
   readonly #ports: SnapshotPorts;
   readonly #transfers: SnapshotTransfers;
@@ -79,11 +88,11 @@ export class Snapshots implements ReplicaSnapshots {
   #taking = false;
   /** The index of the snapshot that is being taken, and whether it has the node's lock. */
   #takingIndex: LogIndex = 0;
-  #hasLock = false;
+  #hasSlot = false;
   #isVerifying = false;
   #write: SnapshotWrite | undefined;
   /** Lets the replica apply entries again (see `admits`). */
-  readonly #onResume: () => void;
+  onResume: () => void = () => undefined;
   /** The file that the state was restored from, which has thus been verified. */
   #restoredFile: string;
   /** Whether the unapplied entries are being rewritten to a newer WAL segment (see `#moveTail`). */
@@ -102,14 +111,12 @@ export class Snapshots implements ReplicaSnapshots {
   #lastTaken: SnapshotHistory['last'];
 
   constructor(
-    replica: Owner,
+    replica: InstallingReplica,
     context: Context,
     ports: SnapshotPorts,
     marker: SnapshotMarker | undefined,
     snapshotBytes: number,
-    onResume: () => void,
   ) {
-    this.#onResume = onResume;
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;
@@ -200,12 +207,12 @@ export class Snapshots implements ReplicaSnapshots {
   /** Whether the entry may be applied now. If not, `onResume` is called when it may. */
   admits({ data }: Entry): boolean {
     if (this.#write?.admitsEntry() === false) return false;
-    this.#ports.lock.countApplied(data.length);
+    this.#ports.slot.appliedBytes += data.length;
     return true;
   }
 
   #due(): boolean {
-    if (this.#taking || this.#ports.lock.isHeld) return false;
+    if (this.#taking || this.#ports.slot.busy) return false;
     if (this.#retaining || this.install.isActive) return false;
     if (this.#context.clock.nowMs() < this.#retryAtMs) return false;
     if (this.#replica.store.appliedIndex <= this.#index) return false;
@@ -277,7 +284,8 @@ export class Snapshots implements ReplicaSnapshots {
     const meta = raft.snapshotMeta(index);
     this.#taking = true;
     this.#takingIndex = index;
-    this.#hasLock = this.#ports.lock.tryAcquire();
+    this.#hasSlot = !this.#ports.slot.busy;
+    this.#ports.slot.busy = true;
     const startedMs = this.#context.clock.nowMs();
     this.#takingSinceMs = startedMs;
     const done = (error: Error | undefined, file: string, bytes: number): void => {
@@ -307,9 +315,9 @@ export class Snapshots implements ReplicaSnapshots {
       group,
       meta,
       budget: snapshotBudget(store, this.#context),
-      appliedBytes: () => this.#ports.lock.appliedBytes,
+      appliedBytes: () => this.#ports.slot.appliedBytes,
       resume: () => {
-        this.#onResume();
+        this.onResume();
         this.#context.wake();
       },
       done,
@@ -335,7 +343,7 @@ export class Snapshots implements ReplicaSnapshots {
 
   #endTaking(): void {
     this.#taking = false;
-    if (this.#hasLock) this.#ports.lock.release();
+    if (this.#hasSlot) this.#ports.slot.busy = false;
     this.#context.wake();
   }
 

@@ -17,7 +17,7 @@ import {
   type Origin,
   type ReadResult,
 } from '@cashe/codec';
-import type { SlotState } from '@cashe/store';
+import type { SlotState, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import {
   type ChangeFeed,
@@ -25,17 +25,12 @@ import {
   FIRST_POSITION,
   isBefore,
 } from '../context/change-feed.js';
-import type { ReplicaContext, ReplicaView, StoreView } from '../context/replica-context.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import { type BarrierDone, type QueuedRead, rejectedRead } from '../reads/reads.js';
 import { ChangeHistory } from './change-history.js';
 import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
 
-export interface WatchCallbacks {
-  /** The key ranges being watched on this node's replica of `group`, with their recent changes. */
-  watchedIn(group: number): readonly ChangeFeed[];
-}
-
-type Context = WatchCallbacks & Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport'>;
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport' | 'watchedIn'>;
 
 /** The part of Replica that this module uses. */
 interface WatchedReplica extends ReplicaView {
@@ -76,7 +71,7 @@ export class ChangeReads {
   /** When the replica would be too stale even without pauses, on the unpaused clock. */
   #staleAtMs = Number.NEGATIVE_INFINITY;
   /** The state machine whose changes are being recorded. Undefined if nothing is watched. */
-  #followed: StoreView | undefined;
+  #followed: StateMachine | undefined;
   #ticks = 0;
   #isOver = false;
   /**

@@ -10,7 +10,6 @@ import { originOfSocket } from './connection-origins.js';
 import { type ConnectionOptions, GrpcConnections } from './grpc-connections.js';
 import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';
-import type { ThreadedPort } from './threads/threaded-port.js';
 
 interface BindOptions {
   /** Called for each connection over the limit, with its socket if that can still be written to. */
@@ -26,7 +25,7 @@ interface BindOptions {
   readonly onRefused: (address: string) => void;
 }
 
-export interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
+interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
 
 export interface ListeningPort {
   /** The port number, which is the same on all addresses. */
@@ -36,8 +35,6 @@ export interface ListeningPort {
   readonly connectionCount: number;
   /** Stops accepting connections; existing ones stay open. */
   close(): void;
-  /** Sends GOAWAY so that clients reconnect elsewhere; resolves when their open calls end. */
-  drain(): Promise<unknown>;
   /**
    * Closes all connections immediately. grpc-js's forceShutdown misses them when channelz is
    * disabled.
@@ -68,13 +65,9 @@ export async function listen(options: ListenOptions): Promise<ListeningPort> {
       closeAll(bound.sockets);
       connections.close();
     },
-    drain: () => new Promise((resolve) => options.server.tryShutdown(resolve)),
     destroy: () => connections.destroy(),
   };
 }
-
-/** Serves a connection on this thread, or moves it to an I/O thread. */
-type Acceptor = ((socket: Socket) => void) | ThreadedPort;
 
 interface Bound {
   readonly port: number;
@@ -82,7 +75,10 @@ interface Bound {
 }
 
 /** Binds every address and passes each connection to `accept`. Rejects like `listen`. */
-export async function bindAll(options: BindOptions, accept: Acceptor): Promise<Bound> {
+export async function bindAll(
+  options: BindOptions,
+  accept: (socket: Socket) => void,
+): Promise<Bound> {
   for (const address of options.addresses) {
     if (await hasOverlappingListener(address)) {
       throw new AddressInUseError(formatAddress(address.host, address.port), undefined);
@@ -111,20 +107,18 @@ export async function bindAll(options: BindOptions, accept: Acceptor): Promise<B
 function bindOne(
   options: BindOptions,
   { host, port }: HostPort,
-  accept: Acceptor,
+  accept: (socket: Socket) => void,
 ): Promise<NetServer> {
   const address = formatAddress(host, port);
   return new Promise((resolve, reject) => {
     const onRefused = quietly(() => options.onRefused(address));
     const quotas = new Quotas('connections', () => options.connectionsMax);
-    const isThreaded = typeof accept !== 'function';
-    const socket = createServer({ noDelay: true, pauseOnConnect: isThreaded }, (connection) => {
+    const socket = createServer({ noDelay: true }, (connection) => {
       // The client is not authenticated yet, so the quota is per remote address.
       const origin = originOfSocket(connection);
       if (quotas.take(origin, 1)) {
-        const release = (): void => quotas.give(origin, 1);
-        if (isThreaded) accept.adopt(connection, release);
-        else accept(connection.once('close', release));
+        connection.once('close', () => quotas.give(origin, 1));
+        accept(connection);
       } else {
         connection.on('error', () => undefined); // The connection is being dropped anyway.
         options.reject?.(connection);

@@ -1,9 +1,7 @@
 /** Pauses a gRPC stream or an HTTP request while it must wait for its turn with a large input. */
+import type { Readable } from 'node:stream';
 import { BATCH_BYTES_TARGET } from '@cashe/codec';
 import type { LargeInputs, LargeReader } from './large-inputs.js';
-import type { RpcStream } from './rpc-stream.js';
-
-type Input = Pick<RpcStream, 'readableEnded' | 'pause' | 'resume'>;
 
 /** How often a turn checks whether its message has been served. */
 const CHECK_MS = 50;
@@ -20,14 +18,14 @@ export interface StreamTurns {
  */
 export class StreamTurn implements LargeReader {
   isWaiting = false;
-  readonly #stream: Input;
+  readonly #stream: Readable;
   readonly #turns: StreamTurns;
   /** The size of the latest large message, as far as it has arrived. */
   #bytes = 0;
   #isBetweenMessages = false;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(stream: Input, turns: StreamTurns) {
+  constructor(stream: Readable, turns: StreamTurns) {
     this.#stream = stream;
     this.#turns = turns;
   }

@@ -8,12 +8,13 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { status } from '@grpc/grpc-js';
 import { errorText } from '../system/errors.js';
 import { remoteOf } from './connection-origins.js';
-import { type HandshakeGate, Handshakes } from './handshakes.js';
+import { Handshakes } from './handshakes.js';
 import type { ConnectionLimits } from './limits.js';
 import { type CertificateIdentity, identityOfSocket } from './peer-identity.js';
 import type { RejectionStatus } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
-import { type PortMaterial, RevocationGuard, revokedText } from './revocation-guard.js';
+import { RevocationGuard, revokedText } from './revocation-guard.js';
+import type { TlsMaterial } from './tls-material.js';
 
 /**
  * Client certificate policy of a port: `none` does not ask for one, `request` verifies one if it is
@@ -22,10 +23,8 @@ import { type PortMaterial, RevocationGuard, revokedText } from './revocation-gu
 export type ClientAuth = 'none' | 'request' | 'require';
 
 export interface PortTls {
-  readonly material: PortMaterial;
+  readonly material: Pick<TlsMaterial, 'current' | 'onChange'>;
   readonly clientAuth: ClientAuth;
-  /** Set if several acceptors share the port's handshake limits. */
-  readonly handshakes?: HandshakeGate;
   /** The port does not speak HTTP/2, so it negotiates no application protocol. */
   readonly isRaw?: true;
   /** Returns why this identity may not use the port, or undefined if it may. */
@@ -45,14 +44,14 @@ export class TlsAcceptor {
   readonly #tls: PortTls;
   readonly #events: TlsEvents;
   readonly #server: Server;
-  readonly #handshakes: HandshakeGate;
+  readonly #handshakes: Handshakes;
   readonly #revocations: RevocationGuard;
   readonly #unsubscribe: () => void;
 
   constructor(tls: PortTls, limits: ConnectionLimits, events: TlsEvents) {
     this.#tls = tls;
     this.#events = events;
-    this.#handshakes = tls.handshakes ?? new Handshakes(limits);
+    this.#handshakes = new Handshakes(limits);
     this.#revocations = new RevocationGuard(tls.material, (socket) => {
       const remote = remoteOf(socket);
       events.onRejected({ reason: 'certificate', remote, detail: revokedText });
@@ -79,14 +78,13 @@ export class TlsAcceptor {
 
   /** Starts the handshake on a connection whose first bytes look like TLS. */
   accept(socket: Socket): void {
-    this.#handshakes.admit(socket, (detail) => {
-      if (detail === undefined) {
-        this.#server.emit('connection', socket);
-        return;
-      }
-      this.#events.onRejected({ reason: 'handshakeLimit', remote: remoteOf(socket), detail });
-      socket.destroy();
-    });
+    if (this.#handshakes.begin(socket)) {
+      this.#server.emit('connection', socket);
+      return;
+    }
+    const detail = `${this.#handshakes.count} handshakes are in progress`;
+    this.#events.onRejected({ reason: 'handshakeLimit', remote: remoteOf(socket), detail });
+    socket.destroy();
   }
 
   /** Stops following certificate and revocation list reloads. */

@@ -19,7 +19,6 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import type { DirectCall } from '../net/direct-call.js';
 import { errorText } from '../system/errors.js';
 import type { CallRejection } from './errors.js';
 
@@ -31,7 +30,7 @@ export type UnaryMethod = 'requestVote' | 'timeoutNow' | 'found' | 'introduce' |
 
 /** The methods that the peer server implements. */
 export interface RawRaftServer {
-  readonly appendEntries: (call: DirectCall) => void;
+  readonly appendEntries: handleBidiStreamingCall<Buffer, Buffer>;
   readonly requestVote: handleUnaryCall<Buffer, Buffer>;
   readonly installSnapshot: handleClientStreamingCall<Buffer, Buffer>;
   readonly timeoutNow: handleUnaryCall<Buffer, Buffer>;

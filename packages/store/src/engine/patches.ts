@@ -21,20 +21,17 @@ interface PatchedString {
 
 export class Patches {
   readonly #engine: Engine;
-  readonly #changes: RoundChanges;
-  /** Found at the first patch, because most rounds have none. */
-  #superseded: ReadonlySet<DecodedEffect> | undefined;
+  readonly #superseded: ReadonlySet<DecodedEffect>;
   /** By record. */
   readonly #pending: Map<number, PatchedString> = new Map();
 
   constructor(engine: Engine, changes: RoundChanges) {
     this.#engine = engine;
-    this.#changes = changes;
+    this.#superseded = supersededPatches(engine, changes);
   }
 
   /** Returns the item to store for the patch, and the string's length after it. */
   add(record: number, patch: DecodedEffect): { readonly item: Item; readonly length: number } {
-    this.#superseded ??= supersededPatches(this.#engine, this.#changes);
     const isSuperseded = this.#superseded.has(patch);
     const string = this.#pending.get(record) ?? this.#read(record, isSuperseded);
     string.patches.push(patch);

@@ -85,10 +85,7 @@ export class Revalidations {
     return freshness;
   }
 
-  /**
-   * Marks the tags' entries as stale. They may still be served for `staleMs`. If the write fails,
-   * this throws, and the write is retried later.
-   */
+  /** Outdates the tags' entries, which may be served for `staleMs`. Retries after it has thrown. */
   async record(tags: readonly string[], staleMs: number): Promise<void> {
     try {
       await this.#write(tags, staleMs);

@@ -1,15 +1,17 @@
 /** The Redis frontend: accepts connections and closes them when they may no longer be served. */
 
 import type { Server, Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import type { CommandArgs, Reply } from '@cashe/codec';
 import { SplitHold } from '@cashe/codec';
 import { ANONYMOUS, originAt } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
+import { remoteOf } from '../../net/connection-origins.js';
+import { detectProtocol } from '../../net/first-bytes.js';
 import { bindAll } from '../../net/listener.js';
-import { type Rejection, RejectionLog } from '../../net/rejections.js';
-import type { IoPool } from '../../net/threads/pool.js';
-import type { ThreadedPort } from '../../net/threads/threaded-port.js';
-import type { PortTls } from '../../net/tls-acceptor.js';
+import { principalOfSocket } from '../../net/peer-identity.js';
+import { RejectionLog } from '../../net/rejections.js';
+import { type PortTls, TlsAcceptor } from '../../net/tls-acceptor.js';
 import { realClock } from '../../system/real-time.js';
 import { Isolation } from '../shared/isolation.js';
 import { textReply } from './commands/clients.js';
@@ -20,20 +22,18 @@ import { Connection } from './connection.js';
 import { encodeError } from './error-replies.js';
 import { PortState, type PortStateOptions } from './port-state.js';
 import { Routes } from './routes.js';
-import { RedisAcceptor } from './sockets/acceptor.js';
-import type { ClientIdentity, ClientSocket } from './sockets/client-socket.js';
-import { RemoteSockets, threadSideUrl } from './sockets/main-side.js';
 
 interface RedisServerOptions
   extends Omit<PortStateOptions, 'isTls'>,
     Omit<CommandParts, 'port' | 'connections'> {
   readonly tls: PortTls | undefined;
-  readonly io: IoPool | undefined;
 }
 
 /** How often the statistics are sampled and the connections are checked. */
 const SWEEP_MS = 1_000;
 const DRAIN_POLL_MS = 5;
+/** TCP keepalive finds the connections of clients whose machine has gone. */
+const KEEPALIVE_MS = 60_000;
 
 export class RedisServer {
   /** Runs INFO for a script, which has no connection. */
@@ -42,10 +42,9 @@ export class RedisServer {
   readonly #port: PortState;
   readonly #routes: Routes<Connection>;
   readonly #rejections: RejectionLog;
-  readonly #tls: PortTls | undefined;
-  readonly #io: IoPool | undefined;
-  /** The owner of the sockets, from the first `bind` on. */
-  #sockets: RedisAcceptor | ThreadedPort | undefined;
+  readonly #acceptor: TlsAcceptor | undefined;
+  /** Every accepted socket, including those in a TLS handshake. */
+  readonly #sockets = new Set<Socket>();
   readonly #connections = new Set<Connection>();
   /** When the client certificate of a connection expires, in Unix ms. */
   readonly #expiries = new WeakMap<Connection, number>();
@@ -60,7 +59,7 @@ export class RedisServer {
   readonly #isolation: Isolation;
 
   constructor(options: RedisServerOptions) {
-    const { dispatcher, log, tls } = options;
+    const { dispatcher, log, tls, portLimits } = options;
     const port = new PortState({ ...options, isTls: tls !== undefined });
     this.#port = port;
     this.#isolation = new Isolation(dispatcher.calls);
@@ -71,8 +70,13 @@ export class RedisServer {
       infoText(parts, { routes: this.#routes, tcpPort: this.#tcpPort }, sections);
     this.info = (args) => textReply(this.infoText(args.slice(1)));
     this.#rejections = new RejectionLog(log, 'redis', dispatcher.reporters);
-    this.#tls = tls;
-    this.#io = options.io;
+    this.#acceptor =
+      tls &&
+      new TlsAcceptor({ ...tls, isRaw: true }, portLimits, {
+        onSecure: (socket) => this.#serve(socket),
+        onRefused: (socket, { message }) => this.#reject(socket, `NOAUTH ${message}`),
+        onRejected: (rejection) => this.#rejections.note(rejection),
+      });
     this.#sweeper = setInterval(
       () => dispatcher.contain('redis', () => this.#sweep()),
       SWEEP_MS,
@@ -91,7 +95,7 @@ export class RedisServer {
   }
 
   get connectionCount(): number {
-    return this.#sockets?.connectionCount ?? 0;
+    return this.#sockets.size;
   }
 
   get isIsolated(): boolean {
@@ -106,14 +110,14 @@ export class RedisServer {
       dispatcher.reporters?.rejected('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
-    const rejection = this.#tls ? '' : encodeError('ERR max number of clients reached');
+    const rejection = this.#acceptor ? '' : encodeError('ERR max number of clients reached');
     const reject = (socket: Socket | undefined): void => {
       this.#port.statistics.rejectedConnections += 1;
       socket?.write(rejection);
     };
-    this.#sockets ??= await this.#openSockets();
-    const accept = this.#sockets instanceof RedisAcceptor ? this.#sockets.accept : this.#sockets;
-    const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, accept);
+    const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, (socket) =>
+      this.#accept(socket),
+    );
     this.#listeners = [...this.#listeners, ...bound.sockets];
     if (isSentinel) this.#port.sentinelPort = bound.port;
     else this.#tcpPort = bound.port;
@@ -145,8 +149,9 @@ export class RedisServer {
   close(): void {
     this.#stopAccepting();
     this.#unsubscribe();
+    this.#acceptor?.stop();
     clearInterval(this.#sweeper);
-    this.#sockets?.close();
+    for (const socket of this.#sockets) socket.destroy();
   }
 
   #stopAccepting(): void {
@@ -155,29 +160,46 @@ export class RedisServer {
     this.#listeners = [];
   }
 
-  #openSockets(): RedisAcceptor | Promise<ThreadedPort> {
-    const { lingerMs } = this.#port.limits;
-    const onOpened = this.#serve.bind(this);
-    const onRejected = (rejection: Rejection): void => this.#rejections.note(rejection);
-    const common = { tls: this.#tls, limits: this.#port.portLimits, onRejected };
-    if (this.#io === undefined) return new RedisAcceptor({ ...common, lingerMs, onOpened });
-    return this.#io.open({
-      ...common,
-      module: threadSideUrl,
-      options: () => ({ lingerMs }),
-      attach: (channel) => new RemoteSockets(channel, onOpened),
+  #accept(socket: Socket): void {
+    const acceptor = this.#acceptor;
+    this.#sockets.add(socket);
+    socket.on('error', ignore).setKeepAlive(true, KEEPALIVE_MS);
+    socket.on('close', () => this.#sockets.delete(socket));
+    if (acceptor === undefined) {
+      this.#serve(socket);
+      return;
+    }
+    detectProtocol(socket, this.#port.portLimits.handshakeTimeoutMs, (protocol) => {
+      if (protocol === 'tls') {
+        acceptor.accept(socket);
+      } else if (protocol === undefined) {
+        socket.destroy();
+      } else {
+        const detail = 'this port speaks TLS: use rediss://';
+        this.#rejections.note({ reason: 'plainOnTls', remote: remoteOf(socket), detail });
+        this.#reject(socket, `ERR ${detail}`);
+      }
     });
   }
 
-  #serve(socket: ClientSocket, { principal, remote, expiryMs }: ClientIdentity): void {
+  #reject(socket: Socket, error: string): void {
+    const linger = setTimeout(() => socket.destroy(), this.#port.limits.lingerMs);
+    socket.once('close', () => clearTimeout(linger));
+    socket.resume().end(encodeError(error));
+  }
+
+  #serve(socket: Socket): void {
     if (this.#isStopping) {
       socket.destroy();
       return;
     }
-    const peer = originAt(principal ?? ANONYMOUS, remote);
+    const principal = principalOfSocket(socket);
+    const peer = originAt(principal ?? ANONYMOUS, remoteOf(socket));
     const connection = new Connection(socket, peer, this.#port, this.#routes);
     this.#connections.add(connection);
-    if (expiryMs !== undefined) this.#expiries.set(connection, expiryMs);
+    if (socket instanceof TLSSocket && socket.authorized) {
+      this.#expiries.set(connection, Date.parse(socket.getPeerCertificate().valid_to));
+    }
     socket.on('close', () => this.#connections.delete(connection));
   }
 
@@ -226,7 +248,7 @@ export class RedisServer {
   #checkCredentials(nowMs: number): void {
     const { firstRequestTimeoutMs } = this.#port.portLimits;
     const wallMs = realClock.wallMs();
-    if (!this.#port.needsAuthentication && this.#tls === undefined) return;
+    if (!this.#port.needsAuthentication && this.#acceptor === undefined) return;
     for (const connection of this.#connections) {
       const { isAuthenticated, peer } = connection;
       const sinceMs = this.#anonymousSince.get(connection) ?? nowMs;
@@ -244,6 +266,9 @@ export class RedisServer {
 }
 
 /** Whether the connection has replies to produce or to send. */
-function isBusy(socket: ClientSocket): boolean {
+function isBusy(socket: Socket): boolean {
   return !socket.writableEnded || socket.writableLength > 0;
 }
+
+/** A socket's error is followed by its 'close' event, which does the cleanup. */
+function ignore(): void {}

@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '@cashe/bench';
-import { parseRedisUrl, RedisSource } from '@cashe/migration';
+import { RedisSource } from '../../../src/cli/commands/import/redis-source.js';
+import { parseRedisUrl } from '../../../src/cli/commands/import/redis-url.js';
 import { migration, until } from '../support/migration.js';
 
 const { directory, cleanups, inCashe, hasValue, source, follow } = migration();

@@ -9,7 +9,6 @@ export interface NodeFacts extends Pick<NodeSources, 'condition' | 'peers'> {
   /** The version of Cashe. */
   readonly version: string;
   readonly memoryBytes: number;
-  readonly ioThreads: number;
   /** Empty if there is none. */
   readonly configFile: string;
   luaBytes(): number;
