@@ -19,6 +19,7 @@ COPY packages/console/package.json packages/console/
 COPY packages/host/package.json packages/host/
 COPY packages/keyv/package.json packages/keyv/
 COPY packages/lua/package.json packages/lua/
+COPY packages/migration/package.json packages/migration/
 COPY packages/proto/package.json packages/proto/
 COPY packages/raft/package.json packages/raft/
 COPY packages/server/package.json packages/server/
@@ -59,6 +60,7 @@ COPY --from=build /build/packages/commands/dist packages/commands/dist
 COPY --from=build /build/packages/host/dist packages/host/dist
 COPY --from=build /build/packages/wal/dist packages/wal/dist
 COPY --from=build /build/packages/lua/dist packages/lua/dist
+COPY --from=build /build/packages/migration/dist packages/migration/dist
 COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/console/dist packages/console/dist
 COPY --from=build /build/packages/server/dist packages/server/dist

@@ -1,23 +1,30 @@
 // Tests run as CommonJS through swc, on the sources. A test that starts a process or a worker
 // thread runs what `npm run build` wrote to dist.
+const ioThreads = process.env.TEST_IO_THREADS;
+// Spawned nodes inherit this variable, and nodes within Jest get the mapping below.
+if (ioThreads) process.env.CASHE_NODE_IO_THREADS = ioThreads;
+
 module.exports = {
   testEnvironment: '<rootDir>/test/jest/environment.cjs',
   runtime: '<rootDir>/test/jest/runtime.cjs',
   roots: ['<rootDir>/packages', '<rootDir>/tools', '<rootDir>/test'],
   testMatch: ['**/test/**/*.test.ts'],
-  // System tests need programs beyond Node: `npm run test:system`.
-  testPathIgnorePatterns: ['/node_modules/', '/dist/', '/system/'],
+  // System tests need programs beyond Node, so they run only if their suite is asked for.
+  ...(process.env.TEST_SUITES === undefined
+    ? { testPathIgnorePatterns: ['/node_modules/', '/system/'] }
+    : { filter: '<rootDir>/test/jest/filter.cjs' }),
   modulePathIgnorePatterns: ['<rootDir>/(packages|tools)/[^/]+/dist'],
   transform: { '^.+\\.ts$': '<rootDir>/test/jest/transformer.cjs' },
   moduleNameMapper: {
+    ...(ioThreads && { '/config/io-threads\\.js$': '<rootDir>/test/jest/io-threads.cjs' }),
     '^(\\.{1,2}/.*)\\.js$': '$1',
     '^fast-check$': '<rootDir>/test/jest/fast-check.cjs',
     '^unseeded-fast-check$': require.resolve('fast-check'),
     '^@cashe/client/admin$': '<rootDir>/packages/client/src/admin/gen/index.ts',
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
-    '^@cashe/codec/api$': '<rootDir>/packages/codec/src/api.ts',
-    '^@cashe/host/blocking$': '<rootDir>/packages/host/src/blocking.ts',
+    '^@cashe/(codec|migration)/([^/]+)$': '<rootDir>/packages/$1/src/$2.ts',
+    '^@cashe/host/(blocking|quotas)$': '<rootDir>/packages/host/src/$1.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
     '^@cashe/client/locks$': '<rootDir>/packages/client/src/recipes/lock-parts.ts',
     '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',

@@ -17,6 +17,9 @@ node:
   # 256MiB; the cache and the buffers are sized from it as from the limit of a container. Default:
   # the lowest limit of its cgroups, or the machine's RAM.
   # memory_bytes: 1.5GiB
+  # --io-threads, CASHE_NODE_IO_THREADS: threads for the sockets, TLS and HTTP/2 of gRPC and Redis
+  # clients, 0 to 64 or auto, which starts none with fewer than four CPUs. Default: 0.
+  # io_threads: auto
   # --leave-on-exit, CASHE_NODE_LEAVE_ON_EXIT: leave the cluster when stopped by a signal;
   # otherwise a stopped node stays a member and catches up when it is started again.
   leave_on_exit: false

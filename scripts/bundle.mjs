@@ -26,8 +26,10 @@ if (!existsSync(compiler)) {
 
 const packages = publishedPackages();
 const projects = packages.map(({ folder }) => join(folder, 'tsconfig.json')).filter(existsSync);
-const build = [compiler, '-b', '--noCheck', ...projects];
-execFileSync(process.execPath, build, { stdio: 'inherit' });
+// Source maps are not packed. One thread and fewer garbage collections take the least CPU time.
+const flags = '-b --noCheck --singleThreaded --sourceMap false --declarationMap false'.split(' ');
+const env = { GOGC: '200', ...process.env };
+execFileSync(process.execPath, [compiler, ...flags, ...projects], { env, stdio: 'inherit' });
 
 const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });

@@ -1,5 +1,5 @@
 // Adds the overloads that keep type inference working for programs of 0.3.0 and 0.4.0.
-// packages/client/src/commands/typed/inference.ts explains them.
+// packages/client/src/compat/inference.ts explains them.
 import { membersOf, unionOf } from './type-text.mjs';
 
 /** The methods that had one signature in 0.3.0, and overloads in 0.4.0. This list never changes. */

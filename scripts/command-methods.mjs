@@ -293,7 +293,7 @@ export function methodsSource(commands) {
   const methods = commands.map(methodOf);
   const replies = commands.map((command) => `  ${command.name}: ${anyRawType(command)};\n`);
   return `import type { CallOptions } from '../../options/options.js';
-import type { EitherForm, Faked, HashOf, IfTyped, Positional, Stated, Untyped } from '../typed/inference.js';
+import type { EitherForm, Faked, HashOf, IfTyped, Positional, Stated, Untyped } from '../../compat/inference.js';
 import type { CommandArgument, Fields, Numeric, Pairs, Results, Text } from '../typed/types.js';
 
 ${[...optionsTypes.values()].join('')}

@@ -1,5 +1,5 @@
 // Runs Biome on the project's own files, so that a scratch file in the checkout cannot fail
-// `npm test`. Arguments are passed on: `npm run lint -- --write` applies the fixes.
+// the check. Arguments are passed on: `npm run lint -- --write` applies the fixes.
 import { spawnSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';

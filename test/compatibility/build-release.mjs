@@ -39,7 +39,8 @@ function build(commit, home) {
     fs.symlinkSync(`../../${folder}`, join(home, 'node_modules', name));
   }
   const projects = packages.filter((folder) => fs.existsSync(join(home, folder, 'tsconfig.json')));
-  run(join(root, 'node_modules/.bin/tsc'), ['-b', '--noCheck', ...projects], home);
+  const flags = '-b --noCheck --sourceMap false --declarationMap false'.split(' ');
+  run(join(root, 'node_modules/.bin/tsc'), [...flags, ...projects], home);
 }
 
 function builtRelease(commit) {

@@ -1,9 +1,9 @@
-// Checks that TypeScript programs of a release compile against another build.
+// Checks that TypeScript programs of releases compile against another build.
 //
-//   node test/compatibility/check-types.mjs RELEASE_DIRECTORY CURRENT_DIRECTORY
+//   node test/compatibility/check-types.mjs RELEASE_DIRECTORY... CURRENT_DIRECTORY
 //
-// It writes one line of code for each way to use each public function, method and property of the
-// release, and prints as JSON the lines that compile there but no longer do.
+// It writes one line of code for each way to use each public function, method and property of a
+// release, and prints as JSON, by release, the lines that compile there but no longer do.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -12,27 +12,30 @@ import { API, SignatureKind, SymbolFlags } from 'typescript/unstable/sync';
 import { ANY_VALUE, propertiesOf, shapeOf, valuesOf, variations } from './type-samples.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-const [release, current] = process.argv.slice(2).map((path) => resolve(path));
-const packages = ['client', 'server', 'testing', 'keyv', 'raft', 'proto'].filter((name) =>
-  existsSync(join(release, 'packages', name)),
-);
+const releases = process.argv.slice(2).map((path) => resolve(path));
+const current = releases.pop();
+const packagesOf = (checkout) =>
+  ['client', 'server', 'testing', 'keyv', 'raft', 'proto'].filter((name) =>
+    existsSync(join(checkout, 'packages', name)),
+  );
 
 /** These members, and the constructors of these classes, are marked `@internal`. */
 const internal = ['Cashe', 'runUnit'];
 
 const SAMPLE_STEP = 23;
 
-const head = [
-  ...packages.map((name) => `import * as ${name} from '@cashe/${name}';`),
-  `declare const ${ANY_VALUE}: never;`,
-  'declare function wrap<A extends unknown[], R>(f: (...args: A) => R): (...args: A) => R;',
-].join(' ');
+const headOf = (checkout) =>
+  [
+    ...packagesOf(checkout).map((name) => `import * as ${name} from '@cashe/${name}';`),
+    `declare const ${ANY_VALUE}: never;`,
+    'declare function wrap<A extends unknown[], R>(f: (...args: A) => R): (...args: A) => R;',
+  ].join(' ');
 
 /** Returns the tsconfig.json of a project that has these lines and imports from `checkout`. */
 function writeProject(home, checkout, lines) {
   mkdirSync(join(home, 'node_modules'), { recursive: true });
   symlinkSync(join(checkout, 'node_modules/@cashe'), join(home, 'node_modules/@cashe'));
-  writeFileSync(join(home, 'uses.mts'), [head, ...lines].join('\n'));
+  writeFileSync(join(home, 'uses.mts'), [headOf(checkout), ...lines].join('\n'));
   const compilerOptions = { strict: true, noEmit: true, skipLibCheck: true, module: 'nodenext' };
   Object.assign(compilerOptions, { lib: ['esnext'], types: ['node'] });
   writeFileSync(join(home, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
@@ -127,9 +130,9 @@ function literalOf(checker, type, name) {
 }
 
 /** Calls `read` with the checker, and with a function that finds the symbol of a declared name. */
-function inspect(home, lines, read) {
+function inspect(home, release, lines, read) {
   const config = writeProject(home, release, lines);
-  const text = [head, ...lines].join('\n');
+  const text = [headOf(release), ...lines].join('\n');
   const api = new API({ cwd: root });
   try {
     const { checker } = api.updateSnapshot({ openProjects: [config] }).getProject(config);
@@ -142,9 +145,9 @@ function inspect(home, lines, read) {
 }
 
 /** The exported types, with `string` for the type arguments that have no default. */
-function exportedTypes(home) {
-  return inspect(home, [], (checker, find) =>
-    packages.flatMap((name) => {
+function exportedTypes(home, release) {
+  return inspect(home, release, [], (checker, find) =>
+    packagesOf(release).flatMap((name) => {
       const module = checker.getAliasedSymbol(find(`${name} from`));
       return checker.getExportsOfModule(module).flatMap((alias) => {
         const symbol = alias.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(alias) : alias;
@@ -155,14 +158,14 @@ function exportedTypes(home) {
   );
 }
 
-function allUses(scratch) {
-  const types = exportedTypes(join(scratch, 'exports'));
+function allUses(scratch, release) {
+  const types = exportedTypes(join(scratch, 'exports'), release);
   // The SDK exports some of the same messages.
   const generated = new Set(types.flatMap((type) => /^proto\.(\w+)$/.exec(type)?.[1] ?? []));
-  const subjects = [...packages.map((name) => `typeof ${name}`), ...types];
+  const subjects = [...packagesOf(release).map((name) => `typeof ${name}`), ...types];
   const declared = subjects.map((type, at) => `declare const subject${at}: ${type};`);
   const invalid = compile(join(scratch, 'declared'), release, declared);
-  return inspect(join(scratch, 'subjects'), declared, (checker, find) =>
+  return inspect(join(scratch, 'subjects'), release, declared, (checker, find) =>
     subjects.flatMap((type, at) => {
       if (invalid.has(declared[at])) return [];
       const subject = checker.getTypeOfSymbol(find(`subject${at}:`));
@@ -174,21 +177,32 @@ function allUses(scratch) {
   );
 }
 
-// Below the checkout, so that the projects find its libraries.
-const scratch = mkdtempSync(join(root, '.tsbuild/types-'));
-try {
-  const candidates = allUses(scratch);
-  const failing = compile(join(scratch, 'current'), current, candidates);
+/** `errors` has the lines that do not compile against the current build. */
+function reportOf({ home, release, candidates }, errors) {
+  const failing = candidates.filter((line) => errors.has(line));
   // The release only has to judge the failing lines. A sample shows that it accepts most others.
   const sample = candidates.filter((_, at) => at % SAMPLE_STEP === 0);
-  const invalid = compile(join(scratch, 'release'), release, [...failing.keys(), ...sample]);
-  const broken = [...failing].filter(([line]) => !invalid.has(line));
-  const report = {
+  const invalid = compile(join(home, 'release'), release, [...failing, ...sample]);
+  const broken = failing.filter((line) => !invalid.has(line));
+  return {
     candidates: candidates.length,
     uses: candidates.length - invalid.size,
     validShare: sample.filter((line) => !invalid.has(line)).length / sample.length,
+    broken: broken.map((line) => `${line} // ${errors.get(line)}`),
   };
-  console.log(JSON.stringify({ ...report, broken: broken.map((pair) => pair.join(' // ')) }));
+}
+
+// Below the checkout, so that the projects find its libraries.
+const scratch = mkdtempSync(join(root, '.tsbuild/types-'));
+try {
+  const found = releases.map((release, at) => {
+    const home = join(scratch, String(at));
+    return { home, release, candidates: allUses(home, release) };
+  });
+  // Releases share most lines, and each is compiled only once.
+  const lines = new Set(found.flatMap(({ candidates }) => candidates));
+  const errors = compile(join(scratch, 'current'), current, [...lines]);
+  console.log(JSON.stringify(found.map((one) => reportOf(one, errors))));
 } finally {
   rmSync(scratch, { recursive: true });
 }

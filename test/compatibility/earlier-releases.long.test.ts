@@ -26,8 +26,8 @@ beforeAll(() => {
 });
 afterAll(() => fs.rmSync(scratch, { recursive: true, force: true }));
 
-async function check(script: string, home: string) {
-  const args = [join(__dirname, script), home, current];
+async function check(script: string, ...homes: string[]) {
+  const args = [join(__dirname, script), ...homes, current];
   return JSON.parse((await run(process.execPath, args, { maxBuffer: 2 ** 28 })).stdout);
 }
 
@@ -107,13 +107,27 @@ const sourceOf = (file: string): string => file.replace(/\/dist\/(.*)\.js$/, '/s
 /** The type and labels of each metric. A test of the server keeps the page complete and true. */
 function documentedMetrics(checkout: string): string[] {
   const rows = monitoringPage(checkout).matchAll(
-    /^\| `(\w+)` \| (gauge|counter|histogram) \|([^|]*)/gm,
+    /^\| ([`\w, ]+) \| (gauge|counter|histogram) \|([^|]*)/gm,
   );
-  return [...rows].flatMap(([, name, type, labels]) => [
-    `# TYPE ${name} ${type}`,
-    ...(labels.match(/\w+/g) ?? []).map((label) => `${name}{${label}}`),
-  ]);
+  const namesIn = (cell: string): string[] => cell.match(/\w+/g) ?? [];
+  return [...rows].flatMap(([, names, type, labels]) =>
+    namesIn(names).flatMap((name) => [
+      `# TYPE ${name} ${type}`,
+      ...namesIn(labels).map((label) => `${name}{${label}}`),
+    ]),
+  );
 }
+
+/** Shares the result of work that is the same for all releases. */
+function once<T>(work: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined;
+  return () => (result ??= work());
+}
+
+const typeReports = once(() => check('check-types.mjs', ...releases.map(builtRelease)));
+const currentMetrics = once(() =>
+  withNode({}, async ({ rest }) => (await fetch(`http://${rest}/metrics`)).text()),
+);
 
 describe.each(releases)('release %s', (release) => {
   let home = '';
@@ -131,7 +145,9 @@ describe.each(releases)('release %s', (release) => {
   });
 
   it('has no use of its declarations that no longer compiles', async () => {
-    const { candidates, uses, validShare, broken } = await check('check-types.mjs', home);
+    const { candidates, uses, validShare, broken } = (await typeReports())[
+      releases.indexOf(release)
+    ];
     const unexpected = broken.filter((use) => !unservable.some((pattern) => pattern.test(use)));
     expect(unexpected.slice(0, 20)).toEqual([]);
     expect(uses).toBeGreaterThan(Math.max(5000, 0.9 * candidates));
@@ -188,9 +204,7 @@ describe.each(releases)('release %s', (release) => {
   it('exported metrics that are still exported, with their types and labels', async () => {
     const [before, now] = [documentedMetrics(home), documentedMetrics(current)];
     expect(before.length).toBeGreaterThan(50);
-    const scraped = await withNode({}, async ({ rest }) =>
-      (await fetch(`http://${rest}/metrics`)).text(),
-    );
+    const scraped = await currentMetrics();
     const isExported = (line: string): boolean =>
       line.startsWith('# TYPE') ? scraped.includes(`${line}\n`) : now.includes(line);
     expect(before.filter((line) => !isExported(line))).toEqual([]);

@@ -82,7 +82,9 @@ describe.each(pages)('%s', (path) => {
       return;
     }
     for (const { command, output } of shellCommands(code)) {
-      expect(await run('sh', ['-c', command.replaceAll('npx cashe', cashe)])).toMatch(output);
+      // The default deadline is too short for a loaded test machine.
+      const line = command.replace(/npx cashe (\S+)/g, `${cashe} $1 --timeout 60000`);
+      expect(await run('sh', ['-c', line])).toMatch(output);
     }
   });
 });

@@ -1,7 +1,7 @@
 // The Jest environment. It kills the processes that a test file leaves behind, even if the file
 // times out or its worker is killed.
 const { AsyncLocalStorage } = require('node:async_hooks');
-const { join } = require('node:path');
+const { join, relative } = require('node:path');
 
 // Lets spawned processes share a compile cache (Node 22 and later). It must be set before the tests
 // get their copy of the environment.
@@ -16,6 +16,7 @@ const { ModuleMocker } = require('jest-mock');
 const { newContext } = require('./global.cjs');
 const { endProcesses, guardProcesses } = require('./process-guard.cjs');
 const { trackStorages } = require('./storage-tracker.cjs');
+const { suiteOf } = require('./suites.cjs');
 const { trackTimers } = require('./timer-tracker.cjs');
 
 /**
@@ -45,7 +46,7 @@ module.exports = class {
 
   constructor({ projectConfig }, { testPath }) {
     const { context, global } = newContext();
-    this.#file = testPath;
+    this.#file = relative(projectConfig.rootDir, testPath);
     this.#context = context;
     this.#cancelTimers = trackTimers(global);
     this.global = global;
@@ -83,8 +84,8 @@ module.exports = class {
     process.off('disconnect', exitAtOnce);
     const { user, system } = process.cpuUsage(this.#before);
     const cpuMs = (user + system) / 1_000;
-    if (cpuMs <= quickCpuMsMax || /\.long\.test\.ts$/.test(this.#file)) return;
+    if (cpuMs <= quickCpuMsMax || suiteOf(this.#file) !== 'quick') return;
     const seconds = (cpuMs / 1_000).toFixed(1);
-    process.stderr.write(`${this.#file}: ${seconds} s of CPU time; should it be a long test?\n`);
+    process.stderr.write(`${this.#file}: ${seconds} s of CPU time; should it be a medium test?\n`);
   }
 };

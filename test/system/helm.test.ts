@@ -106,6 +106,18 @@ describe('the chart', () => {
     }
   });
 
+  slow('turns I/O threads on from four CPUs, unless the values decide', async () => {
+    const threadsWith = async (...values: string[]): Promise<string[]> =>
+      podOf(await render(...values))
+        .spec.containers[0].env.filter(({ name }: Manifest) => name === 'CASHE_NODE_IO_THREADS')
+        .map(({ value }: Manifest) => value);
+    const four = 'resources.requests.cpu=4';
+    expect(await threadsWith('resources.requests.cpu=3900m')).toEqual([]);
+    expect(await threadsWith(four)).toEqual(['auto']);
+    expect(await threadsWith('resources.limits.cpu=4500m')).toEqual(['auto']);
+    expect(await threadsWith(four, 'config.node.io_threads=0')).toEqual([]);
+  });
+
   slow('kills a hung node within two minutes, but not one in the longest pause', async () => {
     const [node] = podOf(await render()).spec.containers;
     const { failureThreshold, periodSeconds, terminationGracePeriodSeconds } = node.livenessProbe;

@@ -2,7 +2,7 @@
 // packages. It runs with engine-strict and the oldest Node.js on the PATH. Needs git and the npm
 // registry.
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, lstatSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { ClusterProcess, freePorts } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -28,14 +28,11 @@ function oldestNodeDirectory() {
 
 /** Commits the working tree to a new repository, so that uncommitted changes are tested too. */
 async function gitUrl(source) {
-  const listed = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
-  for (const file of (await source.run('git', '-C', repository, ...listed)).split('\0')) {
-    const path = join(repository, file);
-    if (file === '' || !lstatSync(path, { throwIfNoEntry: false })) continue;
-    cpSync(path, source.path(file), { recursive: true, verbatimSymlinks: true });
-  }
   await source.run('git', 'init', '--quiet');
-  await source.run('git', 'add', '--all');
+  // npm clones more than once, and git would compress all files and search for deltas each time.
+  await source.run('git', 'config', 'core.compression', '0');
+  await source.run('git', 'config', 'pack.window', '0');
+  await source.run('git', `--work-tree=${repository}`, 'add', '--all');
   const identity = ['-c', 'user.name=Test', '-c', 'user.email=test@example.com'];
   await source.run('git', ...identity, 'commit', '--quiet', '--no-gpg-sign', '-m', 'Snapshot');
   return `git+file://${source.directory}`;

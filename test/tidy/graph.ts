@@ -38,7 +38,7 @@ function describeEdge(edge: Edge): string {
 /** What the command line may import: its own files, some entries of the server, some packages. */
 const cliFiles =
   /^packages\/server\/(src\/(cli\/|(calls|config\/index|operator|process|runtime)\.ts$)|(?!src))/;
-const cliPackages = /^(?!@cashe\/(?!client|(codec|commands|host|proto|store)$))/;
+const cliPackages = /^(?!@cashe\/(?!client|codec|migration|(commands|host|proto|store)$))/;
 
 /** What each package's sources may import besides their own files. */
 const allowedImports: ReadonlyMap<string, RegExp> = new Map([
@@ -50,11 +50,12 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['wal', /^(node:|@cashe\/(host|raft)$)/],
   ['lua', /^(node:|@cashe\/(codec|commands)$)/],
   ['client', /^(?!@cashe\/(?!codec(\/api)?$)|@grpc\/)/],
+  ['migration', /^(node:|@cashe\/(client(\/commands)?|codec(\/failures)?|commands|proto|store)$)/],
   [
     'server',
     new RegExp(
       '^(?!@cashe/(?!proto|(codec|commands|raft|store|host|wal|lua)$|' +
-        'client(/core|/commands|/locks)?$))',
+        '(codec/failures|host/quotas|migration/export|client(/core|/commands|/locks)?)$))',
     ),
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],

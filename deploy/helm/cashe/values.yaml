@@ -22,6 +22,7 @@ image:
 
 resources:
   requests:
+    # From 4 CPUs (the limit, or else the request), config.node.io_threads defaults to auto.
     cpu: 500m
   limits:
     # A new cluster sizes its cache from this limit: 1Gi holds 465 MiB of entries, 4Gi 2.6 GiB.

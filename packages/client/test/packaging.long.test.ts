@@ -38,6 +38,7 @@ const published = [
   'host',
   'wal',
   'lua',
+  'migration',
   'server',
   'testing',
   'keyv',

@@ -495,6 +495,7 @@ export {
 export { misspelledOption } from './text/misspelling.js';
 export { didYouMean } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
+export { quotedBytes } from './text/quoted-bytes.js';
 export { isPrintable, printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodePem, decodeText, lineAt, TextInputError } from './text/text-input.js';
 export { checkJson, checkYamlDepth, decodeYaml, yamlError } from './text/text-syntax.js';

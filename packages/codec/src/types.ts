@@ -137,7 +137,10 @@ export type ControlOp =
   | { readonly kind: 'endSplit'; readonly group: number; readonly cancelId?: number | undefined }
   /** Stops the split or merge of `group`. The entry's index is the id of the cancellation. */
   | { readonly kind: 'cancelSplit'; readonly group: number; readonly choice: ShardChoice }
-  /** Lets the slots return, because their source has stopped at or before `revision`. */
+  /**
+   * Starts moving the slots of a cancelled split or merge back. Their source stopped sending at or
+   * before `revision`.
+   */
   | { readonly kind: 'returnSlots'; readonly cancelId: number; readonly revision: number }
   /** `group` is the other group in the migration. Fields that a step does not use are 0. */
   | {

@@ -4,6 +4,7 @@
  * command imports it.
  */
 
+export { unreadable } from '@cashe/codec/failures';
 export { ConfigError } from './config/errors.js';
 export { describeFailure } from './config/failure.js';
 export { redisFlagHint } from './config/redis-directives.js';
@@ -12,7 +13,7 @@ export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './system/errors.js';
 export { kindOf, PartialFile } from './system/partial-file.js';
-export { readTextFile, unreadable } from './system/text-file.js';
+export { readTextFile } from './system/text-file.js';
 export { packageVersion } from './system/version.js';
 export {
   BACKUP_FIRST_LINE,
@@ -20,7 +21,3 @@ export {
   BACKUP_HEAD_BYTES,
   backupFrame,
 } from './wire/backup-frames.js';
-
-export function loadRdbExport(): Promise<typeof import('./wire/rdb-export.js')> {
-  return import('./wire/rdb-export.js');
-}

@@ -22,7 +22,10 @@ const MAGIC = 0x4b4c4243;
 const CRC_OFFSET = 4;
 const CRC_FROM = 8;
 const FLAG_CHECKPOINT = 1;
-/** Padding is copied from this array, because V8's `fill` is slow on shared memory. */
+/**
+ * Padding is copied from the end of this array. On shared memory, V8's `fill` is slow, and so is
+ * `set` unless source and target have the same alignment.
+ */
 const ZEROS = new Uint8Array(PAGE_BYTES);
 
 export interface BlockHeader {
@@ -58,7 +61,7 @@ export function sealBlock(buffer: Uint8Array, header: BlockHeader): Uint8Array {
   writer.u32(header.payloadBytes);
   writer.u16(header.checkpoint ? FLAG_CHECKPOINT : 0);
   writer.u16(FORMAT_VERSION);
-  buffer.set(ZEROS.subarray(0, total - end), end);
+  buffer.set(ZEROS.subarray(PAGE_BYTES - (total - end)), end);
   writer.offset = CRC_OFFSET;
   writer.u32(crc32(buffer.subarray(CRC_FROM, end)));
   return buffer.subarray(0, total);

@@ -5,6 +5,10 @@
 {{- /* helm upgrade --reuse-values does not add the defaults of a newer chart. */ -}}
 {{- $waitSeconds := dig "waitSeconds" 86400 $shutdown | int -}}
 {{- $drainMs := dig "node" "drain_ms" 10000 (.Values.config | default dict) | int -}}
+{{- $resources := .Values.resources | default dict -}}
+{{- $cpu := ($resources.limits).cpu | default ($resources.requests).cpu | default 0 | toString -}}
+{{- $cpus := divf (trimSuffix "m" $cpu | float64) (ternary 1000 1 (hasSuffix "m" $cpu)) -}}
+{{- $setsThreads := or (hasKey (((.Values.config).node) | default dict) "io_threads") (contains "_NODE_IO_THREADS" (toJson .Values.extraEnv)) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -97,6 +101,10 @@ spec:
             {{- if eq .Values.zone.source "pod" }}
             - name: CASHE_NODE_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.zone.label }}']" } }
+            {{- end }}
+            {{- if and (ge $cpus 4.0) (not $setsThreads) }}
+            # A variable, because an earlier release's image would reject the flag.
+            - { name: CASHE_NODE_IO_THREADS, value: auto }
             {{- end }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}

@@ -1,6 +1,7 @@
 /** The public types of `cashe.commands`. */
 import type { CommandUnit, Reply } from '@cashe/codec';
 import type { ValueFormat, ValueOf } from '../api/values.js';
+import type { Faked, IfTyped, Stated, Untyped } from '../compat/inference.js';
 import type { CasheError } from '../core/error.js';
 import type { CallOptions } from '../options/options.js';
 import type {
@@ -11,7 +12,6 @@ import type {
   WorkOptions,
 } from './consume/types.js';
 import type { CommandMethods, CommandReplies } from './gen/methods.js';
-import type { Faked, IfTyped, Stated, Untyped } from './typed/inference.js';
 import type { CommandArgument, Numeric, QueuedCommand, Text } from './typed/types.js';
 
 /**

@@ -161,9 +161,10 @@ export class Lanes {
   }
 
   /**
-   * While key groups change, the keys of one slot can have two owners, and a busy key would keep
-   * turning the route away from a read. So that follows its own redirect, unless it could overtake
-   * a write. Writes need no such help, because they hold back the other calls on their slot.
+   * While key groups change, two shards can own keys of one slot, and redirects for a busy key
+   * would keep sending a read of another key to the wrong shard. Such a read goes to the shard that
+   * its own redirect named, unless it could overtake a write. Writes do not need this, because they
+   * hold back the other calls on their slot.
    */
   #namedGroup(call: OpCall, released: readonly OpCall[]): number | undefined {
     if (call.isWrite || call.moves < 2) return undefined;

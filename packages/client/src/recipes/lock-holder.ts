@@ -1,6 +1,6 @@
 /**
- * Who holds a lock. The value of its key is the holder's id, which in an election is followed by a
- * space and the candidate's name.
+ * Identifies the holder of a lock. The lock's key stores the holder's id. In an election, the id is
+ * followed by a space and the candidate's name.
  */
 import type { WatchEvent } from '../options/options.js';
 

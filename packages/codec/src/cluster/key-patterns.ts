@@ -12,7 +12,7 @@ export interface KeyPattern {
   readonly text: Bytes;
 }
 
-/** The text for no groups, where an empty one would mean something else. */
+/** Means "no key groups" where an empty string would mean "not set". */
 export const NO_KEY_GROUPS = 'none';
 
 const WORD = /^(\*?)((?:[^*%=']|%[0-9a-f]{2})+)(\*?)$/i;

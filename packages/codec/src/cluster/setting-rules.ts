@@ -83,7 +83,7 @@ export interface ChoiceRule<Choice extends string = string, Key = string> extend
 
 export interface TextRule<Key = string> extends Rule<Key> {
   readonly kind: 'text';
-  /** Empty, which is left out of snapshots and digests as 0 is. */
+  /** The empty string. Snapshots and digests omit it, as they omit a number that is 0. */
   readonly initial: string;
   readonly isOwn?: true;
   /** Throws a CodecError, whose message continues the setting's name, if the text is invalid. */

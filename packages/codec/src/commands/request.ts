@@ -45,7 +45,7 @@ export interface CommandRequest {
   readonly suppliesScripts: boolean;
   /** If above 0, marks the request's changes in the leader's feed of changed keys. */
   readonly writer?: number;
-  /** If above 0, the id of the sender's Redis connection. A node's newer ones have higher ids. */
+  /** If above 0, the id of the sender's Redis connection. A node assigns ids in ascending order. */
   readonly connection?: number | undefined;
 }
 

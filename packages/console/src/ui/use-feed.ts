@@ -13,7 +13,7 @@ interface FeedWriter<Item> {
   /** The stream is in effect. */
   started(): void;
   add(item: Item): void;
-  /** Counts items that did not arrive singly. */
+  /** Counts items that the stream reported only as a number. */
   skip(count: number): void;
   note(text: string): void;
 }

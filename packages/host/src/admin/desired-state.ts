@@ -14,6 +14,7 @@ import {
   decodeKeyMoves,
   FORMAT_VERSION,
   internalSettings,
+  KeyGroups,
   NO_KEY_GROUPS,
   permissionsOf,
   type Settings,
@@ -22,16 +23,17 @@ import {
   validateSettings,
 } from '@cashe/codec';
 import { encodeAccessPolicy, hasOneShard } from '@cashe/store';
+import { UpgradeRegrouping } from '../compat/upgrade-regrouping.js';
 import { outdatedMember } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
 import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budget.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
+import { largeGroupError, measuredShards } from '../placement/group-fit.js';
 import { beginRegrouping } from '../placement/regrouping.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import { UpgradeRegrouping } from './upgrade-regrouping.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
@@ -61,6 +63,7 @@ interface DesiredStateParts {
   readonly ownMemoryBudget: Room;
   readonly otherMemoryBudgets: () => readonly Room[];
   readonly groupCount: number;
+  readonly replicas: () => Iterable<Replica>;
   /** The latest report from a shard's leader. */
   readonly reported: (group: number) => ReportedRevisions | undefined;
 }
@@ -311,7 +314,13 @@ export class DesiredState {
         done: (response) => (response.result === 'rejected' ? done(response) : next()),
         missing: () => 'the change of the key groups continues in the background: see cashe status',
       });
-    if (store.settings().nextKeyGroups === nextKeyGroups) wait();
+    if (store.settings().nextKeyGroups === nextKeyGroups) {
+      wait();
+      return;
+    }
+    const shards = measuredShards(this.#parts.replicas());
+    const tooLarge = largeGroupError(store, shards, KeyGroups.parse(keyGroups));
+    if (canMove && tooLarge !== undefined) done(rejection(Code.RESOURCE_EXHAUSTED, tooLarge));
     else runControl(this.#meta, canMove ? moving : checking, caller.deadlineMs, done, wait);
   }
 

@@ -11,14 +11,13 @@ import { type RecordingView, type RoundAdmission, seenKeyBytesMax } from '@cashe
 export const PREMISES_BYTES_MAX: number = 64 * 1024;
 
 export class EarlyRound {
-  /** Set once a batch has to wait for the entries in flight. The round ends before that batch. */
-  hasStopped = false;
   /** The index of the last entry in flight. */
   readonly afterIndex: LogIndex;
   readonly view: RecordingView;
   /** The sessions as they will be if all entries in flight take effect. */
   readonly admission: RoundAdmission;
   readonly #isContended: (key: Bytes) => boolean;
+  #hasStopped = false;
   #checkedKeys = 0;
   #checkedBytes = 0;
   /** The premises of the batches that have joined. */
@@ -36,6 +35,15 @@ export class EarlyRound {
     this.view = view;
     this.admission = admission;
     this.#isContended = isContended;
+  }
+
+  get hasStopped(): boolean {
+    return this.#hasStopped;
+  }
+
+  /** Ends the round before a batch that has to wait for the entries in flight. */
+  stop(): void {
+    this.#hasStopped = true;
   }
 
   /**

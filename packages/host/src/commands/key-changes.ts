@@ -3,7 +3,8 @@
  * only while there is a listener.
  */
 import { type Bytes, binaryOf } from '@cashe/codec';
-import type { KeyEvent, KeyListener, StateMachine } from '@cashe/store';
+import type { KeyEvent, KeyListener } from '@cashe/store';
+import type { StoreView } from '../context/replica-context.js';
 
 /**
  * Called in the middle of applying an entry, so it must not use the store. `key` is in the store's
@@ -12,10 +13,10 @@ import type { KeyEvent, KeyListener, StateMachine } from '@cashe/store';
 export type KeyChangeListener = (kind: KeyEvent, key: Bytes, isEffect: boolean) => void;
 
 export class KeyChanges {
-  readonly #store: () => StateMachine;
+  readonly #store: () => StoreView;
   #listeners: readonly KeyChangeListener[] = [];
 
-  constructor(store: () => StateMachine) {
+  constructor(store: () => StoreView) {
     this.#store = store;
   }
 

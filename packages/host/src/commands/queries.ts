@@ -82,7 +82,8 @@ export class Queries {
 
   #evaluate(request: CommandRequest): CommandResult {
     const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
-    // After some replies, or after the long run was used, the client sends the rest again.
+    // The node starts a long run only if no unit has a reply and this read has not had one yet.
+    // Otherwise the client resends the remaining units.
     const isStuck = evaluated.needsLongRun && evaluated.replies.length === 0;
     if (isStuck && this.#longRun === undefined) this.needsLongRun = true;
     this.#commands.makeRoomFor(evaluated.bytes);

@@ -32,8 +32,10 @@ import {
 } from '@cashe/commands';
 import type { RecencyHints, StateMachine, Usage } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { KeyUseObserver, ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
+import type { LookupCounts } from '../telemetry/lookup-counts.js';
+import type { CommandCallbacks, KeyUseObserver } from './command-callbacks.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
 import { KeyFeed } from './key-feed.js';
 import { LongRead } from './long-read.js';
@@ -42,19 +44,11 @@ import { UnitLimit } from './unit-limit.js';
 import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';
 
-type Context = Pick<
-  ReplicaContext,
-  | 'activity'
-  | 'clock'
-  | 'commands'
-  | 'config'
-  | 'holdSplits'
-  | 'keyObserver'
-  | 'longRuns'
-  | 'members'
-  | 'random'
-  | 'wake'
->;
+type Context = CommandCallbacks &
+  Pick<
+    ReplicaContext,
+    'activity' | 'clock' | 'commands' | 'config' | 'longRuns' | 'members' | 'random' | 'wake'
+  >;
 
 /**
  * The offset between wall time and cluster time is kept until it is off by this much, so that an
@@ -71,8 +65,7 @@ const STALE_STEPS_PER_TICK = 100_000;
 interface CommandsOwner extends ReplicaView {
   readonly access: Pick<AccessGuard, 'authorizer'>;
   readonly limits: DerivedLimits;
-  readonly lookups: { crossSlots: number };
-  countLookup(found: boolean): void;
+  readonly lookups: LookupCounts;
   awaitsMemory(added: Usage): boolean;
 }
 
@@ -83,8 +76,6 @@ export class ReplicaCommands {
   #wasSettled = false;
   readonly waiters: Waiters;
   readonly watches: WatchRegistry;
-  /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
-  staleStepsLeft: number = STALE_STEPS_PER_TICK;
   /** When this replica last evaluated a unit with thousands of keys. */
   manyKeysAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #replica: CommandsOwner;
@@ -98,6 +89,7 @@ export class ReplicaCommands {
   #slotCount: number;
   #keySlots: object;
   #knownLayout: { readonly state: object; readonly keys: object; readonly text: Bytes } | undefined;
+  #staleStepsLeft = STALE_STEPS_PER_TICK;
 
   constructor(replica: CommandsOwner, context: Context) {
     this.#replica = replica;
@@ -124,8 +116,17 @@ export class ReplicaCommands {
     });
   }
 
+  /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
+  get staleStepsLeft(): number {
+    return this.#staleStepsLeft;
+  }
+
+  chargeStaleSteps(steps: number): void {
+    this.#staleStepsLeft -= steps;
+  }
+
   get keyObserver(): KeyUseObserver | undefined {
-    return this.#context.keyObserver?.();
+    return this.#context.keyObserver();
   }
 
   /** The limit on the reply and the effects of one command, transaction or script. */
@@ -277,7 +278,7 @@ export class ReplicaCommands {
 
   tick(nowMs: number): void {
     const { pubsub } = this.#context.commands;
-    this.staleStepsLeft = STALE_STEPS_PER_TICK;
+    this.#staleStepsLeft = STALE_STEPS_PER_TICK;
     this.watches.tick(nowMs);
     this.waiters.tick(nowMs);
     this.versions.expire(nowMs);
@@ -332,13 +333,13 @@ export class ReplicaCommands {
   readonly #holdSplits = (): void => this.#context.holdSplits(SplitHold.SPANNED_SLOTS);
 
   readonly #countCrossSlot = (): void => {
-    this.#replica.lookups.crossSlots += 1;
+    this.#replica.lookups.countCrossSlot();
   };
 
   readonly #outdatedMember = (format: number): string | undefined =>
     this.#context.members().find((node) => node.formatVersionMax < format)?.nodeId;
 
-  readonly #looked = (found: boolean): void => this.#replica.countLookup(found);
+  readonly #looked = (found: boolean): void => this.#replica.lookups.count(found);
 
   readonly #noteManyKeys = (): void => {
     this.manyKeysAtMs = this.#context.clock.nowMs();

@@ -26,12 +26,13 @@ import {
   outcomesBytes,
   type RecencyHints,
   type RoundAdmission,
-  type StateMachine,
 } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
+import type { StoreView } from '../context/replica-context.js';
 import type { HostConfig } from '../host-config.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { signatureOf } from '../pauses/long-units.js';
+import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import {
   keptReplyBytesMax,
   loggedResult,
@@ -48,14 +49,14 @@ import { BatchBudget } from './work-budget.js';
 type Outcome = OpOutcome<Bytes, EffectList>;
 
 interface Leader {
-  readonly store: StateMachine;
+  readonly store: StoreView;
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly longWrites: LongWrites;
   readonly spans: RoundSpans;
   readonly limits: DerivedLimits;
   readonly config: HostConfig;
-  readonly lookups: { hits: number; misses: number };
+  readonly lookups: LookupCounts;
 }
 
 /**
@@ -251,8 +252,8 @@ export class Round {
     this.#isParked = write.batch.ops.length > ROUND_BYTES_MAX || !this.#admission.admits(envelope);
     const outcomes = this.#isParked ? [] : this.#evaluate(write, envelope);
     if (this.#isParked) {
-      early.hasStopped = true;
-      Object.assign(lookups, { hits, misses });
+      early.stop();
+      lookups.rewind(hits, misses);
     } else {
       early.keep(this.#evaluator);
       for (const [request, count] of this.#uncounted.splice(0)) commands.evaluated(request, count);

@@ -3,11 +3,12 @@
  * stays empty, and setting one up costs about as much as evaluating a GET.
  */
 import type { Evaluator } from '@cashe/commands';
-import type { RecencyHints, StateMachine } from '@cashe/store';
+import type { RecencyHints } from '@cashe/store';
+import type { StoreView } from '../context/replica-context.js';
 import type { ReplicaCommands } from './replica-commands.js';
 
 interface Owner {
-  readonly store: StateMachine;
+  readonly store: StoreView;
   readonly commands: ReplicaCommands;
 }
 

@@ -82,7 +82,10 @@ interface Waiter {
   reservedIn: KeyQueue | undefined;
   /** On the clock of `graceNowMs`, like `heldSinceMs`. */
   reservedUntilMs: number;
-  /** Set once a woken client has popped, or is late. It is skipped until it polls again. */
+  /**
+   * Set once a woken client has popped or missed its deadline. Wake-ups skip the waiter until it
+   * polls again.
+   */
   isAbsent: boolean;
   /** For a waiter that only reads (XREAD): a key may have changed since its last wake-up. */
   isStale: boolean;

@@ -9,8 +9,9 @@ import type { GroupRecords, Wal } from '../storage-ports.js';
 import type { HostObserver } from '../telemetry/observer.js';
 
 /** The part of a replica that group commit uses. */
-interface CommitClient {
+export interface CommitClient {
   readonly group: number;
+  /** Called when every Raft Ready up to `number` is durable in the WAL. */
   durable(number: number): void;
 }
 

@@ -1,15 +1,6 @@
 /** The interfaces between a replica and its components, and between a replica and its node. */
 
-import type { Bytes, Reply, UsedKey } from '@cashe/codec';
-import type { KeyObserver } from '@cashe/commands';
-import type {
-  Entry,
-  InstallSnapshotRequest,
-  RaftCore,
-  ReplicaId,
-  SnapshotMeta,
-  SoftState,
-} from '@cashe/raft';
+import type { Entry, InstallSnapshotRequest, RaftCore, ReplicaId, SnapshotMeta } from '@cashe/raft';
 import type { AppliedEntry, NodeRecord, StateMachine } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { CommandPorts } from '../command-ports.js';
@@ -21,16 +12,31 @@ import type { SnapshotMarker } from '../storage-ports.js';
 import type { ActivityObserver } from '../telemetry/activity.js';
 import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
-import type { ChangeFeed } from './change-feed.js';
 import type { ClusterClock } from './cluster-clock.js';
 import type { GroupCommit } from './group-commit.js';
 
-/** The view of a replica that its components get. */
-export interface ReplicaView {
+/** The members of the Raft core that every part may use. They change nothing. */
+type RaftQuery = 'ablePeers' | 'hasVote' | 'isThrottled' | 'mayVote' | 'status';
+
+/** The store without what only the replica and its snapshots do: apply, save and drop state. */
+export type StoreView = Omit<
+  StateMachine,
+  | 'apply'
+  | 'skip'
+  | 'tick'
+  | 'beginSnapshot'
+  | 'scanSnapshot'
+  | 'endSnapshot'
+  | 'dropKeys'
+  | 'releaseKeys'
+>;
+
+/** What a part sees of its replica. `RaftCall` names the Raft methods that it needs in addition. */
+export interface ReplicaView<RaftCall extends keyof RaftCore = never> {
   readonly group: number;
   readonly replicaId: ReplicaId;
-  readonly raft: RaftCore;
-  readonly store: StateMachine;
+  readonly raft: Pick<RaftCore, RaftQuery | RaftCall>;
+  readonly store: StoreView;
   readonly clusterClock: ClusterClock;
   readonly leads: boolean;
   /**
@@ -42,8 +48,6 @@ export interface ReplicaView {
   readonly term: number;
   /** How stale the replica's state may be. Undefined until it has caught up with a leader. */
   ageMs(): number | undefined;
-  /** Called when every Raft Ready up to `number` is durable in the WAL. */
-  durable(number: number): void;
 }
 
 /** Called for every applied entry. `result` is undefined for no-op and configuration entries. */
@@ -54,6 +58,7 @@ export type ApplyObserver = (
   store: StateMachine,
 ) => void;
 
+/** The node's services. Each part of a replica picks those that it needs. */
 export interface ReplicaContext {
   readonly config: HostConfig;
   readonly clock: Clock;
@@ -65,23 +70,7 @@ export interface ReplicaContext {
   readonly access: AccessPorts;
   readonly commands: CommandPorts;
   readonly random: () => number;
-  /** Reports reasons to block automatic splits, as a bit set. */
-  holdSplits(holds: number): void;
-  /** Sends a call of two-phase commit. `done` gets undefined if it fails, possibly at once. */
-  callLeader(
-    group: number,
-    call: Reply,
-    timeoutMs: number,
-    done: (response: Reply | undefined) => void,
-  ): void;
-  readonly keyObserver?: (() => KeyUseObserver | undefined) | undefined;
   readonly members: () => readonly NodeRecord[];
-  /**
-   * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.
-   */
-  delaysNewReplicas(group: number): boolean;
-  /** The key ranges being watched on this node's replica of `group`, with their recent changes. */
-  watchedIn(group: number): readonly ChangeFeed[];
   /** Schedules an iteration of the host's main loop. */
   wake(): void;
   /**
@@ -92,10 +81,6 @@ export interface ReplicaContext {
   fail(group: number, error: Error): void;
   /** Stops the node, because the WAL has failed. */
   fatal(error: Error): void;
-  /** Called when the known leader or this replica's role has changed. */
-  onLeadership(replica: ReplicaView, state: SoftState): void;
-  /** Called when the node records, the settings or the Raft configuration have changed. */
-  onMembership(replica: ReplicaView): void;
   readonly onApplied: ApplyObserver | undefined;
   readonly observer?: HostObserver | undefined;
   readonly tracer?: HostTracer | undefined;
@@ -115,12 +100,4 @@ export interface ReplicaSnapshots {
    * Returns the state machine of the last installed snapshot. May be called only once per snapshot.
    */
   takeInstalled(): StateMachine;
-}
-
-export interface KeyUseObserver extends KeyObserver {
-  readonly hasLearnedGroups: boolean;
-  /** A command on these keys has run across shards. */
-  spannedShards(keys: readonly UsedKey[]): void;
-  /** Keeps a split from applying the learned group that has this key, if there is one. */
-  withholdGroupOf(key: Bytes, database: number): void;
 }

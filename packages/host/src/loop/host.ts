@@ -5,12 +5,12 @@
  * clients.
  */
 import { PAYLOAD_COPIES, SLOT_COUNT } from '@cashe/codec';
-import type { InstallSnapshotRequest, ReplicaId, SoftState } from '@cashe/raft';
+import type { InstallSnapshotRequest, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { CommandPorts } from '../command-ports.js';
 import { GroupCommit } from '../context/group-commit.js';
-import type { ApplyObserver, ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ApplyObserver, ReplicaContext } from '../context/replica-context.js';
 import { type HostConfig, STALL_TICKS } from '../host-config.js';
 import { LongRuns } from '../pauses/long-runs.js';
 import { type Pause, Pauses } from '../pauses/pauses.js';
@@ -44,9 +44,6 @@ interface HostPorts {
   readonly access: AccessPorts;
   readonly commands?: CommandPorts;
   readonly random: () => number;
-  readonly holdSplits: ReplicaContext['holdSplits'];
-  readonly callLeader: ReplicaContext['callLeader'];
-  readonly keyObserver?: ReplicaContext['keyObserver'];
   /** The member records that this node has applied. */
   readonly members: () => readonly NodeRecord[];
   /** The id of this node's meta group replica. */
@@ -57,11 +54,8 @@ interface HostPorts {
   readonly peers: () => readonly PeerIdentity[];
   /** Whether the replica belongs to a current or recent member. */
   readonly isKnown: (replica: ReplicaAddress) => boolean;
-  readonly delaysNewReplicas: ReplicaContext['delaysNewReplicas'];
   /** Stops the node immediately, because its disk or state cannot be trusted. */
   readonly fatal: (error: Error) => void;
-  readonly onLeadership: (replica: ReplicaView, state: SoftState) => void;
-  readonly onMembership: (replica: ReplicaView) => void;
   /** This node has announced a pause of `ms`, or with 0 its end. */
   readonly onOwnPause: (ms: number) => void;
   /** Large work delays other requests for up to `ms`, without a pause. */
@@ -164,18 +158,11 @@ export class Host {
       access: ports.access,
       commands: ports.commands ?? {},
       random: ports.random,
-      holdSplits: ports.holdSplits,
-      callLeader: ports.callLeader,
-      keyObserver: ports.keyObserver,
       members: ports.members,
-      delaysNewReplicas: ports.delaysNewReplicas,
-      watchedIn: (group) => this.replicas.get(group)?.changes.watched ?? [],
       wake: () => this.wake(),
       send: (group, message) => this.#replicas.send(group, message),
       fail: (group, error) => this.#replicas.fail(group, error),
       fatal: (error) => this.fatal(error),
-      onLeadership: ports.onLeadership,
-      onMembership: ports.onMembership,
       onApplied: ports.onApplied,
       observer: ports.observer,
       tracer: ports.tracer,

@@ -17,7 +17,7 @@ type Check = () => AdminResponse | undefined;
  * best voter.
  */
 export function startLeaderTransfer(
-  replica: ReplicaView,
+  replica: ReplicaView<'transferLeadership'>,
   nodes: readonly NodeRecord[],
   nodeId: string,
 ): Check {
@@ -41,7 +41,7 @@ export function startLeaderTransfer(
 }
 
 function outcomeOf(
-  replica: ReplicaView,
+  replica: ReplicaView<'transferLeadership'>,
   nodes: readonly NodeRecord[],
   target: NodeRecord,
 ): AdminResponse | undefined {
@@ -60,7 +60,7 @@ function outcomeOf(
 }
 
 function namedTarget(
-  replica: ReplicaView,
+  replica: ReplicaView<'transferLeadership'>,
   nodes: readonly NodeRecord[],
   nodeId: string,
 ): NodeRecord | AdminResponse {
@@ -81,7 +81,7 @@ function namedTarget(
 
 /** Picks a voter that is responsive, could serve immediately, and is not cordoned. */
 function bestTarget(
-  replica: ReplicaView,
+  replica: ReplicaView<'transferLeadership'>,
   nodes: readonly NodeRecord[],
 ): NodeRecord | AdminResponse {
   const voting = replica.raft.ablePeers().filter((peer) => !peer.learner);

@@ -18,7 +18,7 @@ interface MembershipTerms {
  * has changed since bootstrap, so by default all initial members vote.
  */
 export function nextMembershipStep(
-  replica: ReplicaView,
+  replica: ReplicaView<'changeMembership' | 'transferLeadership'>,
   nodes: readonly NodeRecord[],
   { initialFactor, held }: MembershipTerms,
 ): MembershipAction | undefined {
@@ -44,7 +44,7 @@ export function nextMembershipStep(
 
 /** Starts a planned leader transfer or Raft configuration change. */
 export function takeMembershipStep(
-  replica: ReplicaView,
+  replica: ReplicaView<'changeMembership' | 'transferLeadership'>,
   action: MembershipAction,
   log: Logger,
 ): void {

@@ -194,12 +194,6 @@ export class Cluster {
       replicaId: identity.replicaId,
       peers: () => (cluster === undefined ? [] : cluster.#peers.others()),
       isKnown: (replica) => cluster?.knows(replica) === true,
-      delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
-      holdSplits: (holds) => ports.calls.holdSplits(holds),
-      callLeader: (...call) => callLeader(ports.calls, ...call),
-      keyObserver: () => (cluster === undefined ? undefined : cluster.#keyLearner),
-      onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
-      onMembership: () => cluster?.onMembership(),
       onOwnPause: (ms) => ports.calls.silence.setOwn(ms),
       onDeadlinesHeld: (ms) => ports.calls.silence.hold(ms),
       onPeerPause: () => cluster?.onPeerPause(),
@@ -208,7 +202,15 @@ export class Cluster {
       onTick: () => cluster?.onTick(),
       onTurn: () => cluster?.onTurn() === true,
     });
-    const replicas = new LocalReplicas(identity, ports, host);
+    const replicas = new LocalReplicas(identity, ports, host, {
+      delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
+      holdSplits: (holds) => ports.calls.holdSplits(holds),
+      callLeader: (...call) => callLeader(ports.calls, ...call),
+      keyObserver: () => (cluster === undefined ? undefined : cluster.#keyLearner),
+      onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
+      onMembership: () => cluster?.onMembership(),
+      watchedIn: (group) => host.replicas.get(group)?.changes.watched ?? [],
+    });
     await replicas.load();
     cluster = new Cluster(identity, ports, host, replicas);
     return cluster;
@@ -374,7 +376,9 @@ export class Cluster {
       libraries: replica.store.keyView(0).libraries,
       arriving: replica.snapshots.install.arriving,
       stats: { ...replica.store.stats(), entries: replica.store.keyCount() },
-      ...replica.lookups,
+      hits: replica.lookups.hits,
+      misses: replica.lookups.misses,
+      crossSlots: replica.lookups.crossSlots,
       watchedBytes: replica.changes.bytes,
       slots: replica.store.slots.count,
     }));
@@ -478,7 +482,9 @@ export class Cluster {
   }
 
   #updateReach({ group, loanWait }: Replica): void {
-    loanWait.reach = reachOf(group, this.#meta().store, (other) => this.#groupHeartbeats.of(other));
+    loanWait.setReach(
+      reachOf(group, this.#meta().store, (other) => this.#groupHeartbeats.of(other)),
+    );
   }
 
   onMembership(): void {

@@ -13,7 +13,8 @@ import type { Host } from '../loop/host.js';
 import { bootReplica } from '../replica/boot.js';
 import { LogStamp } from '../replica/log-stamp.js';
 import { Replica } from '../replica/replica.js';
-import type { SnapshotSlot } from '../snapshot/snapshots.js';
+import type { ReplicaCallbacks } from '../replica/replica-callbacks.js';
+import { SnapshotLock } from '../snapshot/snapshot-lock.js';
 import type { GroupLog, GroupRecords, SnapshotMarker } from '../storage-ports.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
@@ -36,22 +37,28 @@ export class LocalReplicas {
   readonly #identity: ClusterIdentity;
   readonly #ports: ClusterPorts;
   readonly #host: Host;
-  /** Shared by all local replicas, so that only one takes a snapshot at a time. */
-  readonly #slot: SnapshotSlot = { busy: false, appliedBytes: 0 };
+  readonly #callbacks: ReplicaCallbacks;
+  readonly #snapshotLock = new SnapshotLock();
   /** Groups whose replica is being created or deleted. */
   readonly #changing: Set<number> = new Set();
   /** Deleted replicas whose snapshot files remain, because they may still be in use. */
   readonly #ended: Map<number, Replica | undefined> = new Map();
 
-  constructor(identity: ClusterIdentity, ports: ClusterPorts, host: Host) {
+  constructor(
+    identity: ClusterIdentity,
+    ports: ClusterPorts,
+    host: Host,
+    callbacks: ReplicaCallbacks,
+  ) {
     this.#identity = identity;
     this.#ports = ports;
     this.#host = host;
+    this.#callbacks = callbacks;
   }
 
   /** The size of all log entries that the replicas have applied. */
   get appliedBytes(): number {
-    return this.#slot.appliedBytes;
+    return this.#snapshotLock.appliedBytes;
   }
 
   /** Loads all replicas from the WAL. */
@@ -210,14 +217,14 @@ export class LocalReplicas {
       ...parts,
       raft,
       clusterClock: new ClusterClock(),
-      context: { ...this.#host.context, config },
+      context: { ...this.#host.context, ...this.#callbacks, config },
       snapshotPorts: {
         wal,
         snapshots,
         scheduler,
         pageMemory: this.#ports.pageMemory,
         newStore: () => createStore(this.#identity.genesis(group), this.#ports.pageMemory),
-        slot: this.#slot,
+        lock: this.#snapshotLock,
         jitter: random(),
       },
     });

@@ -83,13 +83,16 @@ function needOf({ growthSlots, usedSlots, wantedSlots }: BudgetShard): number {
   return Math.max(wantedSlots, usedSlots + growth);
 }
 
-/** Shards with keys of a similar age leave each other some free memory, or it would circulate. */
+/**
+ * The budget that a shard keeps when it competes with shards whose keys are about as old. It
+ * includes some free memory, which would otherwise move back and forth between them.
+ */
 function keptBy(one: BudgetShard): number {
   const { budget, usedSlots } = one;
   return Math.max(usedSlots, Math.min(budget, Math.max(needOf(one), usedSlots * (1 + STEP))));
 }
 
-/** Whether the shard's move to `target` is worth lowering budgets, which takes log entries. */
+/** Whether changing the shard's budget to `target` is worth the log entries that it costs. */
 function pays(one: BudgetShard, target: number): boolean {
   const { budget, pinnedSlots, share, wantedSlots } = one;
   const need = needOf(one);

@@ -68,8 +68,9 @@ export class Budgets {
   }
 
   /**
-   * Returns the next plan, or whether the next step of the placement must wait. That step, if there
-   * is one, leaves `cluster.slots_per_node` at `perNode`. `isBalanced` means that none will follow.
+   * Returns new budgets to log, or whether the next placement step may start. `perNode` is the
+   * value of `cluster.slots_per_node` after that step, and undefined if no step is pending.
+   * `isBalanced` means that no further step will follow.
    */
   next(
     meta: Meta,

@@ -70,7 +70,10 @@ export class Cancellations {
     });
   }
 
-  /** A shard that has stopped only returns slots, so its old reports cannot mislead. */
+  /**
+   * Returns the cancellation's next step. Outdated reports are safe to use, because once a shard
+   * has stopped, its slots only move back.
+   */
   #next(split: Split, cancelId: number): ControlOp | undefined {
     const stopped = (group: number): Report | undefined => {
       const report = group === 0 ? this.#ownReport() : this.#parts.reported(group);

@@ -15,7 +15,7 @@ import { hasOneShard } from '@cashe/store';
 import { outdatedMember } from '../context/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import { fittingGroups } from './group-fit.js';
+import { fittingGroups, measuredShards } from './group-fit.js';
 
 type Meta = Pick<Replica, 'store' | 'isSettled' | 'proposeControl' | 'term'>;
 
@@ -34,9 +34,8 @@ interface Candidate {
 
 /** Longer than a day, so that the group of a nightly job stays. */
 const KEEP_MS: number = 48 * 3_600_000;
-/** Measuring reads thousands of keys in each shard, so it is rare and takes few shards. */
+/** Measuring reads thousands of keys in each shard, so it is rare. */
 const MEASURE_MS = 600_000;
-const MEASURED_SHARDS_MAX = 3;
 const STEP_MS = 500;
 const CANDIDATES_MAX = 64;
 
@@ -91,9 +90,7 @@ export class GroupSuggestions {
   /** A family may unite groups, so it is measured with those that it would join. */
   #measure(candidate: Candidate, nowMs: number): void {
     const { store } = this.#meta;
-    const shards = Array.from(this.#parts.replicas(), (replica) => replica.store)
-      .filter(({ slots }) => slots.count > 0)
-      .slice(0, MEASURED_SHARDS_MAX);
+    const shards = measuredShards(this.#parts.replicas());
     const all = joinKeyGroups(store.slots.keys.groups, this.#suggested(candidate));
     const isFirst = candidate.measuredMs === -Infinity;
     const fits = fittingGroups(store, shards, all).keepsTogether(candidate.patterns);

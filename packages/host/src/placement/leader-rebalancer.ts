@@ -21,7 +21,7 @@ interface RebalancerParts {
     byReplica(address: ReplicaAddress): NodeRecord | undefined;
     others(): PeerIdentity[];
   };
-  readonly replicaOf: (group: number) => ReplicaView | undefined;
+  readonly replicaOf: (group: number) => ReplicaView<'transferLeadership'> | undefined;
   readonly leaderOf: (group: number) => NodeRecord | undefined;
 }
 

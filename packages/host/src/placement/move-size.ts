@@ -11,7 +11,10 @@ import type { Clock, Logger } from '../ports.js';
 const SLOTS_MAX = 64;
 /** The other replicas need about as much memory as this node, but not exactly. */
 const FREE_BYTES_MIN = 32 * 1024 * 1024;
-/** A copy below this part of `cache.max_bytes` fits the reserve, and is not why memory is short. */
+/**
+ * A copy below this fraction of `cache.max_bytes` fits in the node's reserve, so it is never blamed
+ * for a lack of memory.
+ */
 const RESERVED_PART = 1 / 16;
 /** A single slot that did not fit is tried again after this long. */
 const RETRY_MS = 60_000;

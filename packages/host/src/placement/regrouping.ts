@@ -141,7 +141,10 @@ export class Regrouping {
     return record({ ...moves, move });
   }
 
-  /** A shard that knows of a move's closing begins no attempt, so its report stays true. */
+  /**
+   * Whether the shard has the latest settings and is moving no keys. It stays idle, because a shard
+   * starts no attempt at a move that it knows to be closed.
+   */
   #isIdle(group: number): boolean {
     const report = this.#parts.reported(group);
     const isInformed = report?.settingsRevision === this.#meta.store.settingsRevision();

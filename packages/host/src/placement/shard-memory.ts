@@ -1,9 +1,10 @@
 /**
- * Views of the shards' memory, from the meta group's state and their reports. It is counted in
- * slots.
+ * Computes the shards' memory budgets and usage, in slots, from the meta group's state and the
+ * shards' reports.
  */
 import { FeatureFormat, type Settings, SLOT_COUNT, shardBytesMin } from '@cashe/codec';
 import { isResharded, type StateMachine, slotsPerNode } from '@cashe/store';
+import { keptAfterLoans } from '../compat/upgrade-loans.js';
 import { noReach, type Reach } from '../replica/loan-wait.js';
 import type { ReportedGroup } from './group-heartbeats.js';
 
@@ -61,9 +62,7 @@ export function reachOf(group: number, meta: Meta, reported: Reports): Reach {
     return perNode - Math.max(0, ...loads);
   };
   if (!canPlan(meta)) {
-    const lent = leftBy(({ budgetSlots, slots, usedSlots }) =>
-      Math.min(budgetSlots || slots, Math.max(slots / 4, 3 * usedSlots)),
-    );
+    const lent = leftBy(keptAfterLoans);
     return meta.settings().keyGroups === '' ? noReach : { free: 0, evictable: lent };
   }
   return {

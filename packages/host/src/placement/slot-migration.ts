@@ -120,7 +120,10 @@ export class SlotMigration {
     return false;
   }
 
-  /** Called periodically. Makes the changes of budgets that neither a migration nor a plan can. */
+  /**
+   * Called periodically. Releases budgets that a finished split left behind, and lends memory
+   * during a rolling upgrade.
+   */
   tendBudgets(replicas: Iterable<MovingReplica>, reported: Reports): void {
     const meta = this.#parts.replicaOf(0)!.store;
     for (const replica of replicas) {
@@ -150,7 +153,8 @@ export class SlotMigration {
       return this.#take(source, 'stop', { ...nothing, reshard });
     }
     if (job.kind === 'tidy') return false;
-    // Once a slot has left, DBSIZE would have to finish the count of the keys in one step.
+    // Wait until the source has counted its keys. After a slot has left, DBSIZE would have to
+    // finish that count in one long step.
     if (source.store.changingKeys() === undefined) return false;
     // The source decides by its own key groups which keys a slot has.
     if (this.#isBehind(source) || this.#isBehind(target) || this.#awaitsReplicas(job)) return false;

@@ -6,12 +6,12 @@
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import type { GroupsState, NodeRecord, StateMachine } from '@cashe/store';
+import { upgradeLoan } from '../compat/upgrade-loans.js';
 import { outdatedMember } from '../context/version-gate.js';
 import { budgetOf } from '../replica/loan-wait.js';
 import type { Replica } from '../replica/replica.js';
 import { divideMemory } from './budget-plan.js';
-import type { Reports } from './shard-memory.js';
-import { upgradeLoan } from './upgrade-loans.js';
+import { canPlan, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
 
 type Party = Pick<Replica, 'group' | 'store' | 'proposeControl'>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
@@ -101,13 +101,14 @@ export class SplitBudget {
     if (slots.includes(grant.partner)) this.#propose(source, setBudget(grant.slots));
   }
 
-  /** See upgrade-loans.ts. */
+  /** See compat/upgrade-loans.ts. */
   lend(shard: Party, meta: StateMachine, reported: Reports): void {
-    const slots = upgradeLoan(
-      { group: shard.group, budget: budgetOf(shard.store) },
-      meta,
+    if (canPlan(meta)) return;
+    const slots = upgradeLoan({ group: shard.group, budget: budgetOf(shard.store) }, meta, {
+      nodes: shardsByNode(meta),
+      perNode: nodeBudget(meta),
       reported,
-    );
+    });
     if (slots !== undefined && this.#inFlight === 0) this.#propose(shard, setBudget(slots));
   }
 

@@ -12,10 +12,10 @@
 
 import { Code, type Origin } from '@cashe/codec';
 import type { LogIndex, ReadResult } from '@cashe/raft';
-import type { StateMachine } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
 import type { QueryView } from '../commands/queries.js';
 import { Deadlines } from '../context/deadlines.js';
+import type { StoreView } from '../context/replica-context.js';
 import type { HostConfig } from '../host-config.js';
 import type { Clock } from '../ports.js';
 import type { Attempt } from './read-attempt.js';
@@ -30,7 +30,7 @@ interface ReadBudget {
 
 /** The replica state against which a read is served. */
 export interface ReadView extends QueryView {
-  readonly store: StateMachine;
+  readonly store: StoreView;
   readonly config: HostConfig;
   readonly nowMs: number;
   readonly budget: ReadBudget;
@@ -64,7 +64,7 @@ interface ConfirmedRead {
 
 /** What the queue needs from its replica. */
 interface ReadSource {
-  readonly store: StateMachine;
+  readonly store: StoreView;
   /** Returns the view at `clusterTimeMs`, or at the current time if that is 0. */
   view(clusterTimeMs: number, nowMs: number): ReadView;
 }

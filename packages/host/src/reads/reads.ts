@@ -11,9 +11,9 @@ import {
   type ReadResult,
   type RejectedOp,
 } from '@cashe/codec';
-import type { StateMachine } from '@cashe/store';
 import type { LongRead } from '../commands/long-read.js';
 import { Queries, type QueryView, STEPS_PER_OP } from '../commands/queries.js';
+import type { StoreView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import type { Attempt } from './read-attempt.js';
 import type { PendingRead, ReadView } from './read-queue.js';
@@ -109,7 +109,7 @@ const EMPTY: Uint8Array = new Uint8Array(0);
  * Whether the session's writes that precede this read are applied. If the session is unknown, that
  * cannot be decided: the client may still resend those writes in a new session.
  */
-function sessionState({ batch }: QueuedRead, store: StateMachine): 'ready' | 'behind' | 'unknown' {
+function sessionState({ batch }: QueuedRead, store: StoreView): 'ready' | 'behind' | 'unknown' {
   const { afterSequence, session } = batch;
   if (afterSequence === 0) return 'ready';
   const position = store.session(session);

@@ -13,12 +13,12 @@ export class FollowerBarrier implements PendingRead {
   readonly deadlineMs: number;
   readonly opCount = 1;
   readonly #request: ReadIndexRequest;
-  readonly #leader: ReplicaView;
+  readonly #leader: ReplicaView<'replicateNow'>;
   readonly #context: Context;
   /** Set once `serve` may run after the loop iteration has sent its messages. */
   isDeferred = false;
 
-  constructor(request: ReadIndexRequest, leader: ReplicaView, context: Context) {
+  constructor(request: ReadIndexRequest, leader: ReplicaView<'replicateNow'>, context: Context) {
     const { clock, config } = context;
     this.origin = { principal: '', address: `replica ${request.from}` };
     this.deadlineMs = clock.nowMs() + config.electionTicksLimit * config.tickMs;

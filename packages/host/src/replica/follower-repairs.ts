@@ -13,14 +13,14 @@ const LOG_MS = 10_000;
 const PADDING_BYTES = 4096;
 
 export class FollowerRepairs {
-  readonly #replica: ReplicaView;
+  readonly #replica: ReplicaView<'unthrottle'>;
   readonly #context: Context;
   readonly #brake: RepairBrake;
   readonly #isSentSnapshot: (replicaId: ReplicaId) => boolean;
   #quietUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    replica: ReplicaView,
+    replica: ReplicaView<'unthrottle'>,
     context: Context,
     wal: Wal,
     isSentSnapshot: (replicaId: ReplicaId) => boolean,

@@ -6,7 +6,7 @@ import type { LogIndex } from '@cashe/raft';
 
 export class Freshness {
   /** False while the leader reports that it has no contact with its quorum. */
-  isLeaderConfirmed = true;
+  #isLeaderConfirmed = true;
   #leaderCommit: LogIndex = 0;
   #lastContactMs = 0;
   #freshAtMs = 0;
@@ -15,11 +15,16 @@ export class Freshness {
     return this.#leaderCommit;
   }
 
+  /** A leader without contact with its quorum sends the commit index 0. */
+  onHeartbeat(commitIndex: LogIndex): void {
+    this.#isLeaderConfirmed = commitIndex !== 0;
+  }
+
   /** Records the commit index in a message from the current leader. */
   onCommitIndex(commitIndex: LogIndex, nowMs: number): void {
     // Ignore a delayed append whose commit index is older than that of heartbeats that overtook it.
     if (commitIndex < this.#leaderCommit) return;
-    if (commitIndex === this.#leaderCommit && !this.isLeaderConfirmed) return;
+    if (commitIndex === this.#leaderCommit && !this.#isLeaderConfirmed) return;
     this.#leaderCommit = commitIndex;
     this.#lastContactMs = nowMs;
   }

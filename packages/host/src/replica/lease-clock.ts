@@ -10,7 +10,7 @@ const WALL_NOISE_MS = 2;
 
 export class LeaseClock {
   readonly #clock: Clock;
-  /** The lowest offset of the wall clock from the monotonic one since the last gain. */
+  /** The lowest value of wall time minus monotonic time since the wall clock last jumped ahead. */
   #offsetMs = Number.POSITIVE_INFINITY;
   /** The sum of all that the wall clock has gained. */
   #gainedMs = 0;

@@ -8,13 +8,13 @@ import type { ReplicaView } from '../context/replica-context.js';
 import type { BuiltEntry } from '../writes/writes.js';
 
 export class LeasePermission {
-  readonly #replica: Pick<ReplicaView, 'raft' | 'store' | 'leads'>;
+  readonly #replica: Pick<ReplicaView<'allowLeases'>, 'raft' | 'store' | 'leads'>;
   /** The settings revision last passed to the core, or 0 while leases are suspended. */
   #revision = 0;
   /** The index of the last settings change that this replica appended. */
   #changeIndex: LogIndex = 0;
 
-  constructor(replica: Pick<ReplicaView, 'raft' | 'store' | 'leads'>) {
+  constructor(replica: Pick<ReplicaView<'allowLeases'>, 'raft' | 'store' | 'leads'>) {
     this.#replica = replica;
     this.applied();
   }

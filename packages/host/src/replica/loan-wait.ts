@@ -2,7 +2,8 @@
  * Makes writes that do not fit a shard's budget wait, if its nodes have the memory. A burst or a
  * large value would otherwise outrun the planner. See docs/internals/sharding.md#memory.
  */
-import type { StateMachine, Usage } from '@cashe/store';
+import type { Usage } from '@cashe/store';
+import type { StoreView } from '../context/replica-context.js';
 
 /** The highest budgets that a shard could get, in slots. */
 export interface Reach {
@@ -26,7 +27,7 @@ const GIVE_UP_MS = 30_000;
 const WANT_MS = 1_000;
 
 export class LoanWait {
-  reach: Reach = noReach;
+  #reach: Reach = noReach;
   /** The size, in slots, of the largest recent write that did not fit even with eviction. */
   #lacking = 0;
   /** The budget with which recent writes would fit without eviction, or 0. */
@@ -35,8 +36,12 @@ export class LoanWait {
   #budget = 0;
   #waitingSinceMs: number | undefined;
 
+  setReach(reach: Reach): void {
+    this.#reach = reach;
+  }
+
   /** The budgets that recent writes have lacked, or 0. */
-  demand(store: StateMachine, nowMs: number): { readonly wanted: number; readonly useful: number } {
+  demand(store: StoreView, nowMs: number): { readonly wanted: number; readonly useful: number } {
     if (nowMs > this.#wantedUntilMs) this.#lacking = this.#useful = 0;
     const wanted = this.#lacking === 0 ? 0 : store.slotsPinned() + this.#lacking;
     if (wanted <= budgetOf(store)) this.#lacking = 0;
@@ -44,11 +49,11 @@ export class LoanWait {
   }
 
   /** Whether writes that add this much must wait. */
-  holds(store: StateMachine, added: Usage, nowMs: number): boolean {
+  holds(store: StoreView, added: Usage, nowMs: number): boolean {
     const budget = budgetOf(store);
     if (budget !== this.#budget) this.#waitingSinceMs = undefined;
     this.#budget = budget;
-    const { evictable, free } = this.reach;
+    const { evictable, free } = this.#reach;
     const pinned = store.slotsPinned(added);
     const size = pinned - store.slotsPinned();
     // Other shards must not evict for a value that cannot fit anyway.
@@ -69,6 +74,6 @@ export class LoanWait {
   }
 }
 
-export function budgetOf({ slots }: StateMachine): number {
+export function budgetOf({ slots }: StoreView): number {
   return slots.state.grant?.slots ?? slots.count;
 }

@@ -15,7 +15,7 @@ interface Reply {
 }
 
 export class StoredReads {
-  readonly #replica: ReplicaView;
+  readonly #replica: ReplicaView<'fetched'>;
   readonly #context: Context;
   readonly #wal: Wal;
   /** Queued fetches. The Raft core requests at most one per follower. */
@@ -23,7 +23,7 @@ export class StoredReads {
   #reading: Fetch | undefined;
   #results: Reply[] = [];
 
-  constructor(replica: ReplicaView, context: Context, wal: Wal) {
+  constructor(replica: ReplicaView<'fetched'>, context: Context, wal: Wal) {
     this.#replica = replica;
     this.#context = context;
     this.#wal = wal;

@@ -3,7 +3,10 @@
  * is stamped on them here, as late as possible.
  */
 import type { HardState, Message, Ready } from '@cashe/raft';
+import type { CommitClient } from '../context/group-commit.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
+
+type Owner = CommitClient & ReplicaView<'persisted'>;
 
 type Context = Pick<ReplicaContext, 'clock' | 'commit' | 'send'>;
 
@@ -13,7 +16,7 @@ interface HeldMessages {
 }
 
 export class Outbox {
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #context: Context;
   readonly #snapshots: ReplicaSnapshots;
   #held: HeldMessages[] = [];
@@ -29,7 +32,7 @@ export class Outbox {
    */
   #lazy: HardState | undefined;
 
-  constructor(replica: ReplicaView, context: Context, snapshots: ReplicaSnapshots) {
+  constructor(replica: Owner, context: Context, snapshots: ReplicaSnapshots) {
     this.#replica = replica;
     this.#context = context;
     this.#snapshots = snapshots;

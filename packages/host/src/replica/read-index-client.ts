@@ -21,7 +21,7 @@ const FIRST_ID_MAX = 2 ** 52;
 const none: readonly Bytes[] = Object.freeze([]);
 
 export class ReadIndexClient {
-  readonly #replica: ReplicaView;
+  readonly #replica: ReplicaView<'commitEntry'>;
   readonly #context: Context;
   readonly #hints: RecencyHints;
   /** The requests in `(#respondedId, #lastId]` are in flight. */
@@ -35,7 +35,7 @@ export class ReadIndexClient {
   /** The read indexes that the local log has not committed yet, in ascending order. */
   #uncommitted: LogIndex[] = [];
 
-  constructor(replica: ReplicaView, context: Context, hints: RecencyHints) {
+  constructor(replica: ReplicaView<'commitEntry'>, context: Context, hints: RecencyHints) {
     this.#replica = replica;
     this.#context = context;
     this.#hints = hints;

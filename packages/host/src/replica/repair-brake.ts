@@ -75,7 +75,8 @@ export class RepairBrake {
 
   /** Called when the replica stops leading. */
   reset(): void {
-    this.#repairs.clear();
+    // A follower calls this on every tick, and `clear` allocates a new table.
+    if (this.#repairs.size > 0) this.#repairs.clear();
     this.limit = undefined;
   }
 

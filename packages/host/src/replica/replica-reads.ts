@@ -15,6 +15,7 @@ import type { ReadIndexRequest, ReadIndexResponse } from '../read-index-messages
 import type { Attempt } from '../reads/read-attempt.js';
 import { NOT_LEADER, type PendingRead, ReadQueue, type ReadView } from '../reads/read-queue.js';
 import type { BarrierDone } from '../reads/reads.js';
+import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import { FollowerBarrier } from './follower-barrier.js';
 import { LeaseClock } from './lease-clock.js';
 import { Pacing } from './pacing.js';
@@ -30,10 +31,11 @@ const THROTTLED_OPS_MAX = 64;
 /** The client identity under which the node's own read barriers count against quotas. */
 const THIS_NODE: Origin = { principal: '', address: '' };
 
-interface ReadsOwner extends ReplicaView {
+interface ReadsOwner
+  extends ReplicaView<'commitEntry' | 'readIndex' | 'readIndexNow' | 'replicateNow'> {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
-  countLookup(found: boolean): void;
+  readonly lookups: LookupCounts;
 }
 
 interface ReadsPorts {
@@ -253,5 +255,5 @@ export class ReplicaReads {
     };
   }
 
-  readonly #looked = (found: boolean): void => this.#replica.countLookup(found);
+  readonly #looked = (found: boolean): void => this.#replica.lookups.count(found);
 }

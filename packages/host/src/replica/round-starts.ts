@@ -27,7 +27,10 @@ export class RoundStarts {
   readonly #context: Context;
   readonly #writes: Writes;
   readonly #writtenKeys = new WeakMap<DecodedEntry, ReadonlySet<Bytes>>();
-  /** The ordinary rounds before the next early one, and how many the next miss will cost. */
+  /**
+   * The number of ordinary rounds before the next early one. When an early round fails, it restarts
+   * from `#backoffRounds`.
+   */
   #roundsLeft = 0;
   #backoffRounds = 1;
 
@@ -36,10 +39,11 @@ export class RoundStarts {
     this.#leader = leader;
     this.#context = context;
     this.#writes = writes;
-    writes.onEarlyRound = (isAccepted) => {
-      if (!isAccepted) this.missed();
-      else if (this.#backoffRounds > 1) this.#backoffRounds -= 1;
-    };
+  }
+
+  earlyRoundEnded(isAccepted: boolean): void {
+    if (!isAccepted) this.missed();
+    else if (this.#backoffRounds > 1) this.#backoffRounds -= 1;
   }
 
   /** Returns 'wait' if no round may start now, and undefined for an ordinary round. */

@@ -316,14 +316,14 @@ function serveStale(
     commands: replica.commands,
     clusterTimeMs: replica.clusterClock.hiddenUntil(context.nowMs),
     hints: undefined,
-    looked: (found: boolean) => replica.countLookup(found),
+    looked: (found: boolean) => replica.lookups.count(found),
   };
   const queries = queriesOf(read, view, 'stale');
   if (queries !== undefined && replica.commands.staleStepsLeft <= 0) {
     return rejectedRead(read.batch, Code.BUSY, 'stale commands have used their work budget: retry');
   }
   const response = serveRead(read, view, replica.config.readAnswerBytesMax, queries);
-  if (queries !== undefined) replica.commands.staleStepsLeft -= queries.steps;
+  if (queries !== undefined) replica.commands.chargeStaleSteps(queries.steps);
   return { ...response, ageMs: Math.round(ageMs) };
 }
 

@@ -12,8 +12,9 @@ const KEPT_BYTES_MIN: number = 4 * 1024 * 1024;
 /** Above this part of the budget, old versions are written first. The rest absorbs bursts. */
 const EARLY_PART = 1 / 4;
 /**
- * An older member cannot read a snapshot that has old versions first, and in LRU order those of hot
- * keys come last. A cluster with such a member fills at most 40 % of its memory, so it has room.
+ * Applies while a member runs an older release, which can only read snapshots in LRU order. Hot
+ * keys come last in that order, so their old versions stay in memory longer. There is room for
+ * them, because such a cluster fills at most 40 % of its memory.
  */
 const IN_ORDER_KEPT_PART = 1 / 2;
 

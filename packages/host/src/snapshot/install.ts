@@ -16,7 +16,8 @@ import type { SnapshotFiles } from './throttle.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config' | 'log' | 'wake'>;
 
-export interface InstallingReplica extends ReplicaView {
+export interface InstallingReplica extends ReplicaView<'needsSnapshot' | 'step'> {
+  readonly store: StateMachine;
   /** Switches to a state machine with the same applied index. */
   replaceStore(store: StateMachine): void;
 }

@@ -5,6 +5,7 @@
 
 import type { Entry, InstallSnapshotRequest, LogIndex, ReplicaId, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
+import type { CommitClient } from '../context/group-commit.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
 import type { SnapshotSink } from '../ports.js';
 import type { SnapshotMarker, SnapshotReader } from '../storage-ports.js';
@@ -14,33 +15,23 @@ import { snapshotBudget } from './budget.js';
 import { type InstallingReplica, SnapshotInstall } from './install.js';
 import { retention } from './log-retention.js';
 import type { RebuildPorts } from './rebuild.js';
+import type { SnapshotLock } from './snapshot-lock.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
-import { SnapshotTransfers, type TakenSnapshot } from './transfers.js';
+import { SnapshotTransfers, type TakenSnapshot, type TransferCallbacks } from './transfers.js';
 import { type SnapshotWrite, verifySnapshot, writeSnapshot } from './write.js';
 
-type Context = Pick<
-  ReplicaContext,
-  | 'clock'
-  | 'commit'
-  | 'config'
-  | 'delaysNewReplicas'
-  | 'fail'
-  | 'log'
-  | 'members'
-  | 'observer'
-  | 'transport'
-  | 'wake'
->;
+type Owner = CommitClient &
+  InstallingReplica &
+  ReplicaView<'compact' | 'reportNoSnapshot' | 'reportSnapshot' | 'snapshotMeta' | 'unapplied'>;
 
-/** A lock that lets a node take only one snapshot at a time. */
-export interface SnapshotSlot {
-  busy: boolean;
-  /** The bytes of all entries that the node has applied, with which a snapshot keeps pace. */
-  appliedBytes: number;
-}
+type Context = TransferCallbacks &
+  Pick<
+    ReplicaContext,
+    'clock' | 'commit' | 'config' | 'fail' | 'log' | 'members' | 'observer' | 'transport' | 'wake'
+  >;
 
 export interface SnapshotPorts extends RebuildPorts {
-  readonly slot: SnapshotSlot;
+  readonly lock: SnapshotLock;
   /** Between 0 and 1. Randomizes the trigger so that replicas do not all snapshot at once. */
   readonly jitter: number;
 }
@@ -74,7 +65,7 @@ const superseded: Error = new Error('a backup needs a newer snapshot');
 
 export class Snapshots implements ReplicaSnapshots {
   readonly install: SnapshotInstall;
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #context: Context;
   readonly #ports: SnapshotPorts;
   readonly #transfers: SnapshotTransfers;
@@ -88,11 +79,11 @@ export class Snapshots implements ReplicaSnapshots {
   #taking = false;
   /** The index of the snapshot that is being taken, and whether it has the node's lock. */
   #takingIndex: LogIndex = 0;
-  #hasSlot = false;
+  #hasLock = false;
   #isVerifying = false;
   #write: SnapshotWrite | undefined;
   /** Lets the replica apply entries again (see `admits`). */
-  onResume: () => void = () => undefined;
+  readonly #onResume: () => void;
   /** The file that the state was restored from, which has thus been verified. */
   #restoredFile: string;
   /** Whether the unapplied entries are being rewritten to a newer WAL segment (see `#moveTail`). */
@@ -111,12 +102,14 @@ export class Snapshots implements ReplicaSnapshots {
   #lastTaken: SnapshotHistory['last'];
 
   constructor(
-    replica: InstallingReplica,
+    replica: Owner,
     context: Context,
     ports: SnapshotPorts,
     marker: SnapshotMarker | undefined,
     snapshotBytes: number,
+    onResume: () => void,
   ) {
+    this.#onResume = onResume;
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;
@@ -207,12 +200,12 @@ export class Snapshots implements ReplicaSnapshots {
   /** Whether the entry may be applied now. If not, `onResume` is called when it may. */
   admits({ data }: Entry): boolean {
     if (this.#write?.admitsEntry() === false) return false;
-    this.#ports.slot.appliedBytes += data.length;
+    this.#ports.lock.countApplied(data.length);
     return true;
   }
 
   #due(): boolean {
-    if (this.#taking || this.#ports.slot.busy) return false;
+    if (this.#taking || this.#ports.lock.isHeld) return false;
     if (this.#retaining || this.install.isActive) return false;
     if (this.#context.clock.nowMs() < this.#retryAtMs) return false;
     if (this.#replica.store.appliedIndex <= this.#index) return false;
@@ -284,8 +277,7 @@ export class Snapshots implements ReplicaSnapshots {
     const meta = raft.snapshotMeta(index);
     this.#taking = true;
     this.#takingIndex = index;
-    this.#hasSlot = !this.#ports.slot.busy;
-    this.#ports.slot.busy = true;
+    this.#hasLock = this.#ports.lock.tryAcquire();
     const startedMs = this.#context.clock.nowMs();
     this.#takingSinceMs = startedMs;
     const done = (error: Error | undefined, file: string, bytes: number): void => {
@@ -315,9 +307,9 @@ export class Snapshots implements ReplicaSnapshots {
       group,
       meta,
       budget: snapshotBudget(store, this.#context),
-      appliedBytes: () => this.#ports.slot.appliedBytes,
+      appliedBytes: () => this.#ports.lock.appliedBytes,
       resume: () => {
-        this.onResume();
+        this.#onResume();
         this.#context.wake();
       },
       done,
@@ -343,7 +335,7 @@ export class Snapshots implements ReplicaSnapshots {
 
   #endTaking(): void {
     this.#taking = false;
-    if (this.#hasSlot) this.#ports.slot.busy = false;
+    if (this.#hasLock) this.#ports.lock.release();
     this.#context.wake();
   }
 

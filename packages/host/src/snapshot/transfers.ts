@@ -10,10 +10,17 @@ import type { Scheduler, SnapshotSource } from '../ports.js';
 import { CHUNKS_PER_READ, type SnapshotReader, type Wal } from '../storage-ports.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 
-type Context = Pick<
-  ReplicaContext,
-  'clock' | 'config' | 'delaysNewReplicas' | 'log' | 'observer' | 'transport' | 'wake'
->;
+type Owner = ReplicaView<'reportNoSnapshot' | 'reportSnapshot'>;
+
+export interface TransferCallbacks {
+  /**
+   * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.
+   */
+  delaysNewReplicas(group: number): boolean;
+}
+
+type Context = TransferCallbacks &
+  Pick<ReplicaContext, 'clock' | 'config' | 'log' | 'observer' | 'transport' | 'wake'>;
 
 /** A replica's newest snapshot. `index` is 0 if it has none. */
 export interface TakenSnapshot {
@@ -68,12 +75,12 @@ export function isNewReplica({ appliedIndex = 0, learner, matchIndex }: Progress
 export class SnapshotTransfers {
   /** The transfers that have started. */
   count = 0;
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #context: Context;
   readonly #ports: TransferPorts;
   readonly #transfers: Map<ReplicaId, Transfer> = new Map();
 
-  constructor(replica: ReplicaView, context: Context, ports: TransferPorts) {
+  constructor(replica: Owner, context: Context, ports: TransferPorts) {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;

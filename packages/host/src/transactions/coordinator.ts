@@ -32,23 +32,17 @@ import {
   isIdle,
   ownersIn,
   type Respond,
+  type SpanCallbacks,
   type SpanLog,
   type SpanReplica,
   type SpanRole,
 } from './span-role.js';
 
-type Context = Pick<
-  ReplicaContext,
-  | 'callLeader'
-  | 'clock'
-  | 'commands'
-  | 'longRuns'
-  | 'members'
-  | 'observer'
-  | 'pauses'
-  | 'random'
-  | 'wake'
->;
+type Context = SpanCallbacks &
+  Pick<
+    ReplicaContext,
+    'clock' | 'commands' | 'longRuns' | 'members' | 'observer' | 'pauses' | 'random' | 'wake'
+  >;
 
 /** A span takes no further batch once it has this many bytes. */
 const SPAN_BYTES_TARGET: number = 256 * 1024;

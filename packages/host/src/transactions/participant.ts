@@ -30,23 +30,17 @@ import {
 import {
   isIdle,
   type Respond,
+  type SpanCallbacks,
   type SpanLog,
   type SpanReplica,
   type SpanRole,
 } from './span-role.js';
 
-type Context = Pick<
-  ReplicaContext,
-  | 'callLeader'
-  | 'clock'
-  | 'commands'
-  | 'log'
-  | 'longRuns'
-  | 'members'
-  | 'observer'
-  | 'pauses'
-  | 'wake'
->;
+type Context = SpanCallbacks &
+  Pick<
+    ReplicaContext,
+    'clock' | 'commands' | 'log' | 'longRuns' | 'members' | 'observer' | 'pauses' | 'wake'
+  >;
 
 /** A held shard asks for the decision at this interval, and waits this long for each response. */
 const INQUIRY_MS = 100;

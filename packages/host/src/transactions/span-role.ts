@@ -6,16 +6,27 @@ import type { LongWrites } from '../commands/long-writes.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
 import type { RoundSpans } from '../commands/round-spans.js';
 import type { ReplicaView } from '../context/replica-context.js';
+import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import type { BuiltEntry, EntryStamp, Writes } from '../writes/writes.js';
 import type { SlotOwners } from './division.js';
 import type { SpanCall } from './messages.js';
+
+export interface SpanCallbacks {
+  /** Sends a call of two-phase commit. `done` gets undefined if it fails, possibly at once. */
+  callLeader(
+    group: number,
+    call: Reply,
+    timeoutMs: number,
+    done: (response: Reply | undefined) => void,
+  ): void;
+}
 
 export interface SpanReplica extends ReplicaView {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly limits: DerivedLimits;
   readonly longWrites: LongWrites;
-  readonly lookups: { hits: number; misses: number };
+  readonly lookups: LookupCounts;
 }
 
 export interface SpanLog {

@@ -212,8 +212,9 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   /**
-   * Unless a move orders a regrouped key's earlier changes before those in its new shard, a watcher
-   * that has yet to read them gets a gap instead.
+   * Handles a change of the key groups. A watcher must see a key's changes in the old shard before
+   * those in the new one. If no recorded move ensures that order, a watcher that has yet to read
+   * the old changes gets a gap.
    */
   followKeyGroups({ keys, state }: StateMachine['slots'], group: number): void {
     const { groups: before, moves } = this.#keySlots ?? keys;

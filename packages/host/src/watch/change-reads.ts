@@ -17,7 +17,7 @@ import {
   type Origin,
   type ReadResult,
 } from '@cashe/codec';
-import type { SlotState, StateMachine } from '@cashe/store';
+import type { SlotState } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import {
   type ChangeFeed,
@@ -25,12 +25,17 @@ import {
   FIRST_POSITION,
   isBefore,
 } from '../context/change-feed.js';
-import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ReplicaContext, ReplicaView, StoreView } from '../context/replica-context.js';
 import { type BarrierDone, type QueuedRead, rejectedRead } from '../reads/reads.js';
 import { ChangeHistory } from './change-history.js';
 import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
 
-type Context = Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport' | 'watchedIn'>;
+export interface WatchCallbacks {
+  /** The key ranges being watched on this node's replica of `group`, with their recent changes. */
+  watchedIn(group: number): readonly ChangeFeed[];
+}
+
+type Context = WatchCallbacks & Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport'>;
 
 /** The part of Replica that this module uses. */
 interface WatchedReplica extends ReplicaView {
@@ -71,7 +76,7 @@ export class ChangeReads {
   /** When the replica would be too stale even without pauses, on the unpaused clock. */
   #staleAtMs = Number.NEGATIVE_INFINITY;
   /** The state machine whose changes are being recorded. Undefined if nothing is watched. */
-  #followed: StateMachine | undefined;
+  #followed: StoreView | undefined;
   #ticks = 0;
   #isOver = false;
   /**

@@ -118,7 +118,7 @@ export class Writes {
   /** The number of ops in the rounds among them. */
   evaluatedOps = 0;
   /** Called when an early round has been applied or rejected. */
-  onEarlyRound: (isAccepted: boolean) => void = () => undefined;
+  readonly #onEarlyRound: ((isAccepted: boolean) => void) | undefined;
   readonly #config: HostConfig;
   #queue: QueuedWrite[] = [];
   #head = 0;
@@ -134,7 +134,8 @@ export class Writes {
   /** Requests that already got a timeout response, but whose entry may still commit. */
   readonly #timedOut: Set<QueuedWrite | QueuedControl> = new Set();
 
-  constructor(config: HostConfig) {
+  constructor(config: HostConfig, onEarlyRound?: (isAccepted: boolean) => void) {
+    this.#onEarlyRound = onEarlyRound;
     this.#config = config;
   }
 
@@ -463,7 +464,7 @@ export class Writes {
     }
     // The state machine rejects every batch of a round that it ignores.
     const isAccepted = result.responses.some(isExecuted);
-    if (waiter.isEarly) this.onEarlyRound(isAccepted);
+    if (waiter.isEarly) this.#onEarlyRound?.(isAccepted);
     if (waiter.isEarly && !isAccepted) {
       this.#requeue(waiter.writes);
       return;

@@ -1,8 +1,9 @@
 // Changes of the key groups that move stored keys between shards.
-import { Code, groupOfKey } from '@cashe/codec';
+import { Code, groupOfKey, KeyGroups } from '@cashe/codec';
 import { checkInvariants, shardsOf } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
+import { largeGroupError } from '../../src/placement/group-fit.js';
 import { CountingClient } from '../support/counting-client.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -168,8 +169,9 @@ it.each(['lru', 'noeviction'])('memory follows regrouped keys under %s', async (
   expect(await counts()).toEqual(before);
 });
 
-it('moves keys between shards that have no node in common', async () => {
-  const { sim, client, counts, regroup } = await start({ joiners: 3 }, 2);
+it('moves keys between shards that have no node in common, if a node can hold them', async () => {
+  const options = { joiners: 3, settings: { entriesMax: 40 } };
+  const { sim, call, client, counts, regroup, settings, stores } = await start(options, 2);
   for (const joiner of sim.nodes.slice(3)) await sim.join(joiner);
   const hosts = () => sim.leader().replica.store.placement();
   const isApart = () =>
@@ -178,4 +180,16 @@ it('moves keys between shards that have no node in common', async () => {
   for (const key of keys) await client.run(`INCR ${key}`);
   await regroup('job:*');
   expect(await counts()).toEqual([12]);
+
+  await sim.time.until(() => settings().slotsPerNode === 512, 60_000, 'the larger limits');
+  await sim.time.run(500);
+  for (const key of names('page:', 50)) await client.run(`INCR ${key}`);
+  const changes = { keyGroups: 'job:*, page:*' };
+  expect(await call({ kind: 'changeSettings', changes })).toMatchObject({
+    code: Code.RESOURCE_EXHAUSTED,
+    message: expect.stringMatching(/page:\* has about \d+ keys, but a node holds at most 40/),
+  });
+  const tiny = { settings: () => ({ ...settings(), bytesMax: 100 }) };
+  const error = largeGroupError(tiny, await stores(), KeyGroups.parse(changes.keyGroups));
+  expect(error).toMatch(/page:\* has about \d+ bytes/);
 });

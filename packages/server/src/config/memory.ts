@@ -1,6 +1,6 @@
 /**
  * Derives memory budgets from the node's available memory: the limit for `cache.max_bytes`, and the
- * limits on client buffers and commands. docs/operations.md lists what each part is for.
+ * limits on client buffers and commands. See docs/internals/store.md#the-memory-ledger.
  */
 import { totalmem } from 'node:os';
 import {

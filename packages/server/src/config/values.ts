@@ -69,6 +69,12 @@ export function integer(
   return z.union([z.number(), decimal], error).pipe(inRange);
 }
 
+export function integerOrAuto(min: number, max: number): z.ZodType<number | 'auto'> {
+  const allowed = z.union([z.literal('auto'), integer(min, max)]);
+  const error = must(`an integer from ${min} to ${max} or auto`);
+  return z.custom((value) => allowed.safeParse(value).success, error).pipe(allowed);
+}
+
 /** Accepts the flag letters of Redis's `notify-keyspace-events`, `none`, or a numeric bit mask. */
 export function keyspaceEvents(max: number): z.ZodType<number> {
   const error = must('none, or letters from AKEg$lshzxetdmn, such as KEA or Ex');

@@ -1,8 +1,9 @@
 import { Socket } from 'node:net';
 import type { Origin } from '@cashe/codec';
-import { ANONYMOUS, originAt } from '@cashe/host';
+import { ANONYMOUS, originAt } from '@cashe/host/quotas';
 import { formatAddress } from './address.js';
 import { socketOf } from './grpc-js/call-stream.js';
+import { ThreadConnection } from './grpc-threads/thread-stream.js';
 import { principalOfSocket } from './peer-identity.js';
 
 /** A socket's remote end. Both fields may be undefined once the socket is closed. */
@@ -32,6 +33,7 @@ export type OriginOfConnection = (connection: object) => Origin;
 export function connectionOrigins(): OriginOfConnection {
   const known = new WeakMap<object, Origin>();
   return (connection) => {
+    if (connection instanceof ThreadConnection) return connection.origin;
     const before = known.get(connection);
     if (before !== undefined) return before;
     const socket = connection instanceof Socket ? connection : socketOf(connection);

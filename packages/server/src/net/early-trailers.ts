@@ -6,6 +6,8 @@
  * node could have served. No public API avoids that delay, so this uses the stream's native handle.
  */
 import type { ServerHttp2Stream } from 'node:http2';
+import { ThreadStream } from './grpc-threads/thread-stream.js';
+import type { RpcStream } from './rpc-stream.js';
 
 /** A native call with the wrong arguments aborts the process, so later versions must be checked. */
 const NODE_MAJOR_MAX = 24;
@@ -23,20 +25,24 @@ interface NativeStream {
  * Ends the call with OK. Call it right after the stream's only write. Returns false, leaving the
  * stream untouched, if the caller has to send the trailers in the usual way.
  */
-export function endWithEarlyTrailers(stream: ServerHttp2Stream): boolean {
+export function endWithEarlyTrailers(stream: RpcStream): boolean {
   const { writableLength, writableEnded, closed, destroyed } = stream;
   if (!isKnownNode || writableEnded || closed || destroyed) return false;
   if (writableLength === 0 || writableLength > BYTES_MAX) return false;
+  if (stream instanceof ThreadStream) {
+    stream.endWithEarlyTrailers();
+    return true;
+  }
   const handle = handleOf(stream);
   if (handle === undefined) return false;
   stream.once('wantTrailers', () => handle.trailers(OK_TRAILERS));
   stream.end();
   // `end` alone marks the end of the data only after the write has completed.
-  stream._final(() => undefined);
+  (stream as ServerHttp2Stream)._final(() => undefined);
   return true;
 }
 
-function handleOf(stream: ServerHttp2Stream): NativeStream | undefined {
+function handleOf(stream: RpcStream): NativeStream | undefined {
   const key = Object.getOwnPropertySymbols(stream).find((one) => one.description === 'kHandle');
   const handle: NativeStream | undefined = key && Reflect.get(stream, key);
   return typeof handle?.trailers === 'function' ? handle : undefined;

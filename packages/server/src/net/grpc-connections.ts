@@ -3,7 +3,6 @@
  * detection, TLS, certificate checks and lifetime limits. grpc-js's own TLS support cannot reload
  * certificates without disruption, explain a rejection to the client, or limit handshakes.
  */
-import type { ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { ConnectionGuard } from './connection-guard.js';
@@ -14,6 +13,7 @@ import { endOutsideParser } from './http2-end.js';
 import type { ConnectionLimits } from './limits.js';
 import { RejectionServer, rejectInHttp1 } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
+import type { RpcConnection } from './rpc-stream.js';
 import { type PortTls, TlsAcceptor } from './tls-acceptor.js';
 
 export interface ConnectionOptions {
@@ -26,7 +26,7 @@ export interface ConnectionOptions {
   /** Called when a connection is rejected. */
   readonly onRejected: (rejection: Rejection) => void;
   /** TLS only: called when a connection reaches its maximum age, to end its long-lived streams. */
-  readonly onAged?: (session: ServerHttp2Session) => void;
+  readonly onAged?: (session: RpcConnection) => void;
 }
 
 export class GrpcConnections {

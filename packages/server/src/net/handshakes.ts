@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Origin } from '@cashe/codec';
-import { Quotas } from '@cashe/host';
+import { Quotas } from '@cashe/host/quotas';
 import { originOfSocket } from './connection-origins.js';
 import type { ConnectionLimits } from './limits.js';
 
@@ -19,7 +19,13 @@ interface RecentHandshake {
   readonly untilMs: number;
 }
 
-export class Handshakes {
+export interface HandshakeGate {
+  /** Calls `done` now or later: with the reason for a rejection, or else with undefined. */
+  admit(socket: Socket, done: (rejection: string | undefined) => void): void;
+  end(socket: Socket): void;
+}
+
+export class Handshakes implements HandshakeGate {
   readonly #inFlight: Quotas;
   readonly #rate: Quotas;
   /** The rate limit's sliding window, in which at most handshakesBurstMax handshakes may start. */
@@ -27,7 +33,7 @@ export class Handshakes {
   /** Handshakes in the window, oldest first; bounded by handshakesBurstMax. */
   #recent: RecentHandshake[] = [];
   /** The client of each unfinished handshake, by connection; bounded by handshakesInFlightMax. */
-  readonly #inProgress = new Map<string, Origin>();
+  readonly #inProgress = new Map<string | number, Origin>();
 
   constructor(limits: HandshakeLimits) {
     const { handshakesInFlightMax, handshakesPerSecondMax, handshakesBurstMax } = limits;
@@ -41,6 +47,14 @@ export class Handshakes {
     return this.#inFlight.total;
   }
 
+  get rejection(): string {
+    return `${this.count} handshakes are in progress`;
+  }
+
+  admit(socket: Socket, done: (rejection: string | undefined) => void): void {
+    done(this.begin(socket) ? undefined : this.rejection);
+  }
+
   /**
    * Admits a new handshake. Returns false if the socket is closed, or if the port or the client's
    * address is over a handshake limit.
@@ -48,18 +62,23 @@ export class Handshakes {
   begin(socket: Socket): boolean {
     // The socket is already closed and has no address to identify it by.
     if (socket.remoteAddress === undefined) return false;
+    const key = endsOf(socket);
+    if (!this.take(key, originOfSocket(socket))) return false;
+    socket.once('close', () => this.release(key));
+    return true;
+  }
+
+  /** Like `begin`, for a caller that names the connection and calls `release` itself. */
+  take(key: string | number, origin: Origin): boolean {
     const nowMs = performance.now();
     this.#forget(nowMs);
-    const origin = originOfSocket(socket);
     if (!this.#inFlight.take(origin, 1)) return false;
     if (!this.#rate.take(origin, 1)) {
       this.#inFlight.give(origin, 1);
       return false;
     }
     this.#recent.push({ origin, untilMs: nowMs + this.#windowMs });
-    const key = endsOf(socket);
     this.#inProgress.set(key, origin);
-    socket.once('close', () => this.#leave(key));
     return true;
   }
 
@@ -67,13 +86,13 @@ export class Handshakes {
    * Records a successful handshake. `socket` is the TLS socket that wraps the one given to `begin`.
    */
   end(socket: Socket): void {
-    this.#leave(endsOf(socket));
+    this.release(endsOf(socket));
   }
 
   /**
    * Releases the quota when the handshake completes or the connection closes, whichever is first.
    */
-  #leave(key: string): void {
+  release(key: string | number): void {
     const origin = this.#inProgress.get(key);
     if (origin === undefined) return;
     this.#inProgress.delete(key);
@@ -88,6 +107,6 @@ export class Handshakes {
 }
 
 /** A key that identifies a connection and is the same for a raw socket and its TLS wrapper. */
-function endsOf(socket: Socket): string {
+export function endsOf(socket: Socket): string {
   return `${socket.remoteAddress}/${socket.remotePort}/${socket.localAddress}`;
 }

@@ -10,6 +10,7 @@ import { originOfSocket } from './connection-origins.js';
 import { type ConnectionOptions, GrpcConnections } from './grpc-connections.js';
 import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';
+import type { ThreadedPort } from './threads/threaded-port.js';
 
 interface BindOptions {
   /** Called for each connection over the limit, with its socket if that can still be written to. */
@@ -25,7 +26,7 @@ interface BindOptions {
   readonly onRefused: (address: string) => void;
 }
 
-interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
+export interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
 
 export interface ListeningPort {
   /** The port number, which is the same on all addresses. */
@@ -35,6 +36,8 @@ export interface ListeningPort {
   readonly connectionCount: number;
   /** Stops accepting connections; existing ones stay open. */
   close(): void;
+  /** Sends GOAWAY so that clients reconnect elsewhere; resolves when their open calls end. */
+  drain(): Promise<unknown>;
   /**
    * Closes all connections immediately. grpc-js's forceShutdown misses them when channelz is
    * disabled.
@@ -65,9 +68,13 @@ export async function listen(options: ListenOptions): Promise<ListeningPort> {
       closeAll(bound.sockets);
       connections.close();
     },
+    drain: () => new Promise((resolve) => options.server.tryShutdown(resolve)),
     destroy: () => connections.destroy(),
   };
 }
+
+/** Serves a connection on this thread, or moves it to an I/O thread. */
+type Acceptor = ((socket: Socket) => void) | ThreadedPort;
 
 interface Bound {
   readonly port: number;
@@ -75,10 +82,7 @@ interface Bound {
 }
 
 /** Binds every address and passes each connection to `accept`. Rejects like `listen`. */
-export async function bindAll(
-  options: BindOptions,
-  accept: (socket: Socket) => void,
-): Promise<Bound> {
+export async function bindAll(options: BindOptions, accept: Acceptor): Promise<Bound> {
   for (const address of options.addresses) {
     if (await hasOverlappingListener(address)) {
       throw new AddressInUseError(formatAddress(address.host, address.port), undefined);
@@ -107,18 +111,20 @@ export async function bindAll(
 function bindOne(
   options: BindOptions,
   { host, port }: HostPort,
-  accept: (socket: Socket) => void,
+  accept: Acceptor,
 ): Promise<NetServer> {
   const address = formatAddress(host, port);
   return new Promise((resolve, reject) => {
     const onRefused = quietly(() => options.onRefused(address));
     const quotas = new Quotas('connections', () => options.connectionsMax);
-    const socket = createServer({ noDelay: true }, (connection) => {
+    const isThreaded = typeof accept !== 'function';
+    const socket = createServer({ noDelay: true, pauseOnConnect: isThreaded }, (connection) => {
       // The client is not authenticated yet, so the quota is per remote address.
       const origin = originOfSocket(connection);
       if (quotas.take(origin, 1)) {
-        connection.once('close', () => quotas.give(origin, 1));
-        accept(connection);
+        const release = (): void => quotas.give(origin, 1);
+        if (isThreaded) accept.adopt(connection, release);
+        else accept(connection.once('close', release));
       } else {
         connection.on('error', () => undefined); // The connection is being dropped anyway.
         options.reject?.(connection);

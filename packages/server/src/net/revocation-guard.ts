@@ -5,9 +5,19 @@
 
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
+import { type SecureContextOptions, TLSSocket } from 'node:tls';
 import { type RevocationList, revocationKey } from './revocation-list.js';
-import type { TlsMaterial } from './tls-material.js';
+
+/** The part of a TlsBundle that a port needs to accept connections. */
+export interface PortCredentials {
+  readonly options: SecureContextOptions;
+  readonly revocations: Pick<RevocationList, 'has' | 'keys'> | undefined;
+}
+
+export interface PortMaterial {
+  readonly current: PortCredentials;
+  onChange(listener: (credentials: PortCredentials) => void): () => void;
+}
 
 /** Only this many certificates of a chain are checked, starting at the leaf. */
 const CHAIN_MAX = 8;
@@ -15,14 +25,14 @@ const CHAIN_MAX = 8;
 export const revokedText = 'the certificate was revoked';
 
 export class RevocationGuard {
-  readonly #material: Pick<TlsMaterial, 'current'>;
+  readonly #material: PortMaterial;
   readonly #unsubscribe: () => void;
   /** The certificate chain of each open connection; bounded by the port's connection limit. */
   readonly #open: Map<Socket, readonly string[]> = new Map();
 
   /** `close` must close an open connection whose certificate has been revoked. */
   constructor(
-    material: Pick<TlsMaterial, 'current' | 'onChange'>,
+    material: PortMaterial,
     close: (socket: Socket) => void = (socket) => socket.destroy(),
   ) {
     this.#material = material;
@@ -54,7 +64,7 @@ export class RevocationGuard {
   }
 }
 
-function isRevoked(revocations: RevocationList | undefined, chain: readonly string[]): boolean {
+function isRevoked(revocations: PortCredentials['revocations'], chain: readonly string[]): boolean {
   return revocations !== undefined && chain.some((certificate) => revocations.has(certificate));
 }
 

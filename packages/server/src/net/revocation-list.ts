@@ -21,6 +21,10 @@ export class RevocationList {
     this.nextUpdateMs = nextUpdateMs;
   }
 
+  keys(): Iterable<string> {
+    return this.#revoked;
+  }
+
   has(certificate: string): boolean {
     return this.#revoked.has(certificate);
   }

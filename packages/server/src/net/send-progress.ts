@@ -1,4 +1,4 @@
-import type { ServerHttp2Stream } from 'node:http2';
+import type { RpcStream } from './rpc-stream.js';
 
 const LARGE_BYTES = 256 * 1024;
 /** More than the responses to pings add up to. */
@@ -12,7 +12,7 @@ export class SendProgress {
   #sentBytes = 0;
 
   /** Whether a large message is being sent, and has advanced since this last returned true. */
-  hasAdvanced(stream: ServerHttp2Stream): boolean {
+  hasAdvanced(stream: RpcStream): boolean {
     const socket = stream.writableLength > LARGE_BYTES ? stream.session?.socket : undefined;
     if (socket === undefined || socket.bytesWritten - this.#sentBytes < PROGRESS_BYTES)
       return false;

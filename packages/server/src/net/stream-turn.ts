@@ -1,7 +1,9 @@
 /** Pauses a gRPC stream or an HTTP request while it must wait for its turn with a large input. */
-import type { Readable } from 'node:stream';
 import { BATCH_BYTES_TARGET } from '@cashe/codec';
 import type { LargeInputs, LargeReader } from './large-inputs.js';
+import type { RpcStream } from './rpc-stream.js';
+
+type Input = Pick<RpcStream, 'readableEnded' | 'pause' | 'resume'>;
 
 /** How often a turn checks whether its message has been served. */
 const CHECK_MS = 50;
@@ -18,14 +20,14 @@ export interface StreamTurns {
  */
 export class StreamTurn implements LargeReader {
   isWaiting = false;
-  readonly #stream: Readable;
+  readonly #stream: Input;
   readonly #turns: StreamTurns;
   /** The size of the latest large message, as far as it has arrived. */
   #bytes = 0;
   #isBetweenMessages = false;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(stream: Readable, turns: StreamTurns) {
+  constructor(stream: Input, turns: StreamTurns) {
     this.#stream = stream;
     this.#turns = turns;
   }

@@ -8,13 +8,12 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { status } from '@grpc/grpc-js';
 import { errorText } from '../system/errors.js';
 import { remoteOf } from './connection-origins.js';
-import { Handshakes } from './handshakes.js';
+import { type HandshakeGate, Handshakes } from './handshakes.js';
 import type { ConnectionLimits } from './limits.js';
 import { type CertificateIdentity, identityOfSocket } from './peer-identity.js';
 import type { RejectionStatus } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
-import { RevocationGuard, revokedText } from './revocation-guard.js';
-import type { TlsMaterial } from './tls-material.js';
+import { type PortMaterial, RevocationGuard, revokedText } from './revocation-guard.js';
 
 /**
  * Client certificate policy of a port: `none` does not ask for one, `request` verifies one if it is
@@ -23,8 +22,10 @@ import type { TlsMaterial } from './tls-material.js';
 export type ClientAuth = 'none' | 'request' | 'require';
 
 export interface PortTls {
-  readonly material: Pick<TlsMaterial, 'current' | 'onChange'>;
+  readonly material: PortMaterial;
   readonly clientAuth: ClientAuth;
+  /** Set if several acceptors share the port's handshake limits. */
+  readonly handshakes?: HandshakeGate;
   /** The port does not speak HTTP/2, so it negotiates no application protocol. */
   readonly isRaw?: true;
   /** Returns why this identity may not use the port, or undefined if it may. */
@@ -44,14 +45,14 @@ export class TlsAcceptor {
   readonly #tls: PortTls;
   readonly #events: TlsEvents;
   readonly #server: Server;
-  readonly #handshakes: Handshakes;
+  readonly #handshakes: HandshakeGate;
   readonly #revocations: RevocationGuard;
   readonly #unsubscribe: () => void;
 
   constructor(tls: PortTls, limits: ConnectionLimits, events: TlsEvents) {
     this.#tls = tls;
     this.#events = events;
-    this.#handshakes = new Handshakes(limits);
+    this.#handshakes = tls.handshakes ?? new Handshakes(limits);
     this.#revocations = new RevocationGuard(tls.material, (socket) => {
       const remote = remoteOf(socket);
       events.onRejected({ reason: 'certificate', remote, detail: revokedText });
@@ -78,13 +79,14 @@ export class TlsAcceptor {
 
   /** Starts the handshake on a connection whose first bytes look like TLS. */
   accept(socket: Socket): void {
-    if (this.#handshakes.begin(socket)) {
-      this.#server.emit('connection', socket);
-      return;
-    }
-    const detail = `${this.#handshakes.count} handshakes are in progress`;
-    this.#events.onRejected({ reason: 'handshakeLimit', remote: remoteOf(socket), detail });
-    socket.destroy();
+    this.#handshakes.admit(socket, (detail) => {
+      if (detail === undefined) {
+        this.#server.emit('connection', socket);
+        return;
+      }
+      this.#events.onRejected({ reason: 'handshakeLimit', remote: remoteOf(socket), detail });
+      socket.destroy();
+    });
   }
 
   /** Stops following certificate and revocation list reloads. */

@@ -6,7 +6,7 @@
  * request).
  */
 import type { Buffer } from 'node:buffer';
-import { constants, type Http2Session, type ServerHttp2Stream } from 'node:http2';
+import { constants } from 'node:http2';
 import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
 import { callerName, Quotas } from '@cashe/host';
 import type { Server } from '@grpc/grpc-js';
@@ -14,6 +14,7 @@ import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
 import { type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
 import { CHUNK_OVERHEAD_BYTES, MessageProgress } from './message-progress.js';
+import type { RpcConnection, RpcStream } from './rpc-stream.js';
 import { SendProgress } from './send-progress.js';
 import { StreamTurn, type StreamTurns } from './stream-turn.js';
 
@@ -74,9 +75,9 @@ const sweepMs = 250;
 export const ENDED_PER_STEP_MAX = 128;
 
 interface Connection {
-  readonly session: Http2Session;
+  readonly session: RpcConnection;
   readonly origin: Origin;
-  readonly streams: Map<ServerHttp2Stream, Watched>;
+  readonly streams: Map<RpcStream, Watched>;
   /** Bytes of unary requests and incomplete streamed messages that count against the quota. */
   heldBytes: number;
   rejections: number;
@@ -84,7 +85,7 @@ interface Connection {
 
 /** The guard's state for one stream. */
 interface Watched {
-  readonly stream: ServerHttp2Stream;
+  readonly stream: RpcStream;
   readonly connection: Connection;
   /**
    * Tracks message boundaries in a streaming request. Undefined for a single-message request, whose
@@ -101,12 +102,13 @@ interface Watched {
    */
   unsentBytes: number;
   stalledSinceMs: number;
+  sentBytes: number;
   readonly sending: SendProgress;
 }
 
 export class TrafficGuard {
   readonly #options: TrafficOptions;
-  readonly #connections = new Map<Http2Session, Connection>();
+  readonly #connections = new Map<RpcConnection, Connection>();
   /** The sweep timer, which runs only while there are streams. */
   #timer: NodeJS.Timeout | undefined;
   readonly #streams: Quotas;
@@ -133,7 +135,7 @@ export class TrafficGuard {
     const { streamingPaths, watchPaths } = this.#options;
     const untimedPaths = new Set([...streamingPaths, ...watchPaths]);
     for (const http2Server of servers) {
-      const take = (stream: ServerHttp2Stream, path?: string): boolean => this.#take(stream, path);
+      const take = (stream: RpcStream, path?: string): boolean => this.#take(stream, path);
       serveLiveStreams(http2Server, untimedPaths, take, this.#options.serve);
       // Register after grpc-js's listener. Adding a 'data' listener starts the stream flowing,
       // which must not happen before grpc-js is listening too.
@@ -146,7 +148,7 @@ export class TrafficGuard {
    * Admits a new stream, or resets it and returns false. Runs before grpc-js spends time creating a
    * call.
    */
-  #take(stream: ServerHttp2Stream, path: string | undefined): boolean {
+  #take(stream: RpcStream, path: string | undefined): boolean {
     const { session } = stream;
     if (session === undefined) return false;
     const connection = this.#connectionOf(session);
@@ -168,6 +170,7 @@ export class TrafficGuard {
       sinceMs: nowMs,
       unsentBytes: 0,
       stalledSinceMs: nowMs,
+      sentBytes: 0,
       sending: new SendProgress(),
     };
     connection.streams.set(stream, watched);
@@ -176,17 +179,17 @@ export class TrafficGuard {
     return true;
   }
 
-  #read(stream: ServerHttp2Stream): void {
+  #read(stream: RpcStream): void {
     const { session } = stream;
     const watched = session && this.#connections.get(session)?.streams.get(stream);
     if (watched !== undefined) stream.on('data', (chunk: Buffer) => this.#onData(watched, chunk));
   }
 
-  #connectionOf(session: Http2Session): Connection {
+  #connectionOf(session: RpcConnection): Connection {
     const known = this.#connections.get(session);
     if (known !== undefined) return known;
     const origin = this.#options.originOf(session);
-    const streams = new Map<ServerHttp2Stream, Watched>();
+    const streams = new Map<RpcStream, Watched>();
     const connection = { session, origin, streams, heldBytes: 0, rejections: 0 };
     this.#connections.set(session, connection);
     session.once('close', () => {
@@ -305,9 +308,12 @@ export class TrafficGuard {
     const isRead = stream.readableLength === 0;
     if (watched.turn?.isWaiting) watched.sinceMs = nowMs;
     if (isIncomplete && isRead && nowMs - watched.sinceMs > messageMsMax) return 'slowSender';
-    const unsentBytes = stream.writableLength;
+    const { writableLength: unsentBytes, sentBytes = 0 } = stream;
     const hasShrunk = unsentBytes === 0 || unsentBytes < watched.unsentBytes;
-    if (hasShrunk || watched.sending.hasAdvanced(stream)) watched.stalledSinceMs = nowMs;
+    // On an I/O thread, a busy stream may have another write in flight at every check.
+    const hasSent = hasShrunk || sentBytes > watched.sentBytes;
+    if (hasSent || watched.sending.hasAdvanced(stream)) watched.stalledSinceMs = nowMs;
+    watched.sentBytes = sentBytes;
     watched.unsentBytes = unsentBytes;
     return nowMs - watched.stalledSinceMs > stallMsMax ? 'slowReader' : undefined;
   }
@@ -317,7 +323,7 @@ export class TrafficGuard {
     this.#reject(watched.stream, watched.connection, reason);
   }
 
-  #reject(stream: ServerHttp2Stream, connection: Connection, reason: TrafficRejection): void {
+  #reject(stream: RpcStream, connection: Connection, reason: TrafficRejection): void {
     this.#options.onRefused(reason);
     stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     connection.rejections += 1;

@@ -3,9 +3,9 @@
  * container counts, so no use of memory can be left out. See
  * docs/internals/store.md#the-memory-ledger.
  */
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapStatistics } from 'node:v8';
 import { payloadBytesIn } from '../config/memory.js';
+import { type GarbageCollector, garbageCollector, YOUNG_BYTES } from '../system/garbage.js';
 
 const MIB = 1024 * 1024;
 /** The part of V8's heap limit that may be filled. */
@@ -21,11 +21,6 @@ const SPARE_BYTES_MIN = 128 * MIB;
 const SPARE_PART = 1 / 20;
 /** A collection is repeated only after this much was allocated, or it would free nothing. */
 const GROWTH_BYTES = 24 * MIB;
-/**
- * V8 starts a major GC for every 64 MiB of new Buffers, even if all are young and dead, as a
- * snapshot's chunks are. A minor GC after this much frees them at a hundredth of the cost.
- */
-const YOUNG_BYTES = 16 * MIB;
 /** The copies of a forwarded command while it is resent, and their garbage. */
 const RESERVED_PAYLOADS = 7;
 export const LEDGER_CHECK_MS = 20;
@@ -33,13 +28,11 @@ export const LEDGER_CHECK_MS = 20;
 const SKIP_BYTES = 512 * MIB;
 const SKIPS_MAX = 9;
 
-interface ProcessMemory {
+interface ProcessMemory extends GarbageCollector {
   residentBytes(): number;
   /** What the GC manages: V8's heap, and the Buffers and strings outside it. */
   managedBytes(): number;
   freeHeapBytes(): number;
-  collect(): void;
-  collectYoung(): void;
 }
 
 export class MemoryLedger {
@@ -98,13 +91,9 @@ export class MemoryLedger {
   }
 }
 
-function ownMemory(): ProcessMemory {
-  let exposed: ((...options: { type: 'minor' }[]) => void) | undefined;
-  const gc: NonNullable<typeof exposed> = (...options) => {
-    if (exposed === undefined) setFlagsFromString('--expose-gc');
-    exposed ??= runInNewContext('gc') as typeof gc;
-    exposed(...options);
-  };
+/** `collectElsewhere` starts a collection on the process's other threads. */
+export function ownMemory(collectElsewhere?: () => void): ProcessMemory {
+  const { collect, collectYoung } = garbageCollector();
   return {
     residentBytes: () => process.memoryUsage.rss(),
     managedBytes: () => {
@@ -116,10 +105,9 @@ function ownMemory(): ProcessMemory {
       return heap.heap_size_limit * HEAP_PART - heap.used_heap_size;
     },
     collect: () => {
-      gc();
-      // Buffers are freed in the background, and the next collection waits for that.
-      gc({ type: 'minor' });
+      collectElsewhere?.();
+      collect();
     },
-    collectYoung: () => gc({ type: 'minor' }),
+    collectYoung,
   };
 }

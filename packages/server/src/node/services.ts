@@ -12,6 +12,7 @@ import {
 } from '@cashe/host';
 import type { LuaEngine } from '@cashe/lua';
 import { defaultGrpcLimits, type GrpcLimits } from '../config/grpc-limits.js';
+import { ioThreadCount } from '../config/io-threads.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory, raisedBytesMax } from '../config/memory.js';
 import type { NodeOptions } from '../config/options.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
@@ -25,6 +26,7 @@ import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatche
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
 import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.js';
+import { IoPool } from '../net/threads/pool.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { createTransport, type PeerTransport } from '../rpc/index.js';
@@ -35,11 +37,12 @@ import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { NodeSources } from '../telemetry/metrics/sources.js';
 import { HEALTH_SAMPLE_MS, NodeHealth } from '../telemetry/node-health.js';
+import { SATURATION_SAMPLE_MS, saturationCheck } from '../telemetry/saturation.js';
 import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
 import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
-import { MemoryLedger } from './memory-ledger.js';
+import { MemoryLedger, ownMemory } from './memory-ledger.js';
 import { NodeState } from './node-state.js';
 import { ScriptReadiness } from './script-readiness.js';
 import { warnAtStart, warnOfFewMappings, warnOfMissingMemory } from './start-warnings.js';
@@ -66,6 +69,8 @@ export class NodeServices {
   readonly log: Logger;
   readonly memory: NodeMemory;
   readonly ledger: MemoryLedger;
+  /** Undefined without I/O threads. */
+  readonly io: IoPool | undefined;
   readonly storage: Storage;
   /** Undefined without TLS. */
   readonly material: TlsMaterial | undefined;
@@ -86,7 +91,7 @@ export class NodeServices {
   readonly startProgress: ProgressMeter;
   readonly activity: Activity;
   readonly #health: NodeHealth;
-  #healthTimer: TimerHandle | undefined;
+  #timers: readonly TimerHandle[] = [];
   readonly #facts: NodeFacts;
   readonly #overview: Overview;
   readonly #changedKeys: ChangedKeys;
@@ -103,7 +108,12 @@ export class NodeServices {
     this.material = material;
     const memory = tuning.memory ?? nodeMemory(options.memoryBytes);
     this.memory = memory;
-    this.ledger = new MemoryLedger(memory.bytes);
+    const count = ioThreadCount(options.ioThreads, memory.bytes);
+    this.io = count === 0 ? undefined : new IoPool({ count, log });
+    this.ledger = new MemoryLedger(
+      memory.bytes,
+      ownMemory(() => this.io?.collectGarbage()),
+    );
     this.genesisTerms = genesisTerms(options, defaultBytesMax(memory, options.raft.tailBytesMax));
     this.addresses = new AddressBook(options, storage.nodeUid, memory.bytes);
     this.calls = new NodeCalls({
@@ -185,7 +195,7 @@ export class NodeServices {
     });
     this.subscriptions = subscriptions;
     const served = { dispatcher, subscriptions, relay, overview };
-    this.grpc = new GrpcServer({ ...served, configuration, log, tls });
+    this.grpc = new GrpcServer({ ...served, configuration, log, tls, io: this.io });
     this.scripts = createScriptEngine(log, memory.bytes, this.pubsub, () => this.redis);
     const scripts = new ScriptReadiness({ calls: this.calls, relay, log, engine: this.scripts });
     const slowMs = tuning.redis?.slowMs ?? defaultRedisLimits.slowMs;
@@ -194,6 +204,7 @@ export class NodeServices {
     this.#facts = {
       version: packageVersion(),
       memoryBytes: memory.bytes,
+      ioThreads: count,
       configFile: options.configFile ?? '',
       condition: sources.condition,
       peers: sources.peers,
@@ -213,12 +224,16 @@ export class NodeServices {
       clientScope: plans.client.reason,
       raft: this.addresses.raftAddress,
       raftScope: plans.raft.reason,
+      ...(this.options.ioThreads !== undefined && { ioThreads: this.io?.count ?? 0 }),
     });
     warnAtStart(this.log, this.options.insecure, process.versions.node);
     warnOfMissingMemory(this.log, this.options.memoryBytes, nodeMemory().bytes);
     const heapBytesMax = Math.min(getHeapStatistics().heap_size_limit, this.memory.bytes);
     warnOfFewMappings(this.log, heapBytesMax, mappingsMax());
-    this.#healthTimer = realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample());
+    this.#timers = [
+      realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample()),
+      realScheduler.every(SATURATION_SAMPLE_MS, saturationCheck(this.log, this.io?.count ?? 0)),
+    ];
     this.http = await HttpPorts.open({
       options: this.options,
       log: this.log,
@@ -253,6 +268,7 @@ export class NodeServices {
       changedKeys: this.#changedKeys,
       commandLog: this.commandLog,
       facts: this.#facts,
+      io: this.io,
       portLimits: this.#limits,
       tuning,
     });
@@ -300,12 +316,12 @@ export class NodeServices {
   }
 
   async closePorts(graceMs: number): Promise<void> {
-    this.#healthTimer?.cancel();
+    for (const timer of this.#timers) timer.cancel();
     this.grpc.forceClose();
     this.redis?.close();
     this.subscriptions.close();
     this.pubsub.close();
-    await this.transport.stop(graceMs);
+    await Promise.all([this.transport.stop(graceMs), this.io?.close()]);
     await this.http?.close();
     this.observation.close();
     this.activity.stop();

@@ -57,7 +57,9 @@ export class Peers<Local> implements PubSubHandler {
   readonly #confirmations = new Set<Confirmation>();
   readonly #unheard: UnheardPeers;
   #hasPublished = false;
-  /** The peers whose stream has closed since the last message, and which therefore missed none. */
+  /**
+   * Peers whose stream closed after the last message was published, so they have missed nothing.
+   */
   readonly #upToDate = new Set<string>();
   #version = 1;
   #state: 'unused' | 'running' | 'closed' = 'unused';

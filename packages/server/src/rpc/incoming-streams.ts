@@ -1,7 +1,7 @@
 import { type ReplicaAddress, ReplicaMap, type TimerHandle } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import type { CallRejection } from './errors.js';
+import type { DirectCall } from '../net/direct-call.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { Outbox } from './outbox.js';
@@ -14,7 +14,7 @@ import {
   type GroupedMessage,
   type StreamMessage,
 } from './raft-codec.js';
-import { type IncomingStream, malformed, rejectStream } from './service.js';
+import { malformed } from './service.js';
 
 interface IncomingEvents {
   /** Called when a node of this cluster has opened a stream. */
@@ -34,7 +34,7 @@ const REPLICAS_PER_STREAM_MAX = 4096;
 
 /** An incoming stream whose hello was accepted. */
 interface Accepted {
-  readonly call: IncomingStream;
+  readonly call: DirectCall;
   readonly node: Sender;
   readonly outbox: Outbox;
   /** The replicas that have sent on this stream. Responses to them use the same stream. */
@@ -50,7 +50,7 @@ export class IncomingStreams {
   readonly #hellos: HelloExchange;
   readonly #events: IncomingEvents;
   /** All open calls, including those that have not sent a hello yet. */
-  readonly #calls = new Set<IncomingStream>();
+  readonly #calls = new Set<DirectCall>();
   readonly #byUid = new Map<string, Accepted>();
   readonly #byReplica = new ReplicaMap<Accepted>();
 
@@ -60,30 +60,24 @@ export class IncomingStreams {
     this.#events = events;
   }
 
-  accept(call: IncomingStream): void {
+  accept(call: DirectCall): void {
     const { limits, scheduler } = this.#options;
-    call.on('error', () => undefined); // The 'cancelled' handler cleans up.
     if (this.#calls.size >= limits.incomingStreamsMax) {
-      rejectStream(call, { code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
+      call.end({ code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
       return;
     }
     this.#calls.add(call);
     const timer = scheduler.after(limits.helloTimeoutMs, () =>
-      this.#reject(call, {
+      call.end({
         code: status.DEADLINE_EXCEEDED,
         details: 'timed out waiting for hello',
       }),
     );
-    call.once('data', (bytes: Buffer) => this.#onFirst(call, bytes, timer));
-    call.on('end', () => {
+    call.onMessage = (bytes) => this.#onFirst(call, bytes, timer);
+    call.onEnded = () => {
       timer.cancel();
       this.#forget(call);
-      call.end();
-    });
-    call.on('cancelled', () => {
-      timer.cancel();
-      this.#forget(call);
-    });
+    };
   }
 
   /** Queues `message` on the stream that its recipient opened, if there is such a stream. */
@@ -112,17 +106,17 @@ export class IncomingStreams {
   /** Ends all open streams. The caller must stop accepting new streams. */
   close(): void {
     for (const call of [...this.#calls]) {
-      this.#reject(call, { code: status.UNAVAILABLE, details: 'the node is stopping' });
+      call.end({ code: status.UNAVAILABLE, details: 'the node is stopping' });
     }
   }
 
-  #onFirst(call: IncomingStream, bytes: Buffer, timer: TimerHandle): void {
+  #onFirst(call: DirectCall, bytes: Uint8Array, timer: TimerHandle): void {
     timer.cancel();
     const frame = this.#decode(call, bytes);
     if (frame === undefined) return;
     const checked = this.#hellos.check(frame.hello, call);
     if (isRejection(checked)) {
-      this.#reject(call, checked);
+      call.end(checked);
       return;
     }
     const hello = frame.hello!; // `check` rejects a missing hello.
@@ -133,25 +127,25 @@ export class IncomingStreams {
     const accepted = { call, node: { nodeId, nodeUid }, outbox, replicas: new ReplicaMap<true>() };
     const older = this.#byUid.get(hello.nodeUid);
     if (older !== undefined) {
-      this.#reject(older.call, { code: status.ABORTED, details: 'replaced by a newer stream' });
+      older.call.end({ code: status.ABORTED, details: 'replaced by a newer stream' });
     }
     this.#byUid.set(hello.nodeUid, accepted);
     call.write(encodeHelloFrame(this.#hellos.hello(hello.nodeId)));
     this.#events.onHello(hello);
     this.#deliver(accepted, frame);
-    call.on('data', (more: Buffer) => {
+    call.onMessage = (more) => {
       const next = this.#decode(call, more);
       if (next !== undefined) this.#deliver(accepted, next);
-    });
+    };
   }
 
-  #decode(call: IncomingStream, bytes: Buffer): Frame | undefined {
+  #decode(call: DirectCall, bytes: Uint8Array): Frame | undefined {
     try {
       return decodeFrame(ownBytes(bytes));
     } catch (error) {
       const rejection = malformed(error);
       this.#hellos.logOnce(`peer refused: ${rejection.details}`);
-      this.#reject(call, rejection);
+      call.end(rejection);
       return undefined;
     }
   }
@@ -179,12 +173,7 @@ export class IncomingStreams {
     return true;
   }
 
-  #reject(call: IncomingStream, rejection: CallRejection): void {
-    this.#forget(call);
-    rejectStream(call, rejection);
-  }
-
-  #forget(call: IncomingStream): void {
+  #forget(call: DirectCall): void {
     this.#calls.delete(call);
     for (const [nodeUid, accepted] of this.#byUid) {
       if (accepted.call !== call) continue;

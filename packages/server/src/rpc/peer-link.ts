@@ -396,7 +396,7 @@ const ENTRY_FRAME_BYTES_MIN = 64;
  * Copies a frame that is a small slice of a large buffer. Otherwise a 100-byte view of the frame
  * could keep an 8 KiB slab in memory.
  */
-export function ownBytes(frame: Buffer): Uint8Array {
+export function ownBytes(frame: Uint8Array): Uint8Array {
   if (frame.length < ENTRY_FRAME_BYTES_MIN) return frame;
   return frame.buffer.byteLength > 2 * frame.length ? new Uint8Array(frame) : frame;
 }

@@ -2,7 +2,9 @@ import { PAUSE_MS_MAX } from '@cashe/host';
 import { Server } from '@grpc/grpc-js';
 import type { HostPort } from '../net/address.js';
 import { connectionOrigins } from '../net/connection-origins.js';
+import { DirectCall } from '../net/direct-call.js';
 import { rejectCompressedFlag } from '../net/grpc-js/compressed-flag.js';
+import { countStream } from '../net/grpc-js/http2-servers.js';
 import { type ListeningPort, listen } from '../net/listener.js';
 import { quietly } from '../net/quietly.js';
 import { RejectionLog } from '../net/rejections.js';
@@ -21,9 +23,11 @@ const PEER_AGE_FACTOR = 1.5;
 export class PeerServer {
   readonly #options: TransportOptions;
   readonly #server: Server;
+  readonly #appendEntries: RawRaftServer['appendEntries'];
   #listener: ListeningPort | undefined;
 
-  constructor(options: TransportOptions, service: RawRaftServer) {
+  constructor(options: TransportOptions, { appendEntries, ...service }: RawRaftServer) {
+    this.#appendEntries = appendEntries;
     this.#options = options;
     const { limits } = options;
     this.#server = new Server({
@@ -39,7 +43,7 @@ export class PeerServer {
       // Peers always keep a stream open, so this closes only connections that are not from peers.
       'grpc.max_connection_idle_ms': limits.connectionIdleMs,
     });
-    this.#server.addService(rawRaftService, { ...service });
+    this.#server.addService(rawRaftService, service);
   }
 
   async bind(addresses: readonly HostPort[]): Promise<number> {
@@ -77,6 +81,12 @@ export class PeerServer {
       streamingPaths: new Set(streaming.map(({ path }) => path)),
       watchPaths: [rawRaftService.relay.path],
       onRefused,
+      serve: (stream, headers) => {
+        if (headers[':path'] !== rawRaftService.appendEntries.path) return false;
+        countStream(this.#server, stream);
+        this.#appendEntries(new DirectCall(stream, limits.messageBytesMax));
+        return true;
+      },
     });
     if (!guard.watch(this.#server)) {
       logger.warn('peer buffer limits are not enforced: unsupported grpc-js version');

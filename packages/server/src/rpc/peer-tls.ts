@@ -4,15 +4,17 @@
  * because an address does not identify a node.
  */
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
+import { DirectCall } from '../net/direct-call.js';
 import { connectionOf, socketOf } from '../net/grpc-js/call-stream.js';
 import { endingWithChannel } from '../net/grpc-js/ending-credentials.js';
 import { identityOfNames, identityOfSocket, principalName } from '../net/peer-identity.js';
 import { RevocationGuard } from '../net/revocation-guard.js';
 import type { PortTls } from '../net/tls-acceptor.js';
+import type { TlsMaterial } from '../net/tls-material.js';
 import { shownName } from './hello.js';
 
 /** This node's current TLS material, or undefined if peers use plaintext. */
-export type PeerMaterial = PortTls['material'] | undefined;
+export type PeerMaterial = Pick<TlsMaterial, 'current' | 'onChange'> | undefined;
 
 /** Credentials for one connection to a peer. `onNode` receives the peer's certified node id. */
 export function dialCredentials(
@@ -63,7 +65,7 @@ export function callerError(
   nodeId: string,
 ): string | undefined {
   if (material === undefined) return undefined;
-  const session = connectionOf(call);
+  const session = call instanceof DirectCall ? call.stream.session : connectionOf(call);
   const identity = session && identityOfSocket(socketOf(session));
   if (identity?.kind === 'node' && identity.name === nodeId) return undefined;
   const principal = identity === undefined ? 'nobody' : principalName(identity);

@@ -19,6 +19,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import type { DirectCall } from '../net/direct-call.js';
 import { errorText } from '../system/errors.js';
 import type { CallRejection } from './errors.js';
 
@@ -30,7 +31,7 @@ export type UnaryMethod = 'requestVote' | 'timeoutNow' | 'found' | 'introduce' |
 
 /** The methods that the peer server implements. */
 export interface RawRaftServer {
-  readonly appendEntries: handleBidiStreamingCall<Buffer, Buffer>;
+  readonly appendEntries: (call: DirectCall) => void;
   readonly requestVote: handleUnaryCall<Buffer, Buffer>;
   readonly installSnapshot: handleClientStreamingCall<Buffer, Buffer>;
   readonly timeoutNow: handleUnaryCall<Buffer, Buffer>;

@@ -1,3 +1,7 @@
+import { errorText } from '@cashe/codec/failures';
+
+export { errorCode, errorText } from '@cashe/codec/failures';
+
 /** Another process is listening on the address. */
 export class AddressInUseError extends Error {
   override readonly name = 'AddressInUseError';
@@ -18,18 +22,4 @@ export class BindError extends Error {
     super(`cannot listen on ${address}: ${errorText(cause)}`, { cause });
     this.address = address;
   }
-}
-
-/** The message of any thrown value. Avoids instanceof, which fails for errors from other realms. */
-export function errorText(error: unknown): string {
-  if (typeof error === 'object' && error !== null && 'message' in error) {
-    return String(error.message);
-  }
-  return String(error);
-}
-
-/** The error's `code`, such as `EADDRINUSE`, or undefined if it has none. */
-export function errorCode(error: unknown): string | undefined {
-  if (typeof error !== 'object' || error === null || !('code' in error)) return undefined;
-  return typeof error.code === 'string' ? error.code : undefined;
 }

@@ -1,13 +1,7 @@
 /** Reads the text files that users provide: configuration, policies, tokens and PEM files. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { decodeText, TextInputError } from '@cashe/codec';
-import { errorCode } from './errors.js';
-
-const reasons: ReadonlyMap<string | undefined, string> = new Map([
-  ['ENOENT', 'no such file'],
-  ['EISDIR', 'it is a directory'],
-  ['EACCES', 'permission denied'],
-]);
+import { unreadable } from '@cashe/codec/failures';
 
 /**
  * Reads a text file of at most `bytesMax` bytes, or throws TextInputError. The limit also holds for
@@ -21,13 +15,6 @@ export function readTextFile(
   const bytes = readUpTo(file, bytesMax + 1);
   if (bytes.length > bytesMax) throw new TextInputError(`is larger than ${bytesMax} bytes`);
   return decode(bytes);
-}
-
-/** Describes a file system error without Node's message, which repeats the path. */
-export function unreadable(error: unknown): string {
-  const code = errorCode(error);
-  const reason = reasons.get(code);
-  return `cannot be read (${code ?? 'unknown error'})${reason === undefined ? '' : `: ${reason}`}`;
 }
 
 function readUpTo(file: string, bytesMax: number): Buffer {

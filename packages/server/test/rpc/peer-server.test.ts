@@ -1,5 +1,7 @@
 // Tests the peer port's HTTP/2 window, its connection limit, and that it closes on time.
+import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
+import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { TestNodes, until } from './support/nodes.js';
 
@@ -41,6 +43,22 @@ describe('the peer port', () => {
     await new Promise<void>((resolve) => opened.ping(() => resolve()));
     await node.transport.stop(20);
     await closed;
+  });
+
+  it.each([
+    ['a compressed message', [1, 0, 0, 0, 0], status.INTERNAL],
+    ['an oversized message', [0, 255, 0, 0, 0], status.RESOURCE_EXHAUSTED],
+    ['the end of its requests', [], status.OK],
+  ])('ends a Raft stream with a status after %s', async (_, bytes, code) => {
+    const node = await nodes.start(1, { limits: { helloTimeoutMs: 3_600_000 } });
+    const stream = session(node.port).request({
+      ':method': 'POST',
+      ':path': '/cashe.raft.v1.Raft/AppendEntries',
+      'content-type': 'application/grpc',
+    });
+    stream.end(Buffer.from(bytes));
+    const [trailers] = await once(stream.resume(), 'trailers');
+    expect(trailers['grpc-status']).toBe(String(code));
   });
 
   it('rejects connections above the limit and logs it once', async () => {

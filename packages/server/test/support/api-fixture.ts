@@ -12,8 +12,10 @@ import { GrpcServer } from '../../src/frontends/grpc/grpc-server.js';
 import { NodeConfiguration } from '../../src/frontends/grpc/node-configuration.js';
 import { Authenticator } from '../../src/frontends/shared/authenticate.js';
 import { createDispatcher, type Dispatcher } from '../../src/frontends/shared/dispatcher.js';
+import type { IoPool } from '../../src/net/threads/pool.js';
 import { FakeCalls } from './fake-calls.js';
 import { LocalChannels } from './local-channels.js';
+import { testThreads } from './test-threads.js';
 
 export interface LogLine {
   readonly level: string;
@@ -34,6 +36,7 @@ export function grpcServerOf(
   calls: FakeCalls,
   log: Logger,
   limits: Partial<GrpcLimits> = {},
+  io: IoPool | undefined = testThreads,
 ): {
   readonly server: GrpcServer;
   readonly dispatcher: Dispatcher;
@@ -47,7 +50,7 @@ export function grpcServerOf(
   const dispatcher = createDispatcher({ calls, limits: configuration.limits, authenticator });
   const channels = new LocalChannels(dispatcher);
   const options = { dispatcher, subscriptions: channels, configuration, log, version: '1.2.3' };
-  return { server: new GrpcServer(options), dispatcher, channels };
+  return { server: new GrpcServer({ ...options, io }), dispatcher, channels };
 }
 
 /** A gRPC server on a free port, backed by a fake host, with clients. `close` stops all of them. */
@@ -60,16 +63,16 @@ export class ApiFixture {
   port = 0;
   readonly #clients: Client[] = [];
 
-  private constructor(limits: Partial<GrpcLimits>) {
+  private constructor(limits: Partial<GrpcLimits>, io: IoPool | undefined) {
     this.calls = new FakeCalls();
-    const made = grpcServerOf(this.calls, recordingLog(this.lines), limits);
+    const made = grpcServerOf(this.calls, recordingLog(this.lines), limits, io);
     this.server = made.server;
     this.dispatcher = made.dispatcher;
     this.channels = made.channels;
   }
 
-  static async start(limits: Partial<GrpcLimits> = {}): Promise<ApiFixture> {
-    const fixture = new ApiFixture(limits);
+  static async start(limits: Partial<GrpcLimits> = {}, io?: IoPool): Promise<ApiFixture> {
+    const fixture = new ApiFixture(limits, io);
     fixture.port = await fixture.server.bind([{ host: '127.0.0.1', port: 0 }]);
     return fixture;
   }

@@ -18,3 +18,15 @@ export function until(
     poll();
   });
 }
+
+/** Waits until `read` has returned the same value in many polls in a row, and returns that. */
+export async function untilSteady(read: () => number, polls = 150): Promise<number> {
+  let [last, repeats] = [read(), 0];
+  await until(() => {
+    const value = read();
+    repeats = value === last ? repeats + 1 : 0;
+    last = value;
+    return repeats >= polls;
+  }, 'a value to stop changing');
+  return last;
+}

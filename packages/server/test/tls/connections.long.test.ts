@@ -183,7 +183,7 @@ describe('a port without TLS', () => {
     const port = await open({});
     expect(await port.send(plain())).toBe('anonymous');
     expect(await port.send(tls(ca))).toMatch(/^UNAVAILABLE .*wrong version number/);
-    expect(port.reasons()).toContain('tlsOnPlain');
+    await until(() => port.reasons().includes('tlsOnPlain'), 'the rejection');
   });
 });
 
@@ -207,9 +207,12 @@ describe('the limits of a port', () => {
     await until(() => halfway.bytesWritten === 1 && port.connectionCount === 1, 'the first byte');
     const second = dial(port);
     second.write(Buffer.of(0x16));
-    await once(second, 'close');
+    // On two I/O threads, either may be the first to start its handshake.
+    await until(() => halfway.closed || second.closed, 'one to be closed');
+    await until(() => port.rejections.length > 0, 'the rejection');
     expect(port.reasons()).toEqual(['handshakeLimit']);
     halfway.destroy();
+    second.destroy();
     await until(() => port.connectionCount === 0, 'the first to be gone');
     for (let time = 1; time <= 3; time++) expect(await port.send(tls(ca))).toBe('anonymous');
   });
@@ -220,6 +223,7 @@ describe('the limits of a port', () => {
     const slow = dial(port);
     slow.write(Buffer.of(0x16));
     await Promise.all([once(silent, 'close'), once(slow, 'close')]);
+    await until(() => port.rejections.length >= 2, 'the rejections');
     expect(port.reasons().sort()).toEqual(['handshakeFailed', 'noRequest']);
   });
 
@@ -232,8 +236,8 @@ describe('the limits of a port', () => {
     const socket = dial(port);
     if (bytes !== '') socket.write(bytes, 'latin1');
     await once(socket, 'close');
-    expect(port.reasons()).toEqual(['noRequest']);
     await until(() => port.connectionCount === 0, 'the port to forget it');
+    expect(port.reasons()).toEqual(['noRequest']);
   });
 
   it('keep a connection that made a request in time', async () => {

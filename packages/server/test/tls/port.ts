@@ -10,14 +10,16 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import { connectionOf, socketOf } from '../../src/net/grpc-js/call-stream.js';
+import { connectionOrigins } from '../../src/net/connection-origins.js';
+import { connectionOf } from '../../src/net/grpc-js/call-stream.js';
+import { listenOnThreads } from '../../src/net/grpc-threads/listen.js';
 import { type ConnectionLimits, defaultConnectionLimits } from '../../src/net/limits.js';
-import { type ListeningPort, listen } from '../../src/net/listener.js';
-import { principalOfSocket } from '../../src/net/peer-identity.js';
+import { type ListeningPort, type ListenOptions, listen } from '../../src/net/listener.js';
 import type { Rejection } from '../../src/net/rejections.js';
 import type { ClientAuth } from '../../src/net/tls-acceptor.js';
 import type { TlsMaterial } from '../../src/net/tls-material.js';
 import type { TestCa, TestPair } from '../support/certificates.js';
+import { testThreads } from '../support/test-threads.js';
 
 const same = (bytes: Buffer): Buffer => bytes;
 const codec = {
@@ -26,6 +28,7 @@ const codec = {
   responseSerialize: same,
   responseDeserialize: same,
 };
+const connectionOptions = { 'grpc.enable_channelz': 0 };
 const path = '/test/Who';
 const service = {
   who: { path, requestStream: false, responseStream: false, ...codec },
@@ -43,7 +46,7 @@ export class TestPort {
   readonly rejections: Rejection[] = [];
   /** Number of connections that reached their maximum age. */
   aged = 0;
-  readonly #server = new Server({ 'grpc.enable_channelz': 0 });
+  readonly #server = new Server(connectionOptions);
   readonly #clients: Client[] = [];
   #listener: ListeningPort | undefined;
 
@@ -51,7 +54,7 @@ export class TestPort {
     const port = new TestPort();
     const who: handleUnaryCall<Buffer, Buffer> = (call, callback) => {
       const session = connectionOf(call) ?? {};
-      callback(null, Buffer.from(principalOfSocket(socketOf(session)) ?? 'anonymous'));
+      callback(null, Buffer.from(connectionOrigins()(session).principal));
     };
     const talk: handleBidiStreamingCall<Buffer, Buffer> = (call) => {
       call.on('data', (message) => call.write(message));
@@ -59,7 +62,7 @@ export class TestPort {
       call.on('error', () => undefined);
     };
     port.#server.addService(service, { who, talk });
-    port.#listener = await listen({
+    const options: ListenOptions = {
       server: port.#server,
       tls: material && { material, clientAuth },
       limits: { ...defaultConnectionLimits, ...limits },
@@ -70,7 +73,10 @@ export class TestPort {
       onAged: () => {
         port.aged += 1;
       },
-    });
+    };
+    port.#listener = await (testThreads === undefined
+      ? listen(options)
+      : listenOnThreads(testThreads, { ...options, connectionOptions }));
     return port;
   }
 

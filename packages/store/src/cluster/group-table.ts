@@ -104,7 +104,7 @@ export class GroupTable {
     const ended = before.move;
     if (ended?.id === move?.id) return;
     if (ended !== undefined) {
-      // A move that was closed before its hand-over has taken no key to its target.
+      // If the move was closed before its target began to serve the keys, no key has moved.
       const isVoid = ({ id }: RangeMove): boolean => id === ended.id && frontier !== ended.frontier;
       const moves = rangeMoves(this.state).map((one) =>
         isVoid(one) ? { ...one, end: one.first } : one,

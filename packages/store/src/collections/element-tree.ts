@@ -61,6 +61,10 @@ export class ElementTree implements OrderedMap {
     return this.isSmall ? bytes : bytes + TREE_BYTES + Math.floor(bytes / BYTES_PER_OVERHEAD_BYTE);
   }
 
+  get isStored(): boolean {
+    return this.owner.memory !== undefined;
+  }
+
   get isSmall(): boolean {
     return this.root.bytes <= this.layout.packedBytesMax;
   }

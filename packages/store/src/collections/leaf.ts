@@ -117,12 +117,19 @@ export class Leaf extends TreeNode {
         else {
           index = probe + 1;
           offset = layout.skip(run, entry, 1);
+          if (index === this.size) return this.afterLast(entry);
         }
       }
       probe = isFirst && index > 0 ? index : (index + end) >>> 1;
       entry = layout.skip(run, offset, probe - index);
     }
     return this.cacheLookup(index, offset, false);
+  }
+
+  /** Entries cannot be skipped backwards, so the next search starts at the last, not after it. */
+  private afterLast(entry: number): Position {
+    this.cacheLookup(this.size - 1, entry, false);
+    return { index: this.size, offset: this.bytes, isFound: false };
   }
 
   private cacheLookup(index: number, offset: number, isFound: boolean): Position {
@@ -149,6 +156,7 @@ export class Leaf extends TreeNode {
     if (isFitting || (!isAtEdge && length <= LEAF_BYTES_MAX / 4)) {
       const leaf = this.splice(owner, offset, end, replaced, length);
       leaf.fill(owner, offset, entry);
+      leaf.cacheLookup(index, offset, true);
       return isFitting ? leaf : leaf.halves(owner);
     }
     // The entry gets its own leaf. Sequential inserts thereby leave full leaves behind, and a huge

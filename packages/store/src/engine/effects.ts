@@ -1,6 +1,5 @@
 /** Applies effects: the primitive writes that the leader logs in place of Redis commands. */
 import {
-  binaryOf,
   type DecodedEffect,
   EffectKind,
   isIdempotencyRecordAt,
@@ -11,10 +10,10 @@ import {
 } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { createdLayout } from '../collections/layouts.js';
-import { putSorted } from '../collections/sorted-puts.js';
 import { StateMachineError } from '../error.js';
 import { EVICTIONS_PER_ENTRY_MAX } from '../limits.js';
 import { LEGACY_ENTRY_BYTES, TTL_BYTES } from '../record-bytes.js';
+import { EditedCollection, OpenCollections } from './collection-edits.js';
 import type { Engine } from './engine.js';
 import { UNKNOWN_HOLDER } from './locks.js';
 import type { Item } from './pages.js';
@@ -27,8 +26,6 @@ import { type Content, collectionItem, contentOf, itemFor, type Write } from './
  * hold for COPY and PATCH.
  */
 const EFFECT_OVERHEAD_BYTES: number = 2 * LEGACY_ENTRY_BYTES + TTL_BYTES;
-/** Fewer edits of one collection would gain nothing from being applied a leaf at a time. */
-const SORTED_PUTS_MIN = 512;
 const noTags: readonly string[] = [];
 const noEntries: Uint8Array = new Uint8Array(0);
 
@@ -41,6 +38,7 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
   if (changes.length === 0) return;
   let writtenBytes = 0;
   const patches = new Patches(engine, changes);
+  const open = new OpenCollections(engine);
   engine.changes?.hold();
   engine.beginEffects();
   for (const effects of changes) {
@@ -48,10 +46,11 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
     for (let at = 0; at < effects.length; ) {
       const end = endOfRun(effects, at);
       writtenBytes +=
-        applyRun(engine, patches, effects, at, end) + (end - at) * EFFECT_OVERHEAD_BYTES;
+        applyRun(engine, patches, open, effects, at, end) + (end - at) * EFFECT_OVERHEAD_BYTES;
       at = end;
     }
   }
+  open.closeAll();
   // Limit the evictions in proportion to the bytes written. Only copying a large collection can
   // need more evictions than that, and later log entries then do the rest.
   engine.endEffects(EVICTIONS_PER_ENTRY_MAX + writtenBytes / LEGACY_ENTRY_BYTES);
@@ -64,7 +63,7 @@ function isElementEffect({ kind }: DecodedEffect): boolean {
 
 /**
  * Returns the index after the consecutive effects from `start` on that edit the same collection.
- * They are applied together, so that its record is rewritten only once.
+ * They count as one write.
  */
 function endOfRun(effects: readonly DecodedEffect[], start: number): number {
   const first = effects[start]!;
@@ -88,6 +87,7 @@ function isSameKey(one: KeySpan, other: KeySpan): boolean {
 function applyRun(
   engine: Engine,
   patches: Patches,
+  open: OpenCollections,
   effects: readonly DecodedEffect[],
   start: number,
   end: number,
@@ -95,6 +95,7 @@ function applyRun(
   const effect = effects[start]!;
   switch (effect.kind) {
     case EffectKind.PUT:
+      open.close(effect);
       return put(engine, effect);
     case EffectKind.UPDATE:
       existing(engine, effect, 'string');
@@ -102,23 +103,27 @@ function applyRun(
     case EffectKind.PATCH:
       return patch(engine, patches, effect);
     case EffectKind.DELETE:
-      existing(engine, effect, 'key');
-      engine.delete(effect);
-      return 0;
+      return remove(engine, open, existing(engine, effect, 'key'));
     case EffectKind.EXPIRE:
+      open.close(effect);
       existing(engine, effect, 'key');
       engine.touch(effect, effect.first);
       return 0;
     case EffectKind.CREATE:
+      open.close(effect);
+      return createCollection(engine, effects, start, end);
     case EffectKind.PUT_ELEMENT:
     case EffectKind.DELETE_ELEMENTS:
-      return editCollection(engine, effects, start, end);
+      return editCollection(engine, open, effects, start, end);
     case EffectKind.COPY:
+      open.closeAll();
       return copy(engine, effect);
     case EffectKind.FLUSH:
+      open.closeAll();
       engine.flush(effect.first);
       return 0;
     case EffectKind.TAG:
+      open.close(effect);
       return retag(engine, effect);
     case EffectKind.LIBRARIES:
       engine.libraries.adopt(librariesOfEffect(effect));
@@ -140,6 +145,12 @@ function existing(
 function store(engine: Engine, write: Write, content: Content | undefined): number {
   engine.set(write, content);
   return write.keyEnd - write.keyStart + write.valueEnd - write.valueStart;
+}
+
+function remove(engine: Engine, open: OpenCollections, record: number): number {
+  open.discard(record);
+  engine.remove(record, 'delete');
+  return 0;
 }
 
 function put(engine: Engine, effect: DecodedEffect): number {
@@ -222,43 +233,49 @@ function forkedContent({ collections, records }: Engine, record: number): Conten
   return type === STRING_TYPE ? undefined : { type, tree: collections.treeOf(record)?.fork() };
 }
 
-function editCollection(
+function createCollection(
   engine: Engine,
   effects: readonly DecodedEffect[],
   start: number,
   end: number,
 ): number {
+  const create = effects[start]!;
+  const empty = ElementTree.over(createdLayout(create), noEntries);
+  const edited = new EditedCollection(create, empty, engine.collections.memory);
+  edited.apply(effects, start + 1, end);
+  const elements = edited.settle();
+  const write = replacing(collectionItem(create, elements), create.first, noTags);
+  engine.set(write, contentOf(create.second, elements));
+  return bytesOfRun(effects, start, end);
+}
+
+function editCollection(
+  engine: Engine,
+  open: OpenCollections,
+  effects: readonly DecodedEffect[],
+  start: number,
+  end: number,
+): number {
   const first = effects[start]!;
-  const isNew = first.kind === EffectKind.CREATE;
-  const record = isNew ? NONE : existing(engine, first, 'collection');
-  let elements = isNew
-    ? ElementTree.over(createdLayout(first), noEntries)
-    : engine.editable(record);
-  let addedBytes = 0;
-  let at = isNew ? start + 1 : start;
-  if (end - at >= SORTED_PUTS_MIN) {
-    elements = elements.toStored(engine.collections.memory);
-    for (const sortedEnd = putSorted(elements, effects, at, end); at < sortedEnd; at++) {
-      const { argumentEnd, argumentStart, valueEnd, valueStart } = effects[at]!;
-      addedBytes += argumentEnd - argumentStart + valueEnd - valueStart;
-    }
-  }
-  for (; at < end; at++) {
-    const effect = effects[at]!;
-    if (effect.kind === EffectKind.PUT_ELEMENT) {
-      const element = binaryOf(effect.bytes, effect.argumentStart, effect.argumentEnd);
-      const value = binaryOf(effect.bytes, effect.valueStart, effect.valueEnd);
-      addedBytes += element.length + value.length;
-      elements.put(element, value);
-      if (!elements.isSmall) elements = elements.toStored(engine.collections.memory);
-    } else if (effect.second <= elements.size) elements.deleteRange(effect.first, effect.second);
-    else throw new StateMachineError('an effect deletes elements that do not exist');
-  }
-  const item = collectionItem(first, elements);
-  const type = isNew ? first.second : engine.records.typeOf(record);
-  const write = isNew ? replacing(item, first.first, noTags) : updating(item);
+  const record = existing(engine, first, 'collection');
+  const edited = open.open(record, first);
+  edited.apply(effects, start, end);
   let isQuiet = true;
-  for (let one = start; isQuiet && one < end; one++) isQuiet = isQuietEffect(effects[one]!);
-  engine.set(write, contentOf(type, elements), isQuiet ? 'quiet' : 'set');
-  return first.keyEnd - first.keyStart + addedBytes;
+  for (let at = start; isQuiet && at < end; at++) isQuiet = isQuietEffect(effects[at]!);
+  engine.markEdited(record, updating(first), isQuiet);
+  // A snapshot is charged for the leaves that an edit copies, one collection at a time.
+  // Packing a shrunken tree at once keeps later encodings independent of when it is stored.
+  if (engine.list.hasSnapshotPoint || edited.hasShrunk) open.close(first);
+  return bytesOfRun(effects, start, end);
+}
+
+/** The size of the collection's key and of the elements that are put. */
+function bytesOfRun(effects: readonly DecodedEffect[], start: number, end: number): number {
+  let bytes = effects[start]!.keyEnd - effects[start]!.keyStart;
+  for (let at = start; at < end; at++) {
+    const { kind, argumentStart, argumentEnd, valueStart, valueEnd } = effects[at]!;
+    if (kind === EffectKind.PUT_ELEMENT)
+      bytes += argumentEnd - argumentStart + valueEnd - valueStart;
+  }
+  return bytes;
 }

@@ -318,7 +318,7 @@ export class Engine {
   }
 
   /** Writes a key. With `content`, which only Redis commands use, the key becomes a collection. */
-  set(write: Write, content?: Content, event: KeyEvent | 'quiet' = 'set'): Code {
+  set(write: Write, content?: Content, event: KeyEvent = 'set'): Code {
     const { capacity } = this;
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = write;
     const keyHash = this.hashes.of(write);
@@ -340,8 +340,7 @@ export class Engine {
       this.expire(old);
       old = NONE;
     }
-    if (event === 'quiet') this.changes?.skip();
-    else this.changes?.set(write, content?.type ?? STRING_TYPE, old, this.ttlAfter(old, write));
+    this.changes?.set(write, content?.type ?? STRING_TYPE, old, this.ttlAfter(old, write));
     if (old === NONE) {
       const record = this.records.create();
       index.insert(keyHash, record);
@@ -354,9 +353,43 @@ export class Engine {
       this.overwrite(old, write, content);
     }
     capacity.add(dataBytes, hasTtl, content?.tree?.elementBytes ?? 0);
-    if (event !== 'quiet') this.keyListener?.(event, write, this.inEffects);
+    this.keyListener?.(event, write, this.inEffects);
     this.makeRoom();
     return Code.OK;
+  }
+
+  /** Does what `set` would for an edit of a live collection, except what `storeEdits` does. */
+  markEdited(record: number, write: Write, isQuiet: boolean): void {
+    const { records } = this;
+    if (isQuiet) this.changes?.skip();
+    else this.changes?.set(write, records.typeOf(record), record, this.ttlAfter(record, write));
+    const ttlId = records.ttlIdOf(record);
+    const expireAtMs = ttlId === NONE ? 0 : this.expiryOf(record);
+    this.digests.subtract(record);
+    this.list.detach(record);
+    this.locks.remove(record);
+    // Both expiry heaps break ties by revision.
+    this.fieldTtls.remove(record);
+    this.keepVersion(record);
+    records.renew(record, this.revision, 0, 0);
+    this.list.append(record);
+    this.tags.moved(record);
+    if (ttlId !== NONE) this.setTtl(record, this.ttlTable.ttlMs(ttlId), expireAtMs);
+    this.digests.add(record);
+    if (!isQuiet) this.keyListener?.('set', write, true);
+  }
+
+  /** Stores a collection's elements after one or more calls of `markEdited`. */
+  storeEdits(record: number, item: Item, content: Content): void {
+    this.digests.subtract(record);
+    this.discount(record);
+    this.hashes.of(item);
+    this.place(record, item, content, this.records.counter(record, Counter.revision));
+    this.records.setContentHash(record, this.hash.high, this.hash.low);
+    this.fieldTtls.written(record, item, content);
+    this.digests.add(record);
+    const treeBytes = content.tree?.elementBytes ?? 0;
+    this.capacity.add(this.pages.dataBytes(record), this.hasTtl(record), treeBytes);
   }
 
   /** Writes a hash that has lost expired fields, under the current revision. */
@@ -784,7 +817,7 @@ export class Engine {
     this.remove(record, this.tags.isInvalid(record) ? 'invalidate' : 'expire');
   }
 
-  private remove(record: number, kind: ChangeKind): void {
+  remove(record: number, kind: ChangeKind): void {
     const { bytes, keyStart, keyEnd } = this.pages.peek(record);
     this.removeAt(record, this.hashes.at(bytes, keyStart, keyEnd), kind);
   }

@@ -21,17 +21,20 @@ interface PatchedString {
 
 export class Patches {
   readonly #engine: Engine;
-  readonly #superseded: ReadonlySet<DecodedEffect>;
+  readonly #changes: RoundChanges;
+  /** Found at the first patch, because most rounds have none. */
+  #superseded: ReadonlySet<DecodedEffect> | undefined;
   /** By record. */
   readonly #pending: Map<number, PatchedString> = new Map();
 
   constructor(engine: Engine, changes: RoundChanges) {
     this.#engine = engine;
-    this.#superseded = supersededPatches(engine, changes);
+    this.#changes = changes;
   }
 
   /** Returns the item to store for the patch, and the string's length after it. */
   add(record: number, patch: DecodedEffect): { readonly item: Item; readonly length: number } {
+    this.#superseded ??= supersededPatches(this.#engine, this.#changes);
     const isSuperseded = this.#superseded.has(patch);
     const string = this.#pending.get(record) ?? this.#read(record, isSuperseded);
     string.patches.push(patch);

@@ -226,6 +226,13 @@ export class Records {
     if (revision >= WORD_RANGE) this.setCounter(record, REVISION, revision);
   }
 
+  setContentHash(record: number, high: number, low: number): void {
+    const words = this.words[record >>> CHUNK_BITS]!;
+    const at = (record & CHUNK_MASK) * WORDS;
+    words[at + CONTENT_HIGH] = high;
+    words[at + CONTENT_LOW] = low;
+  }
+
   /** Starts `hash` from the content hash and adds the counters, exactly as `hash.integer` would. */
   hashInto(record: number, hash: Hash64): void {
     const words = this.words[record >>> CHUNK_BITS]!;

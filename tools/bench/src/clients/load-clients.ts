@@ -2,9 +2,9 @@
 
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { Consistency, type GetResponse, KVClient } from '@cashe/proto';
-import { credentials } from '@grpc/grpc-js';
+import { clientCredentialsOf, tlsFilesOf } from '../common/certificates.js';
 import { sdkOf } from '../common/checkout.js';
-import type { ClientKind } from '../load/load-messages.js';
+import type { ClientKind, ConnectOptions } from '../load/load-messages.js';
 import { EtcdClient } from './etcd-client.js';
 import { connectRedis, connectReplicatedRedis } from './redis-client.js';
 import { unaryCall } from './unary-call.js';
@@ -22,7 +22,7 @@ const callTimeoutMs = 30_000;
 export async function openClient(
   kind: ClientKind,
   endpoints: readonly string[],
-  checkout?: string,
+  { checkout, certsDir }: ConnectOptions = {},
 ): Promise<LoadClient> {
   const [endpoint] = endpoints;
   if (endpoint === undefined) throw new RangeError('a client needs an endpoint');
@@ -30,11 +30,13 @@ export async function openClient(
     case 'sdk':
       return (await sdkOf(checkout)).connect({
         endpoints,
+        ...(certsDir === undefined ? {} : { tls: tlsFilesOf(certsDir, 'client') }),
         values: 'bytes',
         timeoutMs: callTimeoutMs,
+        connectTimeoutMs: callTimeoutMs,
       });
     case 'grpc':
-      return new GrpcLoadClient(endpoint);
+      return new GrpcLoadClient(endpoint, certsDir);
     case 'rest':
       return new RestClient(endpoint);
     case 'redis':
@@ -51,9 +53,10 @@ export async function openClient(
 class GrpcLoadClient implements LoadClient {
   readonly #client: KVClient;
 
-  constructor(endpoint: string) {
-    const options = { 'grpc.enable_http_proxy': 0 };
-    this.#client = new KVClient(endpoint, credentials.createInsecure(), options);
+  constructor(endpoint: string, certsDir: string | undefined) {
+    // With the shared pool, all clients of the process would use one connection.
+    const options = { 'grpc.enable_http_proxy': 0, 'grpc.use_local_subchannel_pool': 1 };
+    this.#client = new KVClient(endpoint, clientCredentialsOf(certsDir), options);
   }
 
   set(key: string, value: Uint8Array): Promise<unknown> {

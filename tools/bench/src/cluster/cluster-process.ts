@@ -19,7 +19,7 @@ export interface ClusterProcessOptions {
   /** Extra `cashe` arguments for every initial member, such as `--capacity=100`. */
   readonly args?: readonly string[];
   /** Extra configuration file keys for every initial member. */
-  readonly config?: object;
+  readonly config?: Readonly<Record<string, object>>;
   /** Path to another build's `cashe` command, such as `old/packages/cli/bin/cashe.mjs`. */
   readonly command?: string | undefined;
   /** Chooses the V8 flags and malloc settings. With `command`, pass that build's function. */
@@ -239,7 +239,10 @@ export class ClusterProcess {
       ...place,
       client: routed?.[i]?.client ?? place.client,
     }));
-    writeFileSync(file, JSON.stringify({ ...config, cluster: { genesis } }));
+    writeFileSync(
+      file,
+      JSON.stringify({ ...config, cluster: { ...config?.['cluster'], genesis } }),
+    );
     for (const [i, place] of places.entries()) {
       const own = routed === undefined ? [] : [`--listenaddr=${place.client}`];
       this.#add(place, [`--config=${file}`, ...own, ...(routed?.[i]?.args ?? []), ...args]).start();

@@ -1,4 +1,4 @@
-/** Runs Redis, etcd or the bare server on loopback, with data in a temporary directory. */
+/** Runs Redis, Valkey, etcd or the bare server on loopback, with data in a temporary directory. */
 
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -17,6 +17,7 @@ import { type ForeignProgram, startForeign } from './foreign-process.js';
 import type { Rival } from './subjects.js';
 
 const redis: ForeignProgram = { command: 'redis-server', debianPackage: 'redis-server' };
+const valkey: ForeignProgram = { command: 'valkey-server', debianPackage: 'valkey-server' };
 const etcd: ForeignProgram = { command: 'etcd', debianPackage: 'etcd-server' };
 const node: ForeignProgram = { command: process.execPath, debianPackage: 'nodejs' };
 const bareFile = fileURLToPath(new URL('../../dist/bare/bare-server.js', import.meta.url));
@@ -42,13 +43,14 @@ export class RivalServer {
 
   /** Resolves when the server is ready. Cleans up if startup fails. */
   static async start(
-    rival: Rival | 'bare',
+    rival: Rival | 'bare' | 'valkey',
     parentDir: string = tmpdir(),
     delays: Delays = new Delays(),
+    ioThreads = 0,
   ): Promise<RivalServer> {
     const server = new RivalServer(parentDir, delays);
     try {
-      server.endpoint = await server.#start(rival);
+      server.endpoint = await server.#start(rival, ioThreads);
       return server;
     } catch (error) {
       const log = server.#logTail();
@@ -67,12 +69,19 @@ export class RivalServer {
     }
   }
 
+  /** Undefined if the server has several processes. */
+  get pid(): number | undefined {
+    return this.#processes.length === 1 ? this.#processes[0]?.child.pid : undefined;
+  }
+
   async cpuMicros(): Promise<ServerCpu | undefined> {
     const [leader, ...followers] = await Promise.all(this.#monitors.map(cpuMicrosOf));
     return leader === undefined ? undefined : { leader, followers };
   }
 
-  #start(rival: Rival | 'bare'): Promise<string> {
+  #start(rival: Rival | 'bare' | 'valkey', ioThreads: number): Promise<string> {
+    // Valkey counts its main thread as an I/O thread.
+    if (rival === 'valkey') return this.#startRedis(rival, { 'io-threads': `${ioThreads + 1}` });
     if (rival === 'bare') return this.#startBare('leader', ['first', 'second']);
     if (rival === 'etcd') return this.#startEtcd();
     return rival === 'redis-replicated'
@@ -91,7 +100,7 @@ export class RivalServer {
       `--${key}`,
       String(value),
     ]);
-    await this.#spawn(redis, args, name);
+    await this.#spawn(name === 'valkey' ? valkey : redis, args, name);
     const endpoint = `127.0.0.1:${port}`;
     this.#monitors.push(await this.#waitUntil('Redis responds', () => openRedis(endpoint)));
     return endpoint;

@@ -1,5 +1,5 @@
 /** A cluster with a Redis port on every node, and the clients that give each node the same load. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PipelineOrder } from '@cashe/proto';
 import { settled, waitForMembers } from '../cluster/balance.js';
@@ -8,6 +8,7 @@ import { ClusterProcess } from '../cluster/cluster-process.js';
 import { ExtraPorts } from '../cluster/extra-ports.js';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
+import { allThreadsMicros, mainThreadMicros } from '../common/thread-time.js';
 import { LoadProcess } from '../load/load-process.js';
 import { redisBenchmarks } from '../port/redis-benchmark.js';
 import type { Work } from '../rounds/trial.js';
@@ -164,18 +165,4 @@ export class LoadedCluster {
 
 export function busiestMicros({ microsPerOp }: Measured): number {
   return Math.max(...microsPerOp);
-}
-
-/** The main thread limits a node that has cores to spare for disk syncs, the JIT and the GC. */
-function mainThreadMicros({ pid }: { readonly pid: number | undefined }): number {
-  return threadMicros(`/proc/${pid}`);
-}
-
-function allThreadsMicros({ pid }: { readonly pid: number | undefined }): number {
-  const dir = `/proc/${pid}/task`;
-  return readdirSync(dir).reduce((sum, thread) => sum + threadMicros(join(dir, thread)), 0);
-}
-
-function threadMicros(dir: string): number {
-  return Number(readFileSync(join(dir, 'schedstat'), 'utf8').split(' ')[0]) / 1_000;
 }

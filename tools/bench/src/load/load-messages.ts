@@ -23,6 +23,8 @@ export interface ConnectOptions {
   readonly clients?: number;
   /** Opens one client for each endpoint instead. */
   readonly isPerEndpoint?: boolean;
+  /** Makes the SDK and the gRPC client use TLS, with the certificates in this directory. */
+  readonly certsDir?: string | undefined;
   /** Another checkout whose SDK is used instead of this one's. */
   readonly checkout?: string | undefined;
 }

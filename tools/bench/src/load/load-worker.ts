@@ -78,10 +78,10 @@ class LoadWorker {
   }
 
   async #connect(request: ConnectRequest): Promise<undefined> {
-    const { client, endpoints, clients = 1, checkout, isPerEndpoint } = request;
+    const { client, endpoints, clients = 1, isPerEndpoint } = request;
     await Promise.all(this.#clients.splice(0).map(async (old) => old.close()));
     const open = async (own: readonly string[]): Promise<void> => {
-      const opened = await openClient(client, own, checkout);
+      const opened = await openClient(client, own, request);
       this.#clients.push(opened);
       // The SDK opens its session with the first write, which must not fall into a measurement.
       await opened.set('bench:connected', filled(1));

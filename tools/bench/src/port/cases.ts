@@ -29,7 +29,7 @@ export interface PortCase {
   readonly load:
     | BenchmarkLoadCase
     | { readonly kind: 'ioredis'; readonly op: 'set' | 'mixed' }
-    | { readonly kind: 'sdk'; readonly clients: number }
+    | { readonly kind: 'sdk' | 'grpc'; readonly op: 'set' | 'get'; readonly clients: number }
     | { readonly kind: 'stream'; readonly count?: number }
     | { readonly kind: 'bullmq'; readonly concurrency: number };
 }
@@ -114,11 +114,13 @@ const limiter = benchmark(['EVALSHA', limiterSha, '1', `limit:${random}`, '60000
 /** The large collections come last, so that no other group of cases runs with them in memory. */
 const portCases: readonly PortCase[] = [
   ...stringCases('1', { connections: 1 }),
-  { name: 'sdk-5', group: 'strings', load: { kind: 'sdk', clients: 5 } },
+  { name: 'sdk-5', group: 'strings', load: { kind: 'sdk', op: 'set', clients: 5 } },
   { name: 'set-5', group: 'strings', versus: 'sdk-5', load: benchmark(set, { connections: 5 }) },
   ...stringCases('50', {}),
   ...stringCases('500', { connections: 500 }),
   ...stringCases('pipelined', { pipeline: 16 }),
+  { name: 'sdk-get', group: 'grpc', load: { kind: 'sdk', op: 'get', clients: 50 } },
+  { name: 'unary-get', group: 'grpc', load: { kind: 'grpc', op: 'get', clients: 50 } },
   { name: 'get-leader', group: 'followers', load: get({}) },
   { name: 'get-follower', group: 'followers', load: get({ via: 'follower' }) },
   { name: 'get-spread', group: 'followers', load: get({ via: 'all' }) },
@@ -143,10 +145,10 @@ const portCases: readonly PortCase[] = [
   ...collectionCases('LPUSH', [value64], () => [value64], true),
 ];
 
-/** The bare server has only SET, and only Cashe serves the SDK. */
+/** The bare server has only SET, and only Cashe serves gRPC. */
 export function runsOn(system: PortServer['system'], { load }: PortCase): boolean {
   if (system === 'Bare') return load.kind === 'redis-benchmark' && load.command === set;
-  return system !== 'Redis' || load.kind !== 'sdk';
+  return (system !== 'Redis' && system !== 'Valkey') || !('clients' in load);
 }
 
 /** Selects cases by name or group, and adds the cases that they are compared with. */

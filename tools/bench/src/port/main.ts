@@ -1,6 +1,6 @@
 /** `npm run bench -- redis`: the Redis port of a three-node cluster, next to one Redis. */
 import { withRedis } from '../clients/redis-client.js';
-import { parseCommand, runCommand, wholeNumber } from '../common/command-line.js';
+import { parseCommand, runCommand, UsageError, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { redisVersion } from '../compare/rival-server.js';
 import { LoadProcess } from '../load/load-process.js';
@@ -8,6 +8,7 @@ import { type RoundOptions, roundFlags, roundOptionsOf, roundUsage } from '../ro
 import { profile } from '../rounds/profile.js';
 import {
   costTable,
+  mainThreadTable,
   type RatioColumn,
   rateTable,
   ratioText,
@@ -19,7 +20,12 @@ import { type BullMq, librariesDir, loadBullMq, runJobs } from './bullmq.js';
 import { type BenchmarkLoadCase, type PortCase, runsOn, selectCases } from './cases.js';
 import { CountedRuns } from './counted-runs.js';
 import { value64 } from './fill.js';
-import { type PortServer, portSystemsOf, startPortServer } from './port-servers.js';
+import {
+  type PortServer,
+  type PortServerOptions,
+  portSystemsOf,
+  startPortServer,
+} from './port-servers.js';
 import { redisBenchmark, redisBenchmarks } from './redis-benchmark.js';
 import { streamLoad } from './streams.js';
 
@@ -32,6 +38,7 @@ Values have 64 bytes. Needs redis-server and redis-benchmark. The groups and the
   strings   set-N, get-N: redis-benchmark with N connections, for N = 1, 50 and 500
             set-pipelined, get-pipelined: 50 connections with pipelines of 16
             set-5, sdk-5: 5 connections, and the key-value sets of 5 SDK clients
+  grpc      sdk-get, unary-get: 50 SDK clients, or generated clients, on the gRPC port
   followers get-leader, get-follower: 50 connections to the leader, or to one follower
             get-spread: 50 connections to each node, with the same number of requests
   ioredis   ioredis-writes, ioredis-mixed (90% reads): one connection, 100 concurrent requests
@@ -46,7 +53,9 @@ For the memory of an idle connection, see: npm run bench -- memory --cases conne
 
   --cases LIST        cases or groups, to which their reference cases are added; default all
   --nodes N           the size of the cluster, which keeps one shard; default 3
-  --no-redis          leaves Redis and the bare server out
+  --io-threads N      measures Cashe and valkey-server with N I/O threads in the bare server's place
+  --tls DIR           mTLS for the grpc cases, after CASHE_NODES="n0 n1 n2" ./gen.sh certs
+  --no-redis          measures only Cashe
   --bullmq DIR        a project that has BullMQ installed; default test/system/redis-libraries
 ${roundUsage}`;
 
@@ -84,22 +93,25 @@ async function benchmarkLoad(server: PortServer, load: BenchmarkLoadCase): Promi
 
 /** Starts servers and load generators, and stops them all at the end. */
 class PortBench {
-  readonly #options: RoundOptions;
+  readonly #options: RoundOptions & PortServerOptions;
   readonly #bullMq: BullMq | undefined;
   readonly #servers: PortServer[] = [];
   readonly #clients = new Map<string, LoadProcess>();
 
-  constructor(options: RoundOptions, bullMq: BullMq | undefined) {
+  constructor(options: RoundOptions & PortServerOptions, bullMq: BullMq | undefined) {
     this.#options = options;
     this.#bullMq = bullMq;
   }
 
-  async start(cases: readonly PortCase[], hasRedis: boolean, nodes: number): Promise<void> {
+  async start(cases: readonly PortCase[], hasRedis: boolean): Promise<void> {
     const systems = portSystemsOf(this.#options.baseline, hasRedis);
-    if (hasRedis && cases.some((one) => runsOn('Bare', one))) systems.splice(-1, 0, 'Bare');
+    const { ioThreads } = this.#options;
+    if (ioThreads) systems.splice(systems.indexOf('Cashe') + 1, 0, 'Threads');
+    if (hasRedis) systems.splice(-1, 0, ioThreads ? 'Valkey' : 'Bare');
     // Redis starts first, so that a missing installation is reported at once.
     for (const system of systems.toReversed()) {
-      this.#servers.unshift(await startPortServer(system, { ...this.#options, nodes }));
+      if (!cases.some((one) => runsOn(system, one))) continue;
+      this.#servers.unshift(await startPortServer(system, this.#options));
     }
   }
 
@@ -129,9 +141,9 @@ class PortBench {
   async #loadOf(server: PortServer, load: PortCase['load']): Promise<Load> {
     if (load.kind === 'redis-benchmark') return benchmarkLoad(server, load);
     if (load.kind === 'stream') return streamLoad(() => server.endpoint(), load.count);
-    if (load.kind === 'sdk') {
-      const client = await this.#clientOf(server, 'sdk', load.clients);
-      const request = { op: 'set', callers: load.clients, valueBytes: value64.length } as const;
+    if ('clients' in load) {
+      const client = await this.#clientOf(server, load.kind, load.clients);
+      const request = { op: load.op, callers: load.clients, valueBytes: value64.length } as const;
       return { client, run: (seconds) => client.run({ ...request, seconds }) };
     }
     if (load.kind === 'ioredis') {
@@ -147,18 +159,20 @@ class PortBench {
 
   async #clientOf(
     server: PortServer,
-    kind: 'sdk' | 'redis',
+    kind: 'sdk' | 'grpc' | 'redis',
     clients: number,
   ): Promise<LoadProcess> {
     const { system, servers } = server;
-    const name = `${system} ${kind}`;
+    const name = `${system} ${kind} ${clients}`;
     const known = this.#clients.get(name);
     if (known !== undefined) return known;
     const client = new LoadProcess([]);
     this.#clients.set(name, client);
-    const endpoints =
-      kind === 'sdk' && 'endpoints' in servers ? servers.endpoints : [await server.endpoint()];
-    await client.connect(endpoints, kind, { clients });
+    const endpoint =
+      kind !== 'redis' && 'leader' in servers
+        ? (await servers.leader()).clientAddress
+        : await server.endpoint();
+    await client.connect([endpoint], kind, { clients, certsDir: this.#options.certsDir });
     await client.fill(value64.length);
     return client;
   }
@@ -169,6 +183,7 @@ function ratioColumnsOf(cases: readonly PortCase[]): RatioColumn[] {
     cases.find(({ name }) => name === caseName)?.versus ?? '';
   return [
     systemRatio('Cashe', 'Baseline'),
+    systemRatio('Threads', 'Cashe'),
     systemRatio('Cashe', 'Bare'),
     systemRatio('Cashe', 'Redis'),
     { title: 'Reference', cell: (_, name) => versusOf(name) },
@@ -186,6 +201,8 @@ async function run(args: readonly string[]): Promise<number> {
     options: {
       cases: { type: 'string' },
       nodes: { type: 'string', default: '3' },
+      'io-threads': { type: 'string', default: '0' },
+      tls: { type: 'string' },
       'no-redis': flag,
       bullmq: { type: 'string', default: librariesDir },
       ...roundFlags,
@@ -196,8 +213,16 @@ async function run(args: readonly string[]): Promise<number> {
     say(usage);
     return 0;
   }
-  const options = roundOptionsOf(values);
+  const options = {
+    ...roundOptionsOf(values),
+    nodes: wholeNumber('nodes', values.nodes, 1, 9),
+    ioThreads: wholeNumber('io-threads', values['io-threads'], 0, 16),
+    certsDir: values.tls,
+  };
   let cases = selectCases(values.cases);
+  if (values.tls !== undefined && cases.some(({ group }) => group !== 'grpc')) {
+    throw new UsageError('--tls works only with --cases grpc');
+  }
   say(`${machineText(describeMachine(options.dataDir))}\nRedis ${redisVersion() ?? 'is missing'}`);
   const needsBullMq = cases.some(({ group }) => group === 'bullmq');
   const bullMq = needsBullMq ? loadBullMq(values.bullmq) : undefined;
@@ -211,7 +236,7 @@ async function run(args: readonly string[]): Promise<number> {
   const bench = new PortBench(options, bullMq);
   const series: Series[] = [];
   try {
-    await bench.start(cases, !values['no-redis'], wholeNumber('nodes', values.nodes, 1, 9));
+    await bench.start(cases, !values['no-redis']);
     for (const name of new Set(cases.map(({ group }) => group))) {
       series.push(...(await bench.measure(cases.filter(({ group }) => group === name))));
       process.stderr.write(`measured ${name}\n`);
@@ -219,8 +244,10 @@ async function run(args: readonly string[]): Promise<number> {
   } finally {
     await bench.stop();
     // Print the finished groups even if a later one failed.
-    if (series.length > 0)
+    if (series.length > 0) {
       say(`\n${rateTable(series, ratioColumnsOf(cases))}\n\n${costTable(series)}`);
+      say(`\n${mainThreadTable(series, options.baseline === undefined ? 'Cashe' : 'Baseline')}`);
+    }
   }
   return 0;
 }

@@ -1,11 +1,15 @@
 /** The servers that are measured through the Redis protocol. */
 import { ClusterProcess } from '../cluster/cluster-process.js';
 import { ExtraPorts } from '../cluster/extra-ports.js';
+import { clientCredentialsOf, tlsFilesOf } from '../common/certificates.js';
 import { serverOf } from '../common/checkout.js';
 import { RivalServer } from '../compare/rival-server.js';
 import { Delays } from '../delays/delays.js';
 
-type PortSystem = 'Baseline' | 'Cashe' | 'Bare' | 'Redis';
+/** `Threads` is Cashe with I/O threads. Valkey has as many. */
+type PortSystem = 'Baseline' | 'Cashe' | 'Threads' | 'Bare' | 'Redis' | 'Valkey';
+
+const rivalOf = { Bare: 'bare', Redis: 'redis', Valkey: 'valkey' } as const;
 
 export interface PortServer {
   readonly system: PortSystem;
@@ -17,11 +21,13 @@ export interface PortServer {
   stop(): Promise<void>;
 }
 
-interface PortServerOptions {
+export interface PortServerOptions {
   readonly dataDir: string;
   readonly baseline: string | undefined;
   readonly nodes: number;
   readonly delays?: Delays;
+  readonly ioThreads?: number;
+  readonly certsDir?: string | undefined;
 }
 
 export function portSystemsOf(baseline: string | undefined, hasRedis: boolean): PortSystem[] {
@@ -31,10 +37,10 @@ export function portSystemsOf(baseline: string | undefined, hasRedis: boolean): 
 
 export async function startPortServer(
   system: PortSystem,
-  { dataDir, baseline, nodes, delays = new Delays() }: PortServerOptions,
+  { dataDir, baseline, nodes, delays = new Delays(), ioThreads, certsDir }: PortServerOptions,
 ): Promise<PortServer> {
-  if (system === 'Redis' || system === 'Bare') {
-    const redis = await RivalServer.start(system === 'Bare' ? 'bare' : 'redis', dataDir, delays);
+  if (system === 'Redis' || system === 'Bare' || system === 'Valkey') {
+    const redis = await RivalServer.start(rivalOf[system], dataDir, delays, ioThreads);
     return {
       system,
       servers: redis,
@@ -46,12 +52,15 @@ export async function startPortServer(
   const ports = new ExtraPorts('redisaddr');
   const cluster = await ClusterProcess.start({
     ...(await serverOf(system === 'Baseline' ? baseline : undefined)),
+    args: system === 'Threads' ? [`--io-threads=${ioThreads}`] : [],
+    credentials: clientCredentialsOf(certsDir),
     size: nodes,
     parentDir: dataDir,
     ...delays.ofCluster(ports),
     // A data set that does not fit must fail the benchmark instead of shrinking.
     config: {
       cache: { eviction: 'noeviction', max_bytes: '1GiB' },
+      ...(certsDir === undefined ? {} : { tls: tlsFilesOf(certsDir, '<id>') }),
       cluster: { auto_split: 'off' },
     },
   });

@@ -8,11 +8,16 @@ export function ratesOf({ samples }: Series): number[] {
   return samples.map(({ rate }) => rate);
 }
 
-/** The ratio of the median rates, then its range over the rounds. Empty if a side is missing. */
-export function ratioText(ours: Series | undefined, theirs: Series | undefined): string {
-  if (ours === undefined || theirs === undefined) return '';
-  const { min, max } = ratiosOf(ratesOf(ours), ratesOf(theirs));
-  const ratio = spreadOf(ratesOf(ours)).median / spreadOf(ratesOf(theirs)).median;
+/** The ratio of the medians, then its range over the rounds. Empty if a side is missing. */
+export function ratioText(
+  ours: Series | undefined,
+  theirs: Series | undefined,
+  field: keyof Sample = 'rate',
+): string {
+  const [above, below] = [valuesOf(ours, field), valuesOf(theirs, field)];
+  if (above.length === 0 || below.length === 0) return '';
+  const { min, max } = ratiosOf(above, below);
+  const ratio = spreadOf(above).median / spreadOf(below).median;
   return `${ratio.toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`;
 }
 
@@ -60,12 +65,36 @@ export function costTable(all: readonly Series[]): string {
   );
 }
 
+/** The main threads' CPU time per op, and its ratio to that of the `reference` system. */
+export function mainThreadTable(all: readonly Series[], reference: string): string {
+  const rows = all.map((series) => {
+    const { caseName, system } = series;
+    const theirs = all.find(
+      (one) => one !== series && one.caseName === caseName && one.system === reference,
+    );
+    const cells = (['leaderMainMicros', 'followerMainMicros'] as const).flatMap((field) => [
+      medianText(series, field, (micros) => micros.toFixed(1)),
+      ratioText(series, theirs, field),
+    ]);
+    return [caseName, system, ...cells];
+  });
+  const titles = ['Leader', 'Follower'].flatMap((role) => [
+    `${role}'s main thread µs/op`,
+    `: ${reference}`,
+  ]);
+  return filledColumns(['Case', 'System', ...titles], rows);
+}
+
+function valuesOf(series: Series | undefined, field: keyof Sample): number[] {
+  return series?.samples.flatMap((sample) => sample[field] ?? []) ?? [];
+}
+
 function medianText(
   series: Series | undefined,
   field: keyof Sample,
   format: (value: number) => string,
 ): string {
-  const values = series?.samples.flatMap((sample) => sample[field] ?? []) ?? [];
+  const values = valuesOf(series, field);
   return values.length === 0 ? '' : format(spreadOf(values).median);
 }
 

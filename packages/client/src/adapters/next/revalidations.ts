@@ -85,7 +85,10 @@ export class Revalidations {
     return freshness;
   }
 
-  /** Outdates the tags' entries, which may be served for `staleMs`. Retries after it has thrown. */
+  /**
+   * Marks the tags' entries as stale. They may still be served for `staleMs`. If the write fails,
+   * this throws, and the write is retried later.
+   */
   async record(tags: readonly string[], staleMs: number): Promise<void> {
     try {
       await this.#write(tags, staleMs);

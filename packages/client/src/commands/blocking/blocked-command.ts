@@ -130,7 +130,7 @@ export class BlockedCommand<R> {
       } else if (isRetryable) {
         this.#finish({ reply });
       } else {
-        // The command's own error, if it has one, is the one that its caller understands.
+        // Resolving the stream ids failed. Run the command itself, whose error is clearer.
         this.#execute(unitOf(this.#args), 'attempt', (own) => {
           this.#finish({ reply: ports.isNull(own) ? reply : own });
         });

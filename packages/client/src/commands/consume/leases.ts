@@ -78,7 +78,7 @@ export class Leases {
       });
       await this.#group.touch(current, -1, ENDING_LIMITS);
     } catch {
-      // The entries stay pending, and their counts are one too high.
+      // The entries stay pending, and their delivery counts remain one too high.
     }
   }
 

@@ -1,6 +1,6 @@
 /** The outcome of a unit that has changed nothing, because it needs keys of other shards. */
 import type { Bytes, CommandResult, CommandUnit, Crossing, Reply } from '@cashe/codec';
-import { crossingInText } from './compat/text-crossing.js';
+import { crossingInText } from '../../compat/text-crossing.js';
 
 /** As a reply, it is the error for a caller that cannot run the unit across shards. */
 export class CrossingReply {

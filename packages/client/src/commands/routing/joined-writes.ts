@@ -4,9 +4,9 @@
  * docs/internals/transactions.md#order-in-the-sdk.
  */
 import type { CommandUnit, Reply } from '@cashe/codec';
+import { awaitsUpgrade } from '../../compat/text-crossing.js';
 import { CasheError } from '../../core/error.js';
 import { isAtomicWrite, lacksCoordinator } from './across-shards.js';
-import { awaitsUpgrade } from './compat/text-crossing.js';
 import { runUnit, spansShards } from './driver.js';
 import { keysIn, type Shards } from './shards.js';
 

@@ -160,8 +160,7 @@ export class Pass {
       this.#reportKeys(footprint);
       replica.commands.evaluated({ ...source.request, units: [unit] }, 1);
     }
-    replica.lookups.hits += this.#lookups.hits;
-    replica.lookups.misses += this.#lookups.misses;
+    replica.lookups.add(this.#lookups.hits, this.#lookups.misses);
     return bytes;
   }
 

@@ -1,8 +1,9 @@
 /** The `node` section: the node's identity, data directory, and startup and shutdown behavior. */
 import type { Defaulted, OptionSpec } from '../option.js';
-import { bytes, bytesText, integer, nodeId, text, toggle, zone } from '../values.js';
+import { bytes, bytesText, integer, integerOrAuto, nodeId, text, toggle, zone } from '../values.js';
 
 const drainMsMax = 600_000;
+const ioThreadsMax = 64;
 const memoryBytesMin = 256 * 1024 * 1024;
 
 export class NodeSection {
@@ -43,6 +44,16 @@ export class NodeSection {
     example: '1.5GiB',
     format: bytesText,
     embedded: 'memoryBytes',
+  };
+  readonly 'node.io_threads': OptionSpec<number | 'auto'> = {
+    schema: integerOrAuto(0, ioThreadsMax),
+    flag: { name: '--io-threads', argument: 'N' },
+    help:
+      'threads for the sockets, TLS and HTTP/2 of gRPC and Redis clients, ' +
+      `0 to ${ioThreadsMax} or auto, which starts none with fewer than four CPUs`,
+    defaultText: '0',
+    example: 'auto',
+    embedded: 'ioThreads',
   };
   readonly 'node.leave_on_exit': Defaulted<boolean> = {
     schema: toggle,

@@ -115,6 +115,11 @@ export interface DeclaredOptions {
    */
   readonly memoryBytes?: EmbeddedValue<'node.memory_bytes'>;
   /**
+   * `node.io_threads`: threads for the sockets, TLS and HTTP/2 of gRPC and Redis clients, 0 to 64
+   * or auto, which starts none with fewer than four CPUs. Default: 0.
+   */
+  readonly ioThreads?: EmbeddedValue<'node.io_threads'>;
+  /**
    * `node.leave_on_exit`: leave the cluster when stopped by a signal; otherwise a stopped node
    * stays a member and catches up when it is started again. Default: off.
    */

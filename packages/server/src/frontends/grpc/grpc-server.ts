@@ -8,9 +8,11 @@ import type { HostPort } from '../../net/address.js';
 import { connectionOrigins } from '../../net/connection-origins.js';
 import { addErrorInfo } from '../../net/error-info.js';
 import { rejectCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
-import { type ListeningPort, listen } from '../../net/listener.js';
+import { listenOnThreads } from '../../net/grpc-threads/listen.js';
+import { type ListeningPort, type ListenOptions, listen } from '../../net/listener.js';
 import { quietly } from '../../net/quietly.js';
 import { RejectionLog } from '../../net/rejections.js';
+import type { IoPool } from '../../net/threads/pool.js';
 import type { PortTls } from '../../net/tls-acceptor.js';
 import { TrafficGuard, type TrafficRejection } from '../../net/traffic-guard.js';
 import { realScheduler } from '../../system/real-time.js';
@@ -47,6 +49,8 @@ interface GrpcServerOptions {
   readonly version?: string;
   /** undefined: the port is plaintext. */
   readonly tls?: PortTls | undefined;
+  /** undefined: connections are served on the main thread. */
+  readonly io?: IoPool | undefined;
   /**
    * Relays calls to other members. Without it, this node serves only its own status and backups of
    * the groups that it leads.
@@ -75,6 +79,7 @@ export class GrpcServer {
   readonly #limits: GrpcLimits;
   readonly #log: Logger;
   readonly #tls: PortTls | undefined;
+  readonly #io: IoPool | undefined;
   readonly #server: Server;
   readonly #sessions: SessionService;
   readonly #health: Health;
@@ -93,6 +98,7 @@ export class GrpcServer {
     this.#limits = limits;
     this.#log = log;
     this.#tls = options.tls;
+    this.#io = options.io;
     const originOf = callOrigins(this.#originOf);
     const principalOf = callPrincipals(authenticator, originOf);
     this.#server = new Server(serverOptions(limits));
@@ -159,7 +165,7 @@ export class GrpcServer {
     const limits = this.#limits;
     const { connectionsMax, windowBytes } = limits;
     const rejections = new RejectionLog(this.#log, 'client', this.#dispatcher.reporters);
-    this.#listener = await listen({
+    const options: ListenOptions = {
       server: this.#server,
       tls: this.#tls,
       limits,
@@ -171,7 +177,10 @@ export class GrpcServer {
         this.#dispatcher.reporters?.rejected('connections');
         this.#log.warn('a connection was refused', { address, connectionsMax });
       },
-    });
+    };
+    this.#listener = await (this.#io === undefined
+      ? listen(options)
+      : listenOnThreads(this.#io, { ...options, connectionOptions: connectionOptions(limits) }));
     this.#guardTraffic();
     if (!this.#listener.hasLargeWindow) {
       this.#log.warn('the HTTP/2 receive window could not be raised: uploads will be slow');
@@ -260,10 +269,7 @@ export class GrpcServer {
     for (const guard of this.#guards) guard.endAll(stopping);
     this.#sessions.drain();
     const { promise: deadline, cancel } = timeout(deadlineMs);
-    const connections = new Promise<'closed'>((resolve) => {
-      // Sends GOAWAY so that clients reconnect elsewhere; completes when their open calls end.
-      this.#server.tryShutdown(() => resolve('closed'));
-    });
+    const connections = this.#listener?.drain();
     const calls = new Promise<void>((resolve) => this.#dispatcher.onIdle(resolve));
     const session = calls.then(() => this.#dispatcher.close());
     const end = await Promise.race([Promise.all([connections, session]), deadline]);
@@ -297,14 +303,20 @@ const stopped: CallFailure = {
 
 function serverOptions(limits: GrpcLimits): ServerOptions {
   return {
+    ...connectionOptions(limits),
     'grpc.max_receive_message_length': MESSAGE_BYTES_LIMIT,
+    interceptors: [rejectCompressedFlag, addErrorInfo],
+  };
+}
+
+function connectionOptions(limits: GrpcLimits): ServerOptions {
+  return {
     'grpc.max_concurrent_streams': limits.callsPerConnectionMax,
     'grpc.keepalive_time_ms': limits.keepaliveMs,
     'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
     'grpc.max_connection_idle_ms': limits.connectionIdleMs,
     // Channelz is unused here, and its per-connection state was seen to leak memory.
     'grpc.enable_channelz': 0,
-    interceptors: [rejectCompressedFlag, addErrorInfo],
   };
 }
 

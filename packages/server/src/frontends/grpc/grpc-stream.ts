@@ -1,9 +1,10 @@
 /**
  * The response side of a gRPC call that is served directly on its HTTP/2 stream, without grpc-js.
  */
-import { constants, type ServerHttp2Stream } from 'node:http2';
+import { constants } from 'node:http2';
 import { type StatusObject, status } from '@grpc/grpc-js';
 import { errorTrailers } from '../../net/error-info.js';
+import type { RpcStream } from '../../net/rpc-stream.js';
 import type { ResponseStream } from '../shared/call-output.js';
 
 /** Only the headers that gRPC requires: each extra one costs CPU time on both ends. */
@@ -14,9 +15,7 @@ const head = {
 const headOptions = { waitForTrailers: true, sendDate: false };
 const okTrailers = { 'grpc-status': status.OK };
 
-export function responseStreamOf(
-  stream: ServerHttp2Stream | undefined,
-): ResponseStream | undefined {
+export function responseStreamOf(stream: RpcStream | undefined): ResponseStream | undefined {
   return (
     stream && {
       onEnded: (listener) => (stream.destroyed ? listener() : void stream.once('close', listener)),
@@ -26,21 +25,21 @@ export function responseStreamOf(
 }
 
 /** Sends the response headers, unless they are sent. Returns false if the stream has ended. */
-export function beginResponse(stream: ServerHttp2Stream): boolean {
+export function beginResponse(stream: RpcStream): boolean {
   if (stream.destroyed || stream.closed || stream.writableEnded) return false;
   if (!stream.headersSent) stream.respond(head, headOptions);
   return true;
 }
 
 /** Ends the call successfully, after a last framed message if there is one. */
-export function succeed(stream: ServerHttp2Stream, frame?: Uint8Array): void {
+export function succeed(stream: RpcStream, frame?: Uint8Array): void {
   if (!beginResponse(stream)) return;
   stream.once('wantTrailers', () => stream.sendTrailers(okTrailers));
   stream.end(frame);
 }
 
 /** Ends the call with an error, after the messages that were already written. */
-export function fail(stream: ServerHttp2Stream, error: StatusObject): void {
+export function fail(stream: RpcStream, error: StatusObject): void {
   if (stream.destroyed || stream.closed || stream.writableEnded) return;
   const trailers = errorTrailers(error);
   if (stream.headersSent) {

@@ -3,7 +3,7 @@
  * and grpc-js's promises, copies and object streams would cost more than the op. A batch's op bytes
  * stay a view of the received message.
  */
-import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { IncomingHttpHeaders } from 'node:http2';
 import {
   CompressedMessage,
   FrameReader,
@@ -18,6 +18,7 @@ import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { countStream } from '../../net/grpc-js/http2-servers.js';
+import type { RpcStream } from '../../net/rpc-stream.js';
 import { errorText } from '../../system/errors.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
 import { BatchObserver } from '../shared/batch-observer.js';
@@ -68,7 +69,7 @@ export class SessionService {
   }
 
   /** Returns false, leaving the stream untouched, unless it is a Session call. */
-  serve(http2: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
+  serve(http2: RpcStream, headers: IncomingHttpHeaders): boolean {
     const connection = http2.session;
     if (headers[':path'] !== sessionPath || !connection) return false;
     const { dispatcher, originOf, server } = this.#options;
@@ -88,7 +89,7 @@ export class SessionService {
     return true;
   }
 
-  #open(http2: ServerHttp2Stream, opened: Opened, userAgent: string): void {
+  #open(http2: RpcStream, opened: Opened, userAgent: string): void {
     const { dispatcher, limits, scheduler } = this.#options;
     const { calls, load, reporters } = dispatcher;
     const { origin } = opened.caller;

@@ -1,5 +1,5 @@
 /** Writes the responses of one Session stream, with backpressure on slow clients. */
-import { constants, type ServerHttp2Stream } from 'node:http2';
+import { constants } from 'node:http2';
 import { framed, type Scheduler, type TimerHandle } from '@cashe/client/core';
 import {
   Code,
@@ -9,6 +9,7 @@ import {
   type SessionResponse,
 } from '@cashe/codec';
 import type { StatusObject } from '@grpc/grpc-js';
+import type { RpcStream } from '../../net/rpc-stream.js';
 import { SendProgress } from '../../net/send-progress.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { OutputAccount } from '../shared/output-budget.js';
@@ -17,7 +18,7 @@ import { beginResponse, fail, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 
 interface GrpcSinkOptions {
-  readonly stream: ServerHttp2Stream;
+  readonly stream: RpcStream;
   readonly scheduler: Scheduler;
   readonly output: Pick<OutputAccount, 'update' | 'close'>;
   /** Stop reading requests while more than this many response bytes are unsent. */

@@ -3,7 +3,7 @@
  * listeners and ticks that grpc-js allocates per call cost more than a small op itself. Handlers,
  * decoders and errors are the same on both paths, and unusual requests still go to grpc-js.
  */
-import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { IncomingHttpHeaders } from 'node:http2';
 import { framed } from '@cashe/client/core';
 import type { Logger } from '@cashe/host';
 import { Metadata, type Server, type StatusObject, status } from '@grpc/grpc-js';
@@ -12,6 +12,7 @@ import { endWithEarlyTrailers } from '../../net/early-trailers.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
+import type { RpcStream } from '../../net/rpc-stream.js';
 import type { Authenticator } from '../shared/authenticate.js';
 import { rejectedCall } from '../shared/failure.js';
 import { beginResponse, fail, responseStreamOf, succeed } from './grpc-stream.js';
@@ -42,7 +43,7 @@ export class UnaryStreams {
   }
 
   /** Returns false, leaving the stream untouched, if grpc-js should serve it. */
-  serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
+  serve(stream: RpcStream, headers: IncomingHttpHeaders): boolean {
     const { server, methods, log } = this.#options;
     const method = methods.get(String(headers[':path']));
     const timeoutMs = timeoutOf(headers);
@@ -80,7 +81,7 @@ export class UnaryStreams {
   }
 
   async #respond(
-    stream: ServerHttp2Stream,
+    stream: RpcStream,
     { authorization, traceparent, 'idempotency-key': idempotencyKey }: IncomingHttpHeaders,
     deadlineMs: number,
     serve: (head: CallHead) => ReturnType<ServeBytes>,
@@ -111,7 +112,7 @@ const prefixBytes = 5;
 /** A larger response is written after its prefix, because a framed copy would double its memory. */
 const COPIED_BYTES_MAX = 16 * 1024;
 
-function send(stream: ServerHttp2Stream, message: Uint8Array): void {
+function send(stream: RpcStream, message: Uint8Array): void {
   if (!beginResponse(stream)) return;
   if (message.length <= COPIED_BYTES_MAX) {
     stream.write(framed(message));
@@ -120,7 +121,7 @@ function send(stream: ServerHttp2Stream, message: Uint8Array): void {
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(message.length, 1);
     // Ending the stream uncorks it, so that both parts leave together.
-    stream.cork();
+    stream.cork?.();
     stream.write(prefix);
     succeed(stream, message);
   }

@@ -1,5 +1,4 @@
 /** One client connection: its state, and the loop that turns its input into replies in order. */
-import type { Socket } from 'node:net';
 import {
   type Bytes,
   type CommandArgs,
@@ -33,6 +32,7 @@ import type { PortState } from './port-state.js';
 import type { Route, Routes } from './routes.js';
 import type { SharedBulk } from './shared-bulk.js';
 import { SocketOutput } from './socket-output.js';
+import type { ClientSocket } from './sockets/client-socket.js';
 import type { CommandStatistics } from './statistics.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
 import type { Transaction, Watches } from './transaction.js';
@@ -53,7 +53,7 @@ const LOCAL_BYTES_MAX = 4 * 1024 * 1024;
 
 export class Connection implements Client, PipelineOwner {
   readonly id: number;
-  readonly socket: Socket;
+  readonly socket: ClientSocket;
   readonly port: PortState;
   readonly routes: Routes<Connection>;
   readonly pipeline: Pipeline;
@@ -107,7 +107,7 @@ export class Connection implements Client, PipelineOwner {
   #isRunning = false;
   #mustRunAgain = false;
 
-  constructor(socket: Socket, peer: Origin, port: PortState, routes: Routes<Connection>) {
+  constructor(socket: ClientSocket, peer: Origin, port: PortState, routes: Routes<Connection>) {
     this.id = port.idBase + ++port.connectionCount;
     this.socket = socket;
     this.peer = peer;
@@ -121,11 +121,9 @@ export class Connection implements Client, PipelineOwner {
       onRoom: () => this.resume(),
       onDropped: () => this.#dropSlowReader(),
     });
-    // A client may send its commands, close its side and then read the replies.
-    socket.allowHalfOpen = true;
     socket.on(
       'data',
-      this.guarded((chunk: Buffer) => this.#onData(chunk)),
+      this.guarded((chunk: Buffer | string) => this.#onData(chunk)),
     );
     socket.on('end', () => {
       this.#hasInputEnded = true;
@@ -309,12 +307,12 @@ export class Connection implements Client, PipelineOwner {
     }
   }
 
-  #onData(chunk: Buffer): void {
+  #onData(chunk: Buffer | string): void {
     this.port.statistics.inputBytes += chunk.length;
     this.port.statistics.reads += 1;
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
-    this.#parser.push(chunk.toString('latin1'));
+    this.#parser.push(typeof chunk === 'string' ? chunk : chunk.toString('latin1'));
     this.#run(true);
   }
 

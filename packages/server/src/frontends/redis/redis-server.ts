@@ -1,17 +1,15 @@
 /** The Redis frontend: accepts connections and closes them when they may no longer be served. */
 
 import type { Server, Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import type { CommandArgs, Reply } from '@cashe/codec';
 import { SplitHold } from '@cashe/codec';
 import { ANONYMOUS, originAt } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
-import { remoteOf } from '../../net/connection-origins.js';
-import { detectProtocol } from '../../net/first-bytes.js';
 import { bindAll } from '../../net/listener.js';
-import { principalOfSocket } from '../../net/peer-identity.js';
-import { RejectionLog } from '../../net/rejections.js';
-import { type PortTls, TlsAcceptor } from '../../net/tls-acceptor.js';
+import { type Rejection, RejectionLog } from '../../net/rejections.js';
+import type { IoPool } from '../../net/threads/pool.js';
+import type { ThreadedPort } from '../../net/threads/threaded-port.js';
+import type { PortTls } from '../../net/tls-acceptor.js';
 import { realClock } from '../../system/real-time.js';
 import { Isolation } from '../shared/isolation.js';
 import { textReply } from './commands/clients.js';
@@ -22,18 +20,20 @@ import { Connection } from './connection.js';
 import { encodeError } from './error-replies.js';
 import { PortState, type PortStateOptions } from './port-state.js';
 import { Routes } from './routes.js';
+import { RedisAcceptor } from './sockets/acceptor.js';
+import type { ClientIdentity, ClientSocket } from './sockets/client-socket.js';
+import { RemoteSockets, threadSideUrl } from './sockets/main-side.js';
 
 interface RedisServerOptions
   extends Omit<PortStateOptions, 'isTls'>,
     Omit<CommandParts, 'port' | 'connections'> {
   readonly tls: PortTls | undefined;
+  readonly io: IoPool | undefined;
 }
 
 /** How often the statistics are sampled and the connections are checked. */
 const SWEEP_MS = 1_000;
 const DRAIN_POLL_MS = 5;
-/** TCP keepalive finds the connections of clients whose machine has gone. */
-const KEEPALIVE_MS = 60_000;
 
 export class RedisServer {
   /** Runs INFO for a script, which has no connection. */
@@ -42,9 +42,10 @@ export class RedisServer {
   readonly #port: PortState;
   readonly #routes: Routes<Connection>;
   readonly #rejections: RejectionLog;
-  readonly #acceptor: TlsAcceptor | undefined;
-  /** Every accepted socket, including those in a TLS handshake. */
-  readonly #sockets = new Set<Socket>();
+  readonly #tls: PortTls | undefined;
+  readonly #io: IoPool | undefined;
+  /** The owner of the sockets, from the first `bind` on. */
+  #sockets: RedisAcceptor | ThreadedPort | undefined;
   readonly #connections = new Set<Connection>();
   /** When the client certificate of a connection expires, in Unix ms. */
   readonly #expiries = new WeakMap<Connection, number>();
@@ -59,7 +60,7 @@ export class RedisServer {
   readonly #isolation: Isolation;
 
   constructor(options: RedisServerOptions) {
-    const { dispatcher, log, tls, portLimits } = options;
+    const { dispatcher, log, tls } = options;
     const port = new PortState({ ...options, isTls: tls !== undefined });
     this.#port = port;
     this.#isolation = new Isolation(dispatcher.calls);
@@ -70,13 +71,8 @@ export class RedisServer {
       infoText(parts, { routes: this.#routes, tcpPort: this.#tcpPort }, sections);
     this.info = (args) => textReply(this.infoText(args.slice(1)));
     this.#rejections = new RejectionLog(log, 'redis', dispatcher.reporters);
-    this.#acceptor =
-      tls &&
-      new TlsAcceptor({ ...tls, isRaw: true }, portLimits, {
-        onSecure: (socket) => this.#serve(socket),
-        onRefused: (socket, { message }) => this.#reject(socket, `NOAUTH ${message}`),
-        onRejected: (rejection) => this.#rejections.note(rejection),
-      });
+    this.#tls = tls;
+    this.#io = options.io;
     this.#sweeper = setInterval(
       () => dispatcher.contain('redis', () => this.#sweep()),
       SWEEP_MS,
@@ -95,7 +91,7 @@ export class RedisServer {
   }
 
   get connectionCount(): number {
-    return this.#sockets.size;
+    return this.#sockets?.connectionCount ?? 0;
   }
 
   get isIsolated(): boolean {
@@ -110,14 +106,14 @@ export class RedisServer {
       dispatcher.reporters?.rejected('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
-    const rejection = this.#acceptor ? '' : encodeError('ERR max number of clients reached');
+    const rejection = this.#tls ? '' : encodeError('ERR max number of clients reached');
     const reject = (socket: Socket | undefined): void => {
       this.#port.statistics.rejectedConnections += 1;
       socket?.write(rejection);
     };
-    const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, (socket) =>
-      this.#accept(socket),
-    );
+    this.#sockets ??= await this.#openSockets();
+    const accept = this.#sockets instanceof RedisAcceptor ? this.#sockets.accept : this.#sockets;
+    const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, accept);
     this.#listeners = [...this.#listeners, ...bound.sockets];
     if (isSentinel) this.#port.sentinelPort = bound.port;
     else this.#tcpPort = bound.port;
@@ -149,9 +145,8 @@ export class RedisServer {
   close(): void {
     this.#stopAccepting();
     this.#unsubscribe();
-    this.#acceptor?.stop();
     clearInterval(this.#sweeper);
-    for (const socket of this.#sockets) socket.destroy();
+    this.#sockets?.close();
   }
 
   #stopAccepting(): void {
@@ -160,46 +155,29 @@ export class RedisServer {
     this.#listeners = [];
   }
 
-  #accept(socket: Socket): void {
-    const acceptor = this.#acceptor;
-    this.#sockets.add(socket);
-    socket.on('error', ignore).setKeepAlive(true, KEEPALIVE_MS);
-    socket.on('close', () => this.#sockets.delete(socket));
-    if (acceptor === undefined) {
-      this.#serve(socket);
-      return;
-    }
-    detectProtocol(socket, this.#port.portLimits.handshakeTimeoutMs, (protocol) => {
-      if (protocol === 'tls') {
-        acceptor.accept(socket);
-      } else if (protocol === undefined) {
-        socket.destroy();
-      } else {
-        const detail = 'this port speaks TLS: use rediss://';
-        this.#rejections.note({ reason: 'plainOnTls', remote: remoteOf(socket), detail });
-        this.#reject(socket, `ERR ${detail}`);
-      }
+  #openSockets(): RedisAcceptor | Promise<ThreadedPort> {
+    const { lingerMs } = this.#port.limits;
+    const onOpened = this.#serve.bind(this);
+    const onRejected = (rejection: Rejection): void => this.#rejections.note(rejection);
+    const common = { tls: this.#tls, limits: this.#port.portLimits, onRejected };
+    if (this.#io === undefined) return new RedisAcceptor({ ...common, lingerMs, onOpened });
+    return this.#io.open({
+      ...common,
+      module: threadSideUrl,
+      options: () => ({ lingerMs }),
+      attach: (channel) => new RemoteSockets(channel, onOpened),
     });
   }
 
-  #reject(socket: Socket, error: string): void {
-    const linger = setTimeout(() => socket.destroy(), this.#port.limits.lingerMs);
-    socket.once('close', () => clearTimeout(linger));
-    socket.resume().end(encodeError(error));
-  }
-
-  #serve(socket: Socket): void {
+  #serve(socket: ClientSocket, { principal, remote, expiryMs }: ClientIdentity): void {
     if (this.#isStopping) {
       socket.destroy();
       return;
     }
-    const principal = principalOfSocket(socket);
-    const peer = originAt(principal ?? ANONYMOUS, remoteOf(socket));
+    const peer = originAt(principal ?? ANONYMOUS, remote);
     const connection = new Connection(socket, peer, this.#port, this.#routes);
     this.#connections.add(connection);
-    if (socket instanceof TLSSocket && socket.authorized) {
-      this.#expiries.set(connection, Date.parse(socket.getPeerCertificate().valid_to));
-    }
+    if (expiryMs !== undefined) this.#expiries.set(connection, expiryMs);
     socket.on('close', () => this.#connections.delete(connection));
   }
 
@@ -248,7 +226,7 @@ export class RedisServer {
   #checkCredentials(nowMs: number): void {
     const { firstRequestTimeoutMs } = this.#port.portLimits;
     const wallMs = realClock.wallMs();
-    if (!this.#port.needsAuthentication && this.#acceptor === undefined) return;
+    if (!this.#port.needsAuthentication && this.#tls === undefined) return;
     for (const connection of this.#connections) {
       const { isAuthenticated, peer } = connection;
       const sinceMs = this.#anonymousSince.get(connection) ?? nowMs;
@@ -266,9 +244,6 @@ export class RedisServer {
 }
 
 /** Whether the connection has replies to produce or to send. */
-function isBusy(socket: Socket): boolean {
+function isBusy(socket: ClientSocket): boolean {
   return !socket.writableEnded || socket.writableLength > 0;
 }
-
-/** A socket's error is followed by its 'close' event, which does the cleanup. */
-function ignore(): void {}

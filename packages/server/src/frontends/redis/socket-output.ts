@@ -1,14 +1,15 @@
 /** A connection's unsent replies: one socket write per batch, within the output limits. */
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import type { Bytes, Origin } from '@cashe/codec';
 import { FREE_BYTES, type OutputAccount, type OutputOwner } from '../shared/output-budget.js';
 import type { PortState } from './port-state.js';
 import type { SharedBulk } from './shared-bulk.js';
+import type { ClientSocket } from './sockets/client-socket.js';
 
 export class SocketOutput {
   /** The client must read before the connection produces more replies. */
   isFull = false;
-  readonly #socket: Socket;
+  readonly #socket: ClientSocket;
   readonly #port: PortState;
   readonly #account: OutputAccount;
   readonly #owner: OutputOwner;
@@ -17,7 +18,7 @@ export class SocketOutput {
   #exemptBytes = 0;
 
   /** `origin` is the client's identity before any AUTH, which never changes. */
-  constructor(socket: Socket, port: PortState, origin: Origin, owner: OutputOwner) {
+  constructor(socket: ClientSocket, port: PortState, origin: Origin, owner: OutputOwner) {
     this.#socket = socket;
     this.#port = port;
     this.#owner = owner;
@@ -67,7 +68,7 @@ export class SocketOutput {
       this.#account.update(this.#chargedBytes);
     };
     // The callback also runs if the socket is destroyed.
-    this.#socket.write(bulk.bytes, () => {
+    this.#socket.write(bulk.bytes, 'latin1', () => {
       endExemption();
       bulk.release(endExemption);
       this.#onWritten();
@@ -91,8 +92,9 @@ export class SocketOutput {
     // Small writes finish unobserved, so the account may be out of date.
     account.update(this.#chargedBytes);
     account.update(this.#chargedBytes + text.length);
-    // A queued string would keep the larger one that it was sliced from in memory.
-    const isQueued = socket.writableLength > 0;
+    // A queued string would keep the larger one that it was sliced from in memory. An I/O
+    // thread gets a copy anyway.
+    const isQueued = socket.writableLength > 0 && socket instanceof Socket;
     const isLarge = account.unsentBytes > FREE_BYTES;
     socket.write(
       isQueued ? Buffer.from(text, 'latin1') : text,

@@ -2,11 +2,12 @@
  * Reaches into grpc-js internals for the HTTP/2 stream and session behind a server call. `call` is
  * the object passed to a handler. Every access is checked, since the internals may change.
  */
-import type { ServerHttp2Stream } from 'node:http2';
-import { Duplex } from 'node:stream';
+
+import { EventEmitter } from 'node:events';
+import type { RpcStream } from '../rpc-stream.js';
 
 /** Returns the call's HTTP/2 stream, or undefined if grpc-js now stores it elsewhere. */
-export function streamOf(call: object): ServerHttp2Stream | undefined {
+export function streamOf(call: object): RpcStream | undefined {
   let inner = propertyOf(call, 'call');
   // Interceptors wrap the call object that holds the stream.
   for (let depth = 0; depth < DEPTH_MAX && inner !== undefined; depth++) {
@@ -36,9 +37,8 @@ export function connectionOf(call: object): object | undefined {
   return streamOf(call)?.session;
 }
 
-/** Node.js does not export the class. */
-function isServerStream(value: unknown): value is ServerHttp2Stream {
-  return value instanceof Duplex && 'respond' in value;
+function isServerStream(value: unknown): value is RpcStream {
+  return value instanceof EventEmitter && 'respond' in value;
 }
 
 const DEPTH_MAX = 8;

@@ -3,8 +3,9 @@
  * grpc-js has no server option for the window and keeps Node's default, which caps a connection at
  * 64 KiB per round trip. Every access is checked, since the internals may change.
  */
-import type { Http2Server, Http2Session, ServerHttp2Stream } from 'node:http2';
+import type { Http2Server, Http2Session } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
+import type { RpcStream } from '../rpc-stream.js';
 
 /**
  * Sets the stream window to `windowBytes` and the connection window to twice that, for new
@@ -34,7 +35,7 @@ export function http2ServersOf(server: Server): readonly Http2Server[] {
  * Registers a stream that bypasses grpc-js, so that grpc-js does not close its connection as idle.
  * Returns false if this version of grpc-js tracks streams differently.
  */
-export function countStream(server: Server, stream: ServerHttp2Stream): boolean {
+export function countStream(server: Server, stream: RpcStream): boolean {
   const count: unknown = Reflect.get(server, 'onStreamOpened');
   if (typeof count !== 'function') return false;
   Reflect.apply(count, server, [stream]);

@@ -4,25 +4,19 @@ import {
   type Http2Server,
   type IncomingHttpHeaders,
   type OutgoingHttpHeaders,
-  type ServerHttp2Stream,
 } from 'node:http2';
 import { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
 import { rejectionTrailers } from '../error-info.js';
 import { capTimeout, deferTimeout } from '../grpc-timeout.js';
+import type { RpcStream } from '../rpc-stream.js';
+import { copiedIfSmall } from '../small-chunks.js';
 
 /** Serves a stream directly and returns true, or returns false to leave it to grpc-js. */
-export type ServeStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean;
+export type ServeStream = (stream: RpcStream, headers: IncomingHttpHeaders) => boolean;
 
 /** Grace period in which a stream that emitted an error may still flush its status and end. */
 const brokenMsMax = 1_000;
-
-/**
- * A received chunk is a view of its network packet. It is copied out unless the packet is at most
- * SMALL_PACKET_BYTES, or at most PACKET_RATIO_MAX times the chunk's size.
- */
-const SMALL_PACKET_BYTES = 512;
-const PACKET_RATIO_MAX = 4;
 
 /**
  * Wraps the server's existing 'stream' listeners so that they see only live streams. Node emits
@@ -40,12 +34,12 @@ const PACKET_RATIO_MAX = 4;
 export function serveLiveStreams(
   server: Http2Server,
   untimedPaths: ReadonlySet<string>,
-  take: (stream: ServerHttp2Stream, path: string | undefined) => boolean,
+  take: (stream: RpcStream, path: string | undefined) => boolean,
   serve: ServeStream = () => false,
 ): void {
   const listeners = server.listeners('stream');
   server.removeAllListeners('stream');
-  server.on('stream', (stream, headers, ...rest) => {
+  server.on('stream', (stream: RpcStream, headers: IncomingHttpHeaders, ...rest: unknown[]) => {
     if (stream.destroyed || stream.closed) {
       stream.on('error', () => undefined); // Ignore the 'error' that follows the reset.
       return;
@@ -82,7 +76,7 @@ const IDENTITY = 'identity';
 const SHOWN_MAX = 32;
 
 /** Tells clients that compression is not accepted. By default grpc-js advertises gzip. */
-function advertiseEncodings(stream: ServerHttp2Stream): void {
+function advertiseEncodings(stream: RpcStream): void {
   const { respond } = stream;
   stream.respond = (head, options) =>
     respond.call(stream, { ...head, 'grpc-accept-encoding': IDENTITY }, options);
@@ -93,14 +87,14 @@ function advertiseEncodings(stream: ServerHttp2Stream): void {
  * encodings. A compressed message would count against the client's memory quota at its small size
  * and then expand in memory, before the client is authenticated.
  */
-function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
+function rejectEncoding(stream: RpcStream, encoding: string): void {
   const message = `compressed messages are not supported (got ${encoding.slice(0, SHOWN_MAX)})`;
   const head = { ':status': 200, 'content-type': 'application/grpc' };
   const trailers = rejectionTrailers(status.UNIMPLEMENTED, message);
   reject(stream, { ...head, ...trailers, 'grpc-accept-encoding': IDENTITY });
 }
 
-function reject(stream: ServerHttp2Stream, response: OutgoingHttpHeaders): void {
+function reject(stream: RpcStream, response: OutgoingHttpHeaders): void {
   stream.on('error', () => undefined); // Client-caused; the stream is ending anyway.
   stream.respond(response, { endStream: true });
   // Ask the client to stop sending the request.
@@ -111,32 +105,19 @@ function reject(stream: ServerHttp2Stream, response: OutgoingHttpHeaders): void 
  * Resets a stream that emitted an error, unless it closes by itself in time. Node leaves a stream
  * half-open forever if it is written to after it has ended.
  */
-function endBroken(stream: ServerHttp2Stream): void {
+function endBroken(stream: RpcStream): void {
   if (stream.destroyed || stream.closed) return;
   const end = (): void => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   const timer = setTimeout(end, brokenMsMax);
   stream.once('close', () => clearTimeout(timer));
 }
 
-/**
- * Copies small received chunks out of their network packet. A chunk is a view of its packet, so
- * holding one byte can pin 64 KiB that no quota counts. One client could otherwise exhaust a node's
- * memory with messages that it never finishes.
- */
-function copySmallChunks(stream: ServerHttp2Stream): void {
-  stream.push = pushDetached;
+/** A stream on an I/O thread does this by itself. */
+function copySmallChunks(stream: RpcStream): void {
+  if (stream instanceof Readable) stream.push = pushDetached;
 }
 
 /** Shared by all streams, to avoid a closure per stream. */
 function pushDetached(this: Readable, chunk: Buffer | null, encoding?: BufferEncoding): boolean {
   return Readable.prototype.push.call(this, chunk && copiedIfSmall(chunk), encoding);
-}
-
-function copiedIfSmall(chunk: Buffer): Buffer {
-  const packetBytes = chunk.buffer.byteLength;
-  if (packetBytes <= SMALL_PACKET_BYTES || packetBytes <= PACKET_RATIO_MAX * chunk.length)
-    return chunk;
-  const copy = Buffer.allocUnsafeSlow(chunk.length);
-  chunk.copy(copy);
-  return copy;
 }

@@ -18,6 +18,7 @@ import type { ChangedKeys } from '../../frontends/shared/changed-keys/changed-ke
 import type { CommandLog } from '../../frontends/shared/command-log/command-log.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
+import type { IoPool } from '../../net/threads/pool.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import type { Relay } from '../../wire/relay.js';
@@ -42,6 +43,7 @@ interface RedisWiring {
   readonly facts: NodeFacts;
   readonly pubsub: PubSub;
   readonly material: TlsMaterial | undefined;
+  readonly io: IoPool | undefined;
   readonly portLimits: PortLimits;
   readonly tuning: Partial<RedisLimits> | undefined;
 }
@@ -63,6 +65,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     portLimits,
     limits: { ...defaultRedisLimits, ...wiring.tuning },
     tls: material && { material, clientAuth },
+    io: wiring.io,
     facts: wiring.facts,
     sentinelNames,
     onSentinelName: (name) => events.noteName(name),

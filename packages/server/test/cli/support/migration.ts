@@ -7,8 +7,7 @@ import { join } from 'node:path';
 import { freePorts, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { unitOf } from '@cashe/codec';
-import { RedisSource } from '../../../src/cli/commands/import/redis-source.js';
-import { parseRedisUrl } from '../../../src/cli/commands/import/redis-url.js';
+import { parseRedisUrl, RedisSource } from '@cashe/migration';
 import { RestNodes } from '../../frontends/rest/support/rest-nodes.js';
 import { startRedis } from './redis-server.js';
 

@@ -1,8 +1,6 @@
 // Real servers log many forms of commands. The import of each AOF must equal the server's keys.
 import { join } from 'node:path';
-import { clusterReader } from '../../../src/cli/commands/import/cluster-reader.js';
-import { describeKey } from '../../../src/cli/commands/import/key-reader.js';
-import { differenceOf } from '../../../src/cli/commands/import/verify/key-comparison.js';
+import { clusterReader, describeKey, differenceOf } from '@cashe/migration';
 import { cashe as run } from '../support/command.js';
 import { migration, until } from '../support/migration.js';
 import { redis8, valkey9 } from '../support/redis-server.js';

@@ -4,8 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '@cashe/bench';
-import { RedisSource } from '../../../src/cli/commands/import/redis-source.js';
-import { parseRedisUrl } from '../../../src/cli/commands/import/redis-url.js';
+import { parseRedisUrl, RedisSource } from '@cashe/migration';
 import { migration, until } from '../support/migration.js';
 
 const { directory, cleanups, inCashe, hasValue, source, follow } = migration();

@@ -14,9 +14,11 @@ import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
 import { ChangedKeys } from '../../../src/frontends/shared/changed-keys/changed-keys.js';
 import { OutputBudget } from '../../../src/frontends/shared/output-budget.js';
 import { LargeInputs } from '../../../src/net/large-inputs.js';
+import { IoPool } from '../../../src/net/threads/pool.js';
 import { realClock, realScheduler } from '../../../src/system/real-time.js';
 import { fakeLogger } from '../../support/fake-logger.js';
 import { RespClient } from '../../support/resp-client.js';
+import { testThreads } from '../../support/test-threads.js';
 import { until } from '../../support/until.js';
 
 export async function scriptedLeader({
@@ -24,6 +26,8 @@ export async function scriptedLeader({
   portLimits = {},
   commands = [],
   valueBytesMax = 1024 * 1024,
+  ioThreads: count = 0,
+  tls = undefined,
 } = {}) {
   const requests = [];
   const rejections = [];
@@ -81,7 +85,10 @@ export async function scriptedLeader({
     },
   };
   const log = fakeLogger();
+  const io = count > 0 ? new IoPool({ count, log }) : undefined;
   const server = new RedisServer({
+    io: io ?? testThreads,
+    tls,
     dispatcher,
     log,
     limits: { ...defaultRedisLimits, ...limits },
@@ -94,11 +101,13 @@ export async function scriptedLeader({
   const port = await server.bind([{ host: '127.0.0.1', port: 0 }]);
   return {
     server,
+    port,
     requests,
     rejections,
     log,
     unsent: output.quotas,
-    connect: () => clients[clients.push(new RespClient(`127.0.0.1:${port}`)) - 1],
+    connect: (secure = undefined) =>
+      clients[clients.push(new RespClient(`127.0.0.1:${port}`, secure)) - 1],
     next: async () => {
       await until(() => requests.length > 0, 'a request');
       return requests.shift();
@@ -106,6 +115,7 @@ export async function scriptedLeader({
     close: () => {
       for (const client of clients) client.close();
       server.close();
+      return io?.close();
     },
   };
 }

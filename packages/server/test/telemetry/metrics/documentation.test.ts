@@ -143,11 +143,13 @@ function descriptions(): Metrics['descriptions'] {
   return metrics.descriptions;
 }
 
+const namesIn = (cell = ''): string[] => cell.match(/\w+/g) ?? [];
+
 describe('docs/monitoring.md', () => {
   it('lists every metric with its type and labels, and no other', () => {
-    const rows = [...docs.matchAll(/^\| `(\w+)` \| (gauge|counter|histogram) \|([^|]*)\|/gm)].map(
-      ([, name, type, labels = '']) =>
-        `${name} ${type} ${labels.replaceAll('`', '').trim()}`.trim(),
+    const table = docs.matchAll(/^\| ([`\w, ]+) \| (gauge|counter|histogram) \|([^|]*)\|/gm);
+    const rows = [...table].flatMap(([, names, type, labels]) =>
+      namesIn(names).map((name) => `${name} ${type} ${namesIn(labels).join(', ')}`.trim()),
     );
     const made = descriptions().map(({ name, type, labels }) =>
       `${name} ${type} ${labels.join(', ')}`.trim(),
@@ -166,7 +168,7 @@ describe('docs/monitoring.md', () => {
     const union = /export type RejectedCallReason =([^;]+);/.exec(source)?.[1] ?? '';
     const reasons = [...union.matchAll(/'(\w+)'/g)].map(([, reason]) => reason);
     const part = docs.slice(docs.indexOf('### Rejections'), docs.indexOf('\n## Alerts'));
-    const rows = [...part.matchAll(/^\| `(\w+)` \|/gm)].map(([, reason]) => reason);
+    const rows = [...part.matchAll(/^\| (`[^|]+)/gm)].flatMap(([, cell]) => namesIn(cell));
     expect(rows.sort()).toEqual(reasons.sort());
   });
 

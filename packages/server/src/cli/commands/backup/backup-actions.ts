@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises';
 import type { CacheSettings, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
-import { loadRdbExport, PartialFile } from '../../../calls.js';
+import { PartialFile } from '../../../calls.js';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
 import { isUnavailable, withNode } from '../../connection/with-node.js';
@@ -62,8 +62,7 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       return exitCodes.ok;
     },
     exportRdb: async (path, options) => {
-      const { RdbExport } = await loadRdbExport();
-      const { placeOf } = await import('../import/import-report.js');
+      const { placeOf, RdbExport } = await import('@cashe/migration/export');
       const target = options.valkey ? 'valkey-9' : options.redisVersion;
       const rdb = await save(
         path,

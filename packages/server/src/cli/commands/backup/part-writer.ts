@@ -12,10 +12,15 @@ import {
   isArrayReply,
   unitOf,
 } from '@cashe/codec';
+import type { Destination } from '@cashe/migration/writing';
+import {
+  EMPTY_STREAM,
+  KeyWriter,
+  type Page,
+  Skip,
+  streamStatePage,
+} from '@cashe/migration/writing';
 import type { BackupPart } from '@cashe/proto';
-import type { Destination } from '../import/destination.js';
-import { KeyWriter } from '../import/key-writer.js';
-import { EMPTY_STREAM, type Page, Skip, streamStatePage } from '../import/page.js';
 import type { KvApi } from '../keys/kv-commands.js';
 
 /** The result of restoring one key. */
@@ -100,7 +105,10 @@ export function withReserve(destination: Destination): Destination {
   };
 }
 
-/** Trying both layouts takes CPU time, and the compact one is smaller for all other contents. */
+/**
+ * Whether the plain layout could be smaller than the compact one. Only then is it worth the CPU
+ * time to try both.
+ */
 function mayBeSmallerPlain({ isLast, items, type }: BackupPart): boolean {
   if (type === 'list') return isLast;
   if (type.startsWith('stream')) return items.length === 0 || type === 'stream-groups';

@@ -1,6 +1,7 @@
 /** `cashe restore`: writes the entries of a backup, then checks which of them the cluster holds. */
 import { type Cashe, CasheError, type CallOptions as SdkCallOptions } from '@cashe/client';
 import { lockFlag, quoted } from '@cashe/codec';
+import { clusterDestination, type Destination } from '@cashe/migration/writing';
 import type {
   BackupEntries,
   BackupEntry,
@@ -11,7 +12,6 @@ import type {
 import type { CallOptions } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodeOf, exitCodes } from '../../program/exit-codes.js';
-import { clusterDestination, type Destination } from '../import/destination.js';
 import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { readBackup } from './backup-file.js';
 import { keyCountOf, Progress } from './backup-progress.js';
@@ -70,7 +70,10 @@ export async function restore(
 
 interface Policy {
   readonly keepsTtl: boolean;
-  /** Not in a smaller cluster, where the restore would leave its consumers nothing. */
+  /**
+   * Whether the restore may use the memory that is reserved for queue consumers. False if the
+   * cluster is smaller than the backup's, because the restore could use all of it.
+   */
   readonly usesReserve: boolean;
 }
 

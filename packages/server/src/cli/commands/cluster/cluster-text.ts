@@ -11,8 +11,8 @@ import {
   roleToJSON,
   type StatusResponse,
 } from '@cashe/proto';
+import { cacheLimitText } from '../../compat/cache-limit-text.js';
 import { table } from '../../io/table.js';
-import { cacheLimitText } from './cache-limit-text.js';
 import { heldSplits, heldSplitsText } from './split-hold-text.js';
 
 /** A member's status response, or the error that prevented one. */

@@ -1,5 +1,12 @@
 /** Formats a reply for a terminal. Strings are quoted, so that their content cannot add a line. */
-import { type Bytes, isArrayReply, printable, type Reply, textOfBinary } from '@cashe/codec';
+import {
+  type Bytes,
+  isArrayReply,
+  printable,
+  quotedBytes,
+  type Reply,
+  textOfBinary,
+} from '@cashe/codec';
 
 export function replyLines(reply: Reply): string[] {
   if (reply === null) return ['(nil)'];
@@ -28,14 +35,6 @@ export function replyLines(reply: Reply): string[] {
     case 'nullArray':
       return replyLines(null);
   }
-}
-
-/** Quotes text as JSON does, and binary data with `\xNN` escapes. */
-export function quotedBytes(bytes: Bytes): string {
-  const text = textOfBinary(bytes);
-  if (text !== undefined) return printable(JSON.stringify(text));
-  const hex = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  return `"${bytes.replace(/[^ -~]|["\\]/g, hex)}"`;
 }
 
 function lineOf(bytes: Bytes): string {

@@ -1,18 +1,10 @@
 /** Flags and help of `cashe import`. */
+import type { ImportFlags } from '@cashe/migration';
 import type { Command } from 'commander';
 import { type CallOptions, callOptions, withCallOptions } from '../../connection/call-options.js';
 
 export interface ImportActions {
   importRedis(url: string, options: CallOptions & ImportFlags): Promise<number>;
-}
-
-export interface ImportFlags {
-  readonly redisCa?: string;
-  readonly report?: string;
-  readonly follow?: boolean;
-  readonly verify?: boolean;
-  readonly prune?: boolean;
-  readonly dryRun?: boolean;
 }
 
 /** The default of `--timeout`. It limits the wait for each response, not the whole command. */

@@ -1,89 +1,20 @@
-/** `cashe import`: copies the keys of a running Redis or of its files. */
+/** `cashe import`: connects `@cashe/migration` to the terminal and the cluster. */
+import { type ImportFlags, type ImportPorts, runImport } from '@cashe/migration';
 import { type CallOptions, readPemFile } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
-import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { type OpenKv, withKv } from '../keys/kv-commands.js';
-import { Copier, type ImportSource } from './copier.js';
-import { clusterDestination, type Destination } from './destination.js';
-import { openFiles } from './file-import.js';
-import { withAbsoluteExpiries } from './follow/expiries.js';
-import { FollowImport } from './follow/follow.js';
-import type { ImportFlags } from './import-command.js';
-import { ImportReport } from './import-report.js';
-import { isFile } from './rdb-input.js';
-import { RedisImport } from './redis-import.js';
-import { RedisError } from './redis-source.js';
-import { parseRedisUrl, type RedisUrl } from './redis-url.js';
-import { VerifiedImport } from './verify/verified-import.js';
 
-export async function importRedis(
+export function importRedis(
   open: OpenKv,
   io: Io,
-  text: string,
+  source: string,
   options: CallOptions & ImportFlags,
 ): Promise<number> {
-  const url = isFile(text) ? undefined : parseRedisUrl(text, process.env['REDISCLI_AUTH']);
-  if (options.redisCa !== undefined && !url?.isTls) {
-    throw new CommandError(exitCodes.usage, '--redis-ca needs a rediss:// URL');
-  }
-  for (const flag of ['follow', 'verify'] as const) {
-    if (options[flag] && (url === undefined || options.dryRun)) {
-      throw new CommandError(exitCodes.usage, `--${flag} needs a running Redis, and no --dry-run`);
-    }
-  }
-  if (options.prune && !options.follow)
-    throw new CommandError(exitCodes.usage, '--prune needs --follow');
-  const report = new ImportReport(io, options.report, options.dryRun === true);
-  let opened: ImportSource | undefined;
-  try {
-    const source: ImportSource =
-      url === undefined ? await openFiles(text, report) : await openServer(url, options, io);
-    opened = source;
-    const copyTo = async (destination: Destination, clusterId?: string): Promise<void> => {
-      const copier = new Copier(destination, report);
-      try {
-        await source.copyTo(copier, clusterId);
-        await copier.checkEvictions();
-      } catch (error) {
-        throw stopped(error, report, options.follow === true);
-      }
-    };
-    if (options.dryRun) {
-      const dryRun = new (await import('./dry-run.js')).DryRun();
-      await copyTo(dryRun);
-      return await report.print(dryRun.summary());
-    }
-    return await withKv(open, options, async (kv) => {
-      const destination = clusterDestination(kv);
-      const clusterId = await kv.callEach(async (cashe) => cashe.status().clusterId);
-      await copyTo(options.follow ? withAbsoluteExpiries(destination) : destination, clusterId);
-      return report.print();
-    });
-  } finally {
-    opened?.close();
-    report.close();
-  }
-}
-
-async function openServer(
-  url: RedisUrl,
-  { timeoutMs, redisCa, follow, verify = false, prune = false }: CallOptions & ImportFlags,
-  io: Io,
-): Promise<ImportSource> {
-  const ca = readPemFile(redisCa);
-  const source = { url, timeoutMs, ca };
-  if (follow) return new FollowImport({ ...source, verifiesAll: verify, prunes: prune }, io);
-  const scan = await RedisImport.open(url, timeoutMs, ca);
-  return verify ? new VerifiedImport(scan, source) : scan;
-}
-
-function stopped(error: unknown, { imported }: ImportReport, follows: boolean): unknown {
-  const state = follows
-    ? 'the cluster is out of sync until the import has run again'
-    : `the import stopped after ${imported} keys; it is safe to run it again`;
-  if (error instanceof RedisError) {
-    return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);
-  }
-  if (!(error instanceof CommandError)) return error;
-  return new CommandError(error.exitCode, `${error.message}; ${state}`);
+  const ports: ImportPorts = {
+    io,
+    readPemFile,
+    withCluster: (use) => withKv(open, options, use),
+    describeNeeds: async (needs) => (await import('./memory-needs.js')).describeNeeds(needs),
+  };
+  return runImport(ports, source, options);
 }

@@ -1,11 +1,10 @@
 /** `cashe subscribe`: prints one line per message or gap. */
 import type { SubscriptionEvent } from '@cashe/client';
 import { replyJson } from '@cashe/client/commands';
-import { binaryOf, binaryOfText } from '@cashe/codec';
+import { binaryOf, binaryOfText, quotedBytes } from '@cashe/codec';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
-import { quotedBytes } from '../exec/reply-text.js';
 import { type OpenKv, withKv } from '../keys/kv-commands.js';
 import type { SubscribedNames, SubscribeFlags } from './subscribe-command.js';
 

@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { binaryOfText, OK_REPLY } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import type { AdminResponse } from '@cashe/host';
+import { RdbExport } from '@cashe/migration/export';
 import { errorText } from '../../../system/errors.js';
 import { PartialFile } from '../../../system/partial-file.js';
-import { RdbExport } from '../../../wire/rdb-export.js';
 import { readClusterBackup, type ShardBackup } from '../../shared/cluster-backup.js';
 import type { Later } from '../client.js';
 import type { Connection } from '../connection.js';
@@ -94,7 +94,7 @@ async function transfer(client: Connection, parts: SyncParts): Promise<void> {
   try {
     file = await PartialFile.unnamed(join(parts.dataDir, 'export.rdb'));
     // Empty lines keep proxies from closing the connection.
-    const timer = setInterval(() => socket.writable && socket.write('\n'), KEEP_ALIVE_MS);
+    const timer = setInterval(() => socket.writable && socket.write('\n', 'latin1'), KEEP_ALIVE_MS);
     await save(client, parts, file, closed.signal).finally(() => clearInterval(timer));
     // An error reply would become part of the file.
     await send(client, file).catch(() => socket.destroy());
@@ -140,7 +140,7 @@ async function send({ origin, port, socket }: Connection, file: PartialFile): Pr
   const write = (bytes: Uint8Array | string): Promise<void> =>
     new Promise((resolve, reject) => {
       port.statistics.outputBytes += bytes.length;
-      socket.write(bytes, (error) => (error ? reject(error) : resolve()));
+      socket.write(bytes, 'latin1', (error) => (error ? reject(error) : resolve()));
     });
   const [mark, buffer] = [randomBytes(20).toString('hex'), Buffer.allocUnsafe(CHUNK_BYTES)];
   socket.setTimeout(port.portLimits.outputStallMs);

@@ -137,7 +137,10 @@ export class CommandExecutor {
   }
 }
 
-/** Another call with the same idempotency key may get the element. Returns a stop function. */
+/**
+ * Polls for the result of another call with the same idempotency key, which may pop the element
+ * while this call is blocked. Returns a function that stops the polling.
+ */
 function pollResult(once: IdempotentUnit, onResult: () => void): () => void {
   let isStopped = false;
   const next = (hasResult: boolean): void => {

@@ -1,4 +1,4 @@
-import { parseRedisUrl } from '../../../../src/cli/commands/import/redis-url.js';
+import { parseRedisUrl } from '@cashe/migration';
 import { cashe } from '../../support/command.js';
 
 it('reads the parts of a URL', () => {

@@ -72,7 +72,7 @@ function server({ facts, node }: NodeSource): Section {
     ...(tickMs && { hz: Math.round(1000 / tickMs), configured_hz: Math.round(1000 / tickMs) }),
     executable: lineOf(process.execPath),
     config_file: lineOf(facts.configFile),
-    io_threads_active: 0,
+    io_threads_active: facts.ioThreads > 0 ? 1 : 0,
   };
 }
 

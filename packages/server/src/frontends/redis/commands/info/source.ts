@@ -9,6 +9,7 @@ export interface NodeFacts extends Pick<NodeSources, 'condition' | 'peers'> {
   /** The version of Cashe. */
   readonly version: string;
   readonly memoryBytes: number;
+  readonly ioThreads: number;
   /** Empty if there is none. */
   readonly configFile: string;
   luaBytes(): number;

@@ -1,0 +1,148 @@
+/** Writes the keys and function libraries of a source to the cluster, and reports each outcome. */
+import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX } from '@cashe/codec';
+import type { Destination } from './destination/destination.js';
+import { KeyWriter, rejectionOf } from './destination/key-writer.js';
+import type { ImportReport } from './import-report.js';
+import type { ImportedKeys } from './imported-keys.js';
+import { type Page, Skip, type SourceKey } from './page.js';
+import { listOf, RedisError } from './source/redis-source.js';
+
+export interface ImportSource {
+  /** A dry run has no `clusterId`. */
+  copyTo(copier: Copier, clusterId?: string): Promise<void>;
+  close(): void;
+}
+
+/** Limit on the estimated size of the keys copied at once. A larger key is copied alone. */
+export const BATCH_BYTES_MAX: number = 4 * 1024 * 1024;
+export const NO_SUCH_DATABASE: string = `Cashe has databases 0 to ${DATABASE_COUNT - 1}`;
+const LONG_KEY = `the key has over ${KEY_BYTES_MAX} bytes`;
+/** How many of the first keys with a TTL, and of the first without one, are checked at the end. */
+const WITNESSES_MAX = 500;
+/** A key that expires this soon may be missing for that reason. */
+const EXPIRY_MARGIN_MS = 60_000;
+/** How far the expiry of a copy can be from that of its original. */
+export const TTL_ERROR_MS = 2000;
+
+interface Witness {
+  readonly database: number;
+  readonly source: SourceKey;
+}
+
+export class Copier {
+  readonly report: ImportReport;
+  readonly destination: Destination;
+  /** Set by an import that follows its source. */
+  imported: ImportedKeys | undefined;
+  #lasting: Witness[] = [];
+  #expiring: Witness[] = [];
+
+  constructor(destination: Destination, report: ImportReport) {
+    this.destination = destination;
+    this.report = report;
+  }
+
+  /**
+   * `pages` may throw a Skip or a RedisError, and calls `onLoss` for what it leaves out.
+   * Resolves to whether the key has been written.
+   */
+  async copy(
+    database: number,
+    source: SourceKey,
+    pages: (onLoss: (reason: string) => void) => AsyncIterable<Page> | Iterable<Page>,
+  ): Promise<boolean> {
+    const { report } = this;
+    const writer = new KeyWriter(this.destination, database, source);
+    const losses = new Set<string>();
+    try {
+      if (database >= DATABASE_COUNT) throw new Skip(NO_SUCH_DATABASE);
+      if (source.key.length > KEY_BYTES_MAX) throw new Skip(LONG_KEY);
+      for await (const page of pages((reason) => losses.add(reason))) {
+        await writer.write(page);
+        report.progressed();
+      }
+    } catch (error) {
+      const reason = reasonOf(error);
+      await writer.discard();
+      if (writer.hasExpired) report.vanished += 1;
+      else report.skipped(database, source.key, reason);
+      return false;
+    } finally {
+      if (writer.hasWritten) this.destination.finish(database, source.key);
+    }
+    if (!writer.hasWritten) {
+      report.vanished += 1;
+      return false;
+    }
+    report.imported += 1;
+    for (const reason of losses) report.incomplete(database, source.key, reason);
+    const witnesses = source.expiresAtMs === undefined ? this.#lasting : this.#expiring;
+    if (!writer.mayRunEmpty && witnesses.length < WITNESSES_MAX && outlasts(source))
+      witnesses.push({ database, source });
+    return true;
+  }
+
+  /** Forgets the outcomes of keys that will be copied again or deleted. */
+  forget(database: number, keys: readonly Bytes[]): void {
+    const forgotten = new Set(keys);
+    const stays = (one: Witness): boolean =>
+      one.database !== database || !forgotten.has(one.source.key);
+    [this.#lasting, this.#expiring] = [this.#lasting.filter(stays), this.#expiring.filter(stays)];
+    for (const key of keys) this.report.retract(database, key);
+  }
+
+  /** Deletes keys. Resolves to the number of those that were not about to expire anyway. */
+  async remove(database: number, keys: readonly Bytes[]): Promise<number> {
+    if (database >= DATABASE_COUNT) return 0;
+    const removed: Bytes[] = [];
+    let count = 0;
+    const deletions = keys.map(async (key) => {
+      if (key.length > KEY_BYTES_MAX) return;
+      const commands = [
+        ['PTTL', key],
+        ['DEL', key],
+      ];
+      const unit = { commands, isTransaction: true, watches: [] };
+      const reply = (await this.destination.write(unit, database, key)) ?? null;
+      const rejection = [reply, ...listOf(reply)].map(rejectionOf).find(Boolean);
+      if (rejection !== undefined) return this.report.skipped(database, key, rejection);
+      removed.push(key);
+      const ttlMs = Number(listOf(reply)[0]);
+      if (ttlMs === -1 || ttlMs > TTL_ERROR_MS) count += 1;
+    });
+    await Promise.all(deletions);
+    this.imported?.delete(database, removed);
+    return count;
+  }
+
+  /** Replaces a library of the same name. */
+  async copyLibrary(code: Bytes): Promise<void> {
+    const rejection = rejectionOf((await this.destination.loadLibrary(code)) ?? null);
+    if (rejection === undefined) this.report.libraries += 1;
+    else this.report.leftOut(`the function library ${libraryNameOf(code)}: ${rejection}`);
+  }
+
+  /** A full cluster evicts the keys that were imported first, so a check of those reveals it. */
+  async checkEvictions(): Promise<void> {
+    const checks = [...this.#lasting, ...this.#expiring].map(async ({ database, source }) => {
+      const isMissing = await this.destination.isMissing(database, source.key);
+      if (isMissing && outlasts(source)) this.report.evicted(database, source.key);
+    });
+    await Promise.all(checks);
+  }
+}
+
+export function libraryNameOf(code: Bytes): Bytes {
+  return /^#!.*\bname=(\w+)/.exec(code)?.[1] ?? 'without a name';
+}
+
+function outlasts({ expiresAtMs = Number.POSITIVE_INFINITY }: SourceKey): boolean {
+  return expiresAtMs > performance.now() + EXPIRY_MARGIN_MS;
+}
+
+/** Returns why one key is skipped. Rethrows other errors, such as a lost connection. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof Skip) return error.message;
+  if (error instanceof RedisError) return `Redis replied ${error.message}`;
+  throw error;
+}

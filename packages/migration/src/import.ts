@@ -1,0 +1,101 @@
+/** `cashe import`: copies the keys of a running Redis or of its files. */
+
+import { CommandError, exitCodes } from '@cashe/codec/failures';
+import { Copier, type ImportSource } from './copier.js';
+import { clusterDestination, type Destination } from './destination/destination.js';
+import { openFiles } from './files/file-import.js';
+import { isFile } from './files/rdb-input.js';
+import { withAbsoluteExpiries } from './follow/expiries.js';
+import { FollowImport } from './follow/follow.js';
+import { ImportReport } from './import-report.js';
+import type { ImportPorts } from './ports.js';
+import { RedisImport } from './redis-import.js';
+import { RedisError } from './source/redis-source.js';
+import { parseRedisUrl, type RedisUrl } from './source/redis-url.js';
+import { VerifiedImport } from './verify/verified-import.js';
+
+export interface ImportFlags {
+  readonly redisCa?: string;
+  readonly report?: string;
+  readonly follow?: boolean;
+  readonly verify?: boolean;
+  readonly prune?: boolean;
+  readonly dryRun?: boolean;
+}
+
+interface ImportOptions extends ImportFlags {
+  /** Limits the wait for each response. */
+  readonly timeoutMs: number;
+}
+
+/** `text` is a Redis URL, a path or `-`. Resolves to the exit code. */
+export async function runImport(
+  ports: ImportPorts,
+  text: string,
+  options: ImportOptions,
+): Promise<number> {
+  const url = isFile(text) ? undefined : parseRedisUrl(text, process.env['REDISCLI_AUTH']);
+  if (options.redisCa !== undefined && !url?.isTls) {
+    throw new CommandError(exitCodes.usage, '--redis-ca needs a rediss:// URL');
+  }
+  for (const flag of ['follow', 'verify'] as const) {
+    if (options[flag] && (url === undefined || options.dryRun)) {
+      throw new CommandError(exitCodes.usage, `--${flag} needs a running Redis, and no --dry-run`);
+    }
+  }
+  if (options.prune && !options.follow)
+    throw new CommandError(exitCodes.usage, '--prune needs --follow');
+  const report = new ImportReport(ports.io, options.report, options.dryRun === true);
+  let opened: ImportSource | undefined;
+  try {
+    const source: ImportSource =
+      url === undefined ? await openFiles(text, report) : await openServer(url, options, ports);
+    opened = source;
+    const copyTo = async (destination: Destination, clusterId?: string): Promise<void> => {
+      const copier = new Copier(destination, report);
+      try {
+        await source.copyTo(copier, clusterId);
+        await copier.checkEvictions();
+      } catch (error) {
+        throw stopped(error, report, options.follow === true);
+      }
+    };
+    if (options.dryRun) {
+      const dryRun = new (await import('./destination/dry-run.js')).DryRun();
+      await copyTo(dryRun);
+      return await report.print(await ports.describeNeeds(dryRun.needs()));
+    }
+    return await ports.withCluster(async (cluster) => {
+      const destination = clusterDestination(cluster);
+      const clusterId = await cluster.callEach(async (cashe) => cashe.status().clusterId);
+      await copyTo(options.follow ? withAbsoluteExpiries(destination) : destination, clusterId);
+      return report.print();
+    });
+  } finally {
+    opened?.close();
+    report.close();
+  }
+}
+
+async function openServer(
+  url: RedisUrl,
+  { timeoutMs, redisCa, follow, verify = false, prune = false }: ImportOptions,
+  { io, readPemFile }: ImportPorts,
+): Promise<ImportSource> {
+  const ca = readPemFile(redisCa);
+  const source = { url, timeoutMs, ca };
+  if (follow) return new FollowImport({ ...source, verifiesAll: verify, prunes: prune }, io);
+  const scan = await RedisImport.open(url, timeoutMs, ca);
+  return verify ? new VerifiedImport(scan, source) : scan;
+}
+
+function stopped(error: unknown, { imported }: ImportReport, follows: boolean): unknown {
+  const state = follows
+    ? 'the cluster is out of sync until the import has run again'
+    : `the import stopped after ${imported} keys; it is safe to run it again`;
+  if (error instanceof RedisError) {
+    return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);
+  }
+  if (!(error instanceof CommandError)) return error;
+  return new CommandError(error.exitCode, `${error.message}; ${state}`);
+}

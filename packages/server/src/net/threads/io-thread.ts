@@ -1,0 +1,72 @@
+/** The main thread's handle on one I/O thread. */
+import type { Socket } from 'node:net';
+import { type MessagePort, Worker } from 'node:worker_threads';
+import { canPostSockets, DescriptorPipe } from './descriptor-pipe.js';
+import type { ThreadMessage } from './messages.js';
+
+/** It points into dist/ even when tests run the TypeScript sources. */
+const workerUrl = new URL('../../../dist/net/threads/io-worker.js', import.meta.url);
+/** How long a stopping thread may take to process its last records. */
+const STOP_MS = 2_000;
+
+export class IoThread {
+  /** Resolves when the thread can take sockets. It stays pending if the thread exits first. */
+  readonly started: Promise<void>;
+  /** Resolves with the cause. Node.js has closed the thread's sockets by then. */
+  readonly exited: Promise<string>;
+  readonly #worker: Worker;
+  readonly #pipe = canPostSockets() ? undefined : new DescriptorPipe();
+
+  constructor() {
+    const pipe = this.#pipe;
+    try {
+      // Do not inherit Node.js flags: `--input-type` and loaders would stop the worker starting.
+      this.#worker = new Worker(workerUrl, { name: 'io', workerData: pipe?.path, execArgv: [] });
+    } catch (error) {
+      pipe?.close();
+      throw error;
+    }
+    let cause: string | undefined;
+    const fail = (error: unknown): void => {
+      cause ??= String(error);
+      void this.#worker.terminate();
+    };
+    this.started = new Promise((resolve) => Promise.resolve(pipe?.connected).then(resolve, fail));
+    this.exited = new Promise((resolve) => {
+      this.#worker.on('error', fail).on('exit', (code) => {
+        pipe?.close();
+        resolve(cause ?? `it exited with code ${code}`);
+      });
+    });
+  }
+
+  post(message: ThreadMessage, ...transferred: (MessagePort | Socket)[]): void {
+    this.#worker.postMessage(message, transferred as MessagePort[]);
+  }
+
+  /** Gives up a socket that has not been read from. If that fails, the socket is closed. */
+  move(portId: number, id: number, socket: Socket, onFailed: () => void): void {
+    if (this.#pipe !== undefined) {
+      this.#pipe.send(portId, id, socket, onFailed);
+      return;
+    }
+    const handle: { readonly fd: number; close(): void } = Reflect.get(socket, '_handle');
+    try {
+      this.post({ kind: 'socket', portId, id, socket }, socket);
+      if (handle.fd < 0) return;
+    } catch {
+      socket.destroy();
+    }
+    // Without a free descriptor for the copy, Node.js drops the message and leaves the handle open.
+    handle.close();
+    onFailed();
+  }
+
+  /** Call this after closing the thread's ports. */
+  async stop(): Promise<void> {
+    this.post({ kind: 'stop' });
+    const timer = setTimeout(() => this.#worker.terminate(), STOP_MS);
+    await this.exited;
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,36 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+
+const { filesOf, suiteOf } = require('./suites.cjs');
+
+const root = join(__dirname, '../..');
+
+it.each([
+  ['packages/raft/test/log.test.ts', 'quick'],
+  ['test/gen.test.ts', 'medium'],
+  ['test/genesis.test.ts', 'quick'],
+  ['tools/bench/test/zipf.test.ts', 'medium'],
+  ['tools/chaos/test/chaos.long.test.ts', 'long'],
+  ['packages/server/test/cli/system/import.test.ts', 'system'],
+])('%s is a %s test', (file, suite) => {
+  expect(suiteOf(file)).toBe(suite);
+});
+
+it('rejects a misspelled suite, whose tests would silently not run', () => {
+  expect(() => filesOf('long,sytem', [])).toThrow('no test suite "sytem"');
+});
+
+it('keeps quick tests of every package and frontend', () => {
+  const folders = [
+    ...readdirSync(join(root, 'packages'))
+      .filter((name) => existsSync(join(root, 'packages', name, 'src')))
+      .map((name) => `packages/${name}/test`),
+    ...['grpc', 'redis', 'rest'].map((name) => `packages/server/test/frontends/${name}`),
+  ];
+  const testsIn = (folder: string): string[] =>
+    readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.test.ts'))
+      .map((file) => join(folder, file));
+  expect(folders.filter((folder) => filesOf('quick', testsIn(folder)).length === 0)).toEqual([]);
+});
