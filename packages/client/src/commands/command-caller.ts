@@ -5,6 +5,8 @@ import type { Caller, CasheError } from '../core/index.js';
 
 export interface Deadline extends Pick<CallPolicy, 'deadlineMs' | 'pauses'> {
   readonly pop?: Pick<Caller, 'outcomeDeadlineMs'> | undefined;
+  /** Whether `close` leaves the call time to finish. */
+  readonly isInSequence: boolean;
 }
 
 /** What the core needs to keep the op in call order. */
@@ -47,6 +49,10 @@ export class CommandCaller implements Caller {
 
   get outcomeDeadlineMs(): number | undefined {
     return this.#deadline.pop?.outcomeDeadlineMs;
+  }
+
+  get isInSequence(): boolean {
+    return this.#deadline.isInSequence;
   }
 
   onWritten(

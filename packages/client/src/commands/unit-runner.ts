@@ -168,8 +168,9 @@ export class UnitRunner {
 
     const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs + transferMs(bytesOf(unit)));
     const pauses = options.timeoutMs === undefined ? this.#ports.pauses : undefined;
-    const deadline = { deadlineMs, pauses, pop: isWrite ? attempt : undefined };
     const trace = startSpan?.('execute', unit.commands.length);
+    const isInSequence = core.beginSequence();
+    const deadline = { deadlineMs, pauses, pop: isWrite ? attempt : undefined, isInSequence };
     const continues = !isWrite
       ? 'never'
       : isGlobal && !unit.isTransaction
@@ -237,6 +238,7 @@ export class UnitRunner {
     } finally {
       for (const place of run.places) core.leavePlace(place);
       ownWrites.settled(written);
+      if (isInSequence) core.endSequence();
     }
   }
 

@@ -53,6 +53,13 @@ export interface Core {
    */
   keepPlace(call: OpCall): OpCall;
   leavePlace(place: OpCall): void;
+  /**
+   * Starts a call that may need several ops in a row, such as a command across shards. `close`
+   * waits for its `endSequence`, and accepts its ops (`Caller.isInSequence`) meanwhile. Returns
+   * false, and starts nothing, if the client is closing.
+   */
+  beginSequence(): boolean;
+  endSequence(): void;
   /** Stops waiting for a call. A write that is already in a batch may still take effect. */
   abort(call: OpCall, reason: string): void;
   /**
@@ -125,6 +132,7 @@ class ClientCore implements Core {
   readonly #sweeper: Sweeper;
   #hasAborted = false;
   #state: 'open' | 'closing' | 'closed' = 'open';
+  #sequences = 0;
   #closeTimer: TimerHandle | undefined;
   readonly #onClosing: (() => void)[] = [];
   #onClosed: (() => void)[] = [];
@@ -208,6 +216,17 @@ class ClientCore implements Core {
 
   leavePlace(place: OpCall): void {
     this.#lanes.leave(place);
+  }
+
+  beginSequence(): boolean {
+    if (this.#state !== 'open') return false;
+    this.#sequences += 1;
+    return true;
+  }
+
+  endSequence(): void {
+    this.#sequences -= 1;
+    if (this.#state === 'closing') this.#scheduleFlush();
   }
 
   abort(call: OpCall, reason: string): void {
@@ -352,7 +371,8 @@ class ClientCore implements Core {
   /** Returns the reason to reject an op at submission, if there is one. */
   #reject(call: OpCall): Failure | undefined {
     const outcome = 'notCommitted' as const;
-    if (this.#state !== 'open') return { code: 'CLOSED', message: 'the client is closed', outcome };
+    if (this.#state === 'closed' || (this.#state === 'closing' && !call.caller.isInSequence))
+      return { code: 'CLOSED', message: 'the client is closed', outcome };
     const rejected = this.#links.rejection();
     if (rejected !== undefined) return { ...rejected, outcome };
     const error = validateOp(call.op);
@@ -540,7 +560,7 @@ class ClientCore implements Core {
   }
 
   #maybeFinishClose(): void {
-    if (this.#state !== 'closing' || this.#ledger.openOps > 0) return;
+    if (this.#state !== 'closing' || this.#ledger.openOps + this.#sequences > 0) return;
     const canSend = this.#links.ready.length > 0;
     if (!canSend || this.#lanes.all.every((lane) => lane.isClosed)) this.#finishClose();
   }

@@ -45,6 +45,8 @@ export interface Caller {
   readonly keys?: readonly string[] | undefined;
   /** The write may be resent although later calls on its keys have run. */
   readonly isUnordered?: boolean | undefined;
+  /** The op continues a call that began before `close`; see `Core.beginSequence`. */
+  readonly isInSequence?: boolean | undefined;
   /** Submits the op ahead of the calls that this result of `Core.keepPlace` holds back. */
   readonly place?: OpCall | undefined;
   /**

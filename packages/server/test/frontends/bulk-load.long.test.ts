@@ -26,10 +26,11 @@ async function load(prefix: string, count: number): Promise<void> {
   const push = commands.defineScript(`-- ${prefix.repeat(300)}
     for i = 1, tonumber(ARGV[2]) do end
     return redis.call('rpush', KEYS[1], ARGV[1])`);
+  const pairs = [];
   const lengths = range(count).flatMap((n) =>
     range(4).map((list) => {
       const key = `${prefix}${list}`;
-      void commands.mset(`${key}:a`, n, `${key}:b`, n);
+      pairs.push(commands.mset(`${key}:a`, n, `${key}:b`, n));
       if (n % 2 === 0) return commands.rpush(key, n);
       // One loop exceeds the short budget, and needs a long run.
       return push([key], [n, n === 51 && list === 0 ? 10_000_000 : 20_000]);
@@ -38,6 +39,7 @@ async function load(prefix: string, count: number): Promise<void> {
   const last = cashe.get(`${prefix}3:b`);
   expect(await Promise.all(lengths)).toEqual(range(count).flatMap((n) => Array(4).fill(n + 1)));
   expect(await last).toBe(String(count - 1));
+  await Promise.all(pairs);
 }
 
 it('runs the commands that follow one with a large reply after it', async () => {

@@ -63,6 +63,19 @@ describe.each([1, 3])('with %i shards', (groups) => {
     expect(results.map((one) => one.slice(1))).toEqual(numbers.map((n) => [[2, n + 1], 'xy']));
   });
 
+  it('finishes the commands that began before close, and rejects later ones', async () => {
+    const endpoints = [nodes.nodes[0].clientAddress];
+    const closing = await connect({ endpoints, timeoutMs: 120_000, closeTimeoutMs: 120_000 });
+    // The first shard rejects the script, which then needs a second request.
+    const script = `redis.call('INCR', KEYS[1]) return redis.call('INCR', '${B}closing')`;
+    const call = () => closing.commands.execute(['EVAL', script, 1, `${A}closing`]);
+    const counts = Promise.all([call(), call()]);
+    const closed = closing.close();
+    await expect(call()).rejects.toMatchObject({ code: 'CLOSED' });
+    expect(await counts).toEqual([1, 2]);
+    await closed;
+  });
+
   it('alternates key-value calls and commands on different keys', async () => {
     const results = await shared((n) => [cashe.set(`${A}page${n}`, 'x'), run('INCR', `${A}hits`)]);
     expect(results.map(([, hits]) => hits)).toEqual(numbers.map((n) => n + 1));
