@@ -55,6 +55,21 @@ function scripted() {
   };
 }
 
+it('a command that is held back for new key groups is sent before its deadline', async () => {
+  const { batches, commands, harness, respond, settle } = scripted();
+  void commands.incr('a');
+  await settle();
+  harness.core.keyGroups.learn('job*');
+  harness.time.advance(1000);
+  const held = commands.with({ timeoutMs: 100 }).incr('job');
+  harness.time.advance(40);
+  expect(batches()).toEqual([['incr a']]);
+  await settle();
+  expect(batches()).toEqual([['incr a'], ['incr job']]);
+  await respond(1, count(1));
+  expect(await held).toBe(1);
+});
+
 it('sends it again although a later command has run on another key of its slot', async () => {
   const { commands, batches, respond, settle } = scripted();
   expect(slotOfKey('{t}a')).toBe(slotOfKey('{t}b'));

@@ -228,7 +228,7 @@ export class UnitRunner {
     const start = () => (mayJoin ? this.#joined.run(unit, shards) : runUnit(unit, shards));
     try {
       const reply = await (core.keyGroups.mustHold
-        ? new Promise<Reply>((resolve) => core.keyGroups.hold(() => resolve(start())))
+        ? new Promise<Reply>((resolve) => core.keyGroups.hold(() => resolve(start()), deadlineMs))
         : start());
       trace?.ended(undefined);
       return reply;

@@ -191,11 +191,12 @@ class ClientCore implements Core {
   }
 
   #hold(call: OpCall): void {
-    this.keyGroups.hold(() => {
+    const start = (): void => {
       if (call.isSettled) return;
       call.resubmit(++this.#lastPosition, this.keyGroups.current);
       this.#route(call);
-    }, call);
+    };
+    this.keyGroups.hold(start, call.caller.deadlineMs, call);
   }
 
   #route(call: OpCall): void {

@@ -28,6 +28,7 @@ export class KnownKeyGroups {
   #timer: TimerHandle | undefined;
   #holdAfterMs = HOLD_AFTER_MS;
   #holdAtMs = 0;
+  #releaseAtMs = 0;
 
   constructor(ledger: Pick<CallLedger, 'openOps'>, ports: Pick<Ports, 'clock' | 'scheduler'>) {
     this.#ports = ports;
@@ -46,9 +47,15 @@ export class KnownKeyGroups {
     return this.current !== this.latest && this.#ports.clock.nowMs() >= this.#holdAtMs;
   }
 
-  hold(start: () => void, call?: Held['call']): void {
-    if (this.#held === undefined) this.#poll(this.#ports.clock.nowMs() + HOLD_MS_MAX);
-    this.#held ??= [];
+  /** The hold ends while every held call has half of its time left, so none expires in it. */
+  hold(start: () => void, deadlineMs: number, call?: Held['call']): void {
+    const nowMs = this.#ports.clock.nowMs();
+    if (this.#held === undefined) {
+      this.#held = [];
+      this.#releaseAtMs = nowMs + HOLD_MS_MAX;
+      this.#poll();
+    }
+    this.#releaseAtMs = Math.min(this.#releaseAtMs, (nowMs + deadlineMs) / 2);
     this.#held.push({ start, call });
   }
 
@@ -62,14 +69,14 @@ export class KnownKeyGroups {
     this.#holdAtMs = this.#ports.clock.nowMs() + this.#holdAfterMs;
   }
 
-  #poll(untilMs: number): void {
+  #poll(): void {
     this.#timer = this.#ports.scheduler.schedule(POLL_MS, () => {
       this.#timer = undefined;
       const counted = this.#held?.filter(({ call }) => call?.isSettled === false).length;
       const isDrained = this.#ledger.openOps === counted;
       if (isDrained) this.#adopted = this.latest;
-      if (isDrained || this.#ports.clock.nowMs() >= untilMs) this.release();
-      else this.#poll(untilMs);
+      if (isDrained || this.#ports.clock.nowMs() >= this.#releaseAtMs) this.release();
+      else this.#poll();
     });
   }
 

@@ -344,3 +344,17 @@ it.each([
   expect(written().join()).toMatch(/job1.*job2/);
   expect(harness.core.keyGroups.current.text).toBe(ends ? 'job*' : '');
 });
+
+it('a call that is held back for new key groups keeps half of its time', () => {
+  harness.start([node.address]);
+  harness.set('a', 'v');
+  harness.time.settle();
+  harness.core.keyGroups.learn('job*');
+  harness.time.advance(1000);
+  harness.set('job1', 'v');
+  harness.set('job2', 'v', { waitMs: 100 });
+  harness.time.advance(40);
+  expect(written().join()).not.toContain('job');
+  harness.time.advance(20);
+  expect(written().join()).toMatch(/job1.*job2/);
+});
