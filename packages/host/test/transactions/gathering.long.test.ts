@@ -245,6 +245,41 @@ describe('a command on the keys of two shards', () => {
     expect([await read(`LLEN ${IN_1}`), await read(`EXISTS ${IN_2}`)]).toEqual([5000, 0]);
   });
 
+  it.each([
+    ['the coordinator', 0],
+    ['a shard', 1],
+  ])('does not fail for one stall of %s', async (_, group) => {
+    const { send, sim, until, write } = await start({ settings: { commandMsMax: 100 } });
+    await write(`RPUSH ${IN_1} x`);
+    await write(`SET {${IN_1}}x found`);
+    const sent = send(`SORT ${IN_1} BY nosort GET {${IN_1}}*`);
+    const { spans } = replicaOf(sim.nodes[1], 1);
+    const receive = spans.receive.bind(spans);
+    jest.spyOn(spans, 'receive').mockImplementationOnce((...call) => {
+      receive(...call);
+      const stalled = jest.spyOn(replicaOf(sim.nodes[group], group).spans, 'step');
+      stalled.mockReturnValue();
+      sim.time.after(300, () => stalled.mockRestore());
+    });
+    await until(() => sent.response !== undefined);
+    expect(repliesOf(sent.response)).toEqual([['found']]);
+  });
+
+  it('fails if its own round trips reach the time limit', async () => {
+    const { read, run, sim, write } = await start({ settings: { commandMsMax: 100 } });
+    const steps = Array.from({ length: 12 }, (_, at) => at);
+    await write(`RPUSH ${IN_1} 0`);
+    for (const at of steps) await write(`SET {${IN_1}}${at} ${at + 1}`);
+    const { spans } = replicaOf(sim.nodes[1], 1);
+    const receive = spans.receive.bind(spans);
+    jest.spyOn(spans, 'receive').mockImplementation((...call) => {
+      sim.time.after(30, () => receive(...call));
+    });
+    const chain = steps.map(() => `SORT ${IN_1} BY nosort GET {${IN_1}}* STORE ${IN_1}`);
+    expect(await run(multi(chain))).toMatch(/needs more than 200 ms to fetch its keys/);
+    expect(await read(`LRANGE ${IN_1} 0 -1`)).toEqual(['0']);
+  });
+
   it('changes nothing if a shard has no room, and commits nothing that has seen it', async () => {
     const settings = { eviction: 'noeviction', entriesMax: 4 };
     const { read, run, send, until, write } = await start({ settings });

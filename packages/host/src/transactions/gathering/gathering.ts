@@ -31,6 +31,8 @@ import { StagedPlan } from './staged-plan.js';
 const PASSES_TARGET = 6;
 /** A unit may keep shards frozen for this many times `cache.max_command_ms`. */
 const TIME_FACTOR = 2;
+/** One round trip uses at most this share of that time. If it takes longer, a node has stalled. */
+const ROUND_TRIP_SHARE_MAX = 1 / 4;
 const KEEP_ALIVE_MS: number = FREEZE_MS / 4;
 
 interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'owners'> {
@@ -53,8 +55,10 @@ export class Gathering {
   readonly sources: Source[] = [];
   readonly #ports: GatheringPorts;
   readonly #view: FetchedView;
-  /** The start of the time limit on the unpaused clock, moved back by the span's own long runs. */
-  #startedMs: number;
+  /** The time that counts against the limit: round trips, and the span's own long runs. */
+  #spentMs = 0;
+  /** When the current round trip began, on the unpaused clock. */
+  #roundTripSinceMs: number;
   #units: Unit[] = [];
   #passes = 0;
   /** The unit that the last pass could not finish. */
@@ -68,8 +72,8 @@ export class Gathering {
   constructor(ports: GatheringPorts) {
     const { context, replica } = ports;
     this.#ports = ports;
-    this.#startedMs = context.pauses.unpausedClockMs();
-    this.#keepAliveMs = this.#startedMs + KEEP_ALIVE_MS;
+    this.#roundTripSinceMs = context.pauses.unpausedClockMs();
+    this.#keepAliveMs = this.#roundTripSinceMs + KEEP_ALIVE_MS;
     const local = replica.store.keyView(
       replica.clusterClock.stamp(context.clock.nowMs()),
       undefined,
@@ -147,7 +151,7 @@ export class Gathering {
         fetches.received(group, response);
         const frozen = fetches.frozen.get(group);
         // The wait for a shard that has failed must not count against the units that go on.
-        if (frozen === undefined) this.#startedMs = this.#ports.context.pauses.unpausedClockMs();
+        if (frozen === undefined) this.#restartTimeLimit();
         if (frozen !== undefined && !wasFrozen) this.#ports.learn(group, frozen.slots);
       });
     }
@@ -162,7 +166,10 @@ export class Gathering {
     const { context, replica } = this.#ports;
     const { fetches } = this;
     const msMax = TIME_FACTOR * context.longRuns.limitMs;
-    const isSlow = context.pauses.unpausedClockMs() - this.#startedMs > msMax;
+    const nowMs = context.pauses.unpausedClockMs();
+    this.#spentMs += Math.min(nowMs - this.#roundTripSinceMs, ROUND_TRIP_SHARE_MAX * msMax);
+    this.#roundTripSinceMs = nowMs;
+    const isSlow = this.#spentMs > msMax;
     if (!isSlow && fetches.bytes + fetches.wantedBytes <= replica.commands.unitBytesMax)
       return false;
     const unfinished = this.#unfinished;
@@ -182,12 +189,16 @@ export class Gathering {
 
   /** Forgets what the other units have cost or asked for, so that this one cannot fail for that. */
   #goOnWith(units: Unit[]): void {
-    const { context } = this.#ports;
     this.#units = units;
     this.fetches.dropWanted();
     this.fetches.bytes = 0;
-    this.#startedMs = context.pauses.unpausedClockMs();
-    context.wake();
+    this.#restartTimeLimit();
+    this.#ports.context.wake();
+  }
+
+  #restartTimeLimit(): void {
+    this.#spentMs = 0;
+    this.#roundTripSinceMs = this.#ports.context.pauses.unpausedClockMs();
   }
 
   #pass(run: LongRun | undefined): void {
@@ -196,7 +207,7 @@ export class Gathering {
     const pass = new Pass({ replica, view: this.#view, fetches, random: context.random });
     const sinceMs = context.clock.nowMs();
     pass.run(this.#units, run);
-    if (run !== undefined) this.#startedMs -= context.clock.nowMs() - sinceMs;
+    if (run !== undefined) this.#spentMs += context.clock.nowMs() - sinceMs;
     const { finished, needsLongRun, unfinished } = pass;
     const isLate = ++this.#passes >= PASSES_TARGET || run !== undefined;
     this.#unfinished = unfinished;
