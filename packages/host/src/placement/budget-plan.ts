@@ -25,6 +25,8 @@ interface Limit {
 const AGE_RATIO = 9 / 8;
 /** The least fraction by which a shard can grow before it needs another plan. */
 const STEP = 1 / 32;
+/** Rates of writes are less exact than ages, so they change a budget only by this fraction or more. */
+const CHURN_STEP = 1 / 8;
 
 /**
  * Returns the next budgets, or undefined if they stay. A budget falls at once, but rises only into
@@ -60,16 +62,31 @@ export function divideMemory(shards: readonly BudgetShard[], limits: readonly Li
   grant(({ pinnedSlots }) => pinnedSlots);
   grant(({ wantedSlots }) => wantedSlots);
   grant(({ pinnedSlots }) => pinnedSlots * (1 + STEP));
-  grant(({ warmSlots }) => warmSlots);
+  const pool = shards.filter(churns);
+  const warmPerGrowth =
+    pool.reduce((sum, one) => sum + one.warmSlots, 0) /
+    pool.reduce((sum, one) => sum + one.growthSlots, 0);
+  grant((one) => (churns(one) ? one.growthSlots * warmPerGrowth : one.warmSlots));
   const growing = shards.filter(({ growthSlots }) => growthSlots > 0);
   for (const next of growing.sort((a, b) => a.coldAgeMs - b.coldAgeMs)) {
-    grant((one) => (one.coldAgeMs <= next.coldAgeMs * AGE_RATIO ? keptBy(one) : 0));
-    grant((one) => (one === next ? Math.max(one.least, needOf(one)) : 0));
+    const peers = churns(next) ? pool : [next];
+    const isYoung = (one: BudgetShard): boolean => one.coldAgeMs <= next.coldAgeMs * AGE_RATIO;
+    grant((one) => (isYoung(one) && !peers.includes(one) ? keptBy(one) : 0));
+    grant((one) => (peers.includes(one) ? Math.max(one.least, needOf(one)) : 0));
   }
   grant(({ usedSlots }) => usedSlots);
   grant(({ least, share }) => Math.max(least, share * STEP));
   grant((one) => Math.max(one.share, 2 * needOf(one)));
   return budgets;
+}
+
+/**
+ * Whether the shard's recent writes would replace all its keys. Their age then depends mostly on the
+ * moment of its report, so such shards divide their memory by the rates of their writes instead.
+ */
+function churns({ growthSlots, usedSlots, warmSlots }: BudgetShard): boolean {
+  const mustKeepAll = warmSlots > usedSlots;
+  return growthSlots > 0 && growthSlots >= usedSlots && !mustKeepAll;
 }
 
 /** The memory that a shard may occupy until it has a lower budget and has evicted the excess. */
@@ -102,9 +119,8 @@ function pays(one: BudgetShard, target: number): boolean {
       budget > share && target <= Math.max(share, budget * (3 / 4)) && need <= target * (3 / 4)
     );
   if (target > budget && Math.max(pinnedSlots, wantedSlots) > budget) return true;
-  return (
-    need > budget / 2 && target - budget > Math.max(budget - one.usedSlots, (budget * STEP) / 2)
-  );
+  const step = churns(one) ? CHURN_STEP : STEP / 2;
+  return need > budget / 2 && target - budget > Math.max(budget - one.usedSlots, budget * step);
 }
 
 /**

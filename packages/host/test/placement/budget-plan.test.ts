@@ -24,6 +24,11 @@ describe('the planner of budgets', () => {
       cache(512, { coldAgeMs: 1100, growthSlots: 50 }),
     ],
     [
+      'shards that report before and after a burst which replaces all keys',
+      cache(512, { coldAgeMs: 200, growthSlots: 1100 }),
+      cache(512, { coldAgeMs: 500, growthSlots: 1000 }),
+    ],
+    [
       'a full cluster whose consumers use their reserve',
       queue(530, { wantedSlots: 540 }),
       queue(512),
@@ -42,6 +47,16 @@ describe('the planner of budgets', () => {
     expect(plan(young, { ...old, budget: 448, usedSlots: 448, warmSlots: 448 })).toEqual([
       576, 448,
     ]);
+  });
+
+  it('divides memory by the rates of writes that replace all keys, whichever shard came first', () => {
+    const late = cache(24, { budget: 24, coldAgeMs: 490, growthSlots: 900 });
+    for (const slots of [512, 1000]) {
+      const early = cache(slots, { budget: slots, coldAgeMs: 450, growthSlots: 1000 });
+      const [budget] = divideMemory([late, early], oneNode);
+      expect(budget).toBeGreaterThan(400);
+      expect(budget).toBeLessThan(512);
+    }
   });
 
   it('puts a waiting write that cannot evict before the hottest keys', () => {
