@@ -568,18 +568,20 @@ export class Cluster {
     const { split } = store.groups();
     if (split === undefined) return;
     const { group } = split;
-    const uidOf = (replicaId: ReplicaId): string | undefined =>
-      this.#peers.byReplica({ group, replicaId })?.nodeUid;
     const leading = this.host.replicas.get(group);
     const able = leading?.isSettled === true ? leading.raft.ablePeers() : [];
     const voters = able.filter(({ learner }) => !learner);
-    const others = voters.map(({ replicaId }) => ({ replicaId, nodeUid: uidOf(replicaId) ?? '' }));
+    const hosts = hostsOf(store, group);
+    const others = voters.flatMap((voter) =>
+      hosts.filter((one) => one.replicaId === voter.replicaId),
+    );
+    const { leaderId } = this.#leadership(group);
     const moves = splitLeaderTransfers({
       split,
       placement: store.placement(),
       selfUid: this.#identity.nodeUid,
       votersOf: (other) => this.#groupHeartbeats.of(other)?.configuration.voters,
-      leaderUid: uidOf(this.#leadership(group).leaderId),
+      leaderUid: this.#peers.byReplica({ group, replicaId: leaderId })?.nodeUid,
       source: leading?.leads ? { slots: leading.store.slots.state, able: others } : undefined,
     });
     for (const move of moves) {

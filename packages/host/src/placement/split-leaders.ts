@@ -13,6 +13,7 @@ import {
 interface Voter {
   readonly nodeUid: string;
   readonly replicaId: ReplicaId;
+  readonly leaving: boolean;
 }
 
 interface Leadership {
@@ -55,7 +56,8 @@ export function currentPart(split: Split, slots: SlotState): SlotPart | undefine
  * The leader transfers that this node should make to bring a split's leaders onto one node. The new
  * shards' leadership moves to the node that leads the source shard. The source's leadership moves
  * to a node where the next new shard has a voter. A learner is not enough, because it may never be
- * promoted: a group of two replicas has only one voter.
+ * promoted: a group of two replicas has only one voter. No leadership moves to a leaving replica,
+ * which would hand it straight back, and so could never be removed.
  */
 export function splitLeaderTransfers(input: Leadership): readonly LeaderTransfer[] {
   const { leaderUid, placement, selfUid, source, split, votersOf } = input;
@@ -65,12 +67,11 @@ export function splitLeaderTransfers(input: Leadership): readonly LeaderTransfer
   });
   const uids = new Set(hosts.map(({ nodeUid }) => nodeUid));
   if (source !== undefined && part !== undefined && !uids.has(selfUid)) {
-    const next = source.able.find(({ nodeUid }) => uids.has(nodeUid));
+    const next = source.able.find(({ leaving, nodeUid }) => !leaving && uids.has(nodeUid));
     return next === undefined ? [] : [{ group: split.group, to: next.replicaId }];
   }
   if (leaderUid === undefined || leaderUid === selfUid) return [];
   const groups = split.parts.map(({ group }) => group);
-  // A leaving replica would hand the leadership straight back, and so could never be removed.
   return placement
     .filter((one) => one.nodeUid === leaderUid && !one.leaving && groups.includes(one.group))
     .map(({ group, replicaId }) => ({ group, to: replicaId }));

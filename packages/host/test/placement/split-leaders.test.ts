@@ -8,7 +8,10 @@ type Leadership = Parameters<typeof splitLeaderTransfers>[0];
 /**
  * Node a leads group 0, which migrates all slots to group 1. Group 1 has replicas on nodes a and b.
  */
-function movesWith(voters: readonly number[] | undefined): ReturnType<typeof splitLeaderTransfers> {
+function movesWith(
+  voters: readonly number[] | undefined,
+  leaving = false,
+): ReturnType<typeof splitLeaderTransfers> {
   const slots = { map: new Uint16Array(SLOT_COUNT), hasStrays: false };
   return splitLeaderTransfers({
     split: { group: 0, parts: [{ group: 1, first: 0, end: SLOT_COUNT }] },
@@ -19,7 +22,8 @@ function movesWith(voters: readonly number[] | undefined): ReturnType<typeof spl
     votersOf: () => voters,
     selfUid: 'a',
     leaderUid: 'a',
-    source: { slots, able: [{ nodeUid: 'b', replicaId: 2 }] } as Leadership['source'] & object,
+    source: { slots, able: [{ nodeUid: 'b', replicaId: 2, leaving }] } as Leadership['source'] &
+      object,
   });
 }
 
@@ -29,6 +33,10 @@ it('keeps leadership if the new shard votes here or has not reported', () => {
 
 it('transfers leadership if the new shard has only a learner here', () => {
   expect(movesWith([12])).toEqual([{ group: 0, to: 2 }]);
+});
+
+it("does not transfer the source's leadership to a leaving replica", () => {
+  expect(movesWith([12], true)).toEqual([]);
 });
 
 it.each([
