@@ -260,7 +260,8 @@ export class Admin {
     const nodes = hostsOf(this.#meta.store, replica.group);
     const { initialFactor } = this.#parts;
     const held = replica === this.#meta ? this.#held(nodes) : NOBODY;
-    const action = nextMembershipStep(replica, nodes, { initialFactor, held });
+    const colocated = this.#placement.colocatedReplicas(replica.group);
+    const action = nextMembershipStep(replica, nodes, { initialFactor, held, colocated });
     if (action !== undefined) takeMembershipStep(replica, action, this.#parts.log);
   }
 

@@ -23,6 +23,8 @@ interface MembershipInput {
   readonly demotes: boolean;
   /** Leaving nodes that are still members of other groups. They stay in this group as learners. */
   readonly held: ReadonlySet<ReplicaId>;
+  /** Replicas of which one must vote, so that a split or merge can migrate slots into the group. */
+  readonly colocated?: readonly ReplicaId[] | undefined;
   /** Responsive members that could serve as leader, including the leader itself. */
   readonly caughtUp: ReadonlySet<ReplicaId>;
 }
@@ -39,7 +41,8 @@ export function planMembership(input: MembershipInput): MembershipAction | undef
     planRemoval(input) ??
     planPromotion(input) ??
     planDemotion(input) ??
-    planRelief(input)
+    planRelief(input) ??
+    planColocation(input)
   );
 }
 
@@ -185,13 +188,31 @@ function planPromotion(input: MembershipInput): MembershipAction | undefined {
  * (`leader-rebalance.ts`).
  */
 function planRelief(input: MembershipInput): MembershipAction | undefined {
-  const { self, configuration } = input;
   const cordoned = cordonedOf(input);
+  return swap(input, (id) => cordoned.has(id), sparesOf(input));
+}
+
+/**
+ * Gives a colocated learner the vote of another replica. It might never be promoted otherwise: a
+ * group of two replicas has only one voter.
+ */
+function planColocation(input: MembershipInput): MembershipAction | undefined {
+  const { colocated = [], configuration } = input;
+  if (configuration.voters.some((id) => colocated.includes(id))) return undefined;
+  const spares = sparesOf(input).filter((id) => colocated.includes(id));
+  return swap(input, (id) => canDoWithout(input, id, true), spares);
+}
+
+/** Swaps a voter with one of `spares`. The leader is swapped only if it is the sole voter. */
+function swap(
+  input: MembershipInput,
+  mayDemote: (id: ReplicaId) => boolean,
+  spares: readonly ReplicaId[],
+): MembershipAction | undefined {
+  const { self, configuration } = input;
   const isAlone = configuration.voters.length === 1;
-  const relieved = configuration.voters.find((id) => cordoned.has(id) && (id !== self || isAlone));
-  if (relieved === undefined) return undefined;
-  const spares = sparesOf(input);
-  if (spares.length === 0) return undefined;
+  const relieved = configuration.voters.find((id) => mayDemote(id) && (id !== self || isAlone));
+  if (relieved === undefined || spares.length === 0) return undefined;
   const voters = configuration.voters.filter((id) => id !== relieved);
   const learners = [...configuration.learners, relieved];
   return promote(voters, learners, choose(input, spares, voters, 1));

@@ -9,6 +9,8 @@ interface MembershipTerms {
   readonly initialFactor: number;
   /** Replicas that must not leave this group yet. */
   readonly held: ReadonlySet<ReplicaId>;
+  /** Replicas of which one must vote. */
+  readonly colocated?: readonly ReplicaId[];
 }
 
 /**
@@ -20,7 +22,7 @@ interface MembershipTerms {
 export function nextMembershipStep(
   replica: ReplicaView<'changeMembership' | 'transferLeadership'>,
   nodes: readonly NodeRecord[],
-  { initialFactor, held }: MembershipTerms,
+  { initialFactor, held, colocated }: MembershipTerms,
 ): MembershipAction | undefined {
   if (!replica.isSettled) return undefined;
   const status = replica.raft.status();
@@ -38,6 +40,7 @@ export function nextMembershipStep(
     replicationFactor,
     demotes: replicationFactor !== initialFactor,
     held,
+    colocated,
     caughtUp: new Set([replica.replicaId, ...caughtUp.map((peer) => peer.replicaId)]),
   });
 }

@@ -3,7 +3,8 @@
  * time. The shard leaders then change their membership and report the result.
  */
 import { Code, type ControlOp, keyGroupCount, SLOT_COUNT } from '@cashe/codec';
-import { mergeTarget, retiredGroups, shardsOf } from '@cashe/store';
+import type { ReplicaId } from '@cashe/raft';
+import { mergeTarget, type NodeRecord, retiredGroups, shardsOf } from '@cashe/store';
 import { rejection } from '../control/rejection.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -138,16 +139,9 @@ export class Placement {
    * source, moves one of its replicas to such a node.
    */
   #joined({ groups, replicas }: PlacementInput): PlacementStep | undefined {
-    const { raft, store } = this.#meta;
-    const { split } = store.groups();
+    const { split } = this.#meta.store.groups();
     if (split === undefined) return undefined;
-    const source =
-      split.group === 0
-        ? raft.status().configurationCommitted
-        : groups.get(split.group)?.configuration;
-    const voters = hostsOf(store, split.group).filter((one) =>
-      source?.voters.includes(one.replicaId),
-    );
+    const voters = this.#votersOf(split.group, groups.get(split.group));
     const [first] = voters.filter(({ leaving }) => !leaving);
     if (first === undefined) return undefined;
     const uids = new Set(voters.map(({ nodeUid }) => nodeUid));
@@ -160,6 +154,26 @@ export class Placement {
       return { kind: 'place', group, nodeUid: first.nodeUid, leaves: leaves.replicaId };
     }
     return undefined;
+  }
+
+  /**
+   * If the group is the target of a split or merge, returns its replicas on the nodes where the
+   * source votes. Any node may call this.
+   */
+  colocatedReplicas(group: number): readonly ReplicaId[] {
+    const { store } = this.#meta;
+    const { split } = store.groups();
+    if (!split?.parts.some((part) => part.group === group)) return [];
+    const voters = this.#votersOf(split.group, this.#parts.reported(split.group));
+    return hostsOf(store, group)
+      .filter(({ nodeUid }) => voters.some((voter) => voter.nodeUid === nodeUid))
+      .map(({ replicaId }) => replicaId);
+  }
+
+  #votersOf(group: number, report: Pick<Observed, 'configuration'> | undefined): NodeRecord[] {
+    const { raft, store } = this.#meta;
+    const known = group === 0 ? raft.status().configurationCommitted : report?.configuration;
+    return hostsOf(store, group).filter(({ replicaId }) => known?.voters.includes(replicaId));
   }
 
   /** Starts an operator's replica move. Returns a function to poll for the response. */

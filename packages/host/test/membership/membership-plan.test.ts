@@ -17,6 +17,7 @@ interface Given {
   readonly idMax?: number;
   readonly demotes?: boolean;
   readonly held?: readonly number[];
+  readonly colocated?: readonly number[];
 }
 
 function plan(given: Given): ReturnType<typeof planMembership> {
@@ -35,6 +36,7 @@ function plan(given: Given): ReturnType<typeof planMembership> {
     replicationFactor: factor,
     demotes,
     held: new Set(given.held ?? []),
+    colocated: given.colocated,
     caughtUp: new Set(caughtUp ?? nodes),
   });
 }
@@ -274,5 +276,23 @@ describe("a node's record", () => {
 
   it('stays while the node has not been added to the group yet', () => {
     expect(nodeToDrop(nodes, { ...group, replicaIdMax: 2 })).toBeUndefined();
+  });
+});
+
+describe('the target of a split or merge', () => {
+  const two = { nodes: [1, 2], voters: [1], learners: [2], colocated: [2] };
+  const four = { nodes: [1, 2, 3, 4], voters: [1, 2, 3], learners: [4], colocated: [4] };
+
+  it("swaps a voter with its learner on the source's node", () => {
+    expect(plan(two)).toEqual(joint([2], [1]));
+    expect(plan(four)).toEqual(joint([1, 3, 4], [2]));
+  });
+
+  it.each([
+    ['a voter is there too', { colocated: [1, 2] }],
+    ['that learner lags', { caughtUp: [1] }],
+    ['that learner is cordoned', { cordoned: [2] }],
+  ])('keeps its voters if %s', (_, changes) => {
+    expect(plan({ ...two, ...changes })).toBeUndefined();
   });
 });

@@ -253,6 +253,20 @@ describe('a merge', () => {
     expect([groupsOf(sim).split.group, proposed]).toEqual([2, []]);
   });
 
+  it('ends although each shard has only a learner where the other votes', async () => {
+    const options = { joiners: 1, settings: { replicationFactor: 1 } };
+    const { sim, first } = await halved(options);
+    await sim.join(sim.nodes[1]);
+    await untilBalanced(sim);
+    await admin(sim, first, { kind: 'changeSettings', changes: { replicationFactor: 3 } });
+    await untilBalanced(sim);
+    const votes = sim.nodes.map((node) => [1, 2].filter((id) => replicaOf(node, id).raft.hasVote));
+    expect(votes.sort()).toEqual([[1], [2]]);
+    expect(await merge(sim, first)).toMatchObject({ result: 'merging' });
+    await untilShards(sim, 1);
+    checkSlots(sim);
+  });
+
   it.each([
     ['a single shard', [], 0, 0, /only one shard/],
     ['shards that are no neighbours', [3], 1, 3, /do not own adjacent slots/],
