@@ -34,6 +34,8 @@ export class LoanWait {
   #useful = 0;
   #wantedUntilMs = 0;
   #budget = 0;
+  /** The highest budget during the present wait. */
+  #highest = 0;
   #waitingSinceMs: number | undefined;
 
   setReach(reach: Reach): void {
@@ -51,8 +53,7 @@ export class LoanWait {
   /** Whether writes that add this much must wait. */
   holds(store: StoreView, added: Usage, nowMs: number): boolean {
     const budget = budgetOf(store);
-    if (budget !== this.#budget) this.#waitingSinceMs = undefined;
-    this.#budget = budget;
+    this.#noteBudget(budget, nowMs);
     const { evictable, free } = this.#reach;
     const pinned = store.slotsPinned(added);
     const size = pinned - store.slotsPinned();
@@ -71,6 +72,18 @@ export class LoanWait {
     else if (isShort) this.#waitingSinceMs ??= nowMs;
     if (isLacking || (isShort && isTimely)) this.#wantedUntilMs = nowMs + WANT_MS;
     return isShort && isTimely;
+  }
+
+  /**
+   * Only a new high extends a wait, because shards that compete for too little memory can pass it
+   * back and forth without end. After a timeout, any change allows another wait.
+   */
+  #noteBudget(budget: number, nowMs: number): void {
+    const isWaiting = nowMs - (this.#waitingSinceMs ?? Number.NEGATIVE_INFINITY) < WAIT_MS_MAX;
+    const restarts = isWaiting ? budget > this.#highest : budget !== this.#budget;
+    if (restarts) this.#waitingSinceMs = undefined;
+    this.#highest = isWaiting ? Math.max(this.#highest, budget) : budget;
+    this.#budget = budget;
   }
 }
 
