@@ -143,15 +143,21 @@ export class Writes {
     return this.#queue.length > this.#head || this.#controls.length > 0;
   }
 
-  /** Estimates the memory that the queued and the unapplied batches will add. */
+  /**
+   * Estimates the memory that the unapplied and the queued batches will add. A client resends a
+   * batch that waits for memory, so only a session's rising sequence numbers count.
+   */
   pendingUsage(entryBytes: number): Usage {
     const usage = { bytes: 0, entries: 0 };
+    const sequences = new Map<number, number>();
     const add = ({ batch, weight }: QueuedWrite): void => {
+      if (batch.sequence <= (sequences.get(batch.session) ?? -1)) return;
+      sequences.set(batch.session, batch.sequence);
       usage.bytes += batch.ops.length + weight * entryBytes;
       usage.entries += weight;
     };
-    for (let at = this.#head; at < this.#queue.length; at++) add(this.#queue[at]!);
     for (const { writes } of this.#waiters.values()) writes.forEach(add);
+    for (let at = this.#head; at < this.#queue.length; at++) add(this.#queue[at]!);
     return usage;
   }
 
