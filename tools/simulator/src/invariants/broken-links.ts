@@ -1,7 +1,7 @@
 /**
  * Checks that a cluster keeps working while some links between its nodes stay broken. Every replica
- * still reaches a majority of its group, and every two nodes have a third that reaches both. The
- * first link breaks during two-phase commit, if the run has transactions across shards.
+ * still reaches a majority of its group, and every two nodes have a third that they know and reach.
+ * The first link breaks during two-phase commit, if the run has transactions across shards.
  */
 import { compareSpans, type SpanId } from '@cashe/codec';
 import type { SeededRandom } from '../environment/random.js';
@@ -49,7 +49,7 @@ export class BrokenLinks {
   /** Returns once the shard that was cut off in a span, if there is one, has prepared another. */
   async cut(hasSpans: boolean): Promise<void> {
     const run = this.#run;
-    this.#watchHolds();
+    this.#watch();
     const group = hasSpans ? await this.#cutInSpan() : undefined;
     let isFirst = group === undefined;
     for (const [one, other] of shuffled(this.#pairs(), this.#random)) {
@@ -107,9 +107,18 @@ export class BrokenLinks {
     return victim;
   }
 
-  #watchHolds(): void {
-    const { groups, time } = this.#run;
+  #watch(): void {
     if (this.#isOver) return;
+    this.#checkHolds();
+    // A removal that was requested during the faults may take effect only now.
+    const staying = this.#members.filter(({ isUp }) => isUp);
+    const hasLeft = staying.length < this.#members.length;
+    if (hasLeft && !haveRelays(staying, (a, b) => this.#areLinked(a, b))) this.#run.network.heal();
+    this.#run.time.after(POLL_MS, () => this.#watch());
+  }
+
+  #checkHolds(): void {
+    const { groups, time } = this.#run;
     for (const { group } of groups.all) {
       const id = this.#spansOf(group)?.prepared;
       const known = this.#holds.get(group);
@@ -121,7 +130,6 @@ export class BrokenLinks {
         this.#run.fail(new SimulationFailure('liveness', text));
       }
     }
-    time.after(POLL_MS, () => this.#watchHolds());
   }
 
   #spansOf(group: number): { latest: SpanId; prepared: SpanId | undefined } | undefined {
@@ -147,11 +155,19 @@ export class BrokenLinks {
     }
   }
 
+  /** A node whose meta group lags has no link to the members that have joined since. */
+  #areLinked(one: SimulatedNode, other: SimulatedNode): boolean {
+    const reaches = (from: SimulatedNode, to: SimulatedNode): boolean =>
+      !this.#run.network.isCut(from.nodeId, to.nodeId) &&
+      from.cluster?.members().some(({ nodeUid }) => nodeUid === to.nodeUid) === true;
+    return one === other || (reaches(one, other) && reaches(other, one));
+  }
+
   #mayCut(one: SimulatedNode, other: SimulatedNode): boolean {
-    const { groups, network, nodes } = this.#run;
+    const { groups, nodes } = this.#run;
     const areLinked = (a: SimulatedNode, b: SimulatedNode): boolean => {
       if (a !== b && [a, b].every((node) => node === one || node === other)) return false;
-      return !network.isCut(a.nodeId, b.nodeId) && !network.isCut(b.nodeId, a.nodeId);
+      return this.#areLinked(a, b);
     };
     const members = this.#members;
     const keepsMajorities = groups.all.every(({ group }) => {
@@ -160,9 +176,16 @@ export class BrokenLinks {
       const voters = members.filter((node) => ids.includes(replicaIdIn(node, group)));
       return voters.every((a) => 2 * voters.filter((b) => areLinked(a, b)).length > ids.length);
     });
-    const hasRelays = this.#pairs().every(([a, b]) => {
-      return members.some((relay) => areLinked(a, relay) && areLinked(relay, b));
-    });
-    return one !== other && keepsMajorities && hasRelays;
+    return one !== other && keepsMajorities && haveRelays(members, areLinked);
   }
+}
+
+/** Whether every two members are linked, directly or through a third. */
+function haveRelays(
+  members: readonly SimulatedNode[],
+  areLinked: (one: SimulatedNode, other: SimulatedNode) => boolean,
+): boolean {
+  return members.every((a) =>
+    members.every((b) => members.some((relay) => areLinked(a, relay) && areLinked(relay, b))),
+  );
 }
