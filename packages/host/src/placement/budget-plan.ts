@@ -25,6 +25,8 @@ interface Limit {
 const AGE_RATIO = 9 / 8;
 /** The least fraction by which a shard can grow before it needs another plan. */
 const STEP = 1 / 32;
+/** With this much growth for its size, a shard replaces all its keys within a second. */
+const CHURN_GROWTH = 3 / 2;
 /** Rates of writes are less exact than ages, so they change a budget only by this fraction or more. */
 const CHURN_STEP = 1 / 8;
 
@@ -81,12 +83,12 @@ export function divideMemory(shards: readonly BudgetShard[], limits: readonly Li
 }
 
 /**
- * Whether the shard's recent writes would replace all its keys. Their age then depends mostly on the
- * moment of its report, so such shards divide their memory by the rates of their writes instead.
+ * Whether the shard replaces its keys so fast that their age depends mostly on the moment of its
+ * report. Such shards divide their memory by the rates of their writes instead.
  */
 function churns({ growthSlots, usedSlots, warmSlots }: BudgetShard): boolean {
   const mustKeepAll = warmSlots > usedSlots;
-  return growthSlots > 0 && growthSlots >= usedSlots && !mustKeepAll;
+  return growthSlots > 0 && growthSlots >= usedSlots * CHURN_GROWTH && !mustKeepAll;
 }
 
 /** The memory that a shard may occupy until it has a lower budget and has evicted the excess. */
