@@ -13,6 +13,7 @@ import type { ConnectionLimits } from './limits.js';
 import { type CertificateIdentity, identityOfSocket } from './peer-identity.js';
 import type { RejectionStatus } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
+import { watchForReset } from './reset-watch.js';
 import { type PortMaterial, RevocationGuard, revokedText } from './revocation-guard.js';
 
 /**
@@ -99,6 +100,7 @@ export class TlsAcceptor {
     this.#handshakes.end(socket);
     // Prevents an unhandled 'error' event; the HTTP/2 session notices the close by itself.
     socket.on('error', () => undefined);
+    watchForReset(socket);
     const rejectionStatus = this.#rejectionOf(socket);
     if (rejectionStatus === undefined) {
       this.#events.onSecure(socket);

@@ -15,6 +15,7 @@ import { HttpsGuard } from '../../net/https-guard.js';
 import { bindAll } from '../../net/listener.js';
 import type { RejectionReporter } from '../../net/rejections.js';
 import { RejectionLog } from '../../net/rejections.js';
+import { watchForReset } from '../../net/reset-watch.js';
 import { RevocationGuard, revokedText } from '../../net/revocation-guard.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
@@ -73,6 +74,7 @@ export class HttpPort {
     this.#server = server;
     this.#unsubscribe = unsubscribe;
     this.#connections.attach(server);
+    server.on(options.tls === undefined ? 'connection' : 'secureConnection', watchForReset);
     if (options.tls !== undefined) {
       const rejections = new RejectionLog(options.log, 'http', options.reporters);
       const revoked = (socket: Socket): void => {

@@ -6,6 +6,7 @@ import { detectProtocol } from '../../../net/first-bytes.js';
 import type { ConnectionLimits } from '../../../net/limits.js';
 import { principalOfSocket } from '../../../net/peer-identity.js';
 import type { Rejection } from '../../../net/rejections.js';
+import { watchForReset } from '../../../net/reset-watch.js';
 import { type PortTls, TlsAcceptor } from '../../../net/tls-acceptor.js';
 import { encodeError } from '../error-replies.js';
 import type { ClientIdentity } from './client-socket.js';
@@ -50,6 +51,7 @@ export class RedisAcceptor {
     socket.on('error', ignore).setKeepAlive(true, KEEPALIVE_MS);
     socket.on('close', () => this.#sockets.delete(socket));
     if (tls === undefined) {
+      watchForReset(socket);
       this.#open(socket);
       return;
     }
