@@ -47,6 +47,8 @@ export interface BootstrapResponse {
   /** The node's memory budget for cached data, in bytes. */
   readonly roomBytes: number;
   readonly zone: string;
+  /** Releases before 0.6.0 do not report it. */
+  readonly formatVersionMax?: number | undefined;
 }
 
 /** Handles bootstrap requests, both before and after the node belongs to a cluster. */

@@ -6,6 +6,13 @@
  * as a new member. See docs/internals/membership.md.
  */
 import { createHash } from 'node:crypto';
+import {
+  FORMAT_VERSION,
+  type Settings,
+  settingNames,
+  settingRules,
+  settingsInUse,
+} from '@cashe/codec';
 import { memoryBudgetError, type Room } from '@cashe/host';
 import type { Founder } from '../../config/options.js';
 import type {
@@ -33,6 +40,11 @@ const ROUND_MS = 200;
  * it a flood of requests would cause a flood of polls.
  */
 const ROUND_MS_MIN = 20;
+/**
+ * The log format of release 0.5.0. A member that reports no format runs that release, because the
+ * configuration hash of an earlier one never matches.
+ */
+const RELEASE_050_FORMAT = 18;
 
 type BootstrapResult =
   | { readonly kind: 'bootstrapped'; readonly admission: Admission }
@@ -55,12 +67,28 @@ export function foundersHash(founders: readonly Founder[], terms: GenesisTerms):
   const { roles, bindings, tokens } = terms.access;
   // Omit a group count of 1, so that the hash matches releases that predate sharding.
   const groups = terms.groupCount === 1 ? [] : [terms.groupCount];
-  const text = JSON.stringify([list, terms.settings, roles, bindings, tokens, ...groups]);
+  const text = JSON.stringify([
+    list,
+    hashedSettings(terms.settings),
+    roles,
+    bindings,
+    tokens,
+    ...groups,
+  ]);
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
+/** Omits the settings added after 0.5.0 while they are unused, so that its hash matches. */
+function hashedSettings(settings: Settings): Partial<Settings> {
+  const inUse = settingsInUse(settings);
+  const names = settingNames.filter(
+    (name) => (settingRules[name].format ?? 1) <= RELEASE_050_FORMAT || inUse.includes(name),
+  );
+  return Object.fromEntries(names.map((name) => [name, settings[name]]));
+}
+
 /** The fields that an initial member reports when polled. The others come from the config. */
-type ReportedFields = Pick<BootstrapResponse, 'nodeUid' | 'zone'>;
+type ReportedFields = Pick<BootstrapResponse, 'nodeUid' | 'zone' | 'formatVersionMax'>;
 
 /** The result of polling one initial member: its response or an error message. */
 type PollResult =
@@ -110,6 +138,7 @@ export class Bootstrap implements BootstrapHandler {
       joining: this.#recoveredAt !== undefined,
       roomBytes: this.#context.roomBytes,
       zone: this.#context.zone,
+      formatVersionMax: FORMAT_VERSION,
     };
   }
 
@@ -197,11 +226,17 @@ export class Bootstrap implements BootstrapHandler {
       this.#context.waitFor(error);
       return undefined;
     }
-    const reported = new Map<string, ReportedFields>([[this.#context.nodeId, this.#context]]);
+    const own = { ...this.#context, formatVersionMax: FORMAT_VERSION };
+    const reported = new Map<string, ReportedFields>([[own.nodeId, own]]);
     for (const one of polls) if ('response' in one) reported.set(one.founder.id, one.response);
     return this.#options.founders.map(({ id, client, raft }) => {
-      const { nodeUid, zone } = reported.get(id) ?? { nodeUid: '', zone: '' };
-      return { nodeId: id, nodeUid, clientAddress: client, raftAddress: raft, zone };
+      const {
+        nodeUid = '',
+        zone = '',
+        formatVersionMax = RELEASE_050_FORMAT,
+      } = reported.get(id) ?? {};
+      const addresses = { clientAddress: client, raftAddress: raft };
+      return { nodeId: id, nodeUid, ...addresses, zone, formatVersionMax };
     });
   }
 
@@ -290,7 +325,14 @@ export class BootstrapResponder implements BootstrapHandler {
   ) {
     this.#onRecovery = onRecovery;
     const record = { blank: false, foundersHash: hash, genesis: genesis.bytes, joining: false };
-    this.#response = { nodeId, nodeUid, ...record, roomBytes, zone };
+    this.#response = {
+      nodeId,
+      nodeUid,
+      ...record,
+      roomBytes,
+      zone,
+      formatVersionMax: FORMAT_VERSION,
+    };
   }
 
   onFound({ recovery }: FoundRequest): BootstrapResponse {

@@ -54,6 +54,8 @@ export interface DiscoveredMember {
   readonly clientAddress: string;
   readonly raftAddress: string;
   readonly zone: string;
+  /** Default: that of this release. */
+  readonly formatVersionMax?: number;
 }
 
 /** A new cluster's initial configuration, on which all initial members must agree. */
@@ -74,19 +76,21 @@ export function newGenesisRecord(
   { settings, access, groupCount }: GenesisTerms,
   random: (bytes: number) => Uint8Array = randomBytes,
 ): Uint8Array {
+  const members = founders.map((member, i) => ({
+    ...member,
+    replicaId: i + 1,
+    formatVersionMax: member.formatVersionMax ?? FORMAT_VERSION,
+    leaving: false,
+    cordoned: false,
+  }));
   const record: GenesisRecord = {
     clusterId: Buffer.from(random(16)).toString('hex'),
-    founders: founders.map((member, i) => ({
-      ...member,
-      replicaId: i + 1,
-      formatVersionMax: FORMAT_VERSION,
-      leaving: false,
-      cordoned: false,
-    })),
+    founders: members,
     groupCount,
     settings: settingsMessage(settings),
     hashSeed: Buffer.from(random(4)).readUInt32LE(0),
-    formatVersion: FORMAT_VERSION,
+    // A member rejects a record whose format it does not know.
+    formatVersion: Math.min(FORMAT_VERSION, ...members.map((one) => one.formatVersionMax)),
     access: policyMessage(access),
   };
   return GenesisRecord.encode(record).finish();
@@ -97,7 +101,7 @@ export interface Genesis {
   readonly founders: readonly NodeRecord[];
   readonly groupCount: number;
   readonly settings: Settings;
-  /** The newest log format of the release that created the cluster. */
+  /** The newest log format that all initial members knew. */
   readonly formatVersion: number;
   readonly bytes: Uint8Array;
   /** The initial state of every replica of `group`. */

@@ -499,6 +499,7 @@ export function decodeFoundResponse(bytes: Uint8Array): FoundResponse {
   let joining$: boolean = false;
   let roomBytes$: number = 0;
   let zone$: string = '';
+  let formatVersionMax$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -525,6 +526,9 @@ export function decodeFoundResponse(bytes: Uint8Array): FoundResponse {
       case 66:
         zone$ = reader.string();
         break;
+      case 72:
+        formatVersionMax$ = reader.uint32();
+        break;
       default:
         reader.skip(tag);
     }
@@ -538,11 +542,12 @@ export function decodeFoundResponse(bytes: Uint8Array): FoundResponse {
     joining: joining$,
     roomBytes: roomBytes$,
     zone: zone$,
+    formatVersionMax: formatVersionMax$,
   };
 }
 
 export function encodeFoundResponse(message: FoundResponseInput): Uint8Array {
-  const writer = createWriter(192 + message.nodeId.length + message.nodeUid.length + message.foundersHash.length + (message.genesis?.length ?? 0) + message.zone.length);
+  const writer = createWriter(216 + message.nodeId.length + message.nodeUid.length + message.foundersHash.length + (message.genesis?.length ?? 0) + message.zone.length);
   writeFoundResponse(writer, message);
   return writer.finish();
 }
@@ -884,6 +889,7 @@ interface FoundResponse {
   readonly joining: boolean;
   readonly roomBytes: number;
   readonly zone: string;
+  readonly formatVersionMax: number | undefined;
 }
 
 interface FoundResponseInput {
@@ -895,6 +901,7 @@ interface FoundResponseInput {
   readonly joining: boolean;
   readonly roomBytes: number;
   readonly zone: string;
+  readonly formatVersionMax?: number | undefined;
 }
 
 function writeFoundResponse(writer: WireWriter, message: FoundResponseInput): void {
@@ -908,6 +915,9 @@ function writeFoundResponse(writer: WireWriter, message: FoundResponseInput): vo
   writer.bool(6, message.joining);
   writer.uint(7, message.roomBytes);
   writer.string(8, message.zone);
+  if (message.formatVersionMax !== undefined) {
+    writer.uintAlways(9, message.formatVersionMax);
+  }
 }
 
 interface Entry {

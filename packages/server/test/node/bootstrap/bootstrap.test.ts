@@ -1,7 +1,7 @@
 // Tests that bootstrap reacts to events instead of waiting for the next polling round. Runs one of
 // three initial members against fakes of the other two, on a manual clock.
 import { randomBytes } from 'node:crypto';
-import { openPolicy } from '@cashe/codec';
+import { FORMAT_VERSION, openPolicy } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Founder } from '../../../src/config/options.js';
 import type { AdmissionContext } from '../../../src/node/bootstrap/admission.js';
@@ -160,6 +160,28 @@ describe('an initial member', () => {
     await expect(found({ bytesMax: 2 ** 30 })).rejects.toThrow(
       'the memory budget of node n2 is only 5000000',
     );
+  });
+
+  it('records the log format of each member, and creates the cluster in the oldest', async () => {
+    const one = new Lone('n1');
+    one.responses = new Map([
+      ['n2', blank('n2')],
+      ['n3', { ...blank('n3'), formatVersionMax: FORMAT_VERSION }],
+    ]);
+    const [end] = await Promise.all([one.bootstrapping.run(), jest.advanceTimersByTimeAsync(30)]);
+    const formats = [FORMAT_VERSION, 18, FORMAT_VERSION];
+    const members = formats.map((formatVersionMax) => ({ formatVersionMax }));
+    expect(end).toMatchObject({ admission: { genesis: { formatVersion: 18, founders: members } } });
+  });
+
+  it('hashes its configuration as 0.5.0 does, unless it uses a newer setting', () => {
+    const hashOf = (settings: object): string =>
+      foundersHash(founders, genesisTerms({ settings, access: openPolicy, keyGroups: 1 }, 2 ** 30));
+    const released = 'a3f600038ca5d992';
+    expect(hashOf({})).toBe(released);
+    expect(hashOf({ pipelineOrder: 'connection' })).toBe(released);
+    expect(hashOf({ pipelineOrder: 'key' })).not.toBe(released);
+    expect(hashOf({ replicationFactor: 5 })).not.toBe(released);
   });
 
   it('does not poll faster because of requests from reachable nodes', async () => {

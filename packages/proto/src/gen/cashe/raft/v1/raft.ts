@@ -791,6 +791,8 @@ export interface FoundResponse {
   roomBytes: number;
   /** The node's zone, or empty. */
   zone: string;
+  /** The newest log format that the node can apply. Releases before 0.6.0 do not report it. */
+  formatVersionMax?: number | undefined;
 }
 
 /** IntroduceRequest describes the cluster that wants to add the receiver. */
@@ -7504,6 +7506,7 @@ function createBaseFoundResponse(): FoundResponse {
     joining: false,
     roomBytes: 0,
     zone: "",
+    formatVersionMax: undefined,
   };
 }
 
@@ -7532,6 +7535,9 @@ export const FoundResponse: MessageFns<FoundResponse> = {
     }
     if (message.zone !== "") {
       writer.uint32(66).string(message.zone);
+    }
+    if (message.formatVersionMax !== undefined) {
+      writer.uint32(72).uint32(message.formatVersionMax);
     }
     return writer;
   },
@@ -7613,6 +7619,14 @@ export const FoundResponse: MessageFns<FoundResponse> = {
             message.zone = reader.string();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.formatVersionMax = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7651,6 +7665,11 @@ export const FoundResponse: MessageFns<FoundResponse> = {
         ? globalThis.Number(object.room_bytes)
         : 0,
       zone: isSet(object.zone) ? globalThis.String(object.zone) : "",
+      formatVersionMax: isSet(object.formatVersionMax)
+        ? globalThis.Number(object.formatVersionMax)
+        : isSet(object.format_version_max)
+        ? globalThis.Number(object.format_version_max)
+        : undefined,
     };
   },
 
@@ -7680,6 +7699,9 @@ export const FoundResponse: MessageFns<FoundResponse> = {
     if (message.zone !== "") {
       obj.zone = message.zone;
     }
+    if (message.formatVersionMax !== undefined) {
+      obj.formatVersionMax = Math.round(message.formatVersionMax);
+    }
     return obj;
   },
 
@@ -7698,6 +7720,7 @@ export const FoundResponse: MessageFns<FoundResponse> = {
     message.joining = object.joining ?? false;
     message.roomBytes = object.roomBytes ?? 0;
     message.zone = object.zone ?? "";
+    message.formatVersionMax = object.formatVersionMax ?? undefined;
     return message;
   },
 };
