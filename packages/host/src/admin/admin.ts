@@ -17,6 +17,7 @@ import { Admission } from '../membership/admission.js';
 import { AutoRemove } from '../membership/auto-remove.js';
 import { DrainWaits } from '../membership/client-drain.js';
 import { setCordon } from '../membership/cordon.js';
+import { Departures } from '../membership/departures.js';
 import { startLeaderTransfer } from '../membership/leader-transfer.js';
 import { memberViews } from '../membership/member-views.js';
 import { nextMembershipStep, takeMembershipStep } from '../membership/membership.js';
@@ -93,6 +94,7 @@ const NOTHING_MOVES = { replicasInPlace: 0, replicasWanted: 0, slotsMoved: 0, sl
 const NOBODY: ReadonlySet<ReplicaId> = new Set();
 
 export class Admin {
+  readonly departures: Departures;
   readonly #parts: AdminParts;
   readonly #meta: Replica;
   readonly #admission: Admission;
@@ -130,6 +132,7 @@ export class Admin {
     this.#regrouping = new Regrouping(parts, meta);
     if (parts.drainMs !== undefined)
       this.#drains = new DrainWaits(meta, parts.clock, parts.drainMs);
+    this.departures = new Departures(meta, parts.clock);
     this.#keyUse = new KeyUseRecorder(meta, parts.clock);
     this.#suggestions = new GroupSuggestions(parts, meta);
   }
@@ -210,6 +213,7 @@ export class Admin {
     const nowMs = this.#parts.clock.nowMs();
     if (nowMs - this.#steppedAtMs < this.#parts.membershipMs) return;
     this.#steppedAtMs = nowMs;
+    this.departures.step();
     for (const replica of this.#parts.replicas()) {
       this.#step(replica);
       this.#desiredState.step(replica);

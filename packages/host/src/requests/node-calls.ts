@@ -463,7 +463,9 @@ export class NodeCalls implements Calls {
     const origin = originAt(principal, address, from.nodeId);
     const unknownPeer = unknownPeerError(this.#cluster?.replicas.get(0), from);
     if (unknownPeer !== undefined) {
-      if (unknownPeer.isCertain) this.#cluster?.guard.unknownPeerRejected(origin, call.kind);
+      if (unknownPeer.isCertain && !this.#cluster?.admin.departures.has(from)) {
+        this.#cluster?.guard.unknownPeerRejected(origin, call.kind);
+      }
       respond(notServed(call, Code.UNAVAILABLE, unknownPeer.message));
       return;
     }

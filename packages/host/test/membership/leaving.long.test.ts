@@ -3,6 +3,7 @@
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
+import { leaderProbe } from '../../src/requests/leader-calls.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -83,5 +84,38 @@ describe('a member removed just after another has failed', () => {
     requestLeave(leader, other);
     await sim.time.until(() => other.removed, 500, 'its removal');
     await serves(sim);
+  });
+});
+
+describe('a call from a removed node', () => {
+  /** Checks that the call is rejected, and returns whether the leader audited that. */
+  function isAudited(leader: SimNode, { nodeId, nodeUid }: Pick<SimNode, 'nodeId' | 'nodeUid'>) {
+    const responses: unknown[] = [];
+    leader.audited.splice(0);
+    leader.calls?.forwarded(leaderProbe(0), { nodeId, nodeUid }, (one) => responses.push(one));
+    expect(responses).toMatchObject([{ code: Code.UNAVAILABLE }]);
+    return leader.audited.some(({ outcome }) => outcome === 'denied');
+  }
+
+  async function remove(sim: HostCluster, leader: SimNode, node: SimNode): Promise<void> {
+    const responses = requestLeave(leader, node);
+    await sim.time.until(() => responses.length > 0, 10_000, 'the removal');
+  }
+
+  it('is not audited just after an ordinary leave, but later and from other nodes', async () => {
+    const { sim, leader, other } = await about(3);
+    await remove(sim, leader, other);
+    expect(isAudited(leader, other)).toBe(false);
+    expect(isAudited(leader, { nodeId: other.nodeId, nodeUid: 'e'.repeat(32) })).toBe(true);
+    await sim.time.run(31_000);
+    expect(isAudited(leader, other)).toBe(true);
+  });
+
+  it('is audited at once if the node was removed while unreachable', async () => {
+    const { sim, leader, lost } = await about(3);
+    lost.pause();
+    await sim.time.run(3_000);
+    await remove(sim, leader, lost);
+    expect(isAudited(leader, lost)).toBe(true);
   });
 });

@@ -8,7 +8,7 @@ import { type FileWal, openSnapshotStore } from '@cashe/wal';
 import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import { append, openTestWal, randomBytes } from '../../../wal/test/support/wal.js';
 import type { HostConfig } from '../../src/host-config.js';
-import { Cluster, NodeCalls, noAudit } from '../../src/index.js';
+import { type AuditEvent, Cluster, NodeCalls, noAudit } from '../../src/index.js';
 import type {
   Clock,
   ForwardedCall,
@@ -53,6 +53,7 @@ interface Surroundings {
 
 export class SimNode {
   readonly warnings: Set<string> = new Set();
+  readonly audited: AuditEvent[] = [];
   readonly index: number;
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -140,7 +141,10 @@ export class SimNode {
       transport: this.#transport(),
       configurationCodec,
       calls,
-      access: { tlsOn: false, audit: noAudit },
+      access: {
+        tlsOn: false,
+        audit: { ...noAudit, record: (event) => void this.audited.push(event) },
+      },
       commands: {
         scripts: this.sim.hasScripts ? spinScripts((ms) => this.block(ms)) : undefined,
         freeBytes: () => this.freeBytes(),
