@@ -50,6 +50,8 @@ export class NumberedBatch {
   rejections = 0;
   /** The latest rejection, for error messages. */
   rejection = '';
+  /** Whether that response itself left the outcome unknown. */
+  isRejectionInDoubt = false;
   /** The calls that the group did not execute, because it does not own their slots. */
   redirected: ReadonlySet<OpCall> | undefined = undefined;
   /** Reads that waited for this batch, and got their response while an earlier write had none. */

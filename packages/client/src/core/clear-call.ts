@@ -139,7 +139,8 @@ class ClearCall implements Caller {
   /** Fails the clear. If any deletes were already submitted, the outcome is unknown. */
   onFailed(_index: number, { code, message, outcome }: CasheError): void {
     const known = this.#hasRemovals ? 'unknown' : outcome;
-    this.#ledger.failed(this.#call, { code, message, outcome: known });
+    const note = known === outcome ? '' : '; the clear may have removed some keys before that';
+    this.#ledger.failed(this.#call, { code, message: message + note, outcome: known });
   }
 
   #submit(op: Op, index: number): void {

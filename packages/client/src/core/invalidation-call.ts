@@ -80,7 +80,8 @@ export class InvalidationCall implements Caller {
       const { code, message } = this.#failure;
       // An invalidation that succeeded in some groups is not rolled back.
       const outcome: CasheOutcome = this.#isDoneSomewhere ? 'unknown' : this.#failure.outcome;
-      this.#ledger.failed(this.#call, { code, message, outcome });
+      const note = outcome === this.#failure.outcome ? '' : '; it took effect on some shards';
+      this.#ledger.failed(this.#call, { code, message: message + note, outcome });
     }
   }
 }

@@ -325,6 +325,7 @@ export class WriteLane implements TransmissionOwner {
       this.#session?.advance();
     } else {
       batch.rejection = describeResponse(response.code, response.message);
+      batch.isRejectionInDoubt = fate === 'lost';
       batch.rejections += 1;
       this.#follow(next, transmission, batch, response);
     }
@@ -400,7 +401,7 @@ export class WriteLane implements TransmissionOwner {
         batch.needsSend = true;
         this.#carried.push(batch);
       } else {
-        this.#giveUp(batch, 'UNKNOWN_OUTCOME', `the session is gone (${batch.rejection})`);
+        this.#giveUp(batch, 'UNKNOWN_OUTCOME', withAttempts('the session is gone', batch, ''));
       }
     }
     this.#session = undefined;
@@ -441,14 +442,13 @@ export class WriteLane implements TransmissionOwner {
       (call) =>
         !call.isSettled && (call.caller.deadlineMs > nowMs || (mayHaveRun && awaitsOutcome(call))),
     );
-    const message = withReason(
-      'no response before the deadline',
-      batch.rejection || this.rejection,
-    );
+    const late = 'no response before the deadline';
     if (!isWaitedFor) {
-      this.#giveUp(batch, 'DEADLINE_EXCEEDED', message);
+      this.#giveUp(batch, 'DEADLINE_EXCEEDED', withAttempts(late, batch, this.rejection));
       return;
     }
+    const cause = mayHaveRun ? late : `${late}: the write is still being retried with its batch`;
+    const message = withAttempts(cause, batch, this.rejection);
     for (const call of batch.calls) {
       if (call.caller.deadlineMs > nowMs || awaitsOutcome(call)) continue;
       const outcome = 'unknown' as const;
@@ -524,6 +524,19 @@ export class WriteLane implements TransmissionOwner {
 
 function withReason(message: string, reason: string): string {
   return reason === '' ? message : `${message} (${reason})`;
+}
+
+/**
+ * Adds the latest rejection of the batch, or else of its shard. A rejection alone would suggest
+ * that the write had no effect, so the message also names the attempt that leaves this open.
+ */
+function withAttempts(message: string, batch: NumberedBatch, shardRejection: string): string {
+  const reason = batch.rejection || shardRejection;
+  if (reason === '' || batch.isEveryTransmissionRejected || batch.isRejectionInDoubt) {
+    return withReason(message, reason);
+  }
+  const other = batch.rejection === '' ? 'another request failed' : 'another was rejected';
+  return withReason(`${message}: one attempt has an unknown outcome, and ${other}`, reason);
 }
 
 /** Attaches the commands that a frontend of the node has submitted together with their ops. */

@@ -65,3 +65,22 @@ it('the reason is cleared once the shard has a leader', () => {
   harness.time.advance(200);
   expect(late.error?.message).toMatch(/before the write was sent$/);
 });
+
+it('a rejected retry does not hide the attempt that may have taken effect', () => {
+  serve(node, new ModelGroup(4));
+  harness.set('a', '1');
+  harness.time.advance(50);
+  const responses = [{ code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN, message: 'lost' }];
+  node.onRequest = (request, link) => {
+    if (request.kind !== 'write') return;
+    const response = responses.shift() ?? { ...rejection, outcome: Outcome.NOT_COMMITTED };
+    const { transmission } = request;
+    link.reply({ kind: 'write', transmission, ...response, firstRevision: 0, exceptions: [] });
+  };
+  const write = harness.set('a', '2', { waitMs: 3_000 });
+  harness.time.advance(4_000);
+  expect(write.error).toMatchObject({ code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
+  expect(write.error?.message).toContain(
+    `one attempt has an unknown outcome, and another was rejected ${reason}`,
+  );
+});

@@ -116,14 +116,20 @@ function afterUnknown(call: AdminCall, response: AdminResponse): AdminResponse {
   // The revision conflict may have been caused by our own earlier attempt, so the outcome is
   // unknown.
   if (call.kind === 'setAccess' && response.code === Code.ABORTED) {
-    return { ...response, outcome: Outcome.UNKNOWN };
+    return inDoubt(response);
   }
   const gone = response.code === Code.NOT_FOUND;
   if (call.kind === 'removeMember' && gone) return { kind: 'admin', result: 'removed' };
   if (call.kind === 'readmitMember' && gone) return { kind: 'admin', result: 'readmitted' };
   // The earlier attempt may have cancelled it, or it may have finished.
-  if (call.kind === 'cancelReshard' && gone) return { ...response, outcome: Outcome.UNKNOWN };
+  if (call.kind === 'cancelReshard' && gone) return inDoubt(response);
   // No leader responded, so the outcome of the earlier attempt is still unknown.
   const isUnresolved = response.code === Code.UNAVAILABLE || RETRYABLE.has(response.code);
-  return isUnresolved ? { ...response, outcome: Outcome.UNKNOWN } : response;
+  return isUnresolved ? inDoubt(response) : response;
+}
+
+function inDoubt(response: AdminRejection): AdminRejection {
+  if (response.outcome === Outcome.UNKNOWN) return response;
+  const message = `${response.message}; an earlier attempt has an unknown outcome`;
+  return { ...response, outcome: Outcome.UNKNOWN, message };
 }

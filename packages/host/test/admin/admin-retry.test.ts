@@ -38,3 +38,33 @@ it.each(['splitGroup', 'mergeGroup'])(
 it('retries an idempotent call after an unknown outcome', () => {
   expect(attemptsAfter({ kind: 'cordonMember', nodeId: 'a' }, Outcome.UNKNOWN)).toBe(2);
 });
+
+it('names the earlier attempt that leaves the outcome of a rejected call unknown', () => {
+  const outcomes = [Outcome.UNKNOWN, Outcome.NOT_COMMITTED];
+  const rejected = {
+    kind: 'admin',
+    result: 'rejected',
+    code: Code.NOT_LEADER,
+    message: 'no leader',
+  };
+  const timers = [];
+  const responses = [];
+  let nowMs = 0;
+  const after = (_delayMs, run) => {
+    timers.push(run);
+    return { cancel: () => undefined };
+  };
+  const ports = {
+    clock: { nowMs: () => nowMs },
+    scheduler: { after },
+    isLasting: () => false,
+    send: (_remainingMs, done) => done({ ...rejected, outcome: outcomes.shift() }),
+  };
+  const call = { kind: 'cordonMember', nodeId: 'a' };
+  retryAdminCall(ports, call, { remainingMs: 5_000 }, (response) => responses.push(response));
+  nowMs = 5_000;
+  timers.pop()();
+  expect(responses).toMatchObject([
+    { outcome: Outcome.UNKNOWN, message: 'no leader; an earlier attempt has an unknown outcome' },
+  ]);
+});

@@ -31,7 +31,13 @@ import {
 } from '@cashe/codec';
 import type { Calls } from '@cashe/host';
 import type { CommandTarget, NodeShards } from './commands/node-shards.js';
-import { CallError, failureOf, invalidArgument, rejectedCall } from './failure.js';
+import {
+  CallError,
+  type CallFailure,
+  failureOf,
+  invalidArgument,
+  rejectedCall,
+} from './failure.js';
 import type { SettledOp } from './ops.js';
 
 export interface IdempotencyHeaders {
@@ -107,7 +113,7 @@ export class IdempotentCall {
       if (failure === undefined) continue;
       if (reasonOf(failure.message) === 'IDEMPOTENCY_KEY_REUSED') throw new CallError(failure);
       if (ops.length > 1 && (failure.code === 'UNAVAILABLE' || failure.outcome === 'unknown')) {
-        throw new CallError({ ...failure, outcome: 'unknown' });
+        throw inDoubt(failure, 'other ops of the batch may have taken effect');
       }
     }
     return settled;
@@ -126,7 +132,9 @@ export class IdempotentCall {
         reply = checked(await this.#send(echo, { ...place, records: 'all' }, shards));
       } catch (error) {
         const failure = failureOf(error);
-        throw failure ? new CallError({ ...failure, outcome: 'unknown' }) : error;
+        throw failure
+          ? inDoubt(failure, 'the call ran, but recording its idempotency key failed')
+          : error;
       }
     }
     const found = { found: true, revision: 0 };
@@ -255,6 +263,12 @@ function digestOf(parts: readonly (Bytes | Uint8Array)[]): Bytes {
 function reasonOf(message: string): keyof typeof idempotencyErrors | undefined {
   const reasons = Object.keys(idempotencyErrors) as (keyof typeof idempotencyErrors)[];
   return reasons.find((reason) => message.includes(idempotencyErrors[reason]));
+}
+
+/** Reports the whole call as unknown. `why` is added if the failed step itself had no effect. */
+function inDoubt(failure: CallFailure, why: string): CallError {
+  const message = failure.outcome === 'unknown' ? failure.message : `${failure.message}; ${why}`;
+  return new CallError({ ...failure, outcome: 'unknown', message });
 }
 
 function checked(reply: Reply): Reply {

@@ -24,6 +24,14 @@ it('fails a batch with a retryable code if one outcome is unknown', async () => 
   expect(call.explain(thrown).failure).toMatchObject({ code: 'UNAVAILABLE', outcome: 'unknown' });
 });
 
+it('says why a batch with a rejected op has an unknown outcome', async () => {
+  const error = new CasheError('UNAVAILABLE', 'not sent', { outcome: 'notCommitted' });
+  const run = async () => [{ kind: 'written' }, { kind: 'failed', error }];
+  await expect(newCall().runOps(['a', 'b'].map(opFor.delete), run)).rejects.toThrow(
+    'not sent; other ops of the batch may have taken effect',
+  );
+});
+
 it('ignores the key while an older member would', () => {
   expect(newCall('n2')).toBeUndefined();
 });
