@@ -100,7 +100,7 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
   addSplit(program, actions, finish);
   addMerge(program, actions, finish);
   withCallOptions(program.command('cancel'), callTimeoutMs)
-    .description('undo the split or merge in progress')
+    .description('undo the running split, merge or key group change')
     .action((options: CallOptions) => finish(actions.cancel(callOptions(options))));
   withCallOptions(program.command('transfer'), callTimeoutMs)
     .description('transfer leadership to another voter')
@@ -117,7 +117,7 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
 
 function addSplit(program: Command, actions: Actions, finish: Finish): void {
   withCallOptions(program.command('split'), callTimeoutMs)
-    .description('split a shard into several')
+    .description('start splitting a shard; returns before the split ends')
     .argument('<group>', 'group number; 0 for the only shard', (word) =>
       integerWord(word, 0, groupMax),
     )
