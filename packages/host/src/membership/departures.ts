@@ -7,7 +7,7 @@ import type { Replica } from '../replica/replica.js';
 
 type Meta = Pick<Replica, 'config' | 'leads' | 'raft' | 'store'>;
 
-/** Time for a removed node to learn of its removal, which takes an election timeout, and to exit. */
+/** Time for a removed node to learn of its removal, after an election timeout, and to exit. */
 const DEPARTURE_GRACE_MS = 30_000;
 
 /** Runs on the meta group's leader. */
