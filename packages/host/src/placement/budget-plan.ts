@@ -27,7 +27,7 @@ const AGE_RATIO = 9 / 8;
 const STEP = 1 / 32;
 /** With this much growth for its size, a shard replaces all its keys within a second. */
 const CHURN_GROWTH = 3 / 2;
-/** Rates of writes are less exact than ages, so they change a budget only by this fraction or more. */
+/** Rates of writes are less exact than ages, so they change a budget by at least this fraction. */
 const CHURN_STEP = 1 / 8;
 
 /**

@@ -49,7 +49,7 @@ describe('the planner of budgets', () => {
     ]);
   });
 
-  it('divides memory by the rates of writes that replace all keys, whichever shard came first', () => {
+  it('divides memory by the rates of writes that replace all keys within a second', () => {
     const late = cache(24, { budget: 24, coldAgeMs: 490, growthSlots: 1800 });
     for (const slots of [512, 1000]) {
       const early = cache(slots, { budget: slots, coldAgeMs: 450, growthSlots: 2000 });
