@@ -123,8 +123,10 @@ function afterUnknown(call: AdminCall, response: AdminResponse): AdminResponse {
   if (call.kind === 'readmitMember' && gone) return { kind: 'admin', result: 'readmitted' };
   // The earlier attempt may have cancelled it, or it may have finished.
   if (call.kind === 'cancelReshard' && gone) return inDoubt(response);
-  // No leader responded, so the outcome of the earlier attempt is still unknown.
-  const isUnresolved = response.code === Code.UNAVAILABLE || RETRYABLE.has(response.code);
+  // No leader ran this attempt, so the outcome of the earlier one is still unknown.
+  const { code } = response;
+  const isUnresolved =
+    code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED || RETRYABLE.has(code);
   return isUnresolved ? inDoubt(response) : response;
 }
 

@@ -39,14 +39,10 @@ it('retries an idempotent call after an unknown outcome', () => {
   expect(attemptsAfter({ kind: 'cordonMember', nodeId: 'a' }, Outcome.UNKNOWN)).toBe(2);
 });
 
-it('names the earlier attempt that leaves the outcome of a rejected call unknown', () => {
+it.each(['NOT_LEADER', 'DEADLINE_EXCEEDED'])('keeps an unknown outcome after %s', (name) => {
   const outcomes = [Outcome.UNKNOWN, Outcome.NOT_COMMITTED];
-  const rejected = {
-    kind: 'admin',
-    result: 'rejected',
-    code: Code.NOT_LEADER,
-    message: 'no leader',
-  };
+  const codes = [Code.NOT_LEADER, Code[name]];
+  const rejected = { kind: 'admin', result: 'rejected', message: 'no leader' };
   const timers = [];
   const responses = [];
   let nowMs = 0;
@@ -58,7 +54,8 @@ it('names the earlier attempt that leaves the outcome of a rejected call unknown
     clock: { nowMs: () => nowMs },
     scheduler: { after },
     isLasting: () => false,
-    send: (_remainingMs, done) => done({ ...rejected, outcome: outcomes.shift() }),
+    send: (_remainingMs, done) =>
+      done({ ...rejected, code: codes.shift(), outcome: outcomes.shift() }),
   };
   const call = { kind: 'cordonMember', nodeId: 'a' };
   retryAdminCall(ports, call, { remainingMs: 5_000 }, (response) => responses.push(response));
