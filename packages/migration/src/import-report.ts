@@ -109,8 +109,9 @@ export class ImportReport {
   }
 
   evicted(database: number, key: Bytes): void {
-    const reason = 'evicted or deleted since their import; is the cluster too small?';
-    this.#list('or more are gone', reason, 1, placeOf(database, key));
+    const reason = 'evicted or deleted since the import; is the cluster too small?';
+    // Only a sample of the keys is checked, so the summary's count is a lower bound.
+    this.#list('or more are gone', reason, 1, placeOf(database, key), 'gone');
   }
 
   differs(database: number, key: Bytes, reason: string): void {
@@ -164,9 +165,11 @@ export class ImportReport {
     return true;
   }
 
-  #list(outcome: string, reason: string, count: number, place: string): void {
-    let title = printable(`${outcome}: ${reason}`.trimEnd());
-    if (this.#file !== undefined) writeSync(this.#file, `${printable(place)}\t${title}\n`);
+  /** `outcome` follows a count in the summary, and `ofOne` follows a key in the file. */
+  #list(outcome: string, reason: string, count: number, place: string, ofOne = outcome): void {
+    const titleOf = (words: string): string => printable(`${words}: ${reason}`.trimEnd());
+    if (this.#file !== undefined) writeSync(this.#file, `${printable(place)}\t${titleOf(ofOne)}\n`);
+    let title = titleOf(outcome);
     if (!this.#listings.has(title) && this.#listings.size >= REASONS_MAX) {
       title = `${outcome} for other reasons`;
     }
