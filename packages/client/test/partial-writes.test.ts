@@ -50,6 +50,11 @@ it('a failed script or function may have written, unless it is read-only', () =>
   expect(outcomes).toEqual(['unknown', 'unknown', 'notCommitted']);
 });
 
+it('a missing function has written nothing', () => {
+  const { outcome } = failureOfReply('ERR Function not found', unitOf(['FCALL', 'f', '0']), false);
+  expect(outcome).toBe('notCommitted');
+});
+
 it('TRYAGAIN is transient, and has written nothing unless a script returned it', () => {
   const regrouping = 'TRYAGAIN the key is joining or leaving a key group';
   const failures = [

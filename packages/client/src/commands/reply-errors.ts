@@ -9,7 +9,8 @@ const codes: ReadonlyMap<string, CasheErrorCode> = new Map([
   ['TRYAGAIN', 'UNAVAILABLE'],
 ]);
 /** Errors that guarantee that nothing was written, even by a script that had started to run. */
-const rolledBack = /^(NOSCRIPT|CROSSSLOT|OOM|EXECABORT|TRYAGAIN the key is joining) /;
+const rolledBack =
+  /^((NOSCRIPT|CROSSSLOT|OOM|EXECABORT|TRYAGAIN the key is joining) |ERR Function not found$)/;
 
 /** Splits an error reply into its code, which is ERR if it has none, and its whole text. */
 export function partsOfError(reply: Bytes): { readonly code: string; readonly message: string } {
