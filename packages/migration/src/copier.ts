@@ -5,9 +5,13 @@ import { KeyWriter, rejectionOf } from './destination/key-writer.js';
 import type { ImportReport } from './import-report.js';
 import type { ImportedKeys } from './imported-keys.js';
 import { type Page, Skip, type SourceKey } from './page.js';
-import { listOf, RedisError } from './source/redis-source.js';
+import { listOf, type Readable, RedisError } from './source/redis-source.js';
+
+export type ServerCheck = (redis: Readable) => Promise<void>;
 
 export interface ImportSource {
+  /** Runs a check on the server of the URL, before `copyTo`. Files have no server. */
+  inspect?(check: ServerCheck): Promise<void>;
   /** A dry run has no `clusterId`. */
   copyTo(copier: Copier, clusterId?: string): Promise<void>;
   close(): void;

@@ -1,7 +1,7 @@
 /** `cashe import`: copies the keys of a running Redis or of its files. */
 
 import { CommandError, exitCodes } from '@cashe/codec/failures';
-import { Copier, type ImportSource } from './copier.js';
+import { Copier, type ImportSource, type ServerCheck } from './copier.js';
 import { clusterDestination, type Destination } from './destination/destination.js';
 import { openFiles } from './files/file-import.js';
 import { isFile } from './files/rdb-input.js';
@@ -10,6 +10,7 @@ import { FollowImport } from './follow/follow.js';
 import { ImportReport } from './import-report.js';
 import type { ImportPorts } from './ports.js';
 import { RedisImport } from './redis-import.js';
+import { rejectSelfImport, SelfImport } from './self-import.js';
 import { RedisError } from './source/redis-source.js';
 import { parseRedisUrl, type RedisUrl } from './source/redis-url.js';
 import { VerifiedImport } from './verify/verified-import.js';
@@ -51,9 +52,14 @@ export async function runImport(
     const source: ImportSource =
       url === undefined ? await openFiles(text, report) : await openServer(url, options, ports);
     opened = source;
-    const copyTo = async (destination: Destination, clusterId?: string): Promise<void> => {
+    const copyTo = async (
+      destination: Destination,
+      clusterId?: string,
+      check?: ServerCheck,
+    ): Promise<void> => {
       const copier = new Copier(destination, report);
       try {
+        if (check !== undefined) await source.inspect?.(check);
         await source.copyTo(copier, clusterId);
         await copier.checkEvictions();
       } catch (error) {
@@ -68,7 +74,11 @@ export async function runImport(
     return await ports.withCluster(async (cluster) => {
       const destination = clusterDestination(cluster);
       const clusterId = await cluster.callEach(async (cashe) => cashe.status().clusterId);
-      await copyTo(options.follow ? withAbsoluteExpiries(destination) : destination, clusterId);
+      await copyTo(
+        options.follow ? withAbsoluteExpiries(destination) : destination,
+        clusterId,
+        (redis) => rejectSelfImport(redis, cluster, clusterId),
+      );
       return report.print();
     });
   } finally {
@@ -96,6 +106,6 @@ function stopped(error: unknown, { imported }: ImportReport, follows: boolean): 
   if (error instanceof RedisError) {
     return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);
   }
-  if (!(error instanceof CommandError)) return error;
+  if (!(error instanceof CommandError) || error instanceof SelfImport) return error;
   return new CommandError(error.exitCode, `${error.message}; ${state}`);
 }

@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { DATABASE_COUNT } from '@cashe/codec';
 import { CommandError, exitCodes } from '@cashe/codec/failures';
-import { type Copier, type ImportSource, NO_SUCH_DATABASE } from './copier.js';
+import { type Copier, type ImportSource, NO_SUCH_DATABASE, type ServerCheck } from './copier.js';
 import { readExtras } from './extras.js';
 import { copyDatabase } from './key-copies.js';
 import { primariesOf } from './source/cluster-nodes.js';
@@ -31,6 +31,10 @@ export class RedisImport implements ImportSource {
     this.#url = url;
     this.#connect = connect;
     this.#first = first;
+  }
+
+  inspect(check: ServerCheck): Promise<void> {
+    return check(this.#first);
   }
 
   async copyTo(copier: Copier): Promise<void> {

@@ -1,6 +1,6 @@
 /** `cashe import --follow`: runs rounds until a signal, and then proves that nothing is missing. */
 import { setTimeout } from 'node:timers/promises';
-import type { Copier, ImportSource } from '../copier.js';
+import type { Copier, ImportSource, ServerCheck } from '../copier.js';
 import { ImportedKeys } from '../imported-keys.js';
 import type { Io } from '../ports.js';
 import { addressOf } from '../source/connections.js';
@@ -45,6 +45,11 @@ export class FollowImport implements ImportSource {
     this.#options = options;
     this.#io = io;
     this.#source = new LiveSource(options);
+  }
+
+  inspect(check: ServerCheck): Promise<void> {
+    const { connections } = this.#source;
+    return this.#retrying(async () => check(await connections.to(this.#options.url, 0)), true);
   }
 
   async copyTo(copier: Copier, clusterId = ''): Promise<void> {

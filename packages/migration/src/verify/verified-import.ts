@@ -1,5 +1,5 @@
 /** `cashe import --verify` without `--follow`: compares every key after the copy. */
-import type { Copier, ImportSource } from '../copier.js';
+import type { Copier, ImportSource, ServerCheck } from '../copier.js';
 import { LiveSource, type SourceOptions } from '../source/live-source.js';
 import { Verifier } from './verifier.js';
 
@@ -10,6 +10,10 @@ export class VerifiedImport implements ImportSource {
   constructor(scan: ImportSource, options: SourceOptions) {
     this.#scan = scan;
     this.#source = new LiveSource(options);
+  }
+
+  async inspect(check: ServerCheck): Promise<void> {
+    await this.#scan.inspect?.(check);
   }
 
   async copyTo(copier: Copier): Promise<void> {
