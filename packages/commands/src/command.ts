@@ -135,6 +135,8 @@ export interface CommandContext {
   readonly bytesLeft: number;
   /** The memory that is left for the consumer of a queue. Infinity if any key can be evicted. */
   readonly consumerBytesLeft: number;
+  /** Whether the eviction policy is known to be `lru`. Across shards it is not known. */
+  readonly evictsAnyKey: boolean;
   /** Whether the eviction policy is `volatile-lru`. */
   readonly evictsOnlyTtls: boolean;
   readonly scripts: ScriptEngine | undefined;

@@ -160,6 +160,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.memory.consumerBytesLeft;
   }
 
+  get evictsAnyKey(): boolean {
+    return this.environment.view.evictsAnyKey;
+  }
+
   get evictsOnlyTtls(): boolean {
     return this.environment.view.evictsOnlyTtls;
   }

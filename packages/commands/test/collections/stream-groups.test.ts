@@ -174,3 +174,9 @@ it('CASHE.XTIDY removes no entry behind more pending ones than it examines', () 
   server.run('cashe.xtidy', 's', 'g', 'finished');
   expect([server.run('xlen', 's'), server.run('xrange', 's', '1-5', '1-5')]).toEqual([1100, []]);
 });
+
+it('CASHE.XTIDY calls no stream evictable across shards, where memory has no limit', () => {
+  const server = withPending(1);
+  server.view = { bytesLeft: Infinity, evictsAnyKey: false };
+  expect(server.run('cashe.xtidy', 's', 'g', 'report')[1]).toBe(0);
+});

@@ -120,6 +120,10 @@ export class EngineView implements KeyView {
     return settings.bytesMax - reservedBytes;
   }
 
+  get evictsAnyKey(): boolean {
+    return this.engine.capacity.evictsAnyKey;
+  }
+
   get evictsOnlyTtls(): boolean {
     return this.engine.capacity.evictsOnlyTtls;
   }

@@ -74,7 +74,7 @@ function removeIdleConsumers(group: ConsumerGroup, idleMsMin: number): void {
 
 function isEvictable({ context, key }: Stream): boolean {
   if (context.evictsOnlyTtls) return Boolean(context.keyspace.expiresAt(key));
-  return context.consumerBytesLeft === Number.POSITIVE_INFINITY;
+  return context.evictsAnyKey;
 }
 
 /** With REPORT, replies with the number of lost entries and whether the stream can be evicted. */

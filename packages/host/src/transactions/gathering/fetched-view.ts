@@ -67,6 +67,7 @@ export class FetchedView implements KeyView {
   readonly chargeMax: number = Number.POSITIVE_INFINITY;
   readonly bytesLeft: number = Number.POSITIVE_INFINITY;
   readonly entriesLeft: number = Number.POSITIVE_INFINITY;
+  readonly evictsAnyKey = false;
   readonly evictsOnlyTtls = false;
   readonly reserveBytes = 0;
   readonly reserveEntries = 0;
