@@ -11,7 +11,10 @@
 //   variant  the entry of the command's `replyWith` that applies.
 //   paging   'cursor', 'offset' or 'id'. See the server's pages.ts.
 
-/** Options: `isRequired`, `fallback` (for a field that is not set), `excludes` (another field). */
+/**
+ * Options: `isRequired`, `requiredUnless` (a later field is set), `fallback` (for a field that is
+ * not set), `excludes` (another field).
+ */
 const field = (declaration, comment = '', options = {}) => ({ declaration, comment, ...options });
 const required = (declaration, comment) => field(declaration, comment, { isRequired: true });
 
@@ -218,7 +221,7 @@ const SortedSets = {
     run: '[BZMPOP wait_ms | ZMPOP] #keys keys [reverse MAX | MIN] COUNT count',
   },
   RemoveByScore: {
-    request: [key, ...scores],
+    request: [key, { ...scores[0], requiredUnless: 'max' }, ...scores.slice(1)],
     run: `ZREMRANGEBYSCORE key ${MIN} ${MAX}`,
     result: 'removed',
   },

@@ -35,9 +35,10 @@ const database = { number: 14, declaration: 'uint32 database', comment: 'From 0 
 
 function fieldOf({ declaration, comment, ...options }, index) {
   const [name, type, label] = declaration.split(' ').reverse();
-  const { isRequired, fallback, excludes } = options;
+  const { isRequired, requiredUnless, fallback, excludes } = options;
   const sentences = [
     isRequired && 'Required.',
+    requiredUnless && `Required unless \`${requiredUnless}\` is set.`,
     comment,
     excludes && `Cannot be combined with \`${excludes}\`.`,
     fallback && `Default: \`${fallback}\`.`,

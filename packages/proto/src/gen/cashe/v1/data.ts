@@ -561,7 +561,7 @@ export interface SortedSetsPopResponse {
 export interface SortedSetsRemoveByScoreRequest {
   /** Required. */
   key: string;
-  /** The lowest score. Default: `-inf`. */
+  /** Required unless `max` is set. The lowest score. Default: `-inf`. */
   min?:
     | number
     | undefined;

@@ -6,9 +6,12 @@ import { zeroOf } from './requests.js';
 
 /** Checks the request, and adds the defaults of the fields that are not set. */
 export function complete(fields: readonly RequestField[], values: RequestValues): void {
-  for (const { name, isRequired, excludes, fallback } of fields) {
+  for (const { name, isRequired, requiredUnless, excludes, fallback } of fields) {
     if (!values.has(name)) {
       if (isRequired) throw invalidArgument(`${name} is required`);
+      if (requiredUnless !== undefined && !values.has(requiredUnless)) {
+        throw invalidArgument(`${name} or ${requiredUnless} is required`);
+      }
       if (fallback !== undefined) values.set(name, [fallback]);
     } else if (excludes !== undefined && values.has(excludes)) {
       throw invalidArgument(`${name} cannot be combined with ${excludes}`);

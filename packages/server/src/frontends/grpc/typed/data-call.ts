@@ -31,6 +31,8 @@ export interface RequestField extends Field {
   /** The fields of a message are listed in the order of the command's arguments. */
   readonly type: RequestScalar | readonly RequestField[];
   readonly isRequired?: true;
+  /** Names a later field, whose fallback has not been applied when this one is checked. */
+  readonly requiredUnless?: string;
   readonly fallback?: Bytes;
   readonly excludes?: string;
 }

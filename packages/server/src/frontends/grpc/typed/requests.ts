@@ -53,7 +53,7 @@ function readMessage(fields: readonly RequestField[], reader: WireReader): Bytes
 }
 
 function readScalar(name: string, type: RequestScalar, reader: WireReader): Bytes {
-  const { bytes, pos } = reader;
+  const { bytes } = reader;
   switch (type) {
     case 'bytes':
       return binaryOf(bytes, reader.start(), reader.pos);
@@ -64,6 +64,21 @@ function readScalar(name: string, type: RequestScalar, reader: WireReader): Byte
       if (!ID_CHARACTERS.test(id)) throw new CodecError(`${name} needs a stream ID, such as 5-0`);
       return id;
     }
+    default:
+      try {
+        return readNumber(type, reader);
+      } catch (error) {
+        throw error instanceof CodecError ? new CodecError(`${name}: ${error.message}`) : error;
+      }
+  }
+}
+
+function readNumber(
+  type: Exclude<RequestScalar, 'bytes' | 'string' | 'id'>,
+  reader: WireReader,
+): Bytes {
+  const { bytes, pos } = reader;
+  switch (type) {
     case 'bool':
     case 'uint64':
       return String(reader.uint());

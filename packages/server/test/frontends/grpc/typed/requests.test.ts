@@ -44,6 +44,8 @@ it.each([
   ['key is required', 'hashes.get', {}],
   ['elements is required', 'lists.push', { 1: 'k' }],
   ['stop is required', 'lists.trim', { 1: 'k' }],
+  ['min or max is required', 'sortedSets.removeByScore', { 1: 'k', 4: 1 }],
+  ['max_length: an integer is truncated or above', 'streams.trim', { 1: 'k', 2: -1 }],
   ['max_length or min_id is required', 'streams.trim', { 1: 'k' }],
   ['min_id cannot be combined with max_length', 'streams.trim', { 1: 'k', 2: 0, 3: '1' }],
   ['ids needs a stream ID', 'streams.claim', { 1: 'k', 2: 'g', 3: 'c', 4: 'JUSTID' }],

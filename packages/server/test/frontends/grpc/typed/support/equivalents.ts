@@ -233,7 +233,7 @@ export const equivalents = {
       popped('members', scored),
     ],
     RemoveByScore: [
-      { key, ...scores },
+      { key, ...scores, choice: fc.oneof(fc.record({ min: score }), fc.record({ max: score })) },
       (r) => ['ZREMRANGEBYSCORE', r.key, bounds(r)],
       as('removed'),
     ],
