@@ -161,6 +161,13 @@ it('changes nothing if the result is too large to keep', async () => {
   expect(await run('DEL', 'large')).toBe(1);
 });
 
+it('takes a quoted key for the same key', async () => {
+  for (const key of ['a"b', '"a\\"b"']) {
+    expect((await send(key, command('INCR', 'quoted'))).json).toEqual({ reply: 1 });
+  }
+  await run('DEL', 'quoted');
+});
+
 it.each(['', 'é', 'k'.repeat(256)])('rejects invalid key %#, except in a read', async (key) => {
   expect((await send(key, command('INCR', 'n'))).json.message).toMatch(/1 to 255 printable/);
   expect((await send(key, command('GET', 'n'))).json).toEqual({ reply: null });

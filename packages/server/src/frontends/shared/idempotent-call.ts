@@ -207,11 +207,12 @@ export class IdempotentCall {
   #identify(parts: readonly (Bytes | Uint8Array)[]): void {
     if (this.#request !== undefined) return;
     const { idempotencyKey: header, preconditions = '' } = this.#received;
-    if (typeof header !== 'string' || !KEY_PATTERN.test(header)) {
+    const key = typeof header === 'string' ? unquoted(header) : '';
+    if (!KEY_PATTERN.test(key)) {
       throw invalidArgument('an idempotency key must have 1 to 255 printable ASCII characters');
     }
     this.#request = {
-      id: digestOf([header]).slice(0, 12),
+      id: digestOf([key]).slice(0, 12),
       fingerprint: digestOf([preconditions, ...parts]).slice(0, 8),
       ttlMs: this.#node.limits.idempotencyTtlMs,
     };
@@ -243,6 +244,11 @@ export class IdempotentCall {
   #slotOf(anchor: Bytes): number {
     return this.#node.shards.slotOf(keyOfStored(anchor), databaseOfStored(anchor));
   }
+}
+
+/** The IETF's draft of the header sends the key as a quoted string of RFC 8941. */
+function unquoted(header: string): string {
+  return /^"((?:[^"\\]|\\["\\])*)"$/.exec(header)?.[1]?.replace(/\\(.)/g, '$1') ?? header;
 }
 
 /** Lists only the fields that are set, so that a later release computes the same fingerprint. */
