@@ -218,10 +218,8 @@ export class Dispatcher {
     }
     const startedMs = realClock.nowMs();
     const span = this.tracing?.received(`${frontend}.${verb}`, traceparent, {});
-    const remainingMs = this.#remainingMs(
-      verb in kinds ? kinds[verb as keyof typeof kinds] : 'keys',
-      leftMs,
-    );
+    const kind = verb in kinds ? kinds[verb as keyof typeof kinds] : 'keys';
+    const remainingMs = this.#remainingMs(kind, leftMs);
     const call = new CallContext(received, remainingMs, span, this.#node);
     let open: OpenCall | undefined;
     let code = 'OK';
@@ -232,7 +230,8 @@ export class Dispatcher {
         work(call).then(resolve, reject);
       });
     } catch (thrown) {
-      const error = call.idempotent?.explain(thrown) ?? thrown;
+      let error = call.idempotent?.explain(thrown) ?? thrown;
+      if (frontend === 'unary' && kind === 'keys') error = retryableTimeout(error, received);
       const failure = failureOf(error);
       code = failure?.code ?? 'INTERNAL';
       // A stop or a cancellation ends all calls with one failure, which is worded for writes.
@@ -292,6 +291,17 @@ export class Dispatcher {
     const mostMs = kind === 'keys' ? limits.callDeadlineMsMax : limits.adminDeadlineMsMax;
     return Math.max(0, Math.min(Math.floor(leftMs - marginMs), mostMs));
   }
+}
+
+/**
+ * gRPC retries only UNAVAILABLE. A caller that sent an idempotency key but no deadline still has
+ * time for another node when this one's default deadline passes.
+ */
+function retryableTimeout(error: unknown, { idempotencyKey, leftMs }: ReceivedCall): unknown {
+  const failure = failureOf(error);
+  const canRetry = idempotencyKey !== undefined && leftMs === undefined;
+  if (!canRetry || failure?.code !== 'DEADLINE_EXCEEDED') return error;
+  return new CallError({ ...failure, code: 'UNAVAILABLE' });
 }
 
 /** The context of one in-flight call: its caller, its deadline and access to the node. */

@@ -209,6 +209,19 @@ describe('failures', () => {
     expectError(error, status.DEADLINE_EXCEEDED, 'DEADLINE_EXCEEDED', 'not_committed');
   });
 
+  it('at the default deadline are UNAVAILABLE only with an idempotency key', async () => {
+    const hasty = await ApiFixture.start({ callDeadlineMs: 50 });
+    hasty.calls.hold();
+    const get = (headers) =>
+      failure((done) =>
+        hasty.kv().get({ key: 'k', consistency: 0 }, Metadata.fromHttp2Headers(headers), done),
+      );
+    const errors = await Promise.all([{}, { 'idempotency-key': 'k' }].map(get)).finally(() =>
+      hasty.close(),
+    );
+    expect(errors.map(({ code }) => code)).toEqual([status.DEADLINE_EXCEEDED, status.UNAVAILABLE]);
+  });
+
   it('of a sent write that gets no response are UNKNOWN, outcome unknown', async () => {
     fixture.calls.hold();
     const error = await failure((done) => kv.set(set('k'), new Metadata(), within(), done));
