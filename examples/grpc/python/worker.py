@@ -10,7 +10,7 @@ group = {"key": "jobs", "group": "workers"}
 try:
     streams.CreateGroup(data_pb2.StreamsCreateGroupRequest(**group))
 except grpc.RpcError as error:
-    if not error.details().startswith("BUSYGROUP"):  # the group exists
+    if dict(error.trailing_metadata() or ()).get("cashe-reason") != "BUSYGROUP":  # the group exists
         raise
 read = data_pb2.StreamsReadGroupRequest(**group, consumer=str(uuid.uuid4()), count=1, wait_ms=10_000)
 job = None
