@@ -27,8 +27,8 @@ export interface UnitSettings
   extends Pick<CommandRequest, 'connection' | 'database' | 'protocol' | 'writer'> {
   /** The scripts that the unit runs by their digests. */
   readonly scripts?: readonly ScriptSource[];
-  /** Called for a script that the leader did not load from its source. */
-  readonly onUnloaded?: (digest: Bytes) => void;
+  /** Called for a script that does not compile. */
+  readonly onInvalid?: (digest: Bytes) => void;
   /** Sources are not attached to a request that would then be larger. */
   readonly bytesMax?: number;
   /** The unit comes from the node's Redis port, so a write need not be encoded; see `blankFor`. */
@@ -53,6 +53,7 @@ const ATTEMPTS_MAX = 10_000;
 /** The protobuf tag that starts an encoded CommandResult if it has a reply, so the command ran. */
 const REPLY_TAG = 0x0a;
 const MINUS = 0x2d;
+const COMPILE_ERROR = '-ERR Error compiling script';
 
 /** Returns the op to send next, or undefined if the encoded CommandResult has a reply. */
 export type ResendAfter = (result: Uint8Array) => Op | undefined;
@@ -75,10 +76,12 @@ export async function sendUnit(
   };
   if (suppliesScripts && !given.isLoaded) request = withSources(request, given) ?? request;
   let op = opOf(request, given);
+  let unloaded: readonly Bytes[] | undefined;
   const resendAfter: ResendAfter = (result) => {
     if (hasReply(result)) return undefined;
     const { missingScripts } = decodeCommandResult(result);
     if (missingScripts.length === 0) return op;
+    unloaded = missingScripts;
     request = withSources(request, given) ?? inlined(request, missingScripts, given);
     op = opOf(request, given);
     return op;
@@ -87,6 +90,9 @@ export async function sendUnit(
     const result = await submit(op, resendAfter);
     if (resendAfter(result) !== undefined) continue;
     const decoded = decodeCommandResult(result);
+    // A leader that is short of time skips sources too, so only the reply shows a bad script.
+    if (unloaded !== undefined && decoded.replies[0]!.includes(COMPILE_ERROR))
+      for (const digest of unloaded) given.onInvalid?.(digest);
     const reply = decodeReply(decoded.replies[0]!);
     const crossing = crossingOf(decoded, unit);
     return crossing === undefined ? reply : new CrossingReply(errorTextOf(reply) ?? '', crossing);
@@ -111,21 +117,24 @@ function withSources(
   return request.scripts.length > 0 || commandRequestBytes(whole) > bytesMax ? undefined : whole;
 }
 
-/** Replaces EVALSHA with EVAL, which also reports why a script does not compile. */
+/**
+ * Replaces EVALSHA with EVAL, which also reports why a script does not compile. The sources that
+ * were attached go into their first call, because the next leader may skip attachments too.
+ */
 function inlined(
   request: CommandRequest,
-  digests: readonly Bytes[],
-  given: UnitRequest,
+  missing: readonly Bytes[],
+  { scripts = [], unit }: UnitRequest,
 ): CommandRequest {
-  const missing = given.scripts?.filter(({ digest }) => digests.includes(digest)) ?? [];
-  if (request.scripts.length > 0) for (const { digest } of missing) given.onUnloaded?.(digest);
-  const commands = given.unit.commands.map((args) => {
+  const attached = new Set(request.scripts);
+  const commands = unit.commands.map((args) => {
     const match = /^evalsha(_ro)?$/i.exec(args[0]!);
-    const script = match && missing.find(({ digest }) => digest === args[1]!.toLowerCase());
-    return script ? [`eval${match[1] ?? ''}`, script.source, ...args.slice(2)] : args;
+    const script = match && scripts.find(({ digest }) => digest === args[1]!.toLowerCase());
+    if (!script || !(attached.delete(script.source) || missing.includes(script.digest)))
+      return args;
+    return [`eval${match[1] ?? ''}`, script.source, ...args.slice(2)];
   });
-  const scripts = request.scripts.filter((one) => missing.every(({ source }) => source !== one));
-  return { ...request, units: [{ ...given.unit, commands }], scripts, suppliesScripts: false };
+  return { ...request, units: [{ ...unit, commands }], scripts: [], suppliesScripts: false };
 }
 
 export function hasReply(result: Uint8Array): boolean {

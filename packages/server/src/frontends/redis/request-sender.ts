@@ -185,7 +185,7 @@ export class RequestSender implements Caller, Request {
     return port.shards.of({
       ...this.#requestOf([]),
       scripts,
-      onUnloaded: (digest) => port.scripts.delete(digest),
+      onInvalid: (digest) => port.scripts.delete(digest),
       bytesMax: port.requestBytesMax,
       isFromPort: true,
       run: (op) => this.#run(op),
