@@ -41,6 +41,6 @@ it('gives only the pop of a woken client the longest deadline', async () => {
     expect(await replies).toEqual([['queue', 'job'], 0]);
     expect([first, pop, after].map(isLong)).toEqual([false, true, false]);
   } finally {
-    leader.close();
+    await leader.close();
   }
 });
