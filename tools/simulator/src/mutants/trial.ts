@@ -48,6 +48,8 @@ export class Trials {
   readonly #say: (line: string) => void;
   /** Caches whether each seed passes on the unmodified code. */
   readonly #controls = new Map<number, Promise<boolean>>();
+  /** Restored copies. Jest's cache makes a mutant several times faster to test in one of these. */
+  readonly #unusedCopies: string[] = [];
 
   /** Copies the repository, so `root` may be edited while the trials run. */
   constructor(root: string, options: TrialOptions, say: (line: string) => void) {
@@ -73,17 +75,16 @@ export class Trials {
   }
 
   async run(mutant: Mutant): Promise<Trial> {
-    const copy = join(this.#home, mutant.name);
-    copyTree(this.#control, copy);
-    try {
-      for (const file of mutated(this.#sources, mutant)) await compileInto(copy, file);
-      const runsSeeds = !this.#testsOnly && mutant.isSimulated !== false;
-      const seeds = runsSeeds ? await this.#hunt(copy) : undefined;
-      const test = seeds?.kind === 'died' ? undefined : await this.#test(copy, mutant.test);
-      return { mutant, seeds, test };
-    } finally {
-      rmSync(copy, { recursive: true });
-    }
+    const copy = this.#unusedCopies.pop() ?? this.#newCopy();
+    const files = mutated(this.#sources, mutant);
+    for (const file of files) await compileInto(copy, file);
+    const runsSeeds = !this.#testsOnly && mutant.isSimulated !== false;
+    const seeds = runsSeeds ? await this.#hunt(copy) : undefined;
+    const test = seeds?.kind === 'died' ? undefined : await this.#test(copy, mutant.test);
+    for (const path of files.flatMap(({ path }) => [path, outputOf(path)]))
+      cpSync(join(this.#control, path), join(copy, path));
+    this.#unusedCopies.push(copy);
+    return { mutant, seeds, test };
   }
 
   close(): void {
@@ -92,6 +93,12 @@ export class Trials {
 
   get #control(): string {
     return join(this.#home, 'control');
+  }
+
+  #newCopy(): string {
+    const copy = mkdtempSync(join(this.#home, 'mutant-'));
+    copyTree(this.#control, copy);
+    return copy;
   }
 
   async #test(copy: string, name: string): Promise<boolean> {
@@ -156,12 +163,16 @@ const COMPILER_OPTIONS = [
   ...['--module', 'nodenext', '--target', 'es2023', '--moduleDetection', 'force', '--types', ''],
 ];
 
+function outputOf(source: string): string {
+  return source.replace(/^(\w+.[^/\\]+.)src/, '$1dist').replace(/\.ts$/, '.js');
+}
+
 /** Compiles one source file into the copy's `dist` folder. */
 async function compileInto(copy: string, { path, text }: SourceFile): Promise<void> {
   const source = join(copy, path);
   mkdirSync(dirname(source), { recursive: true });
   writeFileSync(source, text);
-  const out = join(copy, dirname(path).replace(/^(\w+.[^/\\]+.)src/, '$1dist'));
+  const out = join(copy, dirname(outputOf(path)));
   const compiler = join(copy, 'node_modules', 'typescript', 'bin', 'tsc');
   const options = [...COMPILER_OPTIONS, '--outDir', out, source];
   try {
