@@ -83,6 +83,8 @@ export class Cluster {
   readonly #hellos: HelloCache;
   readonly #rebalancer: LeaderRebalancer;
   readonly #detours: Detours;
+  /** The groups that were last reported to have no leader, with the term of that report. */
+  readonly #leaderlessTerms = new Map<number, number>();
   /**
    * True while this node has joined but has not yet applied the meta group entry that admitted it.
    */
@@ -456,7 +458,13 @@ export class Cluster {
   }
 
   #onLeader(group: number): void {
-    this.#ports.calls.leaderListeners.emit(this.#leaderOf(group));
+    const leader = this.#leaderOf(group);
+    // A voter that is cut off from its leader changes its role with every failed pre-vote. Listeners
+    // would give up their calls each time, before a detour could return the response.
+    const isNews = leader.nodeId !== '' || this.#leaderlessTerms.get(group) !== leader.term;
+    if (leader.nodeId === '') this.#leaderlessTerms.set(group, leader.term);
+    else this.#leaderlessTerms.delete(group);
+    if (isNews) this.#ports.calls.leaderListeners.emit(leader);
     this.#ports.calls.topologyListeners.emit(undefined);
   }
 

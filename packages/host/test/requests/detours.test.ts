@@ -42,3 +42,18 @@ it('rejects a write with a known outcome once no detour is left', async () => {
   const { code, outcome } = await client.write(follower, [set('k', 'v')]);
   expect([code, outcome]).toEqual([Code.NOT_LEADER, Outcome.NOT_COMMITTED]);
 });
+
+it('reports the loss of a leader once, so that calls on a detour are not given up', async () => {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const follower = sim.nodes.find((node) => node !== leader);
+  await new HostClient(sim).open(follower);
+  const reports = [];
+  follower.calls.onLeader(({ nodeId }) => reports.push(nodeId));
+  sim.cut(follower, leader, true);
+  await sim.time.run(5_000);
+  expect(reports).toEqual(['']);
+  sim.cut(follower, leader, false);
+  await sim.time.run(1_000);
+  expect(reports).toEqual(['', leader.nodeId]);
+});
