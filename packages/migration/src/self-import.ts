@@ -17,8 +17,8 @@ export class SelfImport extends CommandError {
   constructor() {
     super(
       exitCodes.usage,
-      'the source is a Redis port of the destination cluster, and importing a cluster into itself ' +
-        'would destroy data; check the URL and --endpoint',
+      'the source is a Redis port of the destination cluster, and importing a cluster into ' +
+        'itself would destroy data; check the URL and --endpoint',
     );
   }
 }

@@ -459,8 +459,8 @@ export class Cluster {
 
   #onLeader(group: number): void {
     const leader = this.#leaderOf(group);
-    // A voter that is cut off from its leader changes its role with every failed pre-vote. Listeners
-    // would give up their calls each time, before a detour could return the response.
+    // A voter that is cut off from its leader changes its role with every failed pre-vote.
+    // Listeners would give up their calls each time, before a detour could return the response.
     const isNews = leader.nodeId !== '' || this.#leaderlessTerms.get(group) !== leader.term;
     if (leader.nodeId === '') this.#leaderlessTerms.set(group, leader.term);
     else this.#leaderlessTerms.delete(group);
