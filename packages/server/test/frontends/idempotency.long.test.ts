@@ -111,8 +111,9 @@ async function writeThroughAllNodes(name: string): Promise<void> {
 /** Counts with repeated increments while `change` moves keys. */
 async function during(name: string, change: Promise<unknown>): Promise<void> {
   let hasReturned = false;
+  const isMoving = async () => (await cashe.admin.listMembers({})).splitting !== undefined;
   const count = async (): Promise<void> => {
-    for (let turn = 1; !hasReturned || (await cashe.admin.listMembers({})).splitting; turn++) {
+    for (let turn = 1; !hasReturned || (await isMoving()); turn++) {
       const add = async (at: number, node: number): Promise<void> => {
         const key = `many:${name}${at}`;
         const request = at % 2 ? command('INCR', key) : ['POST', `keys/${key}/increment`];
