@@ -9,6 +9,7 @@ import { cashe as command } from '../../packages/server/test/cli/support/command
 
 const caseMs = 120_000;
 const GROUPS = 4;
+const CAPACITY = 4_000;
 const KEYS = Array.from({ length: 2_000 }, (_, at) => `key-${at}`);
 const COUNT = 'count';
 
@@ -16,7 +17,7 @@ let cluster: ClusterProcess;
 let cashe: Awaited<ReturnType<typeof connect>>;
 
 beforeAll(async () => {
-  cluster = await ClusterProcess.start({ args: ['--capacity=4000'] });
+  cluster = await ClusterProcess.start({ args: [`--capacity=${CAPACITY}`] });
   cashe = await connect({ endpoints: cluster.endpoints, timeoutMs: caseMs });
 });
 
@@ -155,14 +156,20 @@ describe('a cluster that starts with one group', () => {
 
   it("gains capacity with each node, within each node's limits", async () => {
     let written = 0;
-    const full = await waitUntil('full groups', caseMs, async () => {
+    // The planner moves a few slots between shards, so only a node's total has a fixed limit.
+    const full = await waitUntil('every node at its limit', caseMs, async () => {
       const more = Array.from({ length: 2_000 }, (_, at) => ({ key: `more-${written + at}` }));
       written += more.length;
       await cashe.setMany(more.map(({ key }) => ({ key, value: '' })));
-      const { groups } = await cluster.status(0);
-      const entries = groups.filter(({ group }) => group > 0).map((one) => one.entries);
-      return entries.every((count) => count > 1_300) ? entries : undefined;
+      if (written < 3 * CAPACITY) return undefined;
+      const statuses = await Promise.all([0, 1, 2, 3].map((index) => cluster.status(index)));
+      const isFull = statuses.every(({ groups }) => {
+        const entries = groups.reduce((sum, one) => sum + one.entries, 0);
+        return entries > 0.95 * CAPACITY && entries <= CAPACITY;
+      });
+      return isFull ? statuses.flatMap(({ groups }) => groups) : undefined;
     });
-    expect(full).toEqual([1_333, 1_333, 1_333]);
+    const entries = new Map(full.map((one) => [one.group, one.entries]));
+    expect([...entries.values()].reduce((sum, one) => sum + one)).toBeGreaterThan(1.2 * CAPACITY);
   });
 });
