@@ -1,11 +1,14 @@
 // Changes of the key groups that move stored keys between shards.
-import { Code, groupOfKey, KeyGroups } from '@cashe/codec';
+import { COORDINATOR_KEY, Code, groupOfKey, KeyGroups } from '@cashe/codec';
 import { checkInvariants, shardsOf } from '@cashe/store';
-import { describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
 import { largeGroupError } from '../../src/placement/group-fit.js';
+import { SlotMigration } from '../../src/placement/slot-migration.js';
+import { execute, multi, repliesOf } from '../support/command-client.js';
 import { CountingClient } from '../support/counting-client.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
+import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { ShardedClient } from '../support/sharded-client.js';
 import { admin, groupsOf, split, untilShards } from '../support/splits.js';
@@ -106,6 +109,52 @@ describe.each([
     expect(responses).toMatchObject([{ message: expect.stringContaining('cancelled') }]);
     const { texts } = watcher;
     expect(texts).toEqual(names(`set ${moving}=`, last + 1).slice(-texts.length));
+  });
+});
+
+describe('during a stalled hand-over,', () => {
+  afterEach(() => jest.restoreAllMocks());
+
+  async function stall() {
+    const { sim, begin, client, reach } = await start({ nodes: 1 });
+    for (const key of keys) await client.run(`INCR ${key}`);
+    const { step } = SlotMigration.prototype;
+    const giver = () =>
+      [...sim.nodes[0].cluster.host.replicas.values()].find(
+        ({ store }) => store.slots.keys.isHandingOver,
+      );
+    const stalled = jest.spyOn(SlotMigration.prototype, 'step').mockImplementation(function () {
+      return giver() === undefined && step.call(this);
+    });
+    await begin('job:*');
+    await reach(({ keys }) => keys.isHandingOver);
+    const connect = async (group) => {
+      const session = new HostClient(sim, { principal: 'anonymous', address: '' }, group);
+      await session.open(sim.nodes[0]);
+      return (op) => session.write(sim.nodes[0], [op]);
+    };
+    return { sim, connect, source: giver().group, resume: () => stalled.mockRestore() };
+  }
+
+  it('a transaction counts every key while some are between two shards', async () => {
+    const { sim, connect, resume } = await stall();
+    const write = await connect(0);
+    const count = execute(multi(['COPY a b', 'DBSIZE']));
+    sim.time.at(sim.time.nowMs + 500, resume);
+    let replies = [];
+    for (let attempt = 0; attempt < 1_000 && replies.length === 0; attempt++) {
+      replies = repliesOf(await write({ ...count, key: COORDINATOR_KEY }));
+      await sim.time.run(10);
+    }
+    expect(replies).toEqual([[0, keys.length]]);
+  });
+
+  it('a shard does not count its keys while it hands some over', async () => {
+    const { connect, source } = await stall();
+    const write = await connect(source);
+    const key = names('other', 20).find((name) => groupOfKey(name, 4) === source);
+    const { exceptions } = await write({ ...execute(multi(['cashe.shard', 'DBSIZE'])), key });
+    expect(exceptions).toMatchObject([{ code: Code.WRONG_GROUP }]);
   });
 });
 

@@ -99,7 +99,7 @@ export const keyGroupMutants: readonly Mutant[] = [
   {
     name: 'regroup-counts-in-transit',
     breaks: 'DBSIZE misses keys that are between two shards',
-    test: 'counts each regrouped key once',
+    test: 'a shard does not count its keys while it hands some over',
     find: 'return isHandingOver && units.some(',
     put: 'return false && units.some(',
     isSimulated: false,
@@ -107,7 +107,7 @@ export const keyGroupMutants: readonly Mutant[] = [
   {
     name: 'regroup-gathers-in-transit',
     breaks: 'a script that reads all shards misses keys that are between two',
-    test: 'counts each regrouped key once',
+    test: 'a transaction counts every key while some are between two shards',
     find: 'if (hasAllKeys && routes.every(',
     put: 'if (routes.every(',
     isSimulated: false,
