@@ -40,6 +40,7 @@ export const logMutants: readonly Mutant[] = [
     test: 'supersedes a local snapshot that was still being written',
     find: 'if (meta.lastIncludedIndex <= this.#index) {',
     put: 'if (meta.lastIncludedIndex < 0) {',
+    also: { find: 'this.install.step(this.#taking);', put: 'this.install.step(false);' },
   },
   {
     name: 'log-released-too-far',
