@@ -9,8 +9,9 @@ interface NamedTest {
   readonly name: string;
 }
 
-/** A test run that takes longer than this is assumed to hang, even on a busy machine. */
-const TESTS_MS_MAX = 600_000;
+/** A run of one test that takes longer than this is assumed to hang, even on a busy machine. */
+const TEST_MS_MAX = 180_000;
+const MS_PER_FURTHER_TEST = 5_000;
 
 export function findTest(files: readonly SourceFile[], name: string): NamedTest {
   const [file, other] = files.filter((one) => one.text.includes(name));
@@ -25,10 +26,12 @@ export async function pass(copy: string, tests: readonly NamedTest[]): Promise<b
   const options = ['--ci', '--silent', '--cacheDirectory', join(copy, 'jest-cache')];
   const paths = [...new Set(tests.map(({ path }) => path))];
   const pattern = tests.map(({ name }) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
+  const timeout = TEST_MS_MAX + (tests.length - 1) * MS_PER_FURTHER_TEST;
   const jest = spawn(
     process.execPath,
     [program, ...options, '--testNamePattern', pattern, '--runTestsByPath', ...paths],
-    { cwd: copy, stdio: ['ignore', 'pipe', 'ignore'], timeout: TESTS_MS_MAX },
+    // Jest handles SIGTERM, so a test in an endless loop would never end on that signal.
+    { cwd: copy, stdio: ['ignore', 'pipe', 'ignore'], timeout, killSignal: 'SIGKILL' },
   );
   const kill = (): boolean => jest.kill('SIGKILL');
   process.once('exit', kill);
