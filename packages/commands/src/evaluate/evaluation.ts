@@ -49,7 +49,7 @@ import type { Overlay } from './overlay.js';
 import { ForeignKey, ownedBounds } from './owned-slots.js';
 import { inSmallerLayout, reserveCommand, smallestCommand } from './restoring.js';
 import { replay, StagedUnit } from './staged-unit.js';
-import { takes } from './taking.js';
+import { isConditional, takes } from './taking.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 
 export interface RequestContext {
@@ -150,6 +150,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   get mayTakeElsewhere(): boolean {
     return this.#caller.mayTakeElsewhere === true;
+  }
+
+  /** Whether a key that the unit writes may be a lock: a consumer's, or one that it had to win. */
+  get mayLock(): boolean {
+    if (this.hasTaken || this.mayTakeElsewhere || this.#unit instanceof StagedUnit) return true;
+    return this.#unit?.commands.some(isConditional) === true;
   }
 
   get bytesLeft(): number {

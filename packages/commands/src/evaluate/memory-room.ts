@@ -12,7 +12,7 @@ const NOTHING_TO_EVICT = `${OUT_OF_MEMORY} Keys without a TTL fill the cache (vo
 const RESERVE_USED =
   `${OUT_OF_MEMORY} The reserve for consumers is used up too: ` +
   'delete finished jobs, or raise cache.max_bytes.';
-/** A larger string is data, not the token of a job's lock. */
+/** A larger string is data, not the token of a lock. */
 const LOCK_BYTES_MAX = 1024;
 
 /** The evaluation of a round, and what its latest unit has done. */
@@ -20,6 +20,7 @@ interface Evaluation {
   readonly environment: Environment;
   readonly overlay: Overlay;
   readonly hasTaken: boolean;
+  readonly mayLock: boolean;
   readonly mayTakeElsewhere: boolean;
   readonly isRestoring: boolean;
   requireFormat(format: number, feature: string): void;
@@ -167,7 +168,7 @@ export class MemoryRoom {
     }
     if (this.#isNearlyFull) {
       if (hasTaken && growth.pops) this.#backlog.fillsCache = true;
-      for (const key of growth.expiring ?? []) this.#protect(key, hasTaken || mayTakeElsewhere);
+      for (const key of growth.expiring ?? []) this.#protect(key);
     }
     this.hasWithheld ||= mayAbort && (bytes < 0 || entries < 0);
     if (bytes > 0 || !mayAbort) this.#bytesLeft -= bytes;
@@ -195,15 +196,15 @@ export class MemoryRoom {
   }
 
   /**
-   * Under `volatile-lru` a full cache would at once evict the lock that a consumer sets on its job.
-   * So that key is stored as a lock, and stays one when it is renewed.
+   * Under `volatile-lru` a full cache would at once evict a lock, and grant it to the next client
+   * too. So a key that may be one is stored as a lock, and stays one when it is renewed.
    */
-  #protect(key: Bytes, isConsumer: boolean): void {
+  #protect(key: Bytes): void {
     const overlay = this.#overlay;
     const { view } = overlay;
     const wasLock = view.lookup(key, false)?.isLock === true;
     const format = FeatureFormat.consumerLocks;
-    if (!isConsumer && !wasLock) return;
+    if (!wasLock && !this.#evaluation.mayLock) return;
     if (this.#evaluation.environment.outdatedMember?.(format) !== undefined) return;
     const { dataBytes, expireAtMs, value } = overlay.lookup(key, false)!;
     this.#evaluation.requireFormat(format, 'locks of consumers');

@@ -39,6 +39,23 @@ describe.each(['noeviction', 'volatile-lru'])('a cache that is full under %s', (
     expect(replies).toEqual([1]);
   });
 
+  it.each([
+    ['SET', (key) => `set ${key} a PX 60000 nx`],
+    ['SETNX', (key) => multi([`SETNX ${key} a`, `PEXPIRE ${key} 60000`])],
+  ])('keeps every lock that it grants to %s, and then grants no more', async (_, acquire) => {
+    const { fill, read, write } = await start();
+    await fill('RPUSH jobs');
+    const granted = [];
+    while (granted.length < 1_000) {
+      const key = `lock${granted.length}`;
+      if (/^OOM/.test((await write(acquire(key)))[0])) break;
+      granted.push(key);
+    }
+    expect(granted.length).toBeGreaterThan(1);
+    expect(await read(`EXISTS ${granted.join(' ')}`)).toEqual([granted.length]);
+    expect(await write('LMOVE jobs working LEFT LEFT')).toEqual([expect.stringMatching(/^x/)]);
+  });
+
   it("keeps a job's lock, also when it is renewed, on every replica", async () => {
     const { fill, read, sim, write } = await start();
     await fill('RPUSH jobs');
