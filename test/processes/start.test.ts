@@ -26,6 +26,11 @@ it('three nodes start by one command, serve, and stop at Ctrl-C', async () => {
   await cashe.set('greeting', 'hello');
   expect(await cashe.get('greeting')).toBe('hello');
   await cashe.close();
+  const founders = readFileSync(`${hand.directory}/local/cluster.json`, 'utf8');
+  const second = hand.keep(new ServerProcess([args[1], '--base-port=3'], launcherCommand));
+  expect(await second.exited).toEqual({ code: 1, signal: null });
+  expect(second.lines[0]?.message).toMatch(/raft0 is in use by process \d+; .* --data-dir/);
+  expect(readFileSync(`${hand.directory}/local/cluster.json`, 'utf8')).toBe(founders);
   launcher.signal('SIGINT');
   expect(await launcher.exited).toEqual({ code: 0, signal: null });
   const [first, ...rest] = launcher.stdout.split('\n');

@@ -10,6 +10,7 @@ export {
   requireUnlocked,
   type SegmentView,
 } from './inspection.js';
+export { lockHolder } from './lock.js';
 export { openWal } from './open-wal.js';
 export { parseSegmentName } from './segment.js';
 export { openSnapshotStore } from './snapshot-store.js';

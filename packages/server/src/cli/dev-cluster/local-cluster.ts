@@ -2,8 +2,10 @@
  * Runs `cashe dev`: starts server processes, waits until the cluster serves, prints commands to
  * try, restarts nodes that crash, and stops them on Ctrl-C.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { lockHolder } from '@cashe/wal';
 import { describeFailure } from '../../calls.js';
 import { greeting, type LocalOptions, localPlan, welcome } from './local-plan.js';
 import { LocalCluster } from './local-supervisor.js';
@@ -30,12 +32,21 @@ async function run(options: LocalOptions): Promise<number> {
   const redis = await redisPorts(options);
   const rest = await restPorts(options, redis);
   const plan = localPlan(options, redis, rest);
+  const launcher = process.env['npm_lifecycle_event'] === 'start' ? 'npm start --' : 'cashe dev';
+  const otherPort = options.basePort === 3100 ? 3200 : 3100;
+  // Checked first, because a running cluster's nodes read the founders file when they restart.
+  for (const { id } of plan.nodes) {
+    const path = join(options.dataDir, id);
+    const pid = existsSync(path) ? await lockHolder(path) : undefined;
+    if (pid === undefined) continue;
+    const second = `${launcher} --base-port ${otherPort} --data-dir data/other`;
+    printError(`${path} is in use by process ${pid}; stop that cluster, or run: ${second}`);
+    return 1;
+  }
   const ports = plan.nodes.flatMap((node) => [node.clientPort, node.raftPort]);
   const taken = await firstTakenPort(ports);
   if (taken !== undefined) {
-    const other = options.basePort === 3100 ? 3200 : 3100;
-    const launcher = process.env['npm_lifecycle_event'] === 'start' ? 'npm start --' : 'cashe dev';
-    printError(`port ${taken} is in use; free it or run: ${launcher} --base-port ${other}`);
+    printError(`port ${taken} is in use; free it or run: ${launcher} --base-port ${otherPort}`);
     return 1;
   }
   const takenRedis = await firstTakenPort(plan.nodes.flatMap((node) => node.redisPort ?? []));
