@@ -58,8 +58,15 @@ export function stage({ folder, manifest }, target) {
     cpSync(realpathSync(source), join(target, name), { recursive: true, filter });
   }
   cpSync(join(root, 'LICENSE'), join(target, 'LICENSE'));
-  const { private: _, ...published } = manifest;
+  const { private: _, ...published } = { ...manifest, ...legacyTypes(manifest) };
   writeFileSync(join(target, 'package.json'), `${JSON.stringify(published, null, 2)}\n`);
+}
+
+/** TypeScript 5 ignores `exports` under `"module": "commonjs"`, and reads these fields instead. */
+function legacyTypes({ exports = {} }) {
+  const typed = Object.entries(exports).filter(([path, { types }]) => path !== '.' && types);
+  const paths = Object.fromEntries(typed.map(([path, { types }]) => [path.slice(2), [types]]));
+  return { types: exports['.']?.types, typesVersions: { '*': paths } };
 }
 
 /** Writes the packages' tarballs into `directory` and returns their paths, in the same order. */

@@ -169,6 +169,10 @@ describe.each([
     const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
     const compiler = join(repository, 'node_modules/.bin/tsc');
     expect(await project.run(compiler, ...flags, 'types.ts')).toBe('');
+    // Only TypeScript 5 still has the resolution that ignores `exports`.
+    const older = join(repository, 'node_modules/@arethetypeswrong/core/node_modules/typescript');
+    const legacy = '--noEmit --strict --skipLibCheck --module commonjs --target es2022'.split(' ');
+    expect(await project.run('node', join(older, 'bin/tsc'), ...legacy, 'types.ts')).toBe('');
   });
 
   if (route === 'tarballs') return;
@@ -205,6 +209,10 @@ it('npm start builds without a type check, which the next typecheck makes up for
   try {
     await run(scripts.start);
     expect(existsSync(project.path('packages/server/dist/wrong.js'))).toBe(true);
+    // The launcher replaces the shell, which would not pass on a signal from npm.
+    project.write('packages/cli/bin/local-cluster.mjs', 'console.log(process.pid);');
+    const pids = await project.run('sh', '-c', `echo $$; ${scripts.start}`);
+    expect(pids).toMatch(/^(\d+)\n\1\s*$/);
     await expect(run(scripts.typecheck)).rejects.toThrow('TS2322');
   } finally {
     project.remove();

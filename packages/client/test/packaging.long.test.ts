@@ -131,7 +131,9 @@ describe('the packed client', () => {
 
   it('passes are-the-types-wrong', async () => {
     const tarball = packed.get('client')?.filename ?? '';
-    expect(await check('attw', '--profile', 'esm-only', '--', tarball)).toBe('passes');
+    // Node.js loads the ES modules with `require` too.
+    const flags = ['--ignore-rules', 'cjs-resolves-to-esm'];
+    expect(await check('attw', ...flags, '--', tarball)).toBe('passes');
   });
 
   it('loads in an empty project, by import and by require', async () => {
