@@ -122,12 +122,9 @@ function addSplit(program: Command, actions: Actions, finish: Finish): void {
       integerWord(word, 0, groupMax),
     )
     .addOption(
-      new Option(
-        '--into <NUMBER>',
-        'number of resulting shards (default: 2, or one per node for the only shard)',
-      )
+      new Option('--into <NUMBER>', 'number of resulting shards')
         .argParser((word) => integerWord(word, 2, groupMax))
-        .default(0),
+        .default(0, '2, or one per node for the only shard'),
     )
     .option('--dry-run', 'only show the plan: key groups, sizes and commands that would fail')
     .option('--json', 'print the plan as JSON')
