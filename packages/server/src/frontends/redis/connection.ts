@@ -98,6 +98,8 @@ export class Connection implements Client, PipelineOwner {
    */
   #state: 'open' | 'retiring' | 'closing' | 'closed' = 'open';
   #hasInputEnded = false;
+  /** Stays true after RESET, because the replies to earlier commands may still be unsent. */
+  #wasAuthenticated = false;
   #chargedBytes = 0;
   /** An upper bound on the part of the unsent output that came from `push`. */
   #pushedBytes = 0;
@@ -354,6 +356,7 @@ export class Connection implements Client, PipelineOwner {
         this.replyMode = 'on';
       }
       parser.isAuthenticated = this.isAuthenticated;
+      this.#wasAuthenticated ||= parser.isAuthenticated;
       const parsed = parser.next();
       if (parsed === undefined) return true;
       if (this.replyMode === 'skipNext') this.replyMode = 'skipping';
@@ -517,7 +520,8 @@ export class Connection implements Client, PipelineOwner {
       this.#finish(hasHooks);
       return;
     }
-    if (!this.isAuthenticated && this.#output.bytes > port.limits.freeBytes) {
+    const isStranger = !this.#wasAuthenticated && !this.isAuthenticated;
+    if (isStranger && this.#output.bytes > port.limits.freeBytes) {
       this.#dropSlowReader();
       return;
     }

@@ -89,6 +89,17 @@ it('allows large commands only after AUTH, even in the same write', async () => 
   expect((await client.pipeline('HELLO 3 AUTH default writer-secret', large))[1]).toBe('+OK');
 });
 
+it('delivers the large replies that precede RESET', async () => {
+  const client = cluster.connect(undefined, tls);
+  const value = 'v'.repeat(100_000);
+  await client.pipeline('AUTH writer-secret', ['SET', 'app:large', value]);
+  const replies = await client.pipeline(...Array(50).fill('GET app:large'), 'RESET');
+  expect(replies.map((reply) => reply === value || reply)).toEqual([
+    ...Array(50).fill(true),
+    '+RESET',
+  ]);
+});
+
 it('serves the reads in a pipeline of a principal that may not write', async () => {
   const client = cluster.connect(undefined, tls);
   expect(
