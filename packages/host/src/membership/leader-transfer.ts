@@ -26,7 +26,7 @@ export function startLeaderTransfer(
   switch (replica.raft.transferLeadership(target.replicaId)) {
     case 'started':
     case 'self':
-      return () => outcomeOf(replica, nodes, target);
+      return () => outcomeOf(replica, nodes, target, nodeId !== '');
     case 'silent':
       return () => rejection(Code.ABORTED, notTried(target, 'is not responding: check that node'));
     case 'behind':
@@ -44,16 +44,20 @@ function outcomeOf(
   replica: ReplicaView<'transferLeadership'>,
   nodes: readonly NodeRecord[],
   target: NodeRecord,
+  isNamed: boolean,
 ): AdminResponse | undefined {
   const { group, raft } = replica;
   const { role, leaderId, currentTerm: term, transferTarget } = raft.status();
-  if (leaderId === target.replicaId) {
-    const { nodeId, clientAddress } = target;
+  const leading = nodes.find((node) => node.replicaId === leaderId);
+  // A caller who names no target is content with any voter that could have been chosen.
+  const isChoice = !isNamed && role !== 'leader' && leading?.cordoned === false && !leading.leaving;
+  if (leaderId === target.replicaId || isChoice) {
+    const { nodeId, clientAddress } = leading ?? target;
     return { kind: 'admin', result: 'transferred', group, term, nodeId, clientAddress };
   }
   // The transfer or its election is still in progress.
   if (leaderId === 0 || transferTarget === target.replicaId) return undefined;
-  const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId ?? `replica ${leaderId}`;
+  const leader = leading?.nodeId ?? `replica ${leaderId}`;
   const tried = `the leader transfer to ${target.nodeId} timed out`;
   const now = role === 'leader' ? `${leader} is still the leader` : `${leader} leads now`;
   return rejection(Code.ABORTED, `${tried}; ${now}: check ${target.nodeId}, or name another voter`);

@@ -183,6 +183,23 @@ describe('a leader transfer requested by an operator', () => {
     expect(other.leads).toBe(true);
   });
 
+  it('without a named target succeeds if another voter wins the election', async () => {
+    const { sim, leader, transfer } = await ready();
+    await sim.converge();
+    const { term } = leader.replica;
+    const followers = sim.nodes.filter((node) => node !== leader);
+    const crashCandidate = () => {
+      if (leader.replica.term === term) return sim.time.at(sim.time.nowMs + 0.1, crashCandidate);
+      leader.replica.setMayCampaign(false);
+      leader.replica.setMayCampaign = () => undefined;
+      followers.find(({ replica }) => replica.raft.status().role === 'candidate').crash();
+    };
+    crashCandidate();
+    const response = await transfer('');
+    const [survivor] = followers.filter(({ cluster }) => cluster !== undefined);
+    expect(response).toMatchObject({ result: 'transferred', nodeId: survivor.nodeId });
+  });
+
   it('is tried once if the target just failed; writes pause, then resume', async () => {
     const { sim, client, leader, down, transfer } = await ready();
     const { term } = leader.replica;

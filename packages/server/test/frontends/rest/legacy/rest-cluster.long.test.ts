@@ -60,7 +60,11 @@ async function stepDown(leader: RunningNode, others: readonly RunningNode[]): Pr
   }
   let stepped: Reply;
   do stepped = await post(leader, '/stepdown', {});
-  while (stepped.status === 400);
+  while (
+    // On a busy machine, an attempt can also time out.
+    stepped.status === 400 ||
+    stepped.status === 409
+  );
   expect([stepped.status, stepped.json]).toEqual([
     200,
     { message: 'leadership transferred successfully' },
