@@ -1,5 +1,6 @@
 // An SDK client sends far more commands than a leader runs in one batch. None may fail, and those
 // on one key must keep their order, also while the leader changes and the shard is split.
+import { waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
@@ -58,7 +59,7 @@ it('keeps the order of scripts and commands across a leader change and a split',
   const moving = load('moving', 200);
   const leader = cashe.status().leaders[0]?.nodeId;
   const nodeId = cluster.nodes.find(({ id }) => id !== leader)!.id;
-  await cashe.admin.transferLeadership({ group: 0, nodeId });
+  await waitUntil('a transfer', 60_000, () => cashe.admin.transferLeadership({ nodeId }));
   await moving;
 
   await cashe.admin.splitGroup({ group: 0, into: 2 });

@@ -1,4 +1,5 @@
 // Client-side caching on three real nodes, through a follower and through the leader.
+import { waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { type AdminConnection, connectAdmin } from '@cashe/client/admin';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
@@ -212,7 +213,8 @@ it('leaves no stale value in a cache through a leader transfer, a split and a me
     }
     await ended;
   };
-  await race(admin.transferLeadership({ nodeId: (await nodeThat('follower')).id }));
+  const nodeId = (await nodeThat('follower')).id;
+  await race(waitUntil('a transfer', 60_000, () => admin.transferLeadership({ nodeId })));
   const migrated = async (started) => {
     await started;
     while ((await admin.listMembers({})).splitting !== undefined);
