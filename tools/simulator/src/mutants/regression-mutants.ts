@@ -69,10 +69,10 @@ export const regressionMutants: readonly Mutant[] = [
     name: 'transfer-tried-again',
     breaks: 'a failed leader transfer is retried until the deadline, blocking writes',
     test: 'is tried once if the target just failed; writes pause, then resume',
-    find: 'const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId',
+    find: 'const leader = leading?.nodeId',
     put:
       "if (role === 'leader') { raft.transferLeadership(target.replicaId); return undefined; } " +
-      'const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId',
+      'const leader = leading?.nodeId',
   },
   {
     name: 'members-uncommitted',
