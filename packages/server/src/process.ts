@@ -4,6 +4,7 @@
 export { openRecovery, type Recovery, type RecoveryReport } from './node/offline/recover.js';
 export { RecoveryRejectedError } from './node/offline/survivor.js';
 export {
+  lockHolder,
   type Verification,
   type VerifiedGroup,
   type VerifiedSnapshot,

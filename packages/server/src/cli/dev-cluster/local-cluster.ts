@@ -5,7 +5,6 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { lockHolder } from '@cashe/wal';
 import { describeFailure } from '../../calls.js';
 import { greeting, type LocalOptions, localPlan, welcome } from './local-plan.js';
 import { LocalCluster } from './local-supervisor.js';
@@ -37,7 +36,8 @@ async function run(options: LocalOptions): Promise<number> {
   // Checked first, because a running cluster's nodes read the founders file when they restart.
   for (const { id } of plan.nodes) {
     const path = join(options.dataDir, id);
-    const pid = existsSync(path) ? await lockHolder(path) : undefined;
+    if (!existsSync(path)) continue;
+    const pid = await (await import('../../process.js')).lockHolder(path);
     if (pid === undefined) continue;
     const second = `${launcher} --base-port ${otherPort} --data-dir data/other`;
     printError(`${path} is in use by process ${pid}; stop that cluster, or run: ${second}`);

@@ -26,6 +26,8 @@ import { realScheduler } from '../../system/real-time.js';
 import { logError, recordError } from '../bootstrap/directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from '../bootstrap/records.js';
 
+export { lockHolder } from '@cashe/wal';
+
 /** The maximum size of one log read. */
 const READ_BYTES_MAX = 1 << 20;
 
