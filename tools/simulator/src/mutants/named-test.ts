@@ -30,12 +30,16 @@ export async function pass(copy: string, tests: readonly NamedTest[]): Promise<b
   const jest = spawn(
     process.execPath,
     [program, ...options, '--testNamePattern', pattern, '--runTestsByPath', ...paths],
-    // Jest handles SIGTERM, so a test in an endless loop would never end on that signal.
-    { cwd: copy, stdio: ['ignore', 'pipe', 'ignore'], timeout, killSignal: 'SIGKILL' },
+    { cwd: copy, stdio: ['ignore', 'pipe', 'ignore'], detached: true },
   );
-  const kill = (): boolean => jest.kill('SIGKILL');
+  // Kills the process group, because a worker in an endless loop would outlive Jest.
+  const kill = (): void => {
+    if (jest.exitCode === null && jest.signalCode === null) process.kill(-jest.pid!, 'SIGKILL');
+  };
+  const timer = setTimeout(kill, timeout);
   process.once('exit', kill);
   const totals = /(\d+) passed, (\d+) failed\s*$/.exec(await text(jest.stdout));
+  clearTimeout(timer);
   process.off('exit', kill);
   if (totals === null) return false;
   const [passed, failed] = totals.slice(1).map(Number);
