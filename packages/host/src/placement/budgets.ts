@@ -170,22 +170,27 @@ export class Budgets {
     const live = known.filter((one) => one.revision === revision);
     const silent = known.filter((one) => one.revision !== revision);
     const budgets = new Map(silent.map(({ group, planned }) => [group, planned]));
-    const leftBy = (others: readonly KnownShard[], slots: number): number =>
-      others.reduce(
-        (left, one) => left - Math.ceil(heldBy(one) * Math.max(1, perNode / one.perNode)),
-        slots,
-      );
+    // A silent shard may still have more than its latest budget. That keeps the others from
+    // growing, but must not make them evict.
+    const leftOf = (slots: number, sharing: readonly KnownShard[]): number => {
+      let [left, budgeted] = [slots, 0];
+      for (const one of sharing) {
+        if (one.revision === revision) budgeted += one.budget;
+        else left -= Math.ceil(heldBy(one) * Math.max(1, perNode / one.perNode));
+      }
+      return Math.max(left, Math.min(slots, budgeted));
+    };
     const nodes = shardsByNode(meta).map((groups) => ({
       shards: [...live.keys()].filter((at) => groups.includes(live[at]!.group)),
-      slots: leftBy(
-        silent.filter(({ group }) => groups.includes(group)),
+      slots: leftOf(
         perNode,
+        known.filter(({ group }) => groups.includes(group)),
       ),
     }));
     const factor = perNode / nodeBudget(meta);
     const shards = live.map((one) => scaled(one, factor));
     const unchanged = factor > 1 ? shards.map(({ budget }) => budget) : undefined;
-    const next = planBudgets(shards, nodes, leftBy(silent, SLOT_COUNT)) ?? unchanged;
+    const next = planBudgets(shards, nodes, leftOf(SLOT_COUNT, known)) ?? unchanged;
     if (next === undefined) return undefined;
     for (const [at, one] of shards.entries()) {
       const planned = next[at]!;

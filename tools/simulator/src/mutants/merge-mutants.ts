@@ -107,4 +107,12 @@ export const mergeMutants: readonly Mutant[] = [
     find: 'this.#ends.set(group, watch.position);',
     put: '',
   },
+  {
+    name: 'late-report-evicts',
+    breaks: 'after a node leaves, the first shard to report loses its memory to the others',
+    test: 'evicts no key of a scale-in for shards that report late',
+    find: 'return Math.max(left, Math.min(slots, budgeted));',
+    put: 'return left;',
+    isSimulated: false,
+  },
 ];
