@@ -240,6 +240,7 @@ const shardCount = ({ slots }) => slots.length / 2;
 
 async function scaleUp() {
   const pods = podsOf(3);
+  const containers = pods.map(({ container }) => container);
   await helm('upgrade', { replicas: 6, autoSplit: 'on' });
   await rolledOut(6);
   await eventually('the new nodes hold shards', async () => {
@@ -247,7 +248,7 @@ async function scaleUp() {
     return replicas.some(({ group, nodeId }) => group > 0 && nodeId === 'cashe-5');
   });
   equal(shardCount(await settled(6)), 6);
-  ok(pods.every((pod) => !pod.isTerminating && pod.containers.length === 1));
+  ok(pods.every((pod, at) => !pod.isTerminating && pod.container === containers[at]));
 }
 
 async function scaleDown() {
