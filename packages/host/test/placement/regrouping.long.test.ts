@@ -112,7 +112,7 @@ describe.each([
   });
 });
 
-describe('during a stalled hand-over,', () => {
+describe('while a key migration is stalled,', () => {
   afterEach(() => jest.restoreAllMocks());
 
   async function stall() {
@@ -149,7 +149,7 @@ describe('during a stalled hand-over,', () => {
     expect(replies).toEqual([[0, keys.length]]);
   });
 
-  it('a shard does not count its keys while it hands some over', async () => {
+  it('a shard does not count its keys while some are in transit', async () => {
     const { connect, source } = await stall();
     const write = await connect(source);
     const key = names('other', 20).find((name) => groupOfKey(name, 4) === source);

@@ -99,7 +99,7 @@ export const keyGroupMutants: readonly Mutant[] = [
   {
     name: 'regroup-counts-in-transit',
     breaks: 'DBSIZE misses keys that are between two shards',
-    test: 'a shard does not count its keys while it hands some over',
+    test: 'a shard does not count its keys while some are in transit',
     find: 'return isHandingOver && units.some(',
     put: 'return false && units.some(',
     isSimulated: false,
