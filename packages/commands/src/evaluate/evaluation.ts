@@ -152,7 +152,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.#caller.mayTakeElsewhere === true;
   }
 
-  /** Whether a key that the unit writes may be a lock: a consumer's, or one that it had to win. */
+  /** Whether the unit may acquire a lock: it takes a job, or may write a key only if absent. */
   get mayLock(): boolean {
     if (this.hasTaken || this.mayTakeElsewhere || this.#unit instanceof StagedUnit) return true;
     return this.#unit?.commands.some(isConditional) === true;

@@ -49,7 +49,7 @@ function outcomeOf(
   const { group, raft } = replica;
   const { role, leaderId, currentTerm: term, transferTarget } = raft.status();
   const leading = nodes.find((node) => node.replicaId === leaderId);
-  // A caller who names no target is content with any voter that could have been chosen.
+  // Without a named target, the transfer succeeds if any other eligible voter leads.
   const isChoice = !isNamed && role !== 'leader' && leading?.cordoned === false && !leading.leaving;
   if (leaderId === target.replicaId || isChoice) {
     const { nodeId, clientAddress } = leading ?? target;

@@ -170,7 +170,7 @@ export class Budgets {
     const live = known.filter((one) => one.revision === revision);
     const silent = known.filter((one) => one.revision !== revision);
     const budgets = new Map(silent.map(({ group, planned }) => [group, planned]));
-    // A silent shard may still have more than its latest budget. That keeps the others from
+    // A shard that has not reported may still exceed its latest budget. That keeps the others from
     // growing, but must not make them evict.
     const leftOf = (slots: number, sharing: readonly KnownShard[]): number => {
       let [left, budgeted] = [slots, 0];
