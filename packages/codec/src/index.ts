@@ -494,6 +494,7 @@ export {
 } from './session/traceparent.js';
 export { misspelledOption } from './text/misspelling.js';
 export { didYouMean } from './text/nearest.js';
+export { quantity } from './text/quantity.js';
 export { quoted } from './text/quoted.js';
 export { quotedBytes } from './text/quoted-bytes.js';
 export { isPrintable, printable, redactAddress, redactSecrets } from './text/safe-text.js';

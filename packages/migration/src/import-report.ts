@@ -1,6 +1,6 @@
 /** Counts what an import copies and skips, and prints its progress and its report. */
 import { closeSync, openSync, writeSync } from 'node:fs';
-import { type Bytes, printable } from '@cashe/codec';
+import { type Bytes, printable, quantity } from '@cashe/codec';
 import { CommandError, errorText, exitCodes } from '@cashe/codec/failures';
 import { placeOf } from './key-place.js';
 import type { Io } from './ports.js';
@@ -124,7 +124,7 @@ export class ImportReport {
   }
 
   compared(count: number): void {
-    if (this.#isDue()) this.#io.printError(`${count} keys compared`);
+    if (this.#isDue()) this.#io.printError(`${quantity(count, 'key')} compared`);
   }
 
   progressed(): void {
@@ -139,7 +139,10 @@ export class ImportReport {
     const { imported, vanished, libraries } = this.#first ?? this;
     const gone = vanished > 0 ? `, ${vanished} expired or deleted meanwhile` : '';
     const lines = [`${imported} keys ${this.#done}, ${this.#skipped} skipped${gone}`];
-    if (this.#first) lines.push(`${this.imported - imported} copies of changed keys`);
+    if (this.#first)
+      lines.push(
+        `${quantity(this.imported - imported, 'copy of a changed key', 'copies of changed keys')}`,
+      );
     if (libraries > 0) lines.push(`${libraries} function libraries ${this.#done}`);
     for (const [title, { count, keys }] of this.#listings) {
       lines.push(`${count} ${title}`, ...keys.map((key) => `  ${key}`));

@@ -1,5 +1,6 @@
 /** `cashe import`: copies the keys of a running Redis or of its files. */
 
+import { quantity } from '@cashe/codec';
 import { CommandError, exitCodes } from '@cashe/codec/failures';
 import { Copier, type ImportSource, type ServerCheck } from './copier.js';
 import { clusterDestination, type Destination } from './destination/destination.js';
@@ -102,7 +103,7 @@ async function openServer(
 function stopped(error: unknown, { imported }: ImportReport, follows: boolean): unknown {
   const state = follows
     ? 'the cluster is out of sync until the import has run again'
-    : `the import stopped after ${imported} keys; it is safe to run it again`;
+    : `the import stopped after ${quantity(imported, 'key')}; it is safe to run it again`;
   if (error instanceof RedisError) {
     return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);
   }

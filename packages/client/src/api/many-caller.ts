@@ -1,4 +1,5 @@
 import type { Op, OpPayload, ReadResult } from '@cashe/codec';
+import { quantity } from '@cashe/codec';
 import { CasheError, type CasheOutcome } from '../core/error.js';
 import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
@@ -152,6 +153,6 @@ function combine(errors: readonly (CasheError | undefined)[]): CasheError {
   const isUnknown = failed.some(({ outcome }) => outcome === 'unknown');
   const isSame = failed.every(({ outcome }) => outcome === first?.outcome);
   const outcome: CasheOutcome = isUnknown || !isSame ? 'unknown' : (first?.outcome ?? 'unknown');
-  const message = `${failed.length} of ${errors.length} keys failed: ${first?.message}`;
+  const message = `${failed.length} of ${quantity(errors.length, 'key')} failed: ${first?.message}`;
   return new CasheError(first?.code ?? 'ABORTED', message, { outcome, errors, cause: first });
 }

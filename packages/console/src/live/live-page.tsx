@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import type { Api } from '../api/client.js';
 import { type KeyName, keyCountOf, type Overview, type Samples } from '../api/overview.js';
 import { bytesOfText, unescaped } from '../ui/bytes.js';
-import { compact, count, latency, size, timeOfDay } from '../ui/format.js';
+import { compact, count, counted, latency, size, timeOfDay } from '../ui/format.js';
 import { Badge, Card, KeyLink, Table, TypeBadge } from '../ui/parts.js';
 import { WatchCard } from './watch-card.js';
 
@@ -73,7 +73,7 @@ function HotKeys({ samples: { hot_keys: keys } }: { samples: Samples }): VNode {
 function LargestKeys({ samples, keyCount }: { samples: Samples; keyCount: number }): VNode {
   const { largest_keys: keys, keys_examined: examined } = samples;
   const largest = Math.max(1, keys[0]?.bytes ?? 0);
-  const note = `${count(Math.min(examined, keyCount))} of ${count(keyCount)} keys examined`;
+  const note = `${count(Math.min(examined, keyCount))} of ${counted(keyCount, 'key')} examined`;
   return (
     <Card title="Largest keys" note={note}>
       <Table

@@ -13,6 +13,7 @@
  * of squared loads. So planning terminates, and with equal shards it uses the fewest possible
  * moves.
  */
+import { quantity } from '@cashe/codec';
 import { evensOut, type PlacementView } from './placement-view.js';
 
 export const NOWHERE = -1;
@@ -140,7 +141,7 @@ export class PlannedPlacement {
         const start = `group ${number} stays on ${nodeId} until another node can take it`;
         yield start + this.#cordonHint(group);
       } else if (count < wanted) {
-        const start = `group ${number} has ${count} of ${wanted} replicas`;
+        const start = `group ${number} has ${count} of ${quantity(wanted, 'replica')}`;
         yield `${start}, and no node can take one more${this.#cordonHint(group)}`;
       } else if (count > wanted) {
         yield `group ${number} keeps an extra replica until more of its nodes respond`;

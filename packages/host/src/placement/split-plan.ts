@@ -11,6 +11,7 @@ import {
   joinKeyGroups,
   KeyGroups,
   keyOfStored,
+  quantity,
   SplitHold,
 } from '@cashe/codec';
 import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/store';
@@ -69,7 +70,7 @@ export function planSplit(
   const into = request.into || (hasOneShard(meta.groups()) ? Math.max(2, nodes) : 2);
   const slots = range.end - range.first;
   if (slots < into) {
-    const message = `group ${group} has ${slots} slots, not enough for ${into} groups`;
+    const message = `group ${group} has ${quantity(slots, 'slot')}, not enough for ${into} groups`;
     return rejection(Code.INVALID_ARGUMENT, message);
   }
   const shards = splitRanges(range, into).map(({ end, first }) => {

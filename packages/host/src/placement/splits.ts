@@ -6,6 +6,7 @@ import {
   Code,
   type ControlOp,
   isOpenPolicy,
+  quantity,
   SLOT_COUNT,
   type SlotMap,
   SplitHold,
@@ -104,9 +105,13 @@ export class Splits {
     const { all, moved } = this.#progress(split);
     if (split.cancelId !== undefined) {
       const change = mergeTarget(this.#meta.store.groups()) === undefined ? 'split' : 'merge';
-      return [`the ${change} of group ${split.group} is cancelled: ${moved} slots have to return`];
+      return [
+        `the ${change} of group ${split.group} is cancelled: ${quantity(moved, 'slot has', 'slots have')} to return`,
+      ];
     }
-    return [`${describeMigration(this.#meta.store.groups())}: ${moved} of ${all} slots have moved`];
+    return [
+      `${describeMigration(this.#meta.store.groups())}: ${moved} of ${quantity(all, 'slot has', 'slots have')} moved`,
+    ];
   }
 
   /** The slot counts of the split or merge in progress, or undefined if there is none. */

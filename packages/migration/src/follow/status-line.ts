@@ -1,4 +1,5 @@
 /** What `--follow` tells the operator. Only one line contains the words "in sync". */
+import { quantity } from '@cashe/codec';
 
 /** Without a write for this long, the writers have probably stopped. */
 export const QUIET_MS = 1000;
@@ -42,7 +43,7 @@ export function statusLine(state: FollowState, nowMs: number): StatusLine {
   if (state.isScanning) return outOfSync('copying all keys of a server again');
   const isQuiet = confirmedAtMs - writtenAtMs >= QUIET_MS && state.countedAtMs > writtenAtMs;
   if (!isQuiet) {
-    const text = `following: ${lag}, ${waitingKeys} keys changed; stop the writers to switch`;
+    const text = `following: ${lag}, ${quantity(waitingKeys, 'key')} changed; stop the writers to switch`;
     return { kind: 'following', text };
   }
   if (nowMs - confirmedAtMs > (state.isIndirect ? INDIRECTLY_CONFIRMED_MS : CONFIRMED_MS)) {

@@ -1,6 +1,6 @@
 /** Compares the cluster with a running source: the key counts, and a sample of the keys or all. */
 import { randomInt } from 'node:crypto';
-import { type Bytes, KEY_BYTES_MAX } from '@cashe/codec';
+import { type Bytes, KEY_BYTES_MAX, quantity } from '@cashe/codec';
 import type { Copier } from '../copier.js';
 import { clusterReader } from '../destination/cluster-reader.js';
 import { allEnded, batchesOf, scannedKeys, scanPage } from '../key-copies.js';
@@ -101,7 +101,9 @@ export class Verifier {
       for (const [key, reason] of differences) report.differs(database, key, reason);
     }
     const { redis, cashe, compared } = this.#totals;
-    report.notes.add(`Redis has ${redis} keys and Cashe ${cashe}; ${compared} values compared`);
+    report.notes.add(
+      `Redis has ${quantity(redis, 'key')} and Cashe ${cashe}; ${quantity(compared, 'value')} compared`,
+    );
     const note = this.foreignNote();
     if (note !== undefined) report.notes.add(note);
   }

@@ -1,5 +1,7 @@
 /** Computes the ids, ports, directories and command lines of the nodes of `cashe dev`. No I/O. */
+
 import { join } from 'node:path';
+import { quantity } from '@cashe/codec';
 import type { Founder } from '../../config/index.js';
 
 export interface LocalOptions {
@@ -92,7 +94,7 @@ export const clientAddress = (node: LocalNode): string => `localhost:${node.clie
 /** The line printed at startup. */
 export function greeting(options: LocalOptions): string {
   const logs = options.verbose ? '' : `; they log into ${logFile(options, 'raft*')}`;
-  return `starting ${options.nodes} nodes${logs}`;
+  return `starting ${quantity(options.nodes, 'node')}${logs}`;
 }
 
 /** The text printed once the cluster is ready. */
@@ -119,7 +121,7 @@ export function welcome(
   const restPort = running[0]?.restPort;
   const web = restPort === undefined ? '' : `\nConsole: http://localhost:${restPort}/console/\n`;
   return `
-Cashe serves: ${running.length} nodes, data in ${options.dataDir}
+Cashe serves: ${quantity(running.length, 'node')}, data in ${options.dataDir}
 ${nodes.join('\n')}
 ${web}
 Try it from another terminal:

@@ -1,5 +1,7 @@
 /** `cashe backup` and `export`: stream the entries of every shard into a file, with retries. */
+
 import { setTimeout } from 'node:timers/promises';
+import { quantity } from '@cashe/codec';
 import type { CacheSettings, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
 import { PartialFile } from '../../../calls.js';
@@ -53,7 +55,9 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       await file.abandon();
       throw error;
     }
-    await io.write(`${progress.entries} entries ${what}, ${file.bytes} bytes\n`);
+    await io.write(
+      `${quantity(progress.entries, 'entry', 'entries')} ${what}, ${file.bytes} bytes\n`,
+    );
     return writer;
   };
   return {

@@ -1,3 +1,4 @@
+import { quantity } from '@cashe/codec';
 import type { BackupEntries } from '@cashe/proto';
 import type { Io } from '../../io/io.js';
 
@@ -25,6 +26,8 @@ export class Progress {
     const nowMs = performance.now();
     if (!this.#io.stderrIsTerminal || nowMs - this.#printedAtMs < progressEveryMs) return;
     this.#printedAtMs = nowMs;
-    this.#io.printError(`${this.entries} of ${this.expected} entries ${this.#what}`);
+    this.#io.printError(
+      `${this.entries} of ${quantity(this.expected, 'entry', 'entries')} ${this.#what}`,
+    );
   }
 }

@@ -1,6 +1,6 @@
 /** `cashe restore`: writes the entries of a backup, then checks which of them the cluster holds. */
 import { type Cashe, CasheError, type CallOptions as SdkCallOptions } from '@cashe/client';
-import { lockFlag, quoted } from '@cashe/codec';
+import { lockFlag, quantity, quoted } from '@cashe/codec';
 import { clusterDestination, type Destination } from '@cashe/migration/writing';
 import type {
   BackupEntries,
@@ -51,7 +51,7 @@ export async function restore(
     const run = new Restore(kv, io, total, { keepsTtl: options.keepTtl, usesReserve });
     await forEachBatch(file, (batch) => run.write(batch)).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
-      const state = `stopped after ${run.written} of ${total} entries; it is safe to run it again`;
+      const state = `stopped after ${run.written} of ${quantity(total, 'entry', 'entries')}; it is safe to run it again`;
       throw new CommandError(error.exitCode, `${error.message}; the restore ${state}`);
     });
     await forEachBatch(file, (batch) => run.verify(batch)).catch((error: unknown) => {
@@ -224,10 +224,11 @@ class Restore {
   }
 
   async report(): Promise<number> {
-    const counts = [`${this.#held} entries restored`];
+    const counts = [`${quantity(this.#held, 'entry', 'entries')} restored`];
     if (this.#expired > 0) counts.push(`${this.#expired} have expired since`);
     if (this.#evicted > 0) counts.push(`${this.#evicted} were evicted or deleted meanwhile`);
-    if (this.#locksInUse > 0) counts.push(`${this.#locksInUse} locks were already held`);
+    if (this.#locksInUse > 0)
+      counts.push(`${quantity(this.#locksInUse, 'lock was', 'locks were')} already held`);
     if (this.#rejected > 0) counts.push(`${this.#rejected} were rejected`);
     await this.#io.write(`${counts.join(', ')}\n`);
     if (this.#evicted > 0) {

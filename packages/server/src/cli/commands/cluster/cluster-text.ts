@@ -1,5 +1,5 @@
 /** Formats the output of `cashe status` and `cashe members`. */
-import { addGroupsCommand, progressText } from '@cashe/codec';
+import { addGroupsCommand, progressText, quantity } from '@cashe/codec';
 import {
   evictionToJSON,
   type GroupStatus,
@@ -143,7 +143,9 @@ function summary(reports: readonly NodeReport[]): string {
   if (best !== undefined) {
     const leader = leaderOf(responses);
     const who = leader === undefined ? 'no leader known' : `leader ${leader.nodeId}`;
-    lines.push(`cluster ${best.clusterId || '(none yet)'}, ${who}, ${reports.length} nodes`);
+    lines.push(
+      `cluster ${best.clusterId || '(none yet)'}, ${who}, ${quantity(reports.length, 'node')}`,
+    );
     lines.push(settingsText(best));
     const raise = cacheLimitText(responses);
     if (raise !== '') lines.push(raise);

@@ -1,5 +1,7 @@
 /** Reports the progress of `cashe leave`, and what blocks the node's removal. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { quantity } from '@cashe/codec';
 import type { ListMembersResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -104,6 +106,7 @@ function replicasOn(nodeId: string, { replicas }: ListMembersResponse): number {
 }
 
 function lineOf(moved: number, all: number, { waitsFor }: ListMembersResponse): string {
-  const count = all === 0 ? [] : [`${moved} of ${all} replicas have moved`];
+  const count =
+    all === 0 ? [] : [`${moved} of ${quantity(all, 'replica has', 'replicas have')} moved`];
   return [...count, ...waitsFor].join('; ');
 }

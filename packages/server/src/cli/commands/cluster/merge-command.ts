@@ -1,4 +1,5 @@
 /** `cashe merge`: starts one merge, or merges until a number of shards is left. */
+import { quantity } from '@cashe/codec';
 import type { ListMembersResponse, MergeGroupRequest } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -27,7 +28,7 @@ export async function merge(
   for (;;) {
     const left = shardCount(await membersBetweenSplits(open, options, io));
     if (left <= shards) {
-      await io.write(`the cluster has ${left} ${left === 1 ? 'shard' : 'shards'}\n`);
+      await io.write(`the cluster has ${quantity(left, 'shard')}\n`);
       return exitCodes.ok;
     }
     await io.write(`${await start()}\n`);

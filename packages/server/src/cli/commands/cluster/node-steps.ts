@@ -1,5 +1,5 @@
 /** What the nodes report while they start or catch up. */
-import { progressText } from '@cashe/codec';
+import { progressText, quantity } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -21,6 +21,6 @@ export async function collectSteps(
 }
 
 function stepsText(steps: StatusResponse['steps']): string {
-  const more = steps.length > 1 ? `, and ${steps.length - 1} more groups` : '';
+  const more = steps.length > 1 ? `, and ${quantity(steps.length - 1, 'more group')}` : '';
   return `${progressText(steps[0]!)}${more}`;
 }

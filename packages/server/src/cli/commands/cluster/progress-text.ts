@@ -1,4 +1,5 @@
 /** Formats the progress of rebalancing, splits and snapshot transfers. */
+import { quantity } from '@cashe/codec';
 import {
   type GroupStatus,
   type ListMembersResponse,
@@ -105,7 +106,12 @@ function arrival(
   }
   const all = newestOf(group, responses)?.commitIndex ?? 0;
   const done = Math.min(here.appliedIndex, all);
-  return { what, done, all, text: `${done} of ${all} log entries applied` };
+  return {
+    what,
+    done,
+    all,
+    text: `${done} of ${quantity(all, 'log entry', 'log entries')} applied`,
+  };
 }
 
 function barsText(bars: readonly Bar[]): readonly string[] {

@@ -1,4 +1,5 @@
 /** Waits for a split or merge to finish, for commands that cannot run during one. */
+import { quantity } from '@cashe/codec';
 import type { ListMembersResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -57,5 +58,5 @@ function lineOf({ mergingInto, progress, splitting, waitsFor }: ListMembersRespo
   // A change of the key groups moves no slots.
   if (slotsToMove === 0 && waitsFor[0] !== undefined) return waitsFor[0];
   const change = mergingInto === undefined ? 'split' : 'merged';
-  return `group ${splitting} is being ${change}, ${slotsMoved} of ${slotsToMove} slots have moved`;
+  return `group ${splitting} is being ${change}, ${slotsMoved} of ${quantity(slotsToMove, 'slot has', 'slots have')} moved`;
 }

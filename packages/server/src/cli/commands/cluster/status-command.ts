@@ -1,6 +1,6 @@
 /** `cashe status`: collects the status of all members, once or continuously with `--watch`. */
 
-import { printable } from '@cashe/codec';
+import { printable, quantity } from '@cashe/codec';
 import { Role, StatusResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
@@ -283,5 +283,5 @@ function fitToScreen(
     return left < 0;
   });
   if (shown < 0) return lines;
-  return [...lines.slice(0, shown), `and ${lines.length - shown} lines more`];
+  return [...lines.slice(0, shown), `and ${quantity(lines.length - shown, 'line')} more`];
 }

@@ -1,6 +1,6 @@
 /** Validates all entries of a multi-key command before any is sent, and names those that fail. */
 import type { CasheError } from '@cashe/client';
-import { didYouMean, quoted, tagsError, validateKey } from '@cashe/codec';
+import { didYouMean, quantity, quoted, tagsError, validateKey } from '@cashe/codec';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
@@ -82,7 +82,7 @@ export async function namingFailures<T>(
     if (failures.length === errors.length) throw error;
     list(failures, io);
     const rest = `the other ${errors.length - failures.length} were processed`;
-    const summary = `${code}: ${failures.length} of ${errors.length} keys failed; ${rest}`;
+    const summary = `${code}: ${failures.length} of ${quantity(errors.length, 'key')} failed; ${rest}`;
     throw new CommandError(error.exitCode, summary);
   }
 }
@@ -105,7 +105,7 @@ function checkAll<T>(
   });
   if (failures.length === 0) return keys.map(String);
   list(failures, io);
-  const count = `${failures.length} of ${entries.length} entries`;
+  const count = `${failures.length} of ${quantity(entries.length, 'entry', 'entries')}`;
   const summary = `${count} ${failures.length === 1 ? 'is' : 'are'} invalid; nothing was ${action}`;
   throw new CommandError(exitCodes.refused, `INVALID_ARGUMENT: ${summary}`);
 }

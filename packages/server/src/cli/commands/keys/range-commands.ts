@@ -1,5 +1,7 @@
 /** `cashe scan`, `count` and `clear`, which work on a key prefix or range. */
+
 import type { ScannedEntry } from '@cashe/client';
+import { quantity } from '@cashe/codec';
 import { type Command, Option } from 'commander';
 import {
   type CallOptions,
@@ -49,7 +51,7 @@ export function rangeActions(open: OpenKv, io: Io) {
       const onProgress = (removed: number): void => {
         if (!io.stderrIsTerminal || removed < reported + keysPerLine) return;
         reported = removed;
-        io.printError(`${removed} keys removed so far`);
+        io.printError(`${quantity(removed, 'key')} removed so far`);
       };
       return withKv(open, options, async (kv) => {
         const given = { prefix, all, onProgress, timeoutMs };

@@ -1,3 +1,4 @@
+import { quantity } from '@cashe/codec';
 import type {
   Verification,
   VerifiedGroup,
@@ -88,7 +89,7 @@ function noteLines({ unfinished, droppedTails }: Verification): string[] {
 
 function summaryLine({ droppedTails, problems }: Verification): string {
   if (problems.length > 0) {
-    return `damaged: ${problems.length} ${problems.length === 1 ? 'problem' : 'problems'}\n`;
+    return `damaged: ${quantity(problems.length, 'problem')}\n`;
   }
   const bytes = droppedTails.reduce((sum, tail) => sum + tail.bytes, 0);
   return bytes === 0 ? 'sound\n' : `sound, ${bytes} bytes of unsynced tail will be dropped\n`;

@@ -1,5 +1,7 @@
 /** What one member has yet to learn about this node's commands, sent one message at a time. */
+
 import type { Bytes } from '@cashe/codec';
+import { quantity } from '@cashe/codec';
 import type { CommandNews, SlowCommand } from '@cashe/proto';
 import { monitorLine } from './command-text.js';
 
@@ -48,7 +50,7 @@ export class NewsQueue {
   }
 
   #reportLoss(): void {
-    const line = monitorLine(0, 'lua', [`... (${this.#lostCount} lines lost)`]);
+    const line = monitorLine(0, 'lua', [`... (${quantity(this.#lostCount, 'line')} lost)`]);
     this.#lines.push(line);
     this.#bytes += line.length;
     this.#lostCount = 0;
