@@ -54,6 +54,7 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
     .option('--replicas', 'print one line per replica, even in a sharded cluster', false)
     .option('--watch', 'refresh on every change, until interrupted', false)
     .option('--json', 'print JSON; with --watch, one document per line', false)
+    .option('--ignore-health', 'exit with 0 even if a running node is degraded or not ready', false)
     .action((options: Listing & StatusFlags) => finish(actions.status(callOptions(options))));
   withCallOptions(program.command('groups'), callTimeoutMs)
     .description(

@@ -13,6 +13,7 @@ import {
 } from '@cashe/proto';
 import { cacheLimitText } from '../../compat/cache-limit-text.js';
 import { table } from '../../io/table.js';
+import { type Tolerance, toleranceText } from './failure-tolerance.js';
 import { heldSplits, heldSplitsText } from './split-hold-text.js';
 
 /** A member's status response, or the error that prevented one. */
@@ -41,15 +42,17 @@ const nodesHead = ['NODE', 'CLIENTS', 'STATE', 'GROUPS', 'LEADS', 'ENTRIES', 'BY
 interface Shown {
   /** Text about rebalancing progress or unavailable shards; may be empty. */
   readonly moves: string;
+  readonly tolerance?: Tolerance | undefined;
   /** In a sharded cluster, prints one line per replica instead of one per node. */
   readonly showsReplicas: boolean;
 }
 
 export function statusText(
   reports: readonly NodeReport[],
-  { moves, showsReplicas }: Shown,
+  { moves, showsReplicas, tolerance }: Shown,
 ): string {
-  const start = moves === '' ? summary(reports) : `${summary(reports)}\n${moves}`;
+  const survival = tolerance && toleranceText(tolerance, hasSeveralGroups(reports));
+  const start = [summary(reports), survival, moves].filter(Boolean).join('\n');
   const isShort = hasSeveralGroups(reports) && !showsReplicas;
   return `${start}\n\n${isShort ? nodesTable(reports) : replicasTable(reports)}`;
 }

@@ -6,7 +6,7 @@ import type { OpenCluster } from '../../connection/cluster-client.js';
 import { withNode } from '../../connection/with-node.js';
 
 /** Where replicas and slots are. Both `ListMembers` and `WatchTopology` report this. */
-interface Layout {
+export interface Layout {
   readonly replicas: ReplicaPlace[];
   readonly slots: number[];
 }

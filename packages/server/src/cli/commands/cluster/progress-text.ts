@@ -8,6 +8,7 @@ import {
   Role,
   type StatusResponse,
 } from '@cashe/proto';
+import { heldSplits } from './split-hold-text.js';
 
 type Moves = Pick<ListMembersResponse, 'progress' | 'replicas' | 'waitsFor'>;
 
@@ -29,9 +30,26 @@ export function movesText(responses: readonly StatusResponse[], moves: Moves): s
   const { replicas, waitsFor } = moves;
   const sentence =
     waitsFor.length === 0
-      ? 'balanced: every node has its share of the groups'
+      ? settledText(responses, replicas)
       : `still moving: ${waitsFor.join('; ')}`;
   return [sentence, ...barsText([...totals(moves), ...arrivals(responses, replicas)])].join('\n');
+}
+
+/** When nothing moves, the cluster is balanced, unless some nodes wait for a split that is held. */
+function settledText(
+  responses: readonly StatusResponse[],
+  replicas: readonly ReplicaPlace[],
+): string {
+  const balanced = 'balanced: every node has its share of the groups';
+  const node = responses.find(({ cache }) => cache !== undefined);
+  if (node?.cache === undefined) return balanced;
+  const shards = new Set(replicas.flatMap(({ group }) => (group > 0 ? group : []))).size;
+  const held = heldSplits(node, shards > 1);
+  const usable = node.members.filter(({ cordoned, leaving }) => !cordoned && !leaving).length;
+  const unused = usable - Math.max(1, shards) * node.cache.replicationFactor;
+  if (held === undefined || unused <= 0) return balanced;
+  const effect = `${quantity(unused, 'node adds', 'nodes add')} no capacity`;
+  return `held: ${effect} until the cluster splits; ${held.release}`;
 }
 
 /** Progress bars for an unsharded cluster, in which only lagging nodes receive snapshots. */

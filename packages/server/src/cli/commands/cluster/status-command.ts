@@ -16,6 +16,7 @@ import {
   statusText,
 } from './cluster-text.js';
 import { ClusterWatch } from './cluster-watch.js';
+import { type Tolerance, toleranceOf } from './failure-tolerance.js';
 import {
   confirmedOutages,
   findOutages,
@@ -39,6 +40,8 @@ export interface StatusFlags {
   readonly replicas: boolean;
   /** Refreshes the output until the process is interrupted. */
   readonly watch: boolean;
+  /** The exit code ignores what the nodes report about their health, as in release 0.5.0. */
+  readonly ignoreHealth?: boolean | undefined;
 }
 
 export async function showStatus(
@@ -48,12 +51,14 @@ export async function showStatus(
 ): Promise<number> {
   if (options.watch) return watchStatus(open, io, options);
   const reports = await collectStatus(open, options);
-  const outages = await outagesOf(open, options, reports);
+  const availability = await availabilityOf(open, options, reports);
   const text = options.json
-    ? `${JSON.stringify(documentOf(reports, outages), null, 2)}\n`
-    : await textOf(open, options, reports, outages);
+    ? `${JSON.stringify(documentOf(reports, availability), null, 2)}\n`
+    : await textOf(open, options, reports, availability);
   await io.write(text);
-  return outages.length === 0 && isHealthy(reports) ? exitCodes.ok : exitCodes.negative;
+  const isHealthy = options.ignoreHealth || responsesOf(reports).every(({ health }) => !health);
+  const isOk = isHealthy && availability.outages.length === 0 && allServe(reports);
+  return isOk ? exitCodes.ok : exitCodes.negative;
 }
 
 /**
@@ -72,10 +77,10 @@ async function watchStatus(
       const seen = await watch
         .poll(async (through, via) => {
           const reports = await collectStatus(through, via);
-          const outages = await outagesOf(through, via, reports);
+          const availability = await availabilityOf(through, via, reports);
           const shown = { ...options, ...via };
-          const text = options.json ? '' : await textOf(through, shown, reports, outages);
-          return { reports, outages, text };
+          const text = options.json ? '' : await textOf(through, shown, reports, availability);
+          return { reports, availability, text };
         })
         .catch((error: unknown) => {
           if (isFirst) throw error;
@@ -95,7 +100,7 @@ async function watchStatus(
 type Seen =
   | {
       readonly reports: readonly NodeReport[];
-      readonly outages: readonly Outage[];
+      readonly availability: Availability;
       readonly text: string;
     }
   | { readonly error: string };
@@ -109,7 +114,7 @@ function textsTo(io: Io): (seen: Seen) => Promise<void> {
 function documentsTo(io: Io): (seen: Seen) => Promise<void> {
   let last = '';
   return async (seen) => {
-    const document = 'error' in seen ? seen : documentOf(seen.reports, seen.outages);
+    const document = 'error' in seen ? seen : documentOf(seen.reports, seen.availability);
     const news = JSON.stringify(document, (name, value: unknown) =>
       name === 'uptimeMs' || name === 'clusterTimeMs' ? undefined : value,
     );
@@ -168,33 +173,43 @@ async function memberStatus(
   return Promise.any(requests).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
 }
 
-async function outagesOf(
+interface Availability {
+  readonly outages: readonly Outage[];
+  readonly tolerance: Tolerance | undefined;
+}
+
+async function availabilityOf(
   open: OpenCluster,
   options: CallOptions,
   reports: readonly NodeReport[],
-): Promise<Outage[]> {
+): Promise<Availability> {
   const responses = responsesOf(reports);
-  if (!hasSeveralGroups(reports)) return findOutages(responses, metaLayout(responses));
+  if (!hasSeveralGroups(reports)) {
+    const layout = metaLayout(responses);
+    return { outages: findOutages(responses, layout), tolerance: toleranceOf(responses, layout) };
+  }
+  // If the replica placement cannot be fetched, the table of nodes is still worth showing.
+  const layout = await localLayout(open, options).catch(() => undefined);
+  if (layout === undefined) return { outages: [], tolerance: undefined };
+  const tolerance = toleranceOf(responses, layout);
   const replicas = responses.flatMap(({ groups }) => groups);
   const led = new Set(
     replicas.filter(({ role }) => role === Role.LEADER).map(({ group }) => group),
   );
-  const allServe =
-    responses.length === reports.length && replicas.every(({ group }) => led.has(group));
-  if (allServe) return [];
-  // If the replica placement cannot be fetched, the table of nodes is still worth showing.
-  const layout = await localLayout(open, options).catch(() => undefined);
-  if (layout === undefined) return [];
-  return confirmedOutages(responses, layout, async () =>
+  if (responses.length === reports.length && replicas.every(({ group }) => led.has(group))) {
+    return { outages: [], tolerance };
+  }
+  const outages = await confirmedOutages(responses, layout, async () =>
     responsesOf(await collectStatus(open, options)),
   );
+  return { outages, tolerance };
 }
 
 async function textOf(
   open: OpenCluster,
   options: CallOptions & Pick<StatusFlags, 'replicas'>,
   reports: readonly NodeReport[],
-  outages: readonly Outage[],
+  { outages, tolerance }: Availability,
 ): Promise<string> {
   if (outages.length > 0) {
     return statusText(reports, { moves: outagesText(outages), showsReplicas: options.replicas });
@@ -204,7 +219,7 @@ async function textOf(
     hasSeveralGroups(reports) || isLeaving
       ? await rebalancingText(open, options, reports)
       : snapshotsText(responsesOf(reports));
-  return statusText(reports, { moves, showsReplicas: options.replicas });
+  return statusText(reports, { moves, tolerance, showsReplicas: options.replicas });
 }
 
 /**
@@ -225,9 +240,9 @@ async function rebalancingText(
   }
 }
 
-function isHealthy(reports: readonly NodeReport[]): boolean {
+function allServe(reports: readonly NodeReport[]): boolean {
   const responses = responsesOf(reports);
-  const serving = responses.filter(({ health, waitingFor }) => waitingFor === '' && !health);
+  const serving = responses.filter(({ waitingFor }) => waitingFor === '');
   return serving.length === reports.length && leaderOf(responses) !== undefined;
 }
 
@@ -235,12 +250,16 @@ function isHealthy(reports: readonly NodeReport[]): boolean {
  * Builds the JSON output. It is an array of nodes, so cluster-wide fields are repeated for each
  * node.
  */
-function documentOf(reports: readonly NodeReport[], outages: readonly Outage[]): unknown[] {
+function documentOf(
+  reports: readonly NodeReport[],
+  { outages, tolerance }: Availability,
+): unknown[] {
   return reports.map(({ nodeId, clientAddress, response }) => {
     if ('error' in response) return { nodeId, clientAddress, error: response.error };
     return {
       ...(StatusResponse.toJSON(response) as object),
       splittingHeld: heldSplits(response, hasSeveralShards(reports)),
+      survivesFailures: outages.length > 0 ? 0 : tolerance?.failures,
       unavailable: outages.length > 0 ? outages : undefined,
     };
   });

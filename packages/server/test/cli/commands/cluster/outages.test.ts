@@ -9,14 +9,24 @@ import { fakeIo } from '../../support/io.js';
  * leader. `roles` gives each responding node's role in each group, and `later` those from
  * ListMembers on.
  */
-function cluster({ voters, roles, cache = {}, slots = [], leadersAreReachable = false, later }) {
+function cluster({
+  voters,
+  roles,
+  cache = {},
+  slots = [],
+  leadersAreReachable = false,
+  later,
+  health = {},
+  learners = '',
+  waitsFor = ['replicas wait for nodes'],
+}) {
   const replicas = voters.flatMap((nodeIds, group) =>
     [...nodeIds].map((nodeId, at) => {
       const leader = at === 0 && (leadersAreReachable || nodeId in roles);
       return ReplicaPlace.create({ group, nodeId, role: MemberRole.VOTER, leader });
     }),
   );
-  const members = [...new Set(voters.join(''))].map((nodeId) => {
+  const members = [...new Set(voters.join('') + learners)].map((nodeId) => {
     const role = voters[0].includes(nodeId) ? MemberRole.VOTER : MemberRole.LEARNER;
     return { nodeId, clientAddress: nodeId, role };
   });
@@ -29,22 +39,29 @@ function cluster({ voters, roles, cache = {}, slots = [], leadersAreReachable = 
       const groups = Object.entries(roles[nodeId]).map(([group, role]) => {
         return { group: Number(group), role, leader: { nodeId: metaLeader ?? '' } };
       });
-      return StatusResponse.create({ nodeId, clientAddress: nodeId, members, groups, cache });
+      return StatusResponse.create({
+        nodeId,
+        clientAddress: nodeId,
+        members,
+        groups,
+        cache,
+        health: health[nodeId],
+      });
     },
     listMembers: async () => {
       if (metaLeader === undefined) throw new Error('no leader');
       Object.assign(roles, later);
-      return { replicas, slots, waitsFor: ['replicas wait for nodes'] };
+      return { replicas, slots, waitsFor };
     },
     watchTopology: (changed) => {
       changed({ replicas, slots });
       return () => undefined;
     },
   });
-  return async (command, json = false) => {
+  return async (command, json = false, flags = {}) => {
     const io = fakeIo();
     const options = { endpoints: ['a'], timeoutMs: 60_000, json, replicas: false, watch: false };
-    const code = await clusterActions(open, io)[command](options);
+    const code = await clusterActions(open, io)[command]({ ...options, ...flags });
     return { code, out: io.out.join('') };
   };
 }
@@ -146,4 +163,63 @@ it('does not report a group that a node has started while the command ran', asyn
     later: { a: { 0: Role.LEADER, 1: Role.LEADER } },
   });
   expect((await run('groups')).code).toBe(0);
+});
+
+/** The roles in a cluster whose nodes all run, except those in `down`. */
+function rolesIn(voters, down = '') {
+  const roles = {};
+  for (const [group, nodeIds] of voters.entries()) {
+    for (const [at, nodeId] of [...nodeIds].entries()) {
+      if (down.includes(nodeId)) continue;
+      roles[nodeId] = { ...roles[nodeId], [group]: at === 0 ? LEADER : FOLLOWER };
+    }
+  }
+  return roles;
+}
+
+it.each([
+  ['0 node failures now (1 of 1 voter ready)', { voters: ['a'] }],
+  ['1 node failure now (3 of 3 voters ready)', { voters: ['abc'], learners: 'de' }],
+  ['1 node failure now (4 of 4 voters ready)', { voters: ['abcd'] }],
+  ['2 node failures now (5 of 5 voters ready)', { voters: ['abcde'] }],
+  ['1 node failure now (4 of 5 voters ready)', { voters: ['abcde'], down: 'e' }],
+  ['0 node failures now (2 of 3', { voters: ['abc'], health: { c: { problems: ['disk full'] } } }],
+  ['1 node failure now (3 of 3', { voters: ['abc'], health: { c: { warnings: ['cache full'] } } }],
+  [
+    '0 node failures now (2 of 3 voters ready in shard 2)',
+    { voters: ['abc', 'abc', 'cde'], down: 'e' },
+  ],
+])('status says that the cluster survives %s', async (text, { down, ...state }) => {
+  const run = cluster({ ...state, roles: rolesIn(state.voters, down) });
+  expect((await run('status')).out).toContain(`\nsurvives ${text}`);
+  expect(JSON.parse((await run('status', true)).out)[0].survivesFailures).toBe(Number(text[0]));
+});
+
+it('status counts a single node in the singular', async () => {
+  const { out } = await cluster({ voters: ['a'], roles: { a: [LEADER] } })('status');
+  expect(out).toContain(', 1 node\n');
+});
+
+it('status --ignore-health exits with 0 for a full cache, but not for a lost node', async () => {
+  const state = { voters: ['abc'], health: { a: { warnings: ['The cache is nearly full'] } } };
+  const run = (down, flags) =>
+    cluster({ ...state, roles: rolesIn(state.voters, down) })('status', false, flags);
+  expect((await run('', {})).code).toBe(1);
+  expect(await run('', { ignoreHealth: true })).toEqual({
+    code: 0,
+    out: expect.stringContaining('nearly full'),
+  });
+  expect((await run('c', { ignoreHealth: true })).code).toBe(1);
+});
+
+it.each([
+  ['held: 2 nodes add no capacity', 'de', { autoSplit: AutoSplit.AUTO, splitHolds: 1 }],
+  ['held: 1 node adds no capacity', 'd', { autoSplit: AutoSplit.OFF }],
+  ['balanced', '', { autoSplit: AutoSplit.AUTO, splitHolds: 1 }],
+])('groups says "%s" while splits are held', async (text, learners, settings) => {
+  const cache = { ...settings, replicationFactor: 3 };
+  const run = cluster({ voters: ['abc'], roles: rolesIn(['abc']), learners, cache, waitsFor: [] });
+  const { out } = await run('groups');
+  expect(out).toContain(`\n${text}`);
+  expect(out.includes('balanced')).toBe(learners === '');
 });
