@@ -21,6 +21,7 @@ import {
   impurities,
   longLines,
   moduleState,
+  privateNodeUses,
   sleeps,
   switchedOffTests,
   timings,
@@ -99,6 +100,14 @@ describe('sources', () => {
     const printers = /^packages\/server\/src\/cli\/|\/src\/(.*\/)?(main|log)\.ts$/;
     const silent = inArea('src').filter(({ file }) => !printers.test(file));
     expect(silent.flatMap(consoleUses)).toEqual([]);
+  });
+
+  it('of packages use private Node.js APIs only in node-internals/', () => {
+    const uses = inArea('src')
+      .filter(({ file }) => file.startsWith('packages/'))
+      .flatMap(privateNodeUses);
+    expect(uses).not.toEqual([]);
+    expect(uses.filter((use) => !use.includes('/server/src/node-internals/'))).toEqual([]);
   });
 
   it('have no any, double cast, default export, export *, enum, namespace or decorator', () => {

@@ -34,6 +34,7 @@ const medium = {
     'frontends/grpc/long-deadlines',
     'frontends/shared/output-budget',
     'node',
+    'node-internals/early-optimization',
     'rpc',
     'telemetry',
     'tls',

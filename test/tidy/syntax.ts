@@ -105,6 +105,13 @@ export function consoleUses(source: Source): string[] {
   return collect(source, (node) => (isGlobal(node, 'console') ? 'console' : undefined));
 }
 
+const privateNodeApi =
+  /\b(_handle|_(read|writ)ableState|getOwnPropertySymbols|setFlagsFromString)\b|\.(_read|_writev?|_final|binding)\b|\.push = /;
+
+export function privateNodeUses({ file, lines }: Source): string[] {
+  return lines.flatMap((line, at) => (privateNodeApi.test(line) ? [`${file}:${at + 1}`] : []));
+}
+
 const bannedSyntax: ReadonlyMap<string, string> = new Map([
   ['ExportDefaultDeclaration', 'default export'],
   ['ExportDefaultExpression', 'default export'],

@@ -5,7 +5,9 @@
  */
 import { availableParallelism } from 'node:os';
 import { nodeMemory } from './config/memory.js';
+import { startupFlags } from './node-internals/startup-flags.js';
 
+export { optimizeEarly } from './node-internals/early-optimization.js';
 export { type ProcessExit, Subprocess } from './system/subprocess.js';
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -35,6 +37,8 @@ const AMPLE_BYTES = 2048 * MIB;
 const DEFAULT_HEAP_MEMORY_BYTES = 4096 * MIB;
 /** Older versions cannot relaunch themselves. */
 const RELAUNCHING_VERSION_MIN = 22;
+/** Older versions get no other option than the heap limit. */
+const TUNED_VERSION_MIN = 24;
 
 /** malloc settings for GLIBC_TUNABLES. C libraries other than glibc ignore them. */
 const MALLOC_TUNABLES = [
@@ -60,29 +64,17 @@ export function runtimeForNode(
   const given = `${execArgv.join(' ')} ${env['NODE_OPTIONS'] ?? ''}`.replaceAll('_', '-');
   const isHeapSmall =
     memoryBytes > DEFAULT_HEAP_MEMORY_BYTES && !/max-(old-space|heap)/.test(given);
-  const isRaised = isHeapSmall && Number.parseInt(nodeVersion, 10) >= RELAUNCHING_VERSION_MIN;
+  const major = Number.parseInt(nodeVersion, 10);
+  const isRaised = isHeapSmall && major >= RELAUNCHING_VERSION_MIN;
   const heap = isRaised ? [`--max-old-space-size=${Math.floor(memoryBytes / 2 / MIB)}`] : [];
-  // Other Node.js versions may not know one of the other flags and would fail to start.
-  if (!nodeVersion.startsWith('24.')) return { execArgv: [...heap, ...execArgv], env };
+  if (major < TUNED_VERSION_MIN) return { execArgv: [...heap, ...execArgv], env };
   const isAmple = memoryBytes >= AMPLE_BYTES;
   const options = [
     // Keep V8's compiler and GC threads from taking the event loop's core.
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,
     // A small young generation is collected often, which frees dead Buffers sooner.
     '--max-semi-space-size=4',
-    // Otherwise a forced minor GC ends a major one's concurrent marking in one long pause, which
-    // also drops the hidden classes of short-lived objects, and the optimized code that uses them.
-    '--no-separate-gc-phases',
-    // Disable pretenuring. After a load spike, it can make V8 allocate short-lived arrays in the
-    // old generation. Everything they refer to then survives minor GCs, including each op that a
-    // follower receives.
-    '--no-allocation-site-pretenuring',
-    // Buffers count toward the heap limit. A low initial limit causes several major GCs a second.
-    ...(isAmple && !/old-space|heap-size/.test(given) ? ['--initial-old-space-size=128'] : []),
-    // Keep the bytecode of rarely run code, so that an election does not wait for recompilation.
-    '--no-flush-bytecode',
-    // Let a hot function inline more of what it calls: the request path has many small functions.
-    '--max-inlined-bytecode-size-cumulative=2400',
+    ...startupFlags(major, isAmple && !/old-space|heap-size/.test(given)),
   ];
   const missing = options.filter((option) => !given.includes(option.replace(/^--(no-)?|=.*/g, '')));
   return {

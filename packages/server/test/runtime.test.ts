@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { expect, it } from '@jest/globals';
 import { runtimeForNode } from '../src/runtime.js';
 
@@ -24,9 +25,21 @@ it('spends no memory on speed in a small container', () => {
   expect(execArgv.join()).not.toContain('old-space');
 });
 
-it('leaves other releases of Node.js as they are', () => {
-  const runtime = runtimeForNode([], {}, { ...machine, nodeVersion: '26.0.0' });
+it('leaves older releases of Node.js as they are', () => {
+  const runtime = runtimeForNode([], {}, { ...machine, nodeVersion: '22.15.0' });
   expect(runtime).toEqual({ execArgv: [], env: {} });
+});
+
+it('gives undocumented flags to Node.js 26, but not to an unknown release', () => {
+  const flagsOf = (nodeVersion) => runtimeForNode([], {}, { ...machine, nodeVersion }).execArgv;
+  expect(flagsOf('26.0.0')).toContain('--no-flush-bytecode');
+  expect(flagsOf('99.0.0')).toEqual(['--v8-pool-size=2', '--max-semi-space-size=4']);
+});
+
+it('chooses flags that the running Node.js accepts', () => {
+  const { execArgv } = runtimeForNode([], {}, { ...machine, nodeVersion: process.versions.node });
+  const started = spawnSync(process.execPath, [...execArgv, '--eval=0'], { encoding: 'utf8' });
+  expect(started).toMatchObject({ status: 0, stderr: '' });
 });
 
 it.each(['22.15.0', '24.1.0', '26.0.0'])('sizes the heap of a large node on %s', (nodeVersion) => {

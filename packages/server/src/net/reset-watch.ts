@@ -7,15 +7,10 @@
  *   drops that error, and no later write or `end` ever completes.
  */
 import type { Socket } from 'node:net';
-import { constants } from 'node:os';
 import { TLSSocket } from 'node:tls';
+import { isDisconnected } from '../node-internals/socket-handle.js';
 
 const CHECK_MS = 1_000;
-
-interface TcpHandle {
-  /** Returns 0 or an error number. */
-  getpeername?(address: object): number;
-}
 
 /** With TLS, pass the TLS socket after its handshake. A socket that is reading has no timer. */
 export function watchForReset(socket: Socket): void {
@@ -32,15 +27,4 @@ export function watchForReset(socket: Socket): void {
   };
   socket.on('pause', schedule).on('end', schedule);
   if (socket instanceof TLSSocket) schedule();
-}
-
-/**
- * Asks the kernel, because `remoteAddress` is cached. A client that has closed only its own side is
- * still connected.
- */
-function isDisconnected(socket: Socket): boolean {
-  const handle: TcpHandle | null = Reflect.get(socket, '_handle');
-  const status = handle?.getpeername?.({}) ?? 0;
-  // macOS reports a reset connection as EINVAL.
-  return status === -constants.errno.ENOTCONN || status === -constants.errno.EINVAL;
 }

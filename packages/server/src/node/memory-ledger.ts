@@ -5,7 +5,7 @@
  */
 import { getHeapStatistics } from 'node:v8';
 import { payloadBytesIn } from '../config/memory.js';
-import { type GarbageCollector, garbageCollector, YOUNG_BYTES } from '../system/garbage.js';
+import { type GarbageCollector, garbageCollector, YOUNG_BYTES } from '../node-internals/garbage.js';
 
 const MIB = 1024 * 1024;
 /** The part of V8's heap limit that may be filled. */

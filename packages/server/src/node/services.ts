@@ -26,7 +26,7 @@ import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatche
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
 import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.js';
-import { IoPool } from '../net/threads/pool.js';
+import { type IoPool, ioPoolOf } from '../net/threads/pool.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { createTransport, type PeerTransport } from '../rpc/index.js';
@@ -109,7 +109,7 @@ export class NodeServices {
     const memory = tuning.memory ?? nodeMemory(options.memoryBytes);
     this.memory = memory;
     const count = ioThreadCount(options.ioThreads, memory.bytes);
-    this.io = count === 0 ? undefined : new IoPool({ count, log });
+    this.io = ioPoolOf({ count, log });
     this.ledger = new MemoryLedger(
       memory.bytes,
       ownMemory(() => this.io?.collectGarbage()),

@@ -3,6 +3,7 @@
  */
 import { constants } from 'node:http2';
 import { type StatusObject, status } from '@grpc/grpc-js';
+import { respondEarly } from '../../net/early-response.js';
 import { errorTrailers } from '../../net/error-info.js';
 import type { RpcStream } from '../../net/rpc-stream.js';
 import type { ResponseStream } from '../shared/call-output.js';
@@ -47,7 +48,5 @@ export function fail(stream: RpcStream, error: StatusObject): void {
     stream.end();
     return;
   }
-  stream.respond({ ...head, ...trailers, 'grpc-accept-encoding': 'identity' }, { endStream: true });
-  // Ask the client to stop sending the rest of the request.
-  if (!stream.readableEnded) stream.close(constants.NGHTTP2_NO_ERROR);
+  respondEarly(stream, { ...head, ...trailers, 'grpc-accept-encoding': 'identity' });
 }

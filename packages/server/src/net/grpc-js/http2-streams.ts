@@ -5,8 +5,9 @@ import {
   type IncomingHttpHeaders,
   type OutgoingHttpHeaders,
 } from 'node:http2';
-import { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
+import { chunkReplacer } from '../../node-internals/stream-buffers.js';
+import { respondEarly } from '../early-response.js';
 import { rejectionTrailers } from '../error-info.js';
 import { capTimeout, deferTimeout } from '../grpc-timeout.js';
 import type { RpcStream } from '../rpc-stream.js';
@@ -96,9 +97,7 @@ function rejectEncoding(stream: RpcStream, encoding: string): void {
 
 function reject(stream: RpcStream, response: OutgoingHttpHeaders): void {
   stream.on('error', () => undefined); // Client-caused; the stream is ending anyway.
-  stream.respond(response, { endStream: true });
-  // Ask the client to stop sending the request.
-  stream.close(constants.NGHTTP2_NO_ERROR);
+  respondEarly(stream, response);
 }
 
 /**
@@ -113,11 +112,4 @@ function endBroken(stream: RpcStream): void {
 }
 
 /** A stream on an I/O thread does this by itself. */
-function copySmallChunks(stream: RpcStream): void {
-  if (stream instanceof Readable) stream.push = pushDetached;
-}
-
-/** Shared by all streams, to avoid a closure per stream. */
-function pushDetached(this: Readable, chunk: Buffer | null, encoding?: BufferEncoding): boolean {
-  return Readable.prototype.push.call(this, chunk && copiedIfSmall(chunk), encoding);
-}
+const copySmallChunks = chunkReplacer(copiedIfSmall);

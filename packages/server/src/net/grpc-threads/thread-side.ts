@@ -9,8 +9,12 @@ import type {
   ServerHttp2Stream,
 } from 'node:http2';
 import type { Socket } from 'node:net';
-import { Readable } from 'node:stream';
 import { Server, status } from '@grpc/grpc-js';
+import {
+  allowMergedWrites,
+  continueInput,
+  divertInput,
+} from '../../node-internals/stream-buffers.js';
 import { connectionOrigins } from '../connection-origins.js';
 import { endWithEarlyTrailers } from '../early-trailers.js';
 import { GrpcConnections } from '../grpc-connections.js';
@@ -104,21 +108,16 @@ class GrpcThreadSide implements ThreadSide {
     this.#streams.set(id, stream);
     countStream(this.#server, stream);
     channel.send(ToMain.OPENED, id, JSON.stringify([sessionId, headers]));
-    // Input is never buffered here, where no quota would count it. When `push` returns false,
-    // Node.js stops extending the client's window until `_read` is called.
-    stream.push = (chunk: Buffer | null): boolean => {
-      if (chunk === null) return Readable.prototype.push.call(stream, null);
+    // Input is never buffered here, where no quota would count it.
+    divertInput(stream, (chunk) => {
       channel.sendBytes(ToMain.DATA, id, chunk);
       return !this.#paused.has(stream);
-    };
+    });
     stream.on('end', () => isOpen(stream) && channel.send(ToMain.ENDED, id));
     stream.on('close', () => {
       this.#streams.delete(id);
       channel.send(ToMain.CLOSED, id);
     });
-    // The packet with the headers may have had data too.
-    while (stream.readableLength > 0) channel.sendBytes(ToMain.DATA, id, stream.read());
-    stream.resume();
   }
 
   #apply(stream: ServerHttp2Stream, kind: number, id: number, data: unknown): void {
@@ -144,13 +143,12 @@ class GrpcThreadSide implements ThreadSide {
         break;
       case ToThread.RESUME:
         this.#paused.delete(stream);
-        stream._read(0);
+        continueInput(stream);
     }
   }
 
   #write(stream: ServerHttp2Stream, id: number, chunk: Buffer, isAwaited: boolean): void {
-    const mayMerge = stream.writableLength + chunk.length <= MERGED_BYTES_MAX;
-    stream._writev = mayMerge ? Object.getPrototypeOf(stream)._writev : undefined;
+    allowMergedWrites(stream, stream.writableLength + chunk.length <= MERGED_BYTES_MAX);
     stream.write(chunk, () => {
       // After trailers or a reset, the main thread waits only for CLOSED.
       if (stream.writableEnded) return;

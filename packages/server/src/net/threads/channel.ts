@@ -3,7 +3,7 @@
  * costs about as much as a socket write, so the records of one event loop pass share one.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { garbageCollector, YOUNG_BYTES } from '../../system/garbage.js';
+import { garbageCollector, YOUNG_BYTES } from '../../node-internals/garbage.js';
 import { type Backlog, MainBacklog, ThreadBacklog } from './backlog.js';
 
 export interface RecordReceiver {

@@ -1,13 +1,16 @@
 /** The main thread's handle on one I/O thread. */
 import type { Socket } from 'node:net';
 import { type MessagePort, Worker } from 'node:worker_threads';
-import { canPostSockets, DescriptorPipe } from './descriptor-pipe.js';
+import { canPipeSockets, DescriptorPipe } from '../../node-internals/descriptor-pipe.js';
+import { canPostSockets, postSocket } from '../../node-internals/socket-handle.js';
 import type { ThreadMessage } from './messages.js';
 
 /** It points into dist/ even when tests run the TypeScript sources. */
 const workerUrl = new URL('../../../dist/net/threads/io-worker.js', import.meta.url);
 /** How long a stopping thread may take to process its last records. */
 const STOP_MS = 2_000;
+
+export const canMoveSockets = (): boolean => canPostSockets() || canPipeSockets();
 
 export class IoThread {
   /** Resolves when the thread can take sockets. It stays pending if the thread exits first. */
@@ -50,16 +53,8 @@ export class IoThread {
       this.#pipe.send(portId, id, socket, onFailed);
       return;
     }
-    const handle: { readonly fd: number; close(): void } = Reflect.get(socket, '_handle');
-    try {
-      this.post({ kind: 'socket', portId, id, socket }, socket);
-      if (handle.fd < 0) return;
-    } catch {
-      socket.destroy();
-    }
-    // Without a free descriptor for the copy, Node.js drops the message and leaves the handle open.
-    handle.close();
-    onFailed();
+    const post = (): void => this.post({ kind: 'socket', portId, id, socket }, socket);
+    if (!postSocket(socket, post)) onFailed();
   }
 
   /** Call this after closing the thread's ports. */

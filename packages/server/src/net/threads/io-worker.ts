@@ -1,7 +1,7 @@
 /** The entry point of an I/O thread. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { garbageCollector } from '../../system/garbage.js';
-import { receiveSockets } from './descriptor-pipe.js';
+import { receiveSockets } from '../../node-internals/descriptor-pipe.js';
+import { garbageCollector } from '../../node-internals/garbage.js';
 import type { OpenMessage, ThreadMessage } from './messages.js';
 import { WorkerPort } from './worker-port.js';
 
@@ -21,7 +21,11 @@ function run(pipePath: string | undefined): void {
     else void Promise.all(closings).then(() => process.exit());
   };
   parentPort?.on('message', onMessage);
-  if (pipePath !== undefined) receiveSockets(pipePath, onMessage);
+  if (pipePath !== undefined) {
+    receiveSockets(pipePath, (portId, id, socket) =>
+      onMessage({ kind: 'socket', portId, id, socket }),
+    );
+  }
 }
 
 run(workerData);

@@ -2,7 +2,7 @@
 import type { Logger } from '@cashe/host';
 import { errorText } from '../../system/errors.js';
 import type { PortSpec } from './contract.js';
-import { IoThread } from './io-thread.js';
+import { canMoveSockets, IoThread } from './io-thread.js';
 import { ThreadedPort } from './threaded-port.js';
 
 interface IoPoolOptions {
@@ -12,6 +12,14 @@ interface IoPoolOptions {
 
 /** A thread is replaced no sooner than this after its start, which slows down a crash loop. */
 const RESTART_MS = 1_000;
+
+/** Returns undefined if the main thread has to serve the connections itself. */
+export function ioPoolOf({ count, log }: IoPoolOptions): IoPool | undefined {
+  if (count === 0) return undefined;
+  if (canMoveSockets()) return new IoPool({ count, log });
+  log.warn('running without I/O threads: this Node.js cannot move sockets between threads');
+  return undefined;
+}
 
 export class IoPool {
   readonly count: number;

@@ -92,7 +92,8 @@ describe('a unary call', () => {
     for (const method of ['Session', 'Watch', 'Set']) {
       const stream = open(method, headers).on('error', () => undefined);
       stream.end(framed(set));
-      expect((await once(stream.resume(), 'response'))[0][':status']).toBe(code);
+      const [head] = await Promise.race([once(stream.resume(), 'response'), once(stream, 'close')]);
+      expect(head?.[':status']).toBe(code);
     }
     expect(fixture.calls.stored.size).toBe(code === 200 ? 1 : 0);
   });

@@ -6,19 +6,17 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from '@jest/globals';
-import { earlyFlags } from '../../../../src/cli/commands/serve/early-optimization.js';
+import { earlyFlags } from '../../src/node-internals/early-optimization.js';
 
 const BUILT = pathToFileURL(
-  join(__dirname, '../../../../dist/cli/commands/serve/early-optimization.js'),
+  join(__dirname, '../../dist/node-internals/early-optimization.js'),
 ).href;
 const CALLS_MAX = 1_000_000;
-/** The bit of %GetOptimizationStatus that means the function runs TurboFan code. */
-const OPTIMIZED = 64;
 
 const COUNT = `
   let calls = 0;
   const add = (a, b) => (a < b ? a + b : b - a);
-  while (calls < ${CALLS_MAX} && (%GetOptimizationStatus(add) & ${OPTIMIZED}) === 0) {
+  while (calls < ${CALLS_MAX} && !%ActiveTierIsTurbofan(add)) {
     calls += 1;
     add(calls, 7);
   }
@@ -36,7 +34,10 @@ it('makes V8 optimize a function after a fraction of the default calls', () => {
     `const { optimizeEarly } = await import('${BUILT}'); optimizeEarly(process.versions.node);`,
   );
   const usual = callsUntilOptimized('');
-  expect(usual).toBeLessThan(CALLS_MAX);
-  if (earlyFlags.has(major)) expect(early).toBeLessThan(usual / 3);
-  else expect(early).toBe(usual);
+  if (earlyFlags.has(major)) {
+    expect(usual).toBeLessThan(CALLS_MAX);
+    expect(early).toBeLessThan(usual / 3);
+  } else {
+    expect(early).toBe(usual);
+  }
 });

@@ -12,12 +12,12 @@ export interface GarbageCollector {
   collectYoung(): void;
 }
 
-/** Collects the calling thread's garbage on demand. */
+/** Collects the calling thread's garbage on demand. Does nothing if V8 does not expose that. */
 export function garbageCollector(): GarbageCollector {
   let exposed: ((...options: { type: 'minor' }[]) => void) | undefined;
   const gc: NonNullable<typeof exposed> = (...options) => {
     if (exposed === undefined) setFlagsFromString('--expose-gc');
-    exposed ??= runInNewContext('gc') as typeof gc;
+    exposed ??= runInNewContext('globalThis.gc ?? (() => {})') as typeof gc;
     exposed(...options);
   };
   return {

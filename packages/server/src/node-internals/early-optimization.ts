@@ -11,6 +11,7 @@ export const earlyFlags: ReadonlyMap<string, string> = new Map([
   ['20', '--interrupt-budget=7000'],
   ['22', '--invocation-count-for-turbofan=300'],
   ['24', '--invocation-count-for-turbofan=300'],
+  ['26', '--invocation-count-for-turbofan=300'],
 ]);
 
 /** Affects only functions that are compiled after this call. */

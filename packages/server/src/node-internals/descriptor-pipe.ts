@@ -9,7 +9,6 @@ import { createServer, Socket, type SocketConstructorOpts } from 'node:net';
 import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
-import type { SocketMessage } from './messages.js';
 
 interface Handle {
   readonly fd: number;
@@ -31,9 +30,21 @@ const RELEASE_RETRY_MS = 1_000;
 /** Leaves room for two names within the 103 bytes of a Unix socket's path. */
 const PARENT_BYTES_MAX = 80;
 
-export function canPostSockets(): boolean {
-  const symbols = Object.getOwnPropertySymbols(Socket.prototype);
-  return symbols.some(({ description }) => description === 'messaging_transfer_symbol');
+/** A native call with the wrong arguments aborts the process, so later versions must be checked. */
+const NODE_MAJOR_MAX = 26;
+
+export function canPipeSockets(): boolean {
+  if (process.platform === 'win32' || !isMainThread) return false;
+  if (Number.parseInt(process.versions.node, 10) > NODE_MAJOR_MAX) return false;
+  try {
+    const { Pipe } = bindings().binding('pipe_wrap');
+    return (
+      'writeLatin1String' in Pipe.prototype && 'WriteWrap' in bindings().binding('stream_wrap')
+    );
+  } catch {
+    // The bindings are gone, or the permission model forbids them.
+    return false;
+  }
 }
 
 /** The main thread's end. It listens in a private directory until its thread has connected. */
@@ -44,9 +55,6 @@ export class DescriptorPipe {
   #open: { readonly pipe: IpcPipe; readonly accepted: Socket } | undefined;
 
   constructor() {
-    if (process.platform === 'win32' || !isMainThread) {
-      throw new Error('this version of Node.js needs a Unix system and a node on the main thread');
-    }
     const directory = privateDirectory();
     this.path = join(directory, 's');
     const server = createServer({ pauseOnConnect: true }, (accepted) => {
@@ -87,13 +95,16 @@ export class DescriptorPipe {
 }
 
 /** The I/O thread's end. A read never spans two writes that carry descriptors. */
-export function receiveSockets(path: string, onSocket: (message: SocketMessage) => void): void {
+export function receiveSockets(
+  path: string,
+  onSocket: (portId: number, id: number, socket: Socket | undefined) => void,
+): void {
   const pipe = ipcPipe();
   const onLine = (line: Buffer): void => {
     const handle = pipe.pendingHandle;
     pipe.pendingHandle = undefined;
     const [portId = 0, id = 0] = line.toString().split(' ').map(Number);
-    onSocket({ kind: 'socket', portId, id, socket: handle && socketOn(handle) });
+    onSocket(portId, id, handle && socketOn(handle));
   };
   socketOn(pipe).connect(path).on('data', onLine);
 }
