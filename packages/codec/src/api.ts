@@ -13,6 +13,7 @@ export {
 } from './ops/gen/values.js';
 export { type IncrementInput, stepError } from './ops/increment.js';
 export { tagsError } from './ops/key.js';
+export { lockQuotaErrors } from './ops/lock-quota.js';
 export {
   asLock,
   type LockFlagged,

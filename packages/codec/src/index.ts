@@ -384,6 +384,7 @@ export {
   weightOfTags,
 } from './ops/key.js';
 export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
+export { lockQuotaErrors } from './ops/lock-quota.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {
   asLock,

@@ -7,7 +7,7 @@
  * before the key expires.
  */
 import { randomUUID } from 'node:crypto';
-import { type LockFlagged, lockFlag } from '@cashe/codec/api';
+import { type LockFlagged, lockFlag, lockQuotaErrors } from '@cashe/codec/api';
 import { CasheError } from '../core/error.js';
 import type {
   DeleteOptions,
@@ -129,6 +129,8 @@ export async function tryToAcquire(
   return written?.applied ? new HeldLock(client, { key, ...claim }, written, sentMs) : undefined;
 }
 
+type LockWrite = SetResult & { readonly isFlagged: boolean };
+
 /**
  * Writes the key with the lock flag, which protects it from eviction, and retries without the flag
  * if `needsFallback` accepts the error. Every renewal tries the flag again, so a lock becomes
@@ -137,25 +139,33 @@ export async function tryToAcquire(
 async function withFallback(
   write: (isFlagged: boolean) => Promise<SetResult>,
   needsFallback: (error: unknown) => boolean,
-): Promise<SetResult> {
+): Promise<LockWrite> {
   try {
-    return await write(true);
+    return { ...(await write(true)), isFlagged: true };
   } catch (error) {
     if (!needsFallback(error)) throw error;
-    return write(false);
+    return { ...(await write(false)), isFlagged: false };
   }
 }
 
 /** Whether a lock's write was rejected because the shard has reached its limit on locks. */
 export function isLockQuotaError(error: unknown): error is CasheError {
   if (!(error instanceof CasheError)) return false;
-  return error.code === 'RESOURCE_EXHAUSTED' && error.message.includes('lock quota');
+  return Object.values(lockQuotaErrors).some(
+    (text) => error.message === `RESOURCE_EXHAUSTED: ${text}`,
+  );
 }
 
-/** Whether a write was rejected because a node runs a release that cannot mark keys as locks. */
+/**
+ * Whether a node may run a release that cannot mark keys as locks. A write that is invalid for
+ * another reason is rejected without the flag too.
+ */
 function isLockFlagUnsupported(error: unknown): boolean {
-  if (!(error instanceof CasheError)) return false;
-  return error.code === 'INVALID_ARGUMENT' && error.message.includes('does not know');
+  return isRejected(error, 'INVALID_ARGUMENT');
+}
+
+function isRejected(error: unknown, code: CasheError['code']): boolean {
+  return error instanceof CasheError && error.code === code && error.outcome === 'notCommitted';
 }
 
 /** Deletes the key if this owner holds the lock. */
@@ -172,6 +182,7 @@ class HeldLock implements Lock {
   readonly #lost: AbortController = new AbortController();
   /** The revision of this holder's last acknowledged write. */
   #revision: number;
+  #isFlagged: boolean;
   #cancelExpiry: (() => void) | undefined;
   #cancelNext: (() => void) | undefined;
   readonly #stopMonitoring: (() => void) | undefined;
@@ -181,13 +192,14 @@ class HeldLock implements Lock {
   constructor(
     client: LockClient,
     claim: Claim & { readonly key: string },
-    { revision }: SetResult,
+    { isFlagged, revision }: LockWrite,
     sentMs: number,
   ) {
     this.key = claim.key;
     this.token = revision;
     this.#client = client;
     this.#claim = claim;
+    this.#isFlagged = isFlagged;
     this.#revision = revision;
     this.#stopMonitoring = client.monitor?.add(this.key, (seen) => this.#onRevision(seen));
     this.#hold(revision, sentMs);
@@ -248,13 +260,16 @@ class HeldLock implements Lock {
     const timeoutMs = ttlMs * RENEWAL_FRACTION;
     try {
       const options = { ttlMs, timeoutMs, tags, ifRevision: this.#revision };
-      const { applied, revision } = await withFallback(
-        (isFlagged) => this.#client.set(this.key, owner, { ...options, [lockFlag]: isFlagged }),
+      const { applied, isFlagged, revision } = await withFallback(
+        (flag) => this.#client.set(this.key, owner, { ...options, [lockFlag]: flag }),
         // A renewal can exceed the shard's limit on locks only if the key does not count as a lock
         // yet, because it was written before the cluster supported the lock flag.
-        (error) => isLockFlagUnsupported(error) || isLockQuotaError(error),
+        (error) =>
+          isLockFlagUnsupported(error) ||
+          (!this.#isFlagged && isRejected(error, 'RESOURCE_EXHAUSTED')),
       );
       if (applied) {
+        this.#isFlagged = isFlagged;
         this.#hold(revision, sentMs);
         return;
       }

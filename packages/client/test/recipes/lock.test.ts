@@ -146,6 +146,7 @@ describe('a caller that times out on a held lock', () => {
 it.each([
   'node a does not know field 11 of set: it may run an older release',
   'node b runs a release that does not know this: upgrade it first',
+  'a rejection in any other words',
 ])('a lock is held without the flag until the upgrade ends: %s', async (message) => {
   const holder = cluster.caller();
   const { set } = holder;

@@ -4,7 +4,7 @@
  * which leaves room for other entries. Each holder may use only part of it, which leaves room for
  * other holders.
  */
-import { LOCKS_FORMAT } from '@cashe/codec';
+import { LOCKS_FORMAT, lockQuotaErrors } from '@cashe/codec';
 import { countedBytes } from '../record-bytes.js';
 import type { Capacity, LockUsage } from './capacity.js';
 import { renumberIn } from './record-map.js';
@@ -18,12 +18,6 @@ export const UNKNOWN_HOLDER = 0;
 
 /** A holder with several locks may use at most this fraction of the quota left by others. */
 const HOLDER_FRACTION = 3 / 4;
-
-const QUOTA_FULL =
-  'the lock quota is used up: release locks, or raise cache.capacity or cache.max_bytes';
-const SHARE_FULL =
-  "this client's share of the lock quota is used up: release locks, or raise cache.capacity or " +
-  'cache.max_bytes';
 
 interface HeldLock {
   readonly holder: number;
@@ -88,7 +82,8 @@ export class Locks {
     const bytesOf = (usage: LockUsage): number =>
       countedBytes(settings, usage.dataBytes, usage.entries, usage.entries);
     const all = changed(without(lockUsage), dataBytes, 1);
-    if (all.entries > lockQuota.entries || bytesOf(all) > lockQuota.bytes) return QUOTA_FULL;
+    if (all.entries > lockQuota.entries || bytesOf(all) > lockQuota.bytes)
+      return lockQuotaErrors.total;
     const held = this.byHolder.get(holder) ?? unused;
     const own = changed(replaced?.holder === holder ? without(held) : held, dataBytes, 1);
     if (own.entries === 1) return undefined;
@@ -96,7 +91,7 @@ export class Locks {
     const freeBytes = lockQuota.bytes - (bytesOf(all) - bytesOf(own));
     const isWithinShare =
       own.entries <= freeEntries * HOLDER_FRACTION && bytesOf(own) <= freeBytes * HOLDER_FRACTION;
-    return isWithinShare ? undefined : SHARE_FULL;
+    return isWithinShare ? undefined : lockQuotaErrors.share;
   }
 
   add(record: number, holder: number, dataBytes: number): void {
