@@ -28,6 +28,58 @@ const consumers = async () =>
   (await commands.xinfo('CONSUMERS', 'jobs', GROUP)).map((one) => one.name);
 const trim = () => commands.xtrim('jobs', 'MAXLEN', 0);
 
+describe('a running job', () => {
+  const xdel = () => commands.xdel('jobs', '1-0');
+  const deletions = {
+    XDEL: xdel,
+    'XACK and XDEL': () => commands.xack('jobs', GROUP, '1-0').then(xdel),
+    'XDEL and a trim': () => xdel().then(trim),
+    DEL: () => commands.del('jobs'),
+    'DEL and XADD': () => commands.del('jobs').then(() => commands.xadd('jobs', '9-0', { n: 1 })),
+    FLUSHALL: () => commands.flushall(),
+    'XDEL in a full cache': async () => {
+      await cashe.admin.changeSettings({ changes: { eviction: 'noeviction', bytesMax: 8192 } });
+      for (const size of [100, 1]) {
+        while (await commands.append('filler', 'x'.repeat(size)).catch(() => false));
+      }
+      await xdel();
+      await commands.del('filler');
+    },
+  };
+  async function start(options = {}) {
+    await add('a', 'b');
+    return take(commands.consume('jobs', member('c', { count: 1, ...options })));
+  }
+  const charge = (job) => job.commit((tx) => [tx.incr('charged')]);
+
+  describe.each(Object.entries(deletions))('is cancelled by %s', (_, remove) => {
+    it.each(['at once', 'with its signal'])('%s', async (when) => {
+      const job = await start();
+      await remove();
+      if (when !== 'at once') await until(() => job.signal.aborted);
+      await expect(charge(job)).rejects.toMatchObject({ code: GONE });
+      expect([await cashe.has('charged'), await pendingCount().catch(() => 0)]).toEqual([false, 0]);
+    });
+  });
+
+  it('is not cancelled by a trim, although a later entry was deleted', async () => {
+    const job = await start();
+    await commands.xdel('jobs', '2-0');
+    await trim();
+    await cluster.advance(5000);
+    expect([job.signal.aborted, await charge(job)]).toEqual([false, [1]]);
+  });
+
+  it('may delete its own entry in its commit', async () => {
+    const job = await start();
+    expect(await job.commit((tx) => [tx.xdel('jobs', job.id)])).toEqual([1]);
+  });
+
+  it('can be committed through a copy with enumerableMembers', async () => {
+    expect(await charge({ ...(await start({ enumerableMembers: true })) })).toEqual([1]);
+  });
+});
+
 describe('an entry that is deleted from the stream', () => {
   it('is still yielded, and can be committed, if it was fetched', async () => {
     await add('a', 'b');

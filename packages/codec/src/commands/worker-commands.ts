@@ -2,7 +2,8 @@
 
 /**
  * An option of XCLAIM. A pending entry that was deleted from the stream is claimed like any other,
- * and returned without fields. Redis drops it from the pending entries instead.
+ * and returned without fields. Redis drops it from the pending entries instead. So does a renewal,
+ * which has JUSTID, if XDEL deleted the entry rather than a trim.
  */
 export const KEEP_DELETED = 'cashe.keepdeleted';
 

@@ -74,4 +74,11 @@ export const FeatureFormat = {
   groupSuggestions: 19,
   /** Shards serve the fetches of a coordinator, so any unit can span them. */
   gathering: 19,
+
+  // Release 0.7.0
+
+  /** The result of a failed script says whether it has written. */
+  scriptWrites: 20,
+  /** XDEL marks the pending entries that it deletes as cancelled. */
+  cancelledEntries: 20,
 } as const;

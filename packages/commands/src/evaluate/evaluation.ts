@@ -27,6 +27,7 @@ import {
   type StoredValue,
   storedKeyOf,
 } from '@cashe/codec';
+import { isCancelled } from '../collections/stream/cancellation.js';
 import {
   type CallOptions,
   type Command,
@@ -299,7 +300,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const listed = this.call(['xpending', key, group, id, id, '1', consumer], options);
     if (this.#foreignKey !== undefined) throw this.#foreignKey;
     const [entry = null] = isArrayReply(listed) ? listed : [];
-    return isArrayReply(entry) && String(entry[3]) === deliveries;
+    if (!isArrayReply(entry) || String(entry[3]) !== deliveries) return false;
+    return !isCancelled(this, key, group, String(entry[0]));
   }
 
   #isUnchanged(token: Bytes): boolean {

@@ -37,7 +37,7 @@ export async function* consume(
       consumer.runs.begin(lease, (error) => {
         handedBack = handBack(consumer, job, lease, error);
       });
-      yield Object.defineProperties(job, HIDDEN);
+      yield options.enumerableMembers ? job : Object.defineProperties(job, HIDDEN);
       consumer.runs.end(lease);
       await handedBack;
       // A loop that moves on without `ack` leaves the entry to be claimed.

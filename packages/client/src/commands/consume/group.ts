@@ -105,16 +105,24 @@ export class Group {
   }
 
   async #isSameStream(signal: AbortSignal): Promise<boolean> {
-    const { call, commands } = this.#ports;
+    const { call } = this.#ports;
     const knownId = this.#knownId;
     if (knownId === undefined) return false;
     const old = await call(['XRANGE', this.key, '-', knownId, 'COUNT', 1], { signal });
     if (itemsOf(old).length > 0) return true;
     // Finished entries may have been removed.
-    if ((await commands.exists(this.key)) === 0) return false;
-    const info = itemsOf(await call(['XINFO', 'STREAM', this.key], { signal }));
-    const deletedId = String(info[info.indexOf('max-deleted-entry-id') + 1]);
+    const { deletedId } = await this.#removals({ signal });
     return deletedId !== '0-0' && compareIds(deletedId, knownId) <= 0;
+  }
+
+  /** How many entries the stream has lost, and the greatest ID that was deleted but not trimmed. */
+  async #removals(limits?: CallLimits): Promise<{ count: number; deletedId: string }> {
+    const { call, commands } = this.#ports;
+    if ((await commands.exists(this.key)) === 0) return { count: 0, deletedId: '0-0' };
+    const info = itemsOf(await call(['XINFO', 'STREAM', this.key], limits));
+    const field = (name: string): string => String(info[info.indexOf(name) + 1]);
+    const count = Number(field('entries-added')) - Number(field('length'));
+    return { count, deletedId: field('max-deleted-entry-id') };
   }
 
   /** Takes new entries. Waits for them if `blockMs` is positive. */
@@ -173,8 +181,12 @@ export class Group {
     return this.isCurrent(entry, (await this.states([entry])).get(entry.id));
   }
 
-  async isDeleted({ id }: Delivered): Promise<boolean> {
-    return itemsOf(await this.#ports.call(['XRANGE', this.key, id, id])).length === 0;
+  /** A trimmed entry counts as `deleted` too if a later entry was deleted. */
+  async fateOf({ id }: Delivered): Promise<'present' | 'trimmed' | 'deleted' | 'streamGone'> {
+    if (itemsOf(await this.#ports.call(['XRANGE', this.key, id, id])).length > 0) return 'present';
+    const { count, deletedId } = await this.#removals();
+    if (count === 0) return 'streamGone';
+    return compareIds(deletedId, id) < 0 ? 'trimmed' : 'deleted';
   }
 
   /** Takes the entries that were not taken or renewed since they were listed, in their order. */
@@ -251,6 +263,10 @@ export class Group {
     for (let attempt = 0; attempt < WATCH_ATTEMPTS_MAX; attempt++) {
       const replies = await commands.transaction(queue, { watched });
       if (replies !== null) return replies;
+      const now = (await this.states([entry])).get(entry.id);
+      if (!this.isCurrent(entry, now)) return null;
+      // A cancelled entry stays pending until it is renewed.
+      if ((await this.fateOf(entry)) === 'deleted') await this.touch([now], 0);
       // A leader of an older release does not know the token, so watch the whole stream instead.
       watched = await commands.watch(Buffer.from(argumentOf(this.key, 0), 'latin1'));
       if (!(await this.isPending(entry))) return null;

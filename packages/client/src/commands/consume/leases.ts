@@ -123,15 +123,18 @@ export class Leases {
     await Promise.all(missing.map((lease) => this.#examine(lease, startMs)));
   }
 
-  /** Decides whether an entry that is no longer pending was finished by another consumer. */
+  /** Decides whether an entry that is no longer pending was finished or cancelled by others. */
   async #examine(lease: Lease, missedMs: number): Promise<void> {
-    const isDeleted = await this.#group.isDeleted(lease.entry);
+    const fate = await this.#group.fateOf(lease.entry);
     if (!this.#holds(lease)) return;
     const wasClaimable = missedMs - lease.confirmedMs >= this.#claimAfterMs;
-    lease.isOrphan = isDeleted && !wasClaimable;
+    // The stream may have been evicted, so the entries that were fetched ahead are still processed.
+    const isWanted = fate === 'trimmed' || (fate === 'streamGone' && !lease.isStarted);
+    lease.isOrphan = isWanted && !wasClaimable;
     if (lease.isOrphan) return;
     this.#lose(lease);
-    if (isDeleted && !lease.isStarted) this.#report(lostError(lease.entry), lease.entry.id);
+    if (fate !== 'present' && !lease.isStarted)
+      this.#report(lostError(lease.entry), lease.entry.id);
   }
 
   #lose(lease: Lease): void {

@@ -84,7 +84,8 @@ function claimListed(context: CommandContext, args: CommandArgs): Reply {
   for (const text of args.slice(FIRST_ID, idsEnd)) {
     const id = parseId(text);
     const [old, entry] = [group.pending(id), group.stream.get(id)];
-    if (entry === undefined && (old === undefined || !claim.keepsDeleted)) {
+    const isKept = claim.keepsDeleted && !(claim.isJustId && old?.isCancelled);
+    if (entry === undefined && (old === undefined || !isKept)) {
       if (old !== undefined) group.acknowledge([old]);
     } else if (old === undefined ? isForced : idleMsOf(context, old.deliveredMs) >= idleMsMin) {
       claimed.push(take(group, claim, id, entry, old));

@@ -47,6 +47,8 @@ export interface PendingEntry {
   /** A Unix time. */
   readonly deliveredMs: number;
   readonly deliveries: bigint;
+  /** XDEL deleted the entry during this delivery. A trim does not set this. */
+  readonly isCancelled?: boolean;
 }
 
 export class ConsumerGroup {
@@ -202,7 +204,8 @@ export class ConsumerGroup {
   /** Adds a pending entry, or replaces `old`. Its consumer must exist. */
   assign(entry: PendingEntry, old: PendingEntry | undefined, isQuiet = false): void {
     const { id, consumer, deliveredMs, deliveries } = entry;
-    const value = pack([consumer, String(deliveredMs), String(deliveries)], 0);
+    const parts = [consumer, String(deliveredMs), String(deliveries)];
+    const value = pack(entry.isCancelled ? [...parts, ''] : parts, 0);
     this.#elements.put(PENDING + this.#scope + id, value, isQuiet);
     if (old?.consumer === consumer) return;
     if (old !== undefined) this.#elements.delete(this.#ownedBy(old.consumer) + id);
@@ -272,12 +275,13 @@ function positionOf(packed: Bytes): GroupPosition {
 }
 
 function pendingOf(id: StreamId, packed: Bytes): PendingEntry {
-  const [consumer, deliveredMs, deliveries] = unpack(packed);
+  const [consumer, deliveredMs, deliveries, cancelled] = unpack(packed);
   return {
     id,
     consumer: consumer!,
     deliveredMs: Number(deliveredMs),
     deliveries: BigInt(deliveries!),
+    isCancelled: cancelled !== undefined,
   };
 }
 

@@ -4,6 +4,7 @@ import { int64Of, SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError, wrongArity } from '../../errors.js';
 import { alwaysBlind } from '../shared/options.js';
+import { cancelDeliveries } from './cancellation.js';
 import {
   formatId,
   idOfParts,
@@ -73,6 +74,7 @@ function deleteEntries(context: CommandContext, args: CommandArgs): number {
   );
   const deleted = ids.filter((id) => stream.delete(id));
   if (deleted.length === 0) return 0;
+  cancelDeliveries(stream, deleted);
   const metadata = stream.metadata();
   const maxDeletedId = deleted.reduce((a, b) => (a > b ? a : b), metadata.maxDeletedId);
   stream.setMetadata({ ...metadata, maxDeletedId });
