@@ -232,6 +232,7 @@ export {
   decodeCommandResult,
   encodeCommandRequest,
   encodeCommandResult,
+  type ScriptWrites,
   unitOf,
 } from './commands/request.js';
 export {

@@ -23,6 +23,7 @@ import { work } from './consume/worker.js';
 import { argsOf, argumentOf, type Value, valueOfReply } from './conversions.js';
 import { scanAll } from './iterators.js';
 import { failureOfReply, partsOfError } from './reply-errors.js';
+import { scriptWritesOf } from './routing/script-error.js';
 import { planOf } from './transaction-plan.js';
 import { callsOf, type ReplyConverter } from './typed/method-call.js';
 import type { Text } from './typed/types.js';
@@ -232,7 +233,7 @@ class CommandClient {
     }
     const isSplit = !unit.isTransaction && (infos[0]!.fansOut || infos[0]!.isGlobal);
     const wasSplit = isWrite && isSplit && this.#runner.isSharded;
-    const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
+    const { code, message, outcome } = failureOfReply(error, unit, wasSplit, scriptWritesOf(reply));
     throw new CasheError(code, message, { outcome, replyCode: partsOfError(error).code });
   }
 }

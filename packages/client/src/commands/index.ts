@@ -28,6 +28,7 @@ export { awaitApplied } from './routing/across-shards.js';
 export { crossingOf } from './routing/crossing.js';
 export { runAcrossShards, runUnit, spansShards } from './routing/driver.js';
 export { KnownOwners } from './routing/known-owners.js';
+export { scriptWritesOf } from './routing/script-error.js';
 export { sendUnit, type UnitSettings } from './routing/send-unit.js';
 export { type CommandTraits, keysIn, type Routing, type Shards } from './routing/shards.js';
 export { runPerShard } from './routing/split-keys.js';

@@ -1,5 +1,5 @@
 /** Converts Redis error replies to the error codes and write outcomes of CasheError. */
-import { type Bytes, type CommandUnit, textOfBinary } from '@cashe/codec';
+import { type Bytes, type CommandUnit, type ScriptWrites, textOfBinary } from '@cashe/codec';
 import { CasheError, type CasheErrorCode, type CasheOutcome, type Failure } from '../core/error.js';
 
 const codes: ReadonlyMap<string, CasheErrorCode> = new Map([
@@ -8,9 +8,12 @@ const codes: ReadonlyMap<string, CasheErrorCode> = new Map([
   ['REPLYLOST', 'UNKNOWN_OUTCOME'],
   ['TRYAGAIN', 'UNAVAILABLE'],
 ]);
-/** Errors that guarantee that nothing was written, even by a script that had started to run. */
+/**
+ * The server's own errors for a script that it has not run, or has rolled back. They matter only
+ * without `ScriptWrites`: if a shard rejected a span, or a member runs a release before 0.7.0.
+ */
 const rolledBack =
-  /^((NOSCRIPT|CROSSSLOT|OOM|EXECABORT|TRYAGAIN the key is joining) |ERR Function not found$)/;
+  /^((NOSCRIPT|CROSSSLOT|OOM|TRYAGAIN the key is joining) |ERR Function not found$)/;
 
 /** Splits an error reply into its code, which is ERR if it has none, and its whole text. */
 export function partsOfError(reply: Bytes): { readonly code: string; readonly message: string } {
@@ -24,7 +27,13 @@ export function partsOfError(reply: Bytes): { readonly code: string; readonly me
  * error, a write that ran on several shards (`wasSplit`) may have succeeded on some, and a command
  * whose reply was lost has run.
  */
-export function failureOfReply(reply: Bytes, unit: CommandUnit, wasSplit: boolean): Failure {
+export function failureOfReply(
+  reply: Bytes,
+  unit: CommandUnit,
+  wasSplit: boolean,
+  scriptWrites?: ScriptWrites,
+): Failure {
+  if (scriptWrites !== undefined) return failureOfScript(reply, scriptWrites);
   const isScript = !unit.isTransaction && /^(eval(sha)?|fcall)$/i.test(unit.commands[0]?.[0] ?? '');
   const isPartial =
     (isScript && !rolledBack.test(reply)) || wasSplit || reply.startsWith('REPLYLOST ');
@@ -33,6 +42,15 @@ export function failureOfReply(reply: Bytes, unit: CommandUnit, wasSplit: boolea
   const cause = /^EXECABORT [^:]*: (\w+)/.exec(message)?.[1] ?? code;
   const outcome = isPartial ? 'unknown' : 'notCommitted';
   return { code: codes.get(cause) ?? 'INVALID_ARGUMENT', message, outcome };
+}
+
+/** A script that has written never gets a code that clients retry, such as UNAVAILABLE. */
+function failureOfScript(reply: Bytes, writes: ScriptWrites): Failure {
+  const { code: replyCode, message } = partsOfError(reply);
+  const code = codes.get(replyCode) ?? 'INVALID_ARGUMENT';
+  const isApt = writes === 'kept' ? code === 'PERMISSION_DENIED' : code !== 'UNKNOWN_OUTCOME';
+  const outcome = writes === 'kept' ? 'unknown' : 'notCommitted';
+  return { code: isApt ? code : 'INVALID_ARGUMENT', message, outcome };
 }
 
 export function errorOfReply(reply: Bytes, outcome: CasheOutcome): CasheError {

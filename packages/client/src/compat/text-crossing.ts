@@ -3,8 +3,10 @@
  * a newer leader until all members are upgraded.
  */
 import { type Bytes, type CommandUnit, type Crossing, errorTextOf, type Reply } from '@cashe/codec';
+import type { CasheError } from '../core/error.js';
 
 const CROSS_SLOT = /^-(EXECABORT [^:]*: )?CROSSSLOT/;
+const ABORTED_CROSSING = /^\w+: EXECABORT [^:]*: CROSSSLOT /;
 const OWNED_SLOTS = /: shard (\d+) owns slots ([\d ,-]+)\r\n$/;
 const UPGRADE_FIRST = /^CROSSSLOT Keys in request .*: upgrade node .* first$/;
 /** A script can return any text, also after it has written. */
@@ -28,6 +30,6 @@ export function awaitsUpgrade(reply: Reply): boolean {
 }
 
 /** Whether a transaction has failed because such a release could not run it across shards. */
-export function failedToCross({ message }: Error): boolean {
-  return message.includes('CROSSSLOT');
+export function failedToCross({ message, replyCode }: CasheError): boolean {
+  return replyCode === 'CROSSSLOT' || ABORTED_CROSSING.test(message);
 }

@@ -64,7 +64,12 @@ export interface CommandResult {
    * is the error for a caller that cannot run it across shards.
    */
   readonly crossing?: Crossing | undefined;
+  /** Set if the request's only unit is a script or function, and its reply is an error. */
+  readonly scriptWrites?: ScriptWrites | undefined;
 }
+
+/** Whether a failed script has taken effect. Its error cannot show that, as it may be any text. */
+export type ScriptWrites = 'kept' | 'none';
 
 /**
  * The shard that a unit has reached, and the start and exclusive end of each range of its slots.
@@ -76,10 +81,11 @@ export interface Crossing {
 
 /**
  * Released SDKs reject a result with an unknown field, and ignore the missing scripts of one that
- * has a reply. So a crossing travels among those, behind this mark.
+ * has a reply. So `crossing` and `scriptWrites` travel among those, as marks that no digest has.
  */
 const CROSSING_MARK = '@';
 const CROSSING = /^@\d+( \d+ \d+)*$/;
+const SCRIPT_MARKS: Readonly<Record<ScriptWrites, Bytes>> = { kept: '!kept', none: '!none' };
 
 const none: readonly Bytes[] = Object.freeze([]);
 
@@ -229,10 +235,12 @@ function readCommand(reader: FieldReader): CommandArgs {
   return args;
 }
 
-export function encodeCommandResult({ replies, missingScripts, crossing }: CommandResult): Bytes {
+export function encodeCommandResult(result: CommandResult): Bytes {
+  const { replies, missingScripts, crossing, scriptWrites } = result;
   let message = '';
   for (const reply of replies) message += bytesField(1, reply);
   for (const digest of missingScripts) message += bytesField(2, digest);
+  if (scriptWrites !== undefined) return message + bytesField(2, SCRIPT_MARKS[scriptWrites]);
   if (crossing === undefined) return message;
   return message + bytesField(2, CROSSING_MARK + [crossing.shard, ...crossing.bounds].join(' '));
 }
@@ -247,13 +255,12 @@ export function decodeCommandResult(bytes: Uint8Array): CommandResult {
     else if (tag === 0x12) missingScripts = appended(missingScripts, reader.bytes());
     else throw unknownField('CommandResult', tag);
   }
-  if (missingScripts === none || !CROSSING.test(missingScripts[0]!)) {
-    return { replies, missingScripts };
-  }
-  const [shard = 0, ...bounds] = missingScripts[0]!
-    .slice(CROSSING_MARK.length)
-    .split(' ')
-    .map(Number);
+  if (missingScripts === none) return { replies, missingScripts };
+  const mark = missingScripts[0]!;
+  if (mark === SCRIPT_MARKS.kept) return { replies, missingScripts: none, scriptWrites: 'kept' };
+  if (mark === SCRIPT_MARKS.none) return { replies, missingScripts: none, scriptWrites: 'none' };
+  if (!CROSSING.test(mark)) return { replies, missingScripts };
+  const [shard = 0, ...bounds] = mark.slice(CROSSING_MARK.length).split(' ').map(Number);
   return { replies, missingScripts: none, crossing: { shard, bounds } };
 }
 

@@ -16,10 +16,12 @@ import {
   isArrayReply,
   limitSource,
   type Reply,
+  type ScriptWrites,
 } from '@cashe/codec';
 import { isWrite } from '../command.js';
 import { CommandError, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX, STEPS_MAX } from '../limits.js';
+import { SCRIPT_KEYS } from '../scripts/invocation.js';
 import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
 import { type Environment, hasOldMember, type Publication } from './environment.js';
@@ -85,6 +87,7 @@ const ENCODED_ITEMS_PER_STEP = 2;
 const MISSING_SCRIPTS_MAX = 16;
 const DIGEST_BYTES = 42;
 const BOUND_BYTES = 8;
+const SCRIPT_MARK_BYTES = 8;
 const ABORTED_STEPS = 2000;
 /** The minimum cost of hashing and caching a script source, in steps of the work budget. */
 const STEPS_PER_SOURCE = 20;
@@ -96,6 +99,8 @@ export class Evaluator {
   readonly #environment: Environment;
   readonly #overlay: Overlay;
   readonly #evaluation: Evaluation;
+  /** Whether the last unit's reply came from its idempotency record, so it may have written. */
+  #isReplayed = false;
 
   constructor(environment: Environment) {
     this.#environment = environment;
@@ -157,6 +162,7 @@ export class Evaluator {
     let needsLongRun = false;
     let hasForeignKey = false;
     let crossing: Crossing | undefined;
+    let scriptWrites: ScriptWrites | undefined;
     for (const source of request.scripts) if (!budget.isOverdue()) this.#load(source);
     if (budget.workLimit?.beginRequest?.(request) === false) {
       needsLongRun = waitsForLongRun(units[0]!, units.length, caller);
@@ -213,7 +219,13 @@ export class Evaluator {
       replies.push(reply);
       const change = overlay.finishChange(savepoint);
       if (change !== undefined) changes.push(change);
-      if (!isForeign) continue;
+      if (!isForeign) {
+        // The output includes published messages.
+        const hasWritten = this.#isReplayed || overlay.outputBytes > savepoint.outputBytes;
+        scriptWrites = this.scriptWrites(request, reply, hasWritten);
+        if (scriptWrites !== undefined) bytes += SCRIPT_MARK_BYTES;
+        continue;
+      }
       // The caller sends the unit another way, and those after it must not run before that.
       hasForeignKey = true;
       crossing = this.#crossing();
@@ -228,7 +240,19 @@ export class Evaluator {
       needsLongRun,
       hasForeignKey,
       crossing,
+      scriptWrites,
     };
+  }
+
+  /** Returns `CommandResult.scriptWrites` for a request with this encoded reply. */
+  scriptWrites(
+    { units }: CommandRequest,
+    reply: Bytes,
+    hasWritten: boolean,
+  ): ScriptWrites | undefined {
+    if (units.length > 1 || !isScript(units[0]!) || reply[0] !== '-') return undefined;
+    if (this.#environment.outdatedMember?.(FeatureFormat.scriptWrites)) return undefined;
+    return hasWritten ? 'kept' : 'none';
   }
 
   /** Removes and returns the publications, for requests that have no log entry. */
@@ -273,6 +297,7 @@ export class Evaluator {
     evaluation.outputBytesMax = savepoint.outputBytes + bytesMax;
     try {
       evaluation.beginUnit(unit);
+      this.#isReplayed = true;
       const reply =
         unit.idempotency === undefined
           ? this.#replyTo(unit)
@@ -286,6 +311,7 @@ export class Evaluator {
       if (evaluation.wasChecked) budget.workLimit?.finished?.();
       return reply;
     } catch (error) {
+      this.#isReplayed = false;
       this.#overlay.rollBack(savepoint);
       if (error instanceof ForeignKey || error instanceof NeedsLongRun) return error;
       if (error instanceof OutputTooLarge || isStringTooLong(error)) {
@@ -308,6 +334,7 @@ export class Evaluator {
   #replyTo(unit: CommandUnit): Bytes {
     const evaluation = this.#evaluation;
     const { protocol } = evaluation;
+    this.#isReplayed = false;
     const result = evaluation.runUnit(unit);
     if (evaluation.wasChecked) {
       // Encoding cannot be interrupted, so it must not begin too close to the time limit.
@@ -360,6 +387,10 @@ export function isReadOnlyUnit({ commands, idempotency }: CommandUnit): boolean 
     const command = commandNamed(args[0]!);
     return command === undefined || !isWrite(command, args);
   });
+}
+
+function isScript({ commands, isTransaction }: CommandUnit): boolean {
+  return !isTransaction && commandNamed(commands[0]![0]!)?.keys === SCRIPT_KEYS;
 }
 
 function isWatch({ commands, isTransaction }: CommandUnit): boolean {

@@ -72,14 +72,16 @@ export function evaluateParts(
       hasForeignKey ||= evaluated.crossing !== undefined;
       if (evaluated.crossing !== undefined) break;
       const { missingScripts, replies } = evaluated;
-      const hasWritten = evaluated.changes.length > 0;
+      const [change] = evaluated.changes;
+      // A failed script may only have published.
+      const hasWritten = change !== undefined || evaluated.scriptWrites === 'kept';
       const result = { replies, missingScripts, slots: used, hasWritten };
       results.set(position, { ...result, ...evaluator.reserveClaim });
       commands.makeRoomFor(evaluated.bytes);
       shared.bytesLeft -= evaluated.bytes;
       bytes += evaluated.bytes;
       if (replies.length === 0) break;
-      if (hasWritten) changes[position] = encodeEffectList(evaluated.changes[0]!);
+      if (change !== undefined) changes[position] = encodeEffectList(change);
       published.set(position, [firstPublication, evaluator.publications.length]);
     }
   }

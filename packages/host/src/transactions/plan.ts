@@ -1,5 +1,5 @@
 /** How one transaction of a span takes effect: its part in each shard, and its reply. */
-import type { Bytes, CommandRequest, CommandUnit, Reply } from '@cashe/codec';
+import type { Bytes, CommandRequest, CommandUnit, Reply, ScriptWrites } from '@cashe/codec';
 
 export interface ShardPart extends CommandUnit {
   readonly group: number;
@@ -14,6 +14,8 @@ export interface Plan {
   /** Set if the coordinator knows them. Otherwise the shards report them with their votes. */
   readonly usedSlots?: ReadonlySet<number>;
   readonly writtenSlots?: ReadonlySet<number>;
+  /** See `CommandResult.scriptWrites`. Set if the coordinator has evaluated the script. */
+  readonly scriptWrites?: ScriptWrites | undefined;
   /** The request with which the meta group evaluates its own part. */
   requestOf(part: ShardPart): CommandRequest;
   mayTakeBeside(part: ShardPart): boolean;

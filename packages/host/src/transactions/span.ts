@@ -49,7 +49,7 @@ interface Transaction {
 
 /** Limit on the missing scripts in a result, and the bytes of a result in addition to its reply. */
 const MISSING_SCRIPTS_MAX = 16;
-const RESULT_BYTES = 12;
+const RESULT_BYTES = 20;
 /** A reply up to this size is logged even if the session's cache of replies is nearly full. */
 const SMALL_REPLY_BYTES = 256;
 
@@ -210,7 +210,7 @@ export class Span implements DecidingSpan {
     const all = { ...skipped, replies: [] as Bytes[], changes: [] as EffectList[] };
     const left = { ...budget, isOverdue: () => budget.isOverdue() };
     for (const transaction of this.#byOp.get(op) ?? []) {
-      const { bytes, changes, missingScripts, replies } = this.#decide(
+      const { bytes, changes, missingScripts, replies, scriptWrites } = this.#decide(
         transaction,
         evaluator,
         caller,
@@ -221,6 +221,7 @@ export class Span implements DecidingSpan {
       all.replies.push(...replies);
       all.changes.push(...changes);
       all.bytes += bytes;
+      all.scriptWrites = scriptWrites;
       left.bytesLeft -= bytes;
       left.replyBytesLeft -= replies[0]!.length + RESULT_BYTES;
       if (Math.min(left.bytesLeft, left.replyBytesLeft) < SMALL_REPLY_BYTES) return all;
@@ -316,7 +317,11 @@ export class Span implements DecidingSpan {
     const lacksRoom = isCached && reply.length > Math.max(SMALL_REPLY_BYTES, budget.replyBytesLeft);
     if (lacksRoom || bytes > budget.bytesLeft) return skipped;
     transaction.isCommitted = true;
-    return { ...evaluated, replies: [reply], bytes };
+    const hasWritten =
+      (plan.scriptWrites ?? evaluated.scriptWrites) === 'kept' ||
+      [...transaction.results.values()].some((result) => result.hasWritten);
+    const scriptWrites = evaluator.scriptWrites(request, reply, hasWritten);
+    return { ...evaluated, replies: [reply], bytes, scriptWrites };
   }
 
   /** Later transactions on its slots have seen its writes, so they must run again. */

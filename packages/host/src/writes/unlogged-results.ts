@@ -53,7 +53,8 @@ export function loggedResult(
   }
   unlogged.push({ session, sequence, index, result: bytesOfBinary(encoded) });
   const replies = result.replies.map((reply) => (reply.length > bytesMax ? lost(reply) : reply));
-  return encodeCommandResult({ ...result, replies });
+  // The error is no longer the script's own.
+  return encodeCommandResult({ ...result, replies, scriptWrites: undefined });
 }
 
 function lost({ length }: Bytes): Bytes {

@@ -54,6 +54,62 @@ describe('the SDK', () => {
   });
 });
 
+describe('the outcome of a failed script', () => {
+  const keys = [...'abcdefgh'].map((name) => `outcome:${name}`);
+  const texts = [
+    ...['OOM', 'NOSCRIPT', 'REPLYLOST'].map((code) => `${code} sold out`),
+    'TRYAGAIN the key is joining or leaving a key group',
+    'CROSSSLOT Keys in request differ: upgrade node a first',
+  ];
+  const script = (body) => `for _, key in ipairs(KEYS) do ${body} end return { err = ARGV[1] }`;
+
+  describe.each([
+    ['in one shard', 1, false],
+    ['across shards', keys.length, false],
+    ['that joins a transaction across shards', 1, true],
+  ])('%s', (_, count, joins) => {
+    it.each([
+      ["redis.call('INCR', key)", 'unknown', 1],
+      ["redis.call('PUBLISH', key, 'news')", 'unknown', 0],
+      ["redis.call('GET', key)", 'notCommitted', 0],
+    ])('after %s is %s, whatever its error says', async (body, outcome, writes) => {
+      const { commands } = cashe;
+      for (const text of texts) {
+        const reset = commands.execute(['MSET', ...keys.flatMap((key) => [key, 0])]);
+        if (!joins) await reset;
+        const args = ['EVAL', script(body), count, ...keys.slice(0, count), text];
+        const error = await commands.execute(args).catch((failure) => failure);
+        await reset;
+        expect([text, error.outcome, await cashe.get(keys[0])]).toEqual([
+          text,
+          outcome,
+          `${writes}`,
+        ]);
+      }
+    });
+  });
+
+  it('has no status that gRPC or HTTP clients retry, if the script has written', async () => {
+    for (const text of texts) {
+      const args = ['EVAL', script("redis.call('INCR', key)"), '1', keys[0], text];
+      await expect(execute({ args })).rejects.toMatchObject({ code: status.INVALID_ARGUMENT });
+      const response = await rest({ args });
+      expect([response.status, response.headers.get('cashe-outcome')]).toEqual([400, 'unknown']);
+    }
+  });
+
+  it('stays unknown when an idempotency key replays it', async () => {
+    const args = ['EVAL', script("redis.call('INCR', key)"), '1', 'replayed', 'OOM sold out'];
+    for (let attempt = 0; attempt < 2; attempt++) {
+      const { headers } = await sendRequest(nodes[2], 'POST', '/v1/execute?timeout=60000', {
+        headers: { 'content-type': 'application/json', 'idempotency-key': 'sale' },
+        body: JSON.stringify({ args }),
+      });
+      expect([headers.get('cashe-outcome'), await cashe.get('replayed')]).toEqual(['unknown', '1']);
+    }
+  });
+});
+
 describe('KV.Execute', () => {
   it('returns typed replies', async () => {
     const binary = Buffer.from([0xff, 0]);

@@ -8,6 +8,7 @@ import { awaitsUpgrade } from '../../compat/text-crossing.js';
 import { CasheError } from '../../core/error.js';
 import { isAtomicWrite, lacksCoordinator } from './across-shards.js';
 import { runUnit, spansShards } from './driver.js';
+import { scriptWritesOf } from './script-error.js';
 import { keysIn, type Shards } from './shards.js';
 
 export class JoinedWrites {
@@ -54,7 +55,7 @@ function needsCoordinator(unit: CommandUnit, shards: Shards): boolean {
 async function join(unit: CommandUnit, shards: Shards): Promise<Reply> {
   try {
     const reply = await shards.coordinate(unit);
-    if (!awaitsUpgrade(reply)) return reply;
+    if (scriptWritesOf(reply) !== undefined || !awaitsUpgrade(reply)) return reply;
   } catch (error) {
     const isTooLarge = error instanceof CasheError && error.code === 'TOO_LARGE';
     if (!isTooLarge && !lacksCoordinator(error)) throw error;

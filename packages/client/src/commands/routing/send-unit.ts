@@ -16,6 +16,8 @@ import {
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 import { CrossingReply, crossingOf } from './crossing.js';
+import { ScriptErrorReply } from './script-error.js';
+import { itemsOf } from './shards.js';
 
 export interface ScriptSource {
   readonly digest: Bytes;
@@ -53,7 +55,7 @@ const ATTEMPTS_MAX = 10_000;
 /** The protobuf tag that starts an encoded CommandResult if it has a reply, so the command ran. */
 const REPLY_TAG = 0x0a;
 const MINUS = 0x2d;
-const COMPILE_ERROR = '-ERR Error compiling script';
+const COMPILE_ERROR = 'ERR Error compiling script';
 
 /** Returns the op to send next, or undefined if the encoded CommandResult has a reply. */
 export type ResendAfter = (result: Uint8Array) => Op | undefined;
@@ -90,15 +92,22 @@ export async function sendUnit(
     const result = await submit(op, resendAfter);
     if (resendAfter(result) !== undefined) continue;
     const decoded = decodeCommandResult(result);
-    // A leader that is short of time skips sources too, so only the reply shows a bad script.
-    if (unloaded !== undefined && decoded.replies[0]!.includes(COMPILE_ERROR))
-      for (const digest of unloaded) given.onInvalid?.(digest);
     const reply = decodeReply(decoded.replies[0]!);
+    // A leader that is short of time skips sources too, so only the reply shows a bad script.
+    if (unloaded !== undefined && !request.suppliesScripts && hasCompileError(reply))
+      for (const digest of unloaded) given.onInvalid?.(digest);
+    if (decoded.scriptWrites !== undefined) {
+      return new ScriptErrorReply(errorTextOf(reply) ?? '', decoded.scriptWrites);
+    }
     const crossing = crossingOf(decoded, unit);
     return crossing === undefined ? reply : new CrossingReply(errorTextOf(reply) ?? '', crossing);
   }
   const message = 'the leader is too busy to run the command; try again later';
   throw new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
+}
+
+function hasCompileError(reply: Reply): boolean {
+  return [reply, ...itemsOf(reply)].some((one) => errorTextOf(one)?.startsWith(COMPILE_ERROR));
 }
 
 function opOf(request: CommandRequest, { isFromPort, isReadOnly, routingKey }: UnitRequest): Op {

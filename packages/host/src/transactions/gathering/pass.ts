@@ -14,6 +14,7 @@ import {
   hashTag,
   keyOfStored,
   type Origin,
+  type ScriptWrites,
   type UsedKey,
 } from '@cashe/codec';
 import {
@@ -55,6 +56,7 @@ export interface Unit {
 
 interface Finished extends Unit {
   readonly reply: Bytes;
+  readonly scriptWrites: ScriptWrites | undefined;
   readonly effects: EffectList;
   readonly publications: readonly Publication[];
   readonly footprint: Footprint;
@@ -137,8 +139,8 @@ export class Pass {
     const { groups } = replica.store.slots.keys;
     const { format } = this.#evaluator;
     let bytes = 0;
-    for (const { source, unit, reply, effects, publications, footprint, mayUseReserve } of this
-      .finished) {
+    for (const finished of this.finished) {
+      const { source, unit, reply, effects, publications, footprint, mayUseReserve } = finished;
       const written = new Set<number>();
       for (const key of writtenKeys(effects)) {
         written.add(groups.slotOf(keyOfStored(key), databaseOfStored(key)));
@@ -155,6 +157,7 @@ export class Pass {
         const rules = { ...shifts, format, mayUseReserve };
         bytes += plan.addPart(group, parts.get(group) ?? [], rules);
       }
+      plan.scriptWrites = finished.scriptWrites;
       plan.publishLater(publications);
       source.plans.push(plan);
       this.#reportKeys(footprint);
@@ -223,7 +226,15 @@ export class Pass {
     if (this.unfinished === undefined) {
       const publications = evaluator.publications.slice(savepoint.publicationCount);
       const { mayUseReserve } = evaluator;
-      this.finished.push({ ...current, reply, effects, publications, footprint, mayUseReserve });
+      this.finished.push({
+        ...current,
+        reply,
+        scriptWrites: evaluated.scriptWrites,
+        effects,
+        publications,
+        footprint,
+        mayUseReserve,
+      });
     }
     return true;
   }

@@ -10,6 +10,7 @@ import {
   encodeEffectList,
   errorTextOf,
   type Reply,
+  type ScriptWrites,
 } from '@cashe/codec';
 import { type Publication, STALE_EFFECTS, StagedUnit, type Staging } from '@cashe/commands';
 import { malformed } from '../message-fields.js';
@@ -23,6 +24,7 @@ export class StagedPlan implements Plan {
   readonly parts: Map<number, ShardPart> = new Map();
   readonly usedSlots: ReadonlySet<number>;
   readonly writtenSlots: ReadonlySet<number>;
+  scriptWrites: ScriptWrites | undefined;
   readonly #request: CommandRequest;
   readonly #reply: Bytes;
   #publications: readonly Publication[] = [];

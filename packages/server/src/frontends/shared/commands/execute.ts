@@ -1,5 +1,11 @@
 /** The Execute call of gRPC and REST: one command or one transaction. */
-import { failureOfReply, partsOfError, runUnit, spansShards } from '@cashe/client/commands';
+import {
+  failureOfReply,
+  partsOfError,
+  runUnit,
+  scriptWritesOf,
+  spansShards,
+} from '@cashe/client/commands';
 import {
   type Bytes,
   type CommandArgs,
@@ -74,7 +80,7 @@ export class CommandExecutor {
       ((fansOut && once === undefined) || isGlobal) &&
       routing.isSharded &&
       spansShards(unit, routing);
-    const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
+    const { code, message, outcome } = failureOfReply(error, unit, wasSplit, scriptWritesOf(reply));
     throw new CallError({
       code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code,
       message,
