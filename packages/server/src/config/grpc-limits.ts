@@ -12,7 +12,10 @@ const MIB = 1024 * KIB;
 
 /** Limits and timeouts of the public gRPC services. */
 export interface GrpcLimits extends ConnectionLimits, CallLimits, SessionLimits {
-  /** Maximum in-flight calls per connection; further calls queue in the client. */
+  /**
+   * Maximum watches and subscriptions per connection. A connection may have twice as many calls in
+   * total; further calls queue in the client.
+   */
   readonly callsPerConnectionMax: number;
   /** Maximum open Session streams; more are rejected with RESOURCE_EXHAUSTED. */
   readonly sessionStreamsMax: number;
@@ -39,6 +42,8 @@ export const defaultGrpcLimits: GrpcLimits = {
   ...defaultConnectionLimits,
   ...defaultCallLimits,
   ...defaultSessionLimits,
+  // Lets the longest waiting call finish.
+  connectionAgeGraceMs: defaultCallLimits.callDeadlineMsMax + 5_000,
   callsPerConnectionMax: 1024,
   sessionStreamsMax: 4096,
   watchStreamsMax: 1024,

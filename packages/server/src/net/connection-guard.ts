@@ -1,7 +1,12 @@
-/** Enforces the first-request timeout and the maximum age of a gRPC server's HTTP/2 connections. */
+/** Closes the HTTP/2 connections of a gRPC server that are unused, silent or too old. */
 import { constants, type Http2Server, type ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
+import { errorCode } from '../system/errors.js';
+import { renewBeforeResetLimit } from './cancellations.js';
+import { remoteOf } from './connection-origins.js';
 import type { ConnectionLimits } from './limits.js';
+import type { Rejection } from './rejections.js';
+import { type KeepaliveTimes, keepAlive } from './server-keepalive.js';
 
 interface ConnectionGuardOptions {
   readonly limits: Pick<
@@ -10,7 +15,9 @@ interface ConnectionGuardOptions {
   >;
   /** Whether connections have a maximum age. */
   readonly hasAge: boolean;
-  readonly onNoRequest: (session: ServerHttp2Session) => void;
+  readonly keepalive: KeepaliveTimes | undefined;
+  /** Receives the reason for which a connection is closed. */
+  readonly onClosing: (rejection: Rejection) => void;
   /**
    * Called when a connection reaches its maximum age; the owner should end its long-lived streams.
    */
@@ -30,6 +37,8 @@ export class ConnectionGuard {
   readonly #options: ConnectionGuardOptions;
   readonly #timers = new Map<ServerHttp2Session, NodeJS.Timeout>();
   readonly #firsts = new Map<ServerHttp2Session, NodeJS.Timeout>();
+  /** A destroyed session no longer knows its client's address. */
+  readonly #remotes = new WeakMap<ServerHttp2Session, string>();
   readonly #sessions = new WeakMap<Socket, ServerHttp2Session>();
 
   constructor(options: ConnectionGuardOptions) {
@@ -43,6 +52,9 @@ export class ConnectionGuard {
       socket = accepted;
     });
     server.on('session', (session) => this.#onSession(session, socket));
+    renewBeforeResetLimit(server, (session) => {
+      this.#report(session, 'cancellations', 'Node.js before 22.10 limits them per connection');
+    });
   }
 
   /**
@@ -52,10 +64,8 @@ export class ConnectionGuard {
   endSoon(socket: Socket): boolean {
     const session = this.#sessions.get(socket);
     if (session === undefined || session.destroyed) return false;
-    this.#stop(this.#timers, session);
     this.#options.onAged(session);
-    session.close();
-    if (!session.destroyed) this.#after(session, REVOKED_GRACE_MS, () => socket.destroy());
+    this.#closeWithin(session, socket, REVOKED_GRACE_MS);
     return true;
   }
 
@@ -68,14 +78,14 @@ export class ConnectionGuard {
   }
 
   #onSession(session: ServerHttp2Session, socket: Socket | undefined): void {
-    const { limits, hasAge, onNoRequest } = this.#options;
-    if (socket !== undefined) this.#sessions.set(socket, session);
+    const { limits, hasAge } = this.#options;
+    if (socket !== undefined) this.#watchSocket(session, socket);
     const first = setTimeout(() => {
-      // The session may be destroyed without having emitted 'close' yet. It then has no socket for
-      // `onNoRequest` to read.
+      // The session may be destroyed without having emitted 'close' yet.
       if (session.destroyed) return;
-      onNoRequest(session);
-      session.destroy();
+      this.#report(session, 'noRequest', `no request within ${limits.firstRequestTimeoutMs} ms`);
+      // A first request may be arriving right now.
+      this.#closeWithin(session, socket, CROSSING_MS);
     }, limits.firstRequestTimeoutMs);
     this.#firsts.set(session, first);
     session.once('stream', () => this.#stop(this.#firsts, session));
@@ -88,24 +98,45 @@ export class ConnectionGuard {
     this.#after(session, ageMs, () => this.#end(session, socket));
   }
 
-  /**
-   * Sends GOAWAY, then closes the session to new requests, then destroys the socket. gRPC clients
-   * report a lost socket as UNAVAILABLE. Destroying the session instead would reset some streams
-   * without a status, which they report as INTERNAL.
-   */
+  #watchSocket(session: ServerHttp2Session, socket: Socket): void {
+    const { keepalive } = this.#options;
+    this.#sessions.set(socket, session);
+    this.#remotes.set(session, remoteOf(socket));
+    session.on('error', (error: Error) => {
+      if (errorCode(error)?.startsWith('ERR_HTTP2')) this.#report(session, 'http2', error.message);
+    });
+    if (keepalive === undefined) return;
+    keepAlive(session, socket, keepalive, () => {
+      this.#report(session, 'silent', `no response within ${keepalive.timeoutMs} ms`);
+      socket.destroy();
+    });
+  }
+
+  #report(session: ServerHttp2Session, reason: Rejection['reason'], detail: string): void {
+    this.#options.onClosing({ reason, remote: this.#remotes.get(session) ?? '', detail });
+  }
+
   #end(session: ServerHttp2Session, socket: Socket | undefined): void {
     const { limits, onAged } = this.#options;
     if (session.destroyed) return;
     session.goaway(constants.NGHTTP2_NO_ERROR, LAST_STREAM_MAX, Buffer.from('max_age'));
+    this.#report(session, 'aged', 'limits.connection_age_ms');
     onAged(session);
     const crossingMs = Math.min(CROSSING_MS, limits.connectionAgeGraceMs);
     this.#after(session, crossingMs, () => {
-      session.close();
-      if (session.destroyed) return;
-      this.#after(session, limits.connectionAgeGraceMs - crossingMs, () =>
-        (socket ?? session).destroy(),
-      );
+      this.#closeWithin(session, socket, limits.connectionAgeGraceMs - crossingMs);
     });
+  }
+
+  /**
+   * Closes the session to new requests, and destroys the socket after `graceMs`. gRPC clients
+   * report a lost socket as UNAVAILABLE. Destroying the session instead would reset some streams
+   * without a status, which they report as INTERNAL.
+   */
+  #closeWithin(session: ServerHttp2Session, socket: Socket | undefined, graceMs: number): void {
+    this.#stop(this.#timers, session);
+    session.close();
+    if (!session.destroyed) this.#after(session, graceMs, () => (socket ?? session).destroy());
   }
 
   #after(session: ServerHttp2Session, ms: number, run: () => void): void {

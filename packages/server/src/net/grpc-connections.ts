@@ -5,6 +5,7 @@
  */
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials, status } from '@grpc/grpc-js';
+import { liftResetLimit } from './cancellations.js';
 import { ConnectionGuard } from './connection-guard.js';
 import { remoteOf } from './connection-origins.js';
 import { detectProtocol, type Protocol } from './first-bytes.js';
@@ -14,6 +15,7 @@ import type { ConnectionLimits } from './limits.js';
 import { RejectionServer, rejectInHttp1 } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import type { RpcConnection } from './rpc-stream.js';
+import type { KeepaliveTimes } from './server-keepalive.js';
 import { type PortTls, TlsAcceptor } from './tls-acceptor.js';
 
 export interface ConnectionOptions {
@@ -23,7 +25,9 @@ export interface ConnectionOptions {
   readonly limits: ConnectionLimits;
   /** HTTP/2 receive window per stream. */
   readonly windowBytes: number;
-  /** Called when a connection is rejected. */
+  /** undefined: clients are not pinged. */
+  readonly keepalive?: KeepaliveTimes | undefined;
+  /** Called when a connection is rejected or closed. */
   readonly onRejected: (rejection: Rejection) => void;
   /** TLS only: called when a connection reaches its maximum age, to end its long-lived streams. */
   readonly onAged?: (session: RpcConnection) => void;
@@ -43,16 +47,15 @@ export class GrpcConnections {
   constructor(options: ConnectionOptions) {
     this.#options = options;
     const { server, tls, limits, windowBytes, onRejected, onAged } = options;
+    liftResetLimit(server);
     // Insecure credentials, because TLS is terminated before a connection is injected.
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     this.hasLargeWindow = raiseReceiveWindow(server, windowBytes) > 0;
     this.#guard = new ConnectionGuard({
       limits,
       hasAge: tls !== undefined,
-      onNoRequest: (session) => {
-        const detail = `no request within ${limits.firstRequestTimeoutMs} ms`;
-        onRejected({ reason: 'noRequest', remote: remoteOf(session.socket), detail });
-      },
+      keepalive: options.keepalive,
+      onClosing: onRejected,
       onAged: (session) => onAged?.(session),
     });
     for (const http2Server of http2ServersOf(server)) {

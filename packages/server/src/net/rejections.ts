@@ -1,4 +1,4 @@
-/** Counts rejected connections and logs them, rate-limited per reason. */
+/** Counts rejected connections and logs them and closed ones, rate-limited per reason. */
 import type { Logger } from '@cashe/host';
 
 /** Why a connection, stream or request was rejected before execution. */
@@ -29,7 +29,12 @@ type RejectionReason =
   | 'plainOnTls'
   | 'tlsOnPlain'
   | 'certificate'
-  | 'noRequest';
+  | 'noRequest'
+  | 'aged'
+  | 'cancellations'
+  | 'silent'
+  | 'http2'
+  | 'resets';
 
 export interface Rejection {
   readonly reason: RejectionReason;
@@ -50,10 +55,24 @@ const texts: Readonly<Record<RejectionReason, string>> = {
   tlsOnPlain: 'a client used TLS on a plaintext port',
   certificate: 'a client was refused because of its certificate',
   noRequest: 'a connection was closed: it made no request in time',
+  aged: 'a connection is closing: it has reached its maximum age',
+  cancellations: 'a connection is closing: its client has cancelled many calls',
+  silent: 'a connection was closed: its client did not respond to a ping',
+  http2: 'a connection was closed: HTTP/2 error',
+  resets: 'a connection was closed: too many of its streams exceeded a limit',
 };
 
+/** These need no action, and are logged at info level. */
+const routine: readonly RejectionReason[] = [
+  'noRequest',
+  'aged',
+  'cancellations',
+  'silent',
+  'http2',
+];
+
 /** The `reason` label under which the metrics count each rejection. */
-const counted: Readonly<Record<RejectionReason, Parameters<RejectionReporter['rejected']>[0]>> = {
+const counted: Readonly<Partial<Record<RejectionReason, RejectedCallReason>>> = {
   handshakeLimit: 'handshakes',
   handshakeFailed: 'handshakes',
   plainOnTls: 'malformed',
@@ -82,7 +101,8 @@ export class RejectionLog {
   }
 
   note({ reason, remote, detail }: Rejection): void {
-    this.#reporter?.rejected(counted[reason]);
+    const label = counted[reason];
+    if (label !== undefined) this.#reporter?.rejected(label);
     const nowMs = performance.now();
     const before = this.#lastLogged.get(reason);
     if (before !== undefined && nowMs - before.atMs < LOG_INTERVAL_MS) {
@@ -93,8 +113,7 @@ export class RejectionLog {
     const more = before?.more ?? 0;
     const known = { ...(remote !== '' && { remote }), ...(more > 0 && { more }) };
     const fields = { port: this.#port, reason: detail, ...known };
-    // Log an idle client at info level: it only occupies a connection briefly and needs no action.
-    if (reason === 'noRequest') this.#log.info(texts[reason], fields);
+    if (routine.includes(reason)) this.#log.info(texts[reason], fields);
     else this.#log.warn(texts[reason], fields);
   }
 }

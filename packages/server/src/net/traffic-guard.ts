@@ -9,10 +9,10 @@ import type { Buffer } from 'node:buffer';
 import { constants } from 'node:http2';
 import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
 import { callerName, Quotas } from '@cashe/host';
-import type { Server } from '@grpc/grpc-js';
+import { type Server, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
-import { type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
+import { rejectCall, type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
 import { CHUNK_OVERHEAD_BYTES, MessageProgress } from './message-progress.js';
 import type { RpcConnection, RpcStream } from './rpc-stream.js';
 import { SendProgress } from './send-progress.js';
@@ -29,7 +29,7 @@ export interface TrafficLimits {
   readonly messageMsMax: number;
   /** A stream is reset if its client reads none of the pending output for this long. */
   readonly stallMsMax: number;
-  /** A connection is closed after this many of its streams have been reset by the guard. */
+  /** A connection is closed after the guard has reset this many of its streams in a minute. */
   readonly refusalsPerConnectionMax: number;
 }
 
@@ -54,7 +54,13 @@ interface TrafficOptions {
   readonly streamingPaths: ReadonlySet<string>;
   /** Paths of the server-streaming methods. */
   readonly watchPaths: readonly string[];
+  /** Maximum streams of those methods per connection. Default: no limit. */
+  readonly watchesPerConnectionMax?: number;
+  /** Each connection may have one stream of this method outside the limits on streams. */
+  readonly freePath?: string;
   readonly onRefused: (reason: TrafficRejection) => void;
+  /** Called when a connection is closed because too many of its streams were reset. */
+  readonly onClosing?: (origin: Origin, lastReason: TrafficRejection) => void;
   /** Makes large messages take turns. Not for peers, whose messages free the memory. */
   readonly turns?: StreamTurns;
   /** A fast path that can serve a stream in place of grpc-js. */
@@ -66,6 +72,7 @@ interface TrafficOptions {
  * are also checked as they arrive.
  */
 const sweepMs = 250;
+const REJECTION_WINDOW_MS = 60_000;
 /**
  * The most streams that are reset in one event-loop iteration, for each of three reasons: a
  * timeout, a byte limit, or the closing of their connection. Each reset takes about 150 µs, and one
@@ -80,13 +87,18 @@ interface Connection {
   readonly streams: Map<RpcStream, Watched>;
   /** Bytes of unary requests and incomplete streamed messages that count against the quota. */
   heldBytes: number;
+  /** The number of streams that were reset since `rejectionsSinceMs`. */
   rejections: number;
+  rejectionsSinceMs: number;
+  watchCount: number;
+  freeStream: RpcStream | undefined;
 }
 
 /** The guard's state for one stream. */
 interface Watched {
   readonly stream: RpcStream;
   readonly connection: Connection;
+  readonly isWatch: boolean;
   /**
    * Tracks message boundaries in a streaming request. Undefined for a single-message request, whose
    * bytes count against the client's quota until the call ends.
@@ -111,6 +123,7 @@ export class TrafficGuard {
   readonly #connections = new Map<RpcConnection, Connection>();
   /** The sweep timer, which runs only while there are streams. */
   #timer: NodeJS.Timeout | undefined;
+  #openCount = 0;
   readonly #streams: Quotas;
   readonly #bytes: Quotas;
   /** Queue of connections that are being closed. */
@@ -148,22 +161,30 @@ export class TrafficGuard {
    * Admits a new stream, or resets it and returns false. Runs before grpc-js spends time creating a
    * call.
    */
-  #take(stream: RpcStream, path: string | undefined): boolean {
+  #take(stream: RpcStream, path: string = ''): boolean {
     const { session } = stream;
     if (session === undefined) return false;
     const connection = this.#connectionOf(session);
-    const { refusalsPerConnectionMax } = this.#options.limits;
-    const isEnding = connection.rejections >= refusalsPerConnectionMax;
-    if (isEnding || !this.#streams.take(connection.origin, 1)) {
+    const { limits, freePath, watchPaths, watchesPerConnectionMax } = this.#options;
+    const isFree = path === freePath && connection.freeStream === undefined;
+    const isWatch = !isFree && watchPaths.includes(path);
+    if (isWatch && connection.watchCount === watchesPerConnectionMax) {
+      this.#options.onRefused('streams');
+      rejectCall(stream, status.RESOURCE_EXHAUSTED, tooManyWatches(watchesPerConnectionMax));
+      return false;
+    }
+    const isEnding = connection.rejections >= limits.refusalsPerConnectionMax;
+    if (isEnding || !(isFree || this.#streams.take(connection.origin, 1))) {
       stream.on('error', () => undefined); // The stream has no other error listener.
       this.#reject(stream, connection, 'streams');
       return false;
     }
     const nowMs = performance.now();
-    const isStreaming = path !== undefined && this.#options.streamingPaths.has(path);
+    const isStreaming = this.#options.streamingPaths.has(path);
     const watched: Watched = {
       stream,
       connection,
+      isWatch,
       progress: isStreaming ? new MessageProgress() : undefined,
       heldBytes: 0,
       turn: undefined,
@@ -174,7 +195,10 @@ export class TrafficGuard {
       sending: new SendProgress(),
     };
     connection.streams.set(stream, watched);
-    stream.once('close', () => this.#forget(watched));
+    this.#openCount += 1;
+    if (isFree) connection.freeStream = stream;
+    if (isWatch) connection.watchCount += 1;
+    stream.on('close', () => this.#forget(watched));
     this.#timer ??= setInterval(() => this.#sweep(performance.now()), sweepMs);
     return true;
   }
@@ -190,7 +214,16 @@ export class TrafficGuard {
     if (known !== undefined) return known;
     const origin = this.#options.originOf(session);
     const streams = new Map<RpcStream, Watched>();
-    const connection = { session, origin, streams, heldBytes: 0, rejections: 0 };
+    const connection: Connection = {
+      session,
+      origin,
+      streams,
+      heldBytes: 0,
+      rejections: 0,
+      rejectionsSinceMs: Number.NEGATIVE_INFINITY,
+      watchCount: 0,
+      freeStream: undefined,
+    };
     this.#connections.set(session, connection);
     session.once('close', () => {
       for (const watched of [...connection.streams.values()]) this.#forget(watched);
@@ -202,7 +235,10 @@ export class TrafficGuard {
   #forget(watched: Watched): void {
     const { connection } = watched;
     if (!connection.streams.delete(watched.stream)) return;
-    this.#streams.give(connection.origin, 1);
+    this.#openCount -= 1;
+    if (watched.isWatch) connection.watchCount -= 1;
+    if (connection.freeStream === watched.stream) connection.freeStream = undefined;
+    else this.#streams.give(connection.origin, 1);
     this.#hold(watched, 0);
     watched.turn?.end();
   }
@@ -247,7 +283,7 @@ export class TrafficGuard {
   }
 
   #sweep(nowMs: number): void {
-    if (this.#streams.total === 0) {
+    if (this.#openCount === 0) {
       clearInterval(this.#timer);
       this.#timer = undefined;
     }
@@ -326,8 +362,16 @@ export class TrafficGuard {
   #reject(stream: RpcStream, connection: Connection, reason: TrafficRejection): void {
     this.#options.onRefused(reason);
     stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    const { refusalsPerConnectionMax } = this.#options.limits;
+    if (connection.rejections >= refusalsPerConnectionMax) return;
+    const nowMs = performance.now();
+    if (nowMs - connection.rejectionsSinceMs > REJECTION_WINDOW_MS) {
+      connection.rejections = 0;
+      connection.rejectionsSinceMs = nowMs;
+    }
     connection.rejections += 1;
-    if (connection.rejections !== this.#options.limits.refusalsPerConnectionMax) return;
+    if (connection.rejections < refusalsPerConnectionMax) return;
+    this.#options.onClosing?.(connection.origin, reason);
     if (this.#ending.push(connection) === 1) this.#endConnections();
   }
 
@@ -350,6 +394,13 @@ export class TrafficGuard {
     }
     if (this.#ending.length > 0) setImmediate(() => this.#endConnections());
   }
+}
+
+function tooManyWatches(limit: number): string {
+  return (
+    `a connection may have at most ${limit} subscriptions and watches ` +
+    '(limits.calls_per_connection_max): list several channels in one call, or use another connection'
+  );
 }
 
 /** Sorts connections by their client's total buffered bytes, then by their own, largest first. */

@@ -195,7 +195,8 @@ export class NodeServices {
     });
     this.subscriptions = subscriptions;
     const served = { dispatcher, subscriptions, relay, overview };
-    this.grpc = new GrpcServer({ ...served, configuration, log, tls, io: this.io });
+    const electionMs = options.raft.electionMsMax;
+    this.grpc = new GrpcServer({ ...served, electionMs, configuration, log, tls, io: this.io });
     this.scripts = createScriptEngine(log, memory.bytes, this.pubsub, () => this.redis);
     const scripts = new ScriptReadiness({ calls: this.calls, relay, log, engine: this.scripts });
     const slowMs = tuning.redis?.slowMs ?? defaultRedisLimits.slowMs;

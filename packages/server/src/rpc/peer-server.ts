@@ -36,10 +36,6 @@ export class PeerServer {
       'grpc.max_receive_message_length': limits.messageBytesMax,
       'grpc.max_send_message_length': -1,
       'grpc.max_concurrent_streams': limits.callsPerConnectionMax,
-      'grpc.keepalive_time_ms': limits.keepaliveMs,
-      // This only frees the streams of vanished peers. The dialing node detects a broken connection
-      // sooner, and knows whether the silence is an announced pause.
-      'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs + PAUSE_MS_MAX,
       // Peers always keep a stream open, so this closes only connections that are not from peers.
       'grpc.max_connection_idle_ms': limits.connectionIdleMs,
     });
@@ -57,6 +53,12 @@ export class PeerServer {
       limits: { ...limits, connectionAgeMs: limits.connectionAgeMs * PEER_AGE_FACTOR },
       addresses,
       windowBytes,
+      // This only frees the streams of vanished peers. The dialing node detects a broken connection
+      // sooner, and knows whether the silence is an announced pause.
+      keepalive: {
+        intervalMs: limits.keepaliveMs,
+        timeoutMs: limits.keepaliveTimeoutMs + PAUSE_MS_MAX,
+      },
       onRejected: (rejection) => rejections.note(rejection),
       onRefused: (address) => {
         logger.warn('peer connection rejected', { address, connectionsMax });

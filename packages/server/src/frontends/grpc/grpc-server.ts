@@ -24,6 +24,7 @@ import type { CallFailure } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import { ClusterService } from './cluster-service.js';
+import { shedCallsWhileCutOff } from './cut-off.js';
 import { Health } from './health.js';
 import { KvService } from './kv-service.js';
 import { LockService } from './locks/lock-service.js';
@@ -32,7 +33,7 @@ import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
 import { SessionService, sessionPath } from './session-service.js';
-import { StreamGuard } from './stream-guard.js';
+import { HealthStreamGuard, StreamGuard } from './stream-guard.js';
 import { SubscribeService, subscribeMethod } from './subscribe-service.js';
 import { addDataServices } from './typed/data-services.js';
 import { UnaryMethods } from './unary-methods.js';
@@ -45,6 +46,8 @@ interface GrpcServerOptions {
   /** The node's runtime settings. The dispatcher reads the same limits object. */
   readonly configuration: NodeConfiguration;
   readonly log: Logger;
+  /** The configured maximum of the election timeout. */
+  readonly electionMs?: number;
   /** Software version reported by Status. Default: this package's version. */
   readonly version?: string;
   /** undefined: the port is plaintext. */
@@ -85,6 +88,7 @@ export class GrpcServer {
   readonly #health: Health;
   readonly #unaryStreams: UnaryStreams;
   readonly #guards: readonly StreamGuard[];
+  readonly #stopShedding: () => void;
   readonly #unsubscribe: () => void;
   readonly #originOf = connectionOrigins();
   #listener: ListeningPort | undefined;
@@ -113,13 +117,14 @@ export class GrpcServer {
       messageBytesMax: MESSAGE_BYTES_LIMIT,
     });
     this.#health = new Health(calls);
+    this.#stopShedding = shedCallsWhileCutOff(dispatcher, options.electionMs ?? 0);
     const guard = (name: string): StreamGuard =>
       new StreamGuard(name, () => limits.watchStreamsMax, originOf, reporters);
     const [watches, topology, backups, health, reflection] = [
       guard('watch'),
       guard('topology'),
       new StreamGuard('backup', () => backupStreamsMax, originOf, reporters),
-      guard('health'),
+      new HealthStreamGuard('health', () => limits.watchStreamsMax, originOf, reporters),
       guard('reflection'),
     ];
     // The quotas on channels and on the port's streams already limit subscriptions.
@@ -171,6 +176,7 @@ export class GrpcServer {
       limits,
       addresses,
       windowBytes,
+      keepalive: { intervalMs: limits.keepaliveMs, timeoutMs: limits.keepaliveTimeoutMs },
       onRejected: (rejection) => rejections.note(rejection),
       onAged: (connection) => this.#retire(connection),
       onRefused: (address) => {
@@ -181,7 +187,7 @@ export class GrpcServer {
     this.#listener = await (this.#io === undefined
       ? listen(options)
       : listenOnThreads(this.#io, { ...options, connectionOptions: connectionOptions(limits) }));
-    this.#guardTraffic();
+    this.#guardTraffic(rejections);
     if (!this.#listener.hasLargeWindow) {
       this.#log.warn('the HTTP/2 receive window could not be raised: uploads will be slow');
     }
@@ -193,7 +199,7 @@ export class GrpcServer {
     for (const guard of this.#guards) guard.endOn(connection, aged);
   }
 
-  #guardTraffic(): void {
+  #guardTraffic(rejections: RejectionLog): void {
     const logRejection = quietly((reason: TrafficRejection) => {
       this.#log.warn('client stream reset', { reason });
     });
@@ -209,6 +215,10 @@ export class GrpcServer {
         HealthService.watch.path,
         LocksService.observe.path,
       ],
+      watchesPerConnectionMax: this.#limits.callsPerConnectionMax,
+      freePath: HealthService.watch.path,
+      onClosing: ({ address }, detail) =>
+        rejections.note({ reason: 'resets', remote: address, detail }),
       onRefused: (reason) => {
         this.#dispatcher.reporters?.rejected(reason);
         logRejection(reason);
@@ -234,6 +244,7 @@ export class GrpcServer {
   /** Makes health checks report NOT_SERVING ahead of a shutdown. Calls are still served. */
   announceStop(): void {
     this.#health.stop();
+    this.#stopShedding();
   }
 
   /**
@@ -252,7 +263,7 @@ export class GrpcServer {
 
   /** Closes everything immediately; in-flight calls get no response. */
   forceClose(): void {
-    this.#health.stop();
+    this.announceStop();
     this.#unsubscribe();
     this.#listener?.close();
     this.#server.forceShutdown();
@@ -264,7 +275,7 @@ export class GrpcServer {
   }
 
   async #drain(deadlineMs: number): Promise<void> {
-    this.#health.stop();
+    this.announceStop();
     this.#listener?.close();
     for (const guard of this.#guards) guard.endAll(stopping);
     this.#sessions.drain();
@@ -311,9 +322,8 @@ function serverOptions(limits: GrpcLimits): ServerOptions {
 
 function connectionOptions(limits: GrpcLimits): ServerOptions {
   return {
-    'grpc.max_concurrent_streams': limits.callsPerConnectionMax,
-    'grpc.keepalive_time_ms': limits.keepaliveMs,
-    'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+    // Clients silently queue calls at this limit, so streams that never end get only half of it.
+    'grpc.max_concurrent_streams': Math.min(2 * limits.callsPerConnectionMax, 2 ** 32 - 1),
     'grpc.max_connection_idle_ms': limits.connectionIdleMs,
     // Channelz is unused here, and its per-connection state was seen to leak memory.
     'grpc.enable_channelz': 0,

@@ -1,6 +1,6 @@
 /**
  * The grpc.health.v1 service. The service name "" reports whether the process is up, and
- * `cashe.v1.KV` reports whether this node can serve keys now.
+ * each service of `cashe.v1` reports whether this node can serve keys now.
  */
 
 import type { Calls } from '@cashe/host';
@@ -9,9 +9,15 @@ import { HealthImplementation } from 'grpc-health-check';
 import { rejectMalformed } from './library-requests.js';
 import { toStatus } from './status.js';
 import { guardStreams, type ServiceHost, type StreamGuard } from './stream-guard.js';
+import { dataCalls } from './typed/gen/calls.js';
 
 const processService = '';
-const kvService = 'cashe.v1.KV';
+const keyServices: ReadonlySet<string> = new Set([
+  'cashe.v1.KV',
+  'cashe.v1.Locks',
+  'cashe.v1.Cluster',
+  ...dataCalls.map(({ path }) => path.split('/')[1]!),
+]);
 
 export class Health {
   readonly #health: HealthImplementation;
@@ -19,12 +25,10 @@ export class Health {
   #isStopping = false;
 
   constructor(calls: Calls) {
-    this.#health = new HealthImplementation({
-      [processService]: 'SERVING',
-      [kvService]: statusOf(calls.serving()),
-    });
+    this.#health = new HealthImplementation({ [processService]: 'SERVING' });
+    this.#report(calls.serving());
     this.#unsubscribe = calls.onServing((serving) => {
-      if (!this.#isStopping) this.#health.setStatus(kvService, statusOf(serving));
+      if (!this.#isStopping) this.#report(serving);
     });
   }
 
@@ -37,13 +41,14 @@ export class Health {
     this.#isStopping = true;
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
-    this.#health.setStatus(kvService, 'NOT_SERVING');
+    this.#report(false);
     this.#health.setStatus(processService, 'NOT_SERVING');
   }
-}
 
-function statusOf(serving: boolean): 'SERVING' | 'NOT_SERVING' {
-  return serving ? 'SERVING' : 'NOT_SERVING';
+  #report(isServing: boolean): void {
+    const status = isServing ? 'SERVING' : 'NOT_SERVING';
+    for (const service of keyServices) this.#health.setStatus(service, status);
+  }
 }
 
 interface HealthRequest {
@@ -73,11 +78,11 @@ function onlyKnownServices(server: ServiceHost): ServiceHost {
 }
 
 function isKnown({ service }: HealthRequest): boolean {
-  return service === processService || service === kvService;
+  return service === processService || keyServices.has(service);
 }
 
 const unknownService = {
   code: 'NOT_FOUND',
   outcome: 'notCommitted',
-  message: `unknown service: use ${kvService}, or "" for the whole process`,
+  message: 'unknown service: use one such as cashe.v1.KV, or "" for the whole process',
 } as const;

@@ -1,3 +1,4 @@
+import type { Origin } from '@cashe/codec';
 import { Quotas } from '@cashe/host';
 import type { Server, ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
 import { connectionOf } from '../../net/grpc-js/call-stream.js';
@@ -44,7 +45,7 @@ export class StreamGuard {
   /** Registers the call. Over the quota, ends it with RESOURCE_EXHAUSTED and returns false. */
   take(call: StreamingCall): boolean {
     const origin = this.#originOf(call);
-    if (!this.#quotas.take(origin, 1)) {
+    if (!this.charge(this.#quotas, origin, call)) {
       const message = this.#quotas.rejection;
       this.#rejections?.rejected('streams');
       end(call, { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message });
@@ -61,6 +62,10 @@ export class StreamGuard {
     return true;
   }
 
+  protected charge(quotas: Quotas, origin: Origin, _call: StreamingCall): boolean {
+    return quotas.take(origin, 1);
+  }
+
   endAll(failure: CallFailure): void {
     for (const call of [...this.#open]) end(call, failure);
   }
@@ -68,6 +73,20 @@ export class StreamGuard {
   /** Ends the streams of one connection. */
   endOn(session: object, failure: CallFailure): void {
     for (const call of [...this.#open]) if (connectionOf(call) === session) end(call, failure);
+  }
+}
+
+/** Always admits one stream per connection, because clients make no calls without a health watch. */
+export class HealthStreamGuard extends StreamGuard {
+  readonly #watching = new WeakSet<object>();
+
+  protected override charge(quotas: Quotas, origin: Origin, call: StreamingCall): boolean {
+    const connection = connectionOf(call);
+    if (connection === undefined || this.#watching.has(connection)) return quotas.take(origin, 1);
+    this.#watching.add(connection);
+    call.once('cancelled', () => this.#watching.delete(connection));
+    quotas.add(origin, 1);
+    return true;
   }
 }
 

@@ -109,7 +109,7 @@ export class UnaryMethods {
       dispatcher.reporters?.rejected('malformed');
       throw new CallError(request.failure);
     }
-    const received = { ...head, verb, origin: caller.origin };
+    const received = { ...head, verb, mayRetry: true, origin: caller.origin };
     return dispatcher.serve('unary', received, (served) => handler(request.value, served));
   }
 

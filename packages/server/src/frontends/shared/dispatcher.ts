@@ -29,6 +29,7 @@ import type { Tracing } from '../../telemetry/tracing/tracing.js';
 import { type AdminResponseOf, expectResponse, throwRejection } from './admin-calls.js';
 import type { Authenticator } from './authenticate.js';
 import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js';
+import { Cancellation } from './cancellation.js';
 import { BlockingCommands } from './commands/blocking.js';
 import { NodeShards } from './commands/node-shards.js';
 import { CallError, type CallFailure, failureOf, notInCluster, rejectedCall } from './failure.js';
@@ -36,7 +37,12 @@ import { type IdempotencyHeaders, IdempotentCall } from './idempotent-call.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
 import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
 import { FREE_BYTES, OutputBudget } from './output-budget.js';
-import { createProxySessions, type OpRunOptions, type ProxySessions } from './proxy-sessions.js';
+import {
+  createProxySessions,
+  type OpRunOptions,
+  onlyReads,
+  type ProxySessions,
+} from './proxy-sessions.js';
 
 /** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
 type Kind = 'keys' | 'query' | 'change';
@@ -80,11 +86,13 @@ export type Verb = OpKind | keyof typeof kinds | `${string}.${string}`;
 const readVerbs: ReadonlySet<Verb> = new Set<Verb>(['get', 'getMany', 'scan', 'count', 'describe']);
 
 /** A call as decoded by its frontend. */
-interface ReceivedCall extends IdempotencyHeaders {
+export interface ReceivedCall extends IdempotencyHeaders {
   readonly verb: Verb;
   readonly origin: Origin;
   /** Time left until the caller's deadline; undefined if the call has none. */
   readonly leftMs: number | undefined;
+  /** Whether the caller can be expected to try another node after UNAVAILABLE. */
+  readonly mayRetry?: boolean;
   /** The caller's trace context, if it sent one. */
   readonly traceparent: unknown;
   /**
@@ -216,7 +224,6 @@ export class Dispatcher {
         `${this.#quotas.rejection}: wait, or use another node`,
       );
     }
-    const startedMs = realClock.nowMs();
     const span = this.tracing?.received(`${frontend}.${verb}`, traceparent, {});
     const kind = verb in kinds ? kinds[verb as keyof typeof kinds] : 'keys';
     const remainingMs = this.#remainingMs(kind, leftMs);
@@ -226,7 +233,7 @@ export class Dispatcher {
     if (verb === 'removeMember') this.#openRemovals += 1;
     try {
       return await new Promise<Reply>((resolve, reject) => {
-        open = this.#open.add(reject);
+        open = this.#open.add(reject, received.mayRetry && kind === 'keys' ? call : undefined);
         work(call).then(resolve, reject);
       });
     } catch (thrown) {
@@ -242,7 +249,7 @@ export class Dispatcher {
       if (verb === 'removeMember') this.#openRemovals -= 1;
       this.#quotas.give(origin, 1);
       span?.end(code);
-      this.reporters?.calls(frontend).responded(verb, code, realClock.nowMs() - startedMs);
+      this.reporters?.calls(frontend).responded(verb, code, realClock.nowMs() - call.startedMs);
       this.#maybeIdle();
     }
   }
@@ -266,6 +273,17 @@ export class Dispatcher {
   /** Fails every in-flight call with `failure`. Work that has already started is not undone. */
   endAll(failure: CallFailure): void {
     for (const { reject } of this.#open.all) reject(new CallError(failure));
+  }
+
+  /** Ends calls with UNAVAILABLE if they have run for `ageMs` and another node can repeat them. */
+  shed(ageMs: number, message: string): void {
+    const latestMs = realClock.nowMs() - ageMs;
+    for (const { context, reject } of this.#open.all) {
+      if (!context?.isRepeatable || context.startedMs > latestMs) continue;
+      const outcome = context.hasWritten ? 'unknown' : 'notCommitted';
+      reject(new CallError({ code: 'UNAVAILABLE', outcome, message }));
+      context.cancel();
+    }
   }
 
   /** Closes the proxy sessions; later key operations are rejected. */
@@ -309,7 +327,11 @@ export class CallContext {
   readonly origin: Origin;
   /** Set if the call has an idempotency key. `run` and `runWithin` use it, but not `inSteps`. */
   readonly idempotent: IdempotentCall | undefined;
+  readonly startedMs: number = realClock.nowMs();
+  /** Whether the call has submitted a write, whatever its outcome. */
+  hasWritten = false;
   readonly #received: ReceivedCall;
+  readonly #cancellation: Cancellation;
   /** The time that was left until the deadline when the call began. */
   readonly #remainingMs: number;
   readonly #deadlineMs: number;
@@ -327,9 +349,28 @@ export class CallContext {
     this.idempotent = IdempotentCall.of(node, received);
     this.#received = received;
     this.#remainingMs = remainingMs;
-    this.#deadlineMs = realClock.nowMs() + remainingMs;
+    this.#deadlineMs = this.startedMs + remainingMs;
+    this.#cancellation = new Cancellation(received.onCancelled);
     this.#trace = trace;
     this.#node = node;
+  }
+
+  /** Whether a repeat cannot apply a write twice. A claim makes the calls of a lock idempotent. */
+  get isRepeatable(): boolean {
+    const isIdempotent = this.idempotent !== undefined || this.#received.verb.startsWith('locks.');
+    return isIdempotent || !this.hasWritten;
+  }
+
+  /** Stops the call's work. A write that was already sent may still take effect. */
+  cancel(): void {
+    this.#cancellation.cancel();
+  }
+
+  /** Returns a new signal, which is aborted when the call is cancelled. */
+  abortSignal(): AbortSignal {
+    const controller = new AbortController();
+    this.#cancellation.add(() => controller.abort());
+    return controller.signal;
   }
 
   /**
@@ -343,7 +384,7 @@ export class CallContext {
   }
 
   #run(ops: readonly Op[], isStale: boolean): Promise<readonly SettledOp[]> {
-    const { onCancelled } = this.#received;
+    const onCancelled = (listener: () => void): void => this.#cancellation.add(listener);
     const deadlineMs = this.#deadlineMs + this.#transferMs(ops);
     const options = { deadlineMs, isStale, trace: this.#trace, onCancelled };
     const runs = orderedRunsOf(ops);
@@ -361,6 +402,7 @@ export class CallContext {
 
   /** Runs the ops and charges their results. Reads run again if their results had no room. */
   #runCharged(ops: readonly Op[], options: OpRunOptions): Promise<readonly SettledOp[]> {
+    this.hasWritten ||= !ops.every(onlyReads);
     return this.#node.sessions.run(this.origin, ops, options).then((settled) => {
       if (this.#output === undefined && resultBytesOf(settled) <= FREE_BYTES) return settled;
       this.#output ??= this.#openOutput();
@@ -388,45 +430,33 @@ export class CallContext {
   }
 
   /**
-   * For a call that submits any number of ops over time. They share one cancellation listener, and
-   * `signal` is aborted when the caller has left. A call that has no deadline of its own gets
-   * `waitMs` more than the default, up to the maximum.
+   * For a call that submits any number of ops over time. A call that has no deadline of its own
+   * gets `waitMs` more than the default, up to the maximum.
    */
   inSteps(waitMs = 0): {
     run(op: Op): Promise<SettledOp>;
-    signal: AbortSignal;
     remainingMs: number;
   } {
     const spareMs = Math.max(0, this.#node.limits.callDeadlineMsMax - this.#remainingMs);
     const extraMs = this.#received.leftMs === undefined ? Math.min(waitMs, spareMs) : 0;
     const deadlineMs = this.#deadlineMs + extraMs;
-    const caller = new AbortController();
-    const { signal } = caller;
-    const inFlight = new Set<() => void>();
-    this.#received.onCancelled(() => {
-      caller.abort();
-      for (const abort of inFlight) abort();
-    });
+    const cancellation = this.#cancellation;
     const run = async (op: Op): Promise<SettledOp> => {
-      if (signal.aborted) throw rejectedCall('ABORTED', 'the caller cancelled');
-      let abort = (): void => undefined;
-      const onCancelled = (listener: () => void): void => {
-        abort = listener;
-        inFlight.add(listener);
-      };
-      const options = {
+      if (cancellation.isCancelled) throw rejectedCall('ABORTED', 'the caller cancelled');
+      let abort: (() => void) | undefined;
+      const [settled] = await this.#runCharged([op], {
         deadlineMs: deadlineMs + this.#transferMs([op]),
         isStale: false,
         trace: this.#trace,
-      };
-      const [settled] = await this.#runCharged([op], {
-        ...options,
-        onCancelled,
+        onCancelled: (listener) => {
+          abort = listener;
+          cancellation.add(listener);
+        },
       });
-      inFlight.delete(abort);
+      if (abort !== undefined) cancellation.remove(abort);
       return settled!;
     };
-    return { run, signal, remainingMs: this.#remainingMs + extraMs };
+    return { run, remainingMs: this.#remainingMs + extraMs };
   }
 
   /** Like `run`, but limits the total size of the previous values that writes return. */
@@ -458,9 +488,7 @@ export class CallContext {
 
   /** The caller's origin, deadline and abort signal, for code that calls the host directly. */
   requester(): Requester {
-    const caller = new AbortController();
-    this.#received.onCancelled(() => caller.abort());
-    return { origin: this.origin, remainingMs: this.#remainingMs, signal: caller.signal };
+    return { origin: this.origin, remainingMs: this.#remainingMs, signal: this.abortSignal() };
   }
 
   /** Returns this node's status. Throws if the caller lacks permission to view it. */

@@ -4,9 +4,18 @@
  * tables is promoted too, which here meant every request and all that it references.
  */
 
+interface SheddableCall {
+  readonly startedMs: number;
+  readonly hasWritten: boolean;
+  readonly isRepeatable: boolean;
+  cancel(): void;
+}
+
 export interface OpenCall {
   /** Fails the call without waiting for its result. */
   readonly reject: (error: Error) => void;
+  /** Set if the call may be left to another node. */
+  readonly context: SheddableCall | undefined;
   at: number;
 }
 
@@ -22,8 +31,8 @@ export class OpenCalls {
     return [...this.#calls];
   }
 
-  add(reject: OpenCall['reject']): OpenCall {
-    const call = { reject, at: this.#calls.length };
+  add(reject: OpenCall['reject'], context?: SheddableCall): OpenCall {
+    const call = { reject, context, at: this.#calls.length };
     this.#calls.push(call);
     return call;
   }

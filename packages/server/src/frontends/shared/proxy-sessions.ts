@@ -137,7 +137,7 @@ export class ProxySessions {
 }
 
 /** A `clear` is sent as a read, but the SDK core then deletes the keys that it found. */
-function onlyReads({ kind }: Op): boolean {
+export function onlyReads({ kind }: Op): boolean {
   return !isWrite(kind) && !opRule(kind).isRemoval;
 }
 

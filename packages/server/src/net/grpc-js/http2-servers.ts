@@ -25,6 +25,11 @@ export function raiseReceiveWindow(server: Server, windowBytes: number): number 
   return servers.length;
 }
 
+/** Adds options for the HTTP/2 servers that grpc-js creates from now on. */
+export function addHttp2Options(server: Server, options: object): void {
+  Object.assign(server['commonServerOptions'] ?? {}, options);
+}
+
 /** Returns an empty list if this version of grpc-js stores its HTTP/2 servers elsewhere. */
 export function http2ServersOf(server: Server): readonly Http2Server[] {
   const servers: unknown = server['http2Servers'];

@@ -90,8 +90,13 @@ function advertiseEncodings(stream: RpcStream): void {
  */
 function rejectEncoding(stream: RpcStream, encoding: string): void {
   const message = `compressed messages are not supported (got ${encoding.slice(0, SHOWN_MAX)})`;
+  rejectCall(stream, status.UNIMPLEMENTED, message);
+}
+
+/** Ends a call that no handler has seen. */
+export function rejectCall(stream: RpcStream, code: status, message: string): void {
   const head = { ':status': 200, 'content-type': 'application/grpc' };
-  const trailers = rejectionTrailers(status.UNIMPLEMENTED, message);
+  const trailers = rejectionTrailers(code, message);
   reject(stream, { ...head, ...trailers, 'grpc-accept-encoding': IDENTITY });
 }
 

@@ -14,7 +14,7 @@ export async function listenOnThreads(
   io: IoPool,
   options: ListenOptions & GrpcThreadOptions,
 ): Promise<ListeningPort> {
-  const { server, limits, tls, connectionOptions, windowBytes, onRejected } = options;
+  const { server, limits, tls, connectionOptions, windowBytes, keepalive, onRejected } = options;
   server.createConnectionInjector(ServerCredentials.createInsecure());
   const [http2Server] = http2ServersOf(server);
   if (http2Server === undefined) {
@@ -23,7 +23,7 @@ export async function listenOnThreads(
   const sides = new Set<GrpcMainSide>();
   const threaded = await io.open({
     module: threadModule,
-    options: (): GrpcThreadOptions => ({ connectionOptions, windowBytes }),
+    options: (): GrpcThreadOptions => ({ connectionOptions, windowBytes, keepalive }),
     limits,
     tls,
     onRejected,

@@ -3,11 +3,13 @@
  * is faster than cloning them.
  */
 import type { ServerOptions } from '@grpc/grpc-js';
+import type { KeepaliveTimes } from '../server-keepalive.js';
 
 export interface GrpcThreadOptions {
-  /** The options that concern connections: keepalive, idle time and concurrent streams. */
+  /** The options that concern connections: idle time and concurrent streams. */
   readonly connectionOptions: Omit<ServerOptions, 'interceptors'>;
   readonly windowBytes: number;
+  readonly keepalive?: KeepaliveTimes | undefined;
 }
 
 export const ToMain = {

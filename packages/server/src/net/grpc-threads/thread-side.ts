@@ -55,6 +55,7 @@ class GrpcThreadSide implements ThreadSide {
       tls,
       limits,
       windowBytes: options.windowBytes,
+      keepalive: options.keepalive,
       onRejected,
       onAged: (session) => channel.send(ToMain.AGED, this.#sessionIds.get(session) ?? 0),
     });

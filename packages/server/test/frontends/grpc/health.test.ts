@@ -8,6 +8,7 @@ import {
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ApiFixture, failure, Messages, responseOf } from '../../support/api-fixture.js';
+import { servedMethods } from '../../support/served-methods.js';
 
 let fixture: ApiFixture;
 let health: HealthClient;
@@ -28,6 +29,16 @@ describe('health', () => {
     fixture.calls.setServing(false);
     expect(await check('')).toEqual({ status: Serving.SERVING });
     expect(await check('cashe.v1.KV')).toEqual({ status: Serving.NOT_SERVING });
+  });
+
+  it('follows the node for every service that it serves', async () => {
+    const own = servedMethods.filter((method) => method.startsWith('cashe.'));
+    for (const service of new Set(own.map((method) => method.split('/')[0]))) {
+      fixture.calls.setServing(true);
+      expect(await check(service)).toEqual({ status: Serving.SERVING });
+      fixture.calls.setServing(false);
+      expect(await check(service)).toEqual({ status: Serving.NOT_SERVING });
+    }
   });
 
   it('of an unknown service is NOT_FOUND', async () => {

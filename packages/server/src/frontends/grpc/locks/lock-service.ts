@@ -84,7 +84,8 @@ export class LockService {
 
   readonly #acquire: UnaryHandler<AcquireRequest, AcquireResponse> = async (request, call) => {
     const { origin } = call;
-    const { run, signal, remainingMs } = call.inSteps(request.waitMs);
+    const signal = call.abortSignal();
+    const { run, remainingMs } = call.inSteps(request.waitMs);
     const claim = new Claim(request.claim, origin.principal, run);
     const marginMs = Math.min(WAIT_MARGIN_MS, remainingMs / 2);
     const waitMs = Math.min(request.waitMs, remainingMs - marginMs);
@@ -116,6 +117,7 @@ export class LockService {
       verb: 'locks.observe',
       origin: caller.origin,
       leftMs: undefined,
+      mayRetry: true,
       traceparent: call.metadata.get('traceparent')[0],
       onCancelled: (): void => undefined,
     } as const;

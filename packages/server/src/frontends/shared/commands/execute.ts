@@ -62,12 +62,12 @@ export class CommandExecutor {
     // The received message is garbage by now, and the arguments are about to be copied twice.
     if (bytes > ENTRY_BYTES_FLOOR) this.#dispatcher.makeRoom?.(2 * bytes);
     const plan = unit.isTransaction ? undefined : waitPlanOf(input.args);
-    const { run, signal, remainingMs } = call.inSteps(plan && (plan.timeoutMs || Infinity));
+    const { run, remainingMs } = call.inSteps(plan && (plan.timeoutMs || Infinity));
     const target = { database: input.database, protocol: 3, run } as const;
     const isWrite = !isReadOnlyUnit(unit);
     const once = isWrite ? call.idempotent?.unit(unit, target, plan !== undefined) : undefined;
     let reply = await (plan !== undefined
-      ? this.#block(input.args, target, { origin: call.origin, signal, remainingMs }, once)
+      ? this.#block(input.args, target, call, remainingMs, once)
       : (once?.run(unit) ?? runUnit(unit, this.#shards.of(target))));
     if (plan !== undefined && once !== undefined) reply = await once.endWait(reply);
     const error = errorTextOf(reply);
@@ -92,10 +92,12 @@ export class CommandExecutor {
   #block(
     args: CommandArgs,
     target: CommandTarget,
-    caller: Pick<CallContext, 'origin'> & { signal: AbortSignal; remainingMs: number },
+    call: CallContext,
+    remainingMs: number,
     once: IdempotentUnit | undefined,
   ): Promise<Reply> {
-    const { origin, signal, remainingMs } = caller;
+    const { origin } = call;
+    const signal = call.abortSignal();
     return new Promise((resolve, reject) => {
       let failure: unknown;
       const waitMs = remainingMs - Math.min(UNBLOCK_MARGIN_MS, remainingMs / 2);

@@ -1,0 +1,27 @@
+/**
+ * gRPC retries a call only once it has failed. So a node that has lost contact with every leader
+ * fails the calls that are safe to repeat, instead of holding them until their deadlines.
+ */
+import type { Dispatcher } from '../shared/dispatcher.js';
+import { Isolation } from '../shared/isolation.js';
+
+/** A client with one address must get through an ordinary election. */
+const ISOLATION_MS_MIN = 3_000;
+const ELECTION_TIMEOUTS = 5;
+/** Leaves time for calls that need no leader, such as stale reads. */
+const CALL_MS_MIN = 500;
+const CHECK_MS = 250;
+
+/** Returns a function that stops the checks. */
+export function shedCallsWhileCutOff(dispatcher: Dispatcher, electionMs: number): () => void {
+  const isolation = new Isolation(dispatcher.calls);
+  const isolationMsMax = Math.max(ISOLATION_MS_MIN, ELECTION_TIMEOUTS * electionMs);
+  const timer = setInterval(() => {
+    if (isolation.durationMs() < isolationMsMax) return;
+    dispatcher.shed(CALL_MS_MIN, 'this node has no contact with a leader; use another one');
+  }, CHECK_MS).unref();
+  return () => {
+    clearInterval(timer);
+    isolation.close();
+  };
+}

@@ -1,0 +1,100 @@
+// Nothing that an ordinary client does on a connection ends or stalls its other calls.
+import { once } from 'node:events';
+import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
+import { framed } from '@cashe/client/core';
+import { afterEach, expect, it } from '@jest/globals';
+import { defaultTrafficLimits } from '../../../src/net/traffic-guard.js';
+import { Attacker } from '../../abuse/support/attacker.js';
+import { ApiFixture, until } from '../../support/api-fixture.js';
+
+const GET = '/cashe.v1.KV/Get';
+const SUBSCRIBE = '/cashe.v1.KV/Subscribe';
+const HEALTH = '/grpc.health.v1.Health/Watch';
+/** Field 1 is the key, the channel or the service of these methods. */
+const request = framed(Buffer.from('\x0a\x0bcashe.v1.KV'));
+
+let fixture: ApiFixture;
+const sessions: ClientHttp2Session[] = [];
+
+afterEach(() => {
+  for (const session of sessions.splice(0)) session.destroy();
+  fixture.close();
+});
+
+function newSession(): ClientHttp2Session {
+  const session = connect(`http://${fixture.address}`).on('error', () => undefined);
+  sessions.push(session);
+  return session;
+}
+
+function call(session: ClientHttp2Session, path: string): ClientHttp2Stream {
+  const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
+  const stream = session.request(headers).on('error', () => undefined);
+  return stream.end(request);
+}
+
+/** Resolves with the first thing that happens to a call. */
+function outcomeOf(stream: ClientHttp2Stream): Promise<string> {
+  return new Promise((resolve) => {
+    stream.on('data', () => resolve('message')).on('close', () => resolve('reset'));
+    stream.on('response', ({ 'grpc-status': code, 'grpc-message': text }) => {
+      if (code !== undefined) resolve(`${code}: ${decodeURI(String(text))}`);
+    });
+  });
+}
+
+it('finishes a waiting call after GOAWAY, although pings are due', async () => {
+  fixture = await ApiFixture.start({ keepaliveMs: 1, keepaliveTimeoutMs: 300 });
+  fixture.calls.hold();
+  const [closing, other] = [newSession(), newSession()];
+  const waiting = outcomeOf(call(closing, GET));
+  await fixture.calls.held();
+  closing.close();
+  for (let pings = 0; pings < 3; pings++) await once(other, 'ping');
+  fixture.calls.release();
+  expect(await waiting).toBe('message');
+});
+
+it('finishes a waiting call while 1,500 others are cancelled', async () => {
+  fixture = await ApiFixture.start({ callDeadlineMs: 60_000 });
+  fixture.calls.hold();
+  const session = newSession();
+  const waiting = outcomeOf(call(session, GET));
+  await fixture.calls.held();
+  const others = Array.from({ length: 1500 }, () => call(session, GET));
+  await until(() => fixture.dispatcher.openCount === 1 + others.length);
+  for (const stream of others) stream.close(constants.NGHTTP2_CANCEL);
+  await until(() => fixture.dispatcher.openCount <= 1);
+  fixture.calls.release();
+  expect(await waiting).toBe('message');
+}, 60_000);
+
+it('rejects subscriptions beyond the limit with the cause, and serves other calls', async () => {
+  fixture = await ApiFixture.start({ callsPerConnectionMax: 3 });
+  const session = newSession();
+  const streams = [HEALTH, SUBSCRIBE, SUBSCRIBE, SUBSCRIBE].map((path) => call(session, path));
+  expect(new Set(await Promise.all(streams.map(outcomeOf)))).toEqual(new Set(['message']));
+  for (let excess = 0; excess <= defaultTrafficLimits.refusalsPerConnectionMax; excess++) {
+    expect(await outcomeOf(call(session, SUBSCRIBE))).toMatch(/^8: .* at most 3 subscriptions/);
+  }
+  expect(await outcomeOf(call(session, GET))).toBe('message');
+  streams[1].close(constants.NGHTTP2_CANCEL);
+  await until(async () => (await outcomeOf(call(session, SUBSCRIBE))) === 'message');
+}, 60_000);
+
+it('gives every connection a health watch, whatever the limits on streams', async () => {
+  const traffic = { ...defaultTrafficLimits, streamsMax: 4 };
+  fixture = await ApiFixture.start({ watchStreamsMax: 2, traffic });
+  for (let client = 0; client < 8; client++) {
+    expect(await outcomeOf(call(newSession(), HEALTH))).toBe('message');
+  }
+  expect(await outcomeOf(call(sessions[0], GET))).toBe('message');
+  expect(await outcomeOf(call(sessions[0], HEALTH))).toMatch(/^8: /);
+});
+
+it('closes the connection of a silent client, and logs why', async () => {
+  fixture = await ApiFixture.start({ keepaliveMs: 10, keepaliveTimeoutMs: 10 });
+  const client = await Attacker.connect(fixture.port);
+  await until(() => client.isClosed && fixture.lines.length > 0);
+  expect(fixture.lines[0].message).toContain('did not respond to a ping');
+});
