@@ -99,26 +99,7 @@ export class ClusterService {
 
   addToServer(server: Server): void {
     const { unary } = this.#options;
-    const definition = {
-      status: receiving(clusterDefinition.status),
-      getOverview: receiving(clusterDefinition.getOverview),
-      listMembers: receiving(clusterDefinition.listMembers),
-      addMember: receiving(clusterDefinition.addMember),
-      removeMember: receiving(clusterDefinition.removeMember),
-      readmitMember: receiving(clusterDefinition.readmitMember),
-      cordonMember: receiving(clusterDefinition.cordonMember),
-      uncordonMember: receiving(clusterDefinition.uncordonMember),
-      moveReplica: receiving(clusterDefinition.moveReplica),
-      planSplit: receiving(clusterDefinition.planSplit),
-      splitGroup: receiving(clusterDefinition.splitGroup),
-      mergeGroup: receiving(clusterDefinition.mergeGroup),
-      cancelReshard: receiving(clusterDefinition.cancelReshard),
-      transferLeadership: receiving(clusterDefinition.transferLeadership),
-      getAccess: receiving(clusterDefinition.getAccess),
-      setAccess: receiving(clusterDefinition.setAccess),
-      getSettings: receiving(clusterDefinition.getSettings),
-      changeSettings: receiving(clusterDefinition.changeSettings),
-      configureNode: receiving(clusterDefinition.configureNode),
+    const streams = {
       backup: {
         ...receiving(clusterDefinition.backup),
         responseSerialize: (bytes: Uint8Array) =>
@@ -126,26 +107,30 @@ export class ClusterService {
       },
       watchTopology: receiving(clusterDefinition.watchTopology),
     };
-    server.addService(definition, {
-      status: unary.handle('status', this.#status),
-      getOverview: unary.handle('getOverview', this.#getOverview),
-      listMembers: unary.handle('listMembers', this.#listMembers),
-      addMember: unary.handle('addMember', this.#addMember),
-      removeMember: unary.handle('removeMember', this.#removeMember),
-      readmitMember: unary.handle('readmitMember', this.#readmitMember),
-      cordonMember: unary.handle('cordonMember', this.#cordonMember),
-      uncordonMember: unary.handle('uncordonMember', this.#uncordonMember),
-      moveReplica: unary.handle('moveReplica', this.#moveReplica),
-      planSplit: unary.handle('planSplit', this.#planSplit),
-      splitGroup: unary.handle('splitGroup', this.#splitGroup),
-      mergeGroup: unary.handle('mergeGroup', this.#mergeGroup),
-      cancelReshard: unary.handle('cancelReshard', this.#cancelReshard),
-      transferLeadership: unary.handle('transferLeadership', this.#transferLeadership),
-      getAccess: unary.handle('getAccess', this.#getAccess),
-      setAccess: unary.handle('setAccess', this.#setAccess),
-      getSettings: unary.handle('getSettings', this.#getSettings),
-      changeSettings: unary.handle('changeSettings', this.#changeSettings),
-      configureNode: unary.handle('configureNode', this.#configureNode),
+    unary.add(receiving(clusterDefinition.status), 'status', this.#status);
+    unary.add(receiving(clusterDefinition.getOverview), 'getOverview', this.#getOverview);
+    unary.add(receiving(clusterDefinition.listMembers), 'listMembers', this.#listMembers);
+    unary.add(receiving(clusterDefinition.addMember), 'addMember', this.#addMember);
+    unary.add(receiving(clusterDefinition.removeMember), 'removeMember', this.#removeMember);
+    unary.add(receiving(clusterDefinition.readmitMember), 'readmitMember', this.#readmitMember);
+    unary.add(receiving(clusterDefinition.cordonMember), 'cordonMember', this.#cordonMember);
+    unary.add(receiving(clusterDefinition.uncordonMember), 'uncordonMember', this.#uncordonMember);
+    unary.add(receiving(clusterDefinition.moveReplica), 'moveReplica', this.#moveReplica);
+    unary.add(receiving(clusterDefinition.planSplit), 'planSplit', this.#planSplit);
+    unary.add(receiving(clusterDefinition.splitGroup), 'splitGroup', this.#splitGroup);
+    unary.add(receiving(clusterDefinition.mergeGroup), 'mergeGroup', this.#mergeGroup);
+    unary.add(receiving(clusterDefinition.cancelReshard), 'cancelReshard', this.#cancelReshard);
+    unary.add(
+      receiving(clusterDefinition.transferLeadership),
+      'transferLeadership',
+      this.#transferLeadership,
+    );
+    unary.add(receiving(clusterDefinition.getAccess), 'getAccess', this.#getAccess);
+    unary.add(receiving(clusterDefinition.setAccess), 'setAccess', this.#setAccess);
+    unary.add(receiving(clusterDefinition.getSettings), 'getSettings', this.#getSettings);
+    unary.add(receiving(clusterDefinition.changeSettings), 'changeSettings', this.#changeSettings);
+    unary.add(receiving(clusterDefinition.configureNode), 'configureNode', this.#configureNode);
+    server.addService(streams, {
       backup: (call: BackupCall) => streamBackup(call, this.#options),
       watchTopology: (call: WatchCall) => this.#watchTopology(call),
     });

@@ -1,5 +1,5 @@
 /** The client port of a node: serves the `cashe.v1` services, health and reflection over gRPC. */
-import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';
+import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { ClusterService as clusterDefinition, HealthService, LocksService } from '@cashe/proto';
 import { Server, type ServerOptions } from '@grpc/grpc-js';
@@ -37,7 +37,6 @@ import { HealthStreamGuard, StreamGuard } from './stream-guard.js';
 import { SubscribeService, subscribeMethod } from './subscribe-service.js';
 import { addDataServices } from './typed/data-services.js';
 import { UnaryMethods } from './unary-methods.js';
-import { UnaryStreams } from './unary-streams.js';
 import { WatchService, watchMethod } from './watch-service.js';
 
 interface GrpcServerOptions {
@@ -86,7 +85,7 @@ export class GrpcServer {
   readonly #server: Server;
   readonly #sessions: SessionService;
   readonly #health: Health;
-  readonly #unaryStreams: UnaryStreams;
+  readonly #unary: UnaryMethods;
   readonly #guards: readonly StreamGuard[];
   readonly #stopShedding: () => void;
   readonly #unsubscribe: () => void;
@@ -106,7 +105,8 @@ export class GrpcServer {
     const originOf = callOrigins(this.#originOf);
     const principalOf = callPrincipals(authenticator, originOf);
     this.#server = new Server(serverOptions(limits));
-    const unary = new UnaryMethods({ dispatcher, principalOf, log });
+    const unary = new UnaryMethods(this.#server, { dispatcher, originOf: this.#originOf, log });
+    this.#unary = unary;
     const scheduler = realScheduler;
     this.#sessions = new SessionService({
       server: this.#server,
@@ -139,17 +139,7 @@ export class GrpcServer {
       subscriptions: new SubscribeService(options.subscriptions, subscribers, principalOf),
     });
     kv.addToServer(this.#server);
-    addDataServices(this.#server, { limits, unary, commands });
-    this.#unaryStreams = new UnaryStreams({
-      server: this.#server,
-      methods: kv.bytesByPath(),
-      authenticator,
-      originOf: this.#originOf,
-      messageBytesMax: () =>
-        Math.max(wholeEntryLimitsMax.messageBytesMax, calls.hello()?.limits.batchBytesMax ?? 0),
-      limitSource: () => limitSource('request', hasOldLimits(calls.hello()?.limits)),
-      log,
-    });
+    addDataServices({ limits, unary, commands });
     new LockService({ dispatcher, unary, watches, principalOf }).addToServer(this.#server);
     const streams = { watches: topology, backups };
     const cluster = { dispatcher, unary, ...streams, configuration, version, principalOf };
@@ -224,7 +214,7 @@ export class GrpcServer {
         logRejection(reason);
       },
       serve: (stream, headers) =>
-        this.#sessions.serve(stream, headers) || this.#unaryStreams.serve(stream, headers),
+        this.#sessions.serve(stream, headers) || this.#unary.serve(stream, headers),
     });
     if (!guard.watch(this.#server)) {
       this.#log.warn('client buffer limits are not enforced: unsupported grpc-js version');

@@ -2,8 +2,10 @@
  * The response side of a gRPC call that is served directly on its HTTP/2 stream, without grpc-js.
  */
 import { constants } from 'node:http2';
+import { framed } from '@cashe/client/core';
 import { type StatusObject, status } from '@grpc/grpc-js';
 import { respondEarly } from '../../net/early-response.js';
+import { endWithEarlyTrailers } from '../../net/early-trailers.js';
 import { errorTrailers } from '../../net/error-info.js';
 import type { RpcStream } from '../../net/rpc-stream.js';
 import type { ResponseStream } from '../shared/call-output.js';
@@ -37,6 +39,25 @@ export function succeed(stream: RpcStream, frame?: Uint8Array): void {
   if (!beginResponse(stream)) return;
   stream.once('wantTrailers', () => stream.sendTrailers(okTrailers));
   stream.end(frame);
+}
+
+/** A larger response is written after its prefix, because a framed copy would double its memory. */
+const COPIED_BYTES_MAX = 16 * 1024;
+
+/** Ends a unary call with its response. */
+export function sendResponse(stream: RpcStream, message: Uint8Array): void {
+  if (!beginResponse(stream)) return;
+  if (message.length <= COPIED_BYTES_MAX) {
+    stream.write(framed(message));
+    if (!endWithEarlyTrailers(stream)) succeed(stream);
+  } else {
+    const prefix = Buffer.alloc(5);
+    prefix.writeUInt32BE(message.length, 1);
+    // Ending the stream uncorks it, so that both parts leave together.
+    stream.cork?.();
+    stream.write(prefix);
+    succeed(stream, message);
+  }
 }
 
 /** Ends the call with an error, after the messages that were already written. */

@@ -79,7 +79,7 @@ import {
 } from './kv-results.js';
 import { receiving, receivingBytes } from './received.js';
 import { type SubscribeCall, type SubscribeService, subscribeMethod } from './subscribe-service.js';
-import type { ServeBytes, UnaryHandler, UnaryMethods } from './unary-methods.js';
+import type { UnaryHandler, UnaryMethods } from './unary-methods.js';
 import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
 
 const definition = {
@@ -109,8 +109,6 @@ const definition = {
   execute: receivingBytes(KVService.execute, decodeExecute, (bytes: Uint8Array) => bytes),
   invalidateTag: receiving(KVService.invalidateTag, decodeInvalidateTagRequest),
   scan: receiving(KVService.scan, decodeScanRequest),
-  watch: watchMethod,
-  subscribe: subscribeMethod,
   clear: receiving(KVService.clear, decodeClearRequest),
   count: receiving(KVService.count, decodeScanRequest),
 };
@@ -132,39 +130,28 @@ export class KvService {
 
   addToServer(server: Server): void {
     const { unary, watches, subscriptions } = this.#options;
-    server.addService(definition, {
-      get: unary.handle('get', this.#get),
-      set: unary.handle('set', this.#set),
-      delete: unary.handle('delete', this.#delete),
-      touch: unary.handle('touch', this.#touch),
-      getAndTouch: unary.handle('getAndTouch', this.#getAndTouch),
-      increment: unary.handle('increment', this.#increment),
-      has: unary.handle('has', this.#has),
-      ttl: unary.handle('ttl', this.#ttl),
-      getMany: unary.handle('getMany', this.#getMany),
-      setMany: unary.handle('setMany', this.#setMany),
-      deleteMany: unary.handle('deleteMany', this.#deleteMany),
-      transaction: unary.handle('transaction', this.#transaction),
-      execute: unary.handle('execute', this.#execute),
-      invalidateTag: unary.handle('invalidateTag', this.#invalidateTag),
-      scan: unary.handle('scan', this.#scan),
+    unary.add(definition.get, 'get', this.#get);
+    unary.add(definition.set, 'set', this.#set);
+    unary.add(definition.delete, 'delete', this.#delete);
+    unary.add(definition.touch, 'touch', this.#touch);
+    unary.add(definition.getAndTouch, 'getAndTouch', this.#getAndTouch);
+    unary.add(definition.increment, 'increment', this.#increment);
+    unary.add(definition.has, 'has', this.#has);
+    unary.add(definition.ttl, 'ttl', this.#ttl);
+    unary.add(definition.getMany, 'getMany', this.#getMany);
+    unary.add(definition.setMany, 'setMany', this.#setMany);
+    unary.add(definition.deleteMany, 'deleteMany', this.#deleteMany);
+    unary.add(definition.transaction, 'transaction', this.#transaction);
+    unary.add(definition.execute, 'execute', this.#execute);
+    unary.add(definition.invalidateTag, 'invalidateTag', this.#invalidateTag);
+    unary.add(definition.scan, 'scan', this.#scan);
+    unary.add(definition.clear, 'clear', this.#clear);
+    unary.add(definition.count, 'count', this.#count);
+    const streams = { watch: watchMethod, subscribe: subscribeMethod };
+    server.addService(streams, {
       watch: (call: WatchCall) => watches.handle(call),
       subscribe: (call: SubscribeCall) => subscriptions.handle(call),
-      clear: unary.handle('clear', this.#clear),
-      count: unary.handle('count', this.#count),
     });
-  }
-
-  /** Bytes-in, bytes-out handlers for the methods that `UnaryStreams` serves, by gRPC path. */
-  bytesByPath(): ReadonlyMap<string, ServeBytes> {
-    const { unary } = this.#options;
-    return new Map([
-      [definition.get.path, unary.handleBytes(definition.get, 'get', this.#get)],
-      [definition.set.path, unary.handleBytes(definition.set, 'set', this.#set)],
-      [definition.delete.path, unary.handleBytes(definition.delete, 'delete', this.#delete)],
-      [definition.touch.path, unary.handleBytes(definition.touch, 'touch', this.#touch)],
-      [definition.has.path, unary.handleBytes(definition.has, 'has', this.#has)],
-    ]);
   }
 
   readonly #get: UnaryHandler<GetRequest, GetResponse> = async (request, call) => {

@@ -1,133 +1,68 @@
-/** Adapts unary gRPC methods to the dispatcher and converts failures to gRPC statuses. */
-import type { Logger } from '@cashe/host';
-import type {
-  handleUnaryCall,
-  MethodDefinition,
-  ServerUnaryCall,
-  StatusObject,
-} from '@grpc/grpc-js';
-import { endWithEarlyTrailers } from '../../net/early-trailers.js';
-import { forgetChunks, streamOf } from '../../net/grpc-js/call-stream.js';
-import type { Authentication } from '../shared/authenticate.js';
-import type { ResponseStream } from '../shared/call-output.js';
-import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
-import { CallError, failureOf } from '../shared/failure.js';
-import { responseStreamOf } from './grpc-stream.js';
-import type { PrincipalOf } from './principal.js';
-import type { Received } from './received.js';
-import { toInternalStatus, toStatus } from './status.js';
+/**
+ * Serves the unary methods of `cashe.v1` directly on their HTTP/2 streams. The objects, listeners
+ * and ticks that grpc-js allocates per call cost more than a small op itself.
+ */
+import type { IncomingHttpHeaders } from 'node:http2';
+import { MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';
+import { type Server, status } from '@grpc/grpc-js';
+import { countStream } from '../../net/grpc-js/http2-servers.js';
+import { rejectCall } from '../../net/grpc-js/http2-streams.js';
+import { timeoutOf } from '../../net/grpc-timeout.js';
+import type { RpcStream } from '../../net/rpc-stream.js';
+import type { CallContext, Verb } from '../shared/dispatcher.js';
+import { UnaryCall, type UnaryMethod, type UnaryPorts } from './unary-call.js';
 
 export type UnaryHandler<Request, Response> = (
   request: Request,
   call: CallContext,
 ) => Promise<Response>;
 
-/** Per-call context other than the request message. */
-export interface CallHead {
-  readonly caller: Authentication;
-  /** Time left until the caller's deadline; undefined if the call has none. */
-  readonly leftMs: number | undefined;
-  /** W3C trace context from the call's metadata. */
-  readonly traceparent: unknown;
-  readonly idempotencyKey: unknown;
-  readonly onCancelled: (listener: () => void) => void;
-  readonly responseStream: () => ResponseStream | undefined;
-}
-
-/** Takes an encoded request; resolves to the encoded response or an error status. Never rejects. */
-export type ServeBytes = (bytes: Buffer, call: CallHead) => Promise<Uint8Array | StatusObject>;
-
-interface UnaryMethodsOptions {
-  readonly dispatcher: Dispatcher;
-  readonly principalOf: PrincipalOf;
-  readonly log: Logger;
-}
+/** These requests become one op, so one that exceeds a batch need not be received. */
+const singleOpVerbs: ReadonlySet<Verb> = new Set<Verb>(['get', 'set', 'delete', 'touch', 'has']);
 
 export class UnaryMethods {
-  readonly #options: UnaryMethodsOptions;
+  readonly #server: Server;
+  readonly #ports: UnaryPorts;
+  readonly #byPath = new Map<string | undefined, UnaryMethod>();
+  /** The calls that began in this event loop iteration. Most need no timer for their request. */
+  readonly #recent: UnaryCall[] = [];
 
-  constructor(options: UnaryMethodsOptions) {
-    this.#options = options;
+  constructor(server: Server, ports: UnaryPorts) {
+    this.#server = server;
+    this.#ports = ports;
   }
 
-  /** Wraps `handler` as a grpc-js unary handler. */
-  handle<Request, Response>(
+  add<Request, Response>(
+    definition: UnaryMethod<Request, Response>['definition'],
     verb: Verb,
     handler: UnaryHandler<Request, Response>,
-  ): handleUnaryCall<Received<Request>, Response> {
-    return (call, callback) => {
-      forgetChunks(call);
-      const head = {
-        caller: this.#options.principalOf(call),
-        leftMs: leftMs(call),
-        traceparent: call.metadata.get('traceparent')[0],
-        idempotencyKey: call.metadata.get('idempotency-key')[0],
-        onCancelled: (listener: () => void) => onCancelled(call, listener),
-        responseStream: () => responseStreamOf(streamOf(call)),
-      };
-      this.#serve(verb, call.request, head, handler)
-        .then(
-          (response) => {
-            callback(null, response);
-            const stream = streamOf(call);
-            if (stream !== undefined) endWithEarlyTrailers(stream);
-          },
-          (error: unknown) => callback(this.#statusOf(error, verb)),
-        )
-        .catch((error: unknown) => this.#options.dispatcher.internalFailure(verb, error));
-    };
+  ): void {
+    this.#byPath.set(definition.path, { definition, verb, handler } as UnaryMethod);
   }
 
-  /** Wraps `handler` for the fast path that bypasses grpc-js (unary-streams.ts). */
-  handleBytes<Request, Response>(
-    definition: MethodDefinition<Received<Request>, Response>,
-    verb: Verb,
-    handler: UnaryHandler<Request, Response>,
-  ): ServeBytes {
-    const { requestDeserialize, responseSerialize } = definition;
-    return async (bytes, head) => {
-      try {
-        return responseSerialize(await this.#serve(verb, requestDeserialize(bytes), head, handler));
-      } catch (error) {
-        return this.#statusOf(error, verb);
-      }
-    };
-  }
-
-  async #serve<Request, Response>(
-    verb: Verb,
-    request: Received<Request>,
-    { caller, ...head }: CallHead,
-    handler: UnaryHandler<Request, Response>,
-  ): Promise<Response> {
-    const { dispatcher } = this.#options;
-    if (!caller.ok) {
-      dispatcher.reporters?.rejected('unauthenticated');
-      throw new CallError(caller.failure);
+  /** Returns false, leaving the stream untouched, unless it calls one of the added methods. */
+  serve(stream: RpcStream, headers: IncomingHttpHeaders): boolean {
+    const method = this.#byPath.get(headers[':path']);
+    if (method === undefined) return false;
+    countStream(this.#server, stream);
+    const timeoutMs = timeoutOf(headers);
+    if (timeoutMs === undefined) {
+      rejectCall(stream, status.INTERNAL, 'grpc-timeout is malformed: use a form such as 500m');
+      return true;
     }
-    if (!request.ok) {
-      dispatcher.reporters?.rejected('malformed');
-      throw new CallError(request.failure);
-    }
-    const received = { ...head, verb, mayRetry: true, origin: caller.origin };
-    return dispatcher.serve('unary', received, (served) => handler(request.value, served));
+    const bytesMax = this.#bytesMaxOf(method.verb);
+    const call = new UnaryCall(this.#ports, method, { stream, headers, timeoutMs, bytesMax });
+    if (this.#recent.push(call) === 1) setImmediate(this.#startTimers);
+    return true;
   }
 
-  #statusOf(error: unknown, verb: Verb): StatusObject {
-    const failure = failureOf(error);
-    if (failure !== undefined) return toStatus(failure);
-    this.#options.log.error('a call failed unexpectedly', { verb, error });
-    return toInternalStatus(error);
+  readonly #startTimers = (): void => {
+    for (const call of this.#recent.splice(0)) call.startTimer();
+  };
+
+  #bytesMaxOf(verb: Verb): number {
+    if (!singleOpVerbs.has(verb)) return MESSAGE_BYTES_LIMIT;
+    const batchBytesMax = this.#ports.dispatcher.calls.hello()?.limits.batchBytesMax ?? 0;
+    return Math.max(wholeEntryLimitsMax.messageBytesMax, batchBytesMax);
   }
-}
-
-function onCancelled(call: ServerUnaryCall<unknown, unknown>, listener: () => void): void {
-  if (call.cancelled) listener();
-  else call.once('cancelled', listener);
-}
-
-/** Returns the time left until the call's deadline, or undefined if it has none. */
-function leftMs(call: ServerUnaryCall<unknown, unknown>): number | undefined {
-  const left = Number(call.getDeadline()) - Date.now();
-  return Number.isFinite(left) ? left : undefined;
 }

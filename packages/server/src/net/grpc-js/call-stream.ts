@@ -18,20 +18,6 @@ export function streamOf(call: object): RpcStream | undefined {
   return undefined;
 }
 
-/**
- * Frees the chunks in which a unary call's request arrived, which grpc-js would keep until the call
- * ends. Returns whether it found any.
- */
-export function forgetChunks(call: object): boolean {
-  let inner = propertyOf(call, 'call');
-  for (let depth = 0; depth < DEPTH_MAX && inner !== undefined; depth++) {
-    const chunks = propertyOf(propertyOf(inner, 'decoder'), 'readPartialMessage');
-    if (Array.isArray(chunks)) return chunks.splice(0).length > 0;
-    inner = propertyOf(inner, 'nextCall');
-  }
-  return false;
-}
-
 /** Returns the call's HTTP/2 session, or undefined if it is closed or cannot be found. */
 export function connectionOf(call: object): object | undefined {
   return streamOf(call)?.session;

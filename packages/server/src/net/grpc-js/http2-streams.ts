@@ -10,6 +10,7 @@ import { chunkReplacer } from '../../node-internals/stream-buffers.js';
 import { respondEarly } from '../early-response.js';
 import { rejectionTrailers } from '../error-info.js';
 import { capTimeout, deferTimeout } from '../grpc-timeout.js';
+import { separateRepeatedKeys } from '../repeated-keys.js';
 import type { RpcStream } from '../rpc-stream.js';
 import { copiedIfSmall } from '../small-chunks.js';
 
@@ -61,6 +62,7 @@ export function serveLiveStreams(
       return;
     }
     if (untimedPaths.has(headers[':path'] ?? '')) deferTimeout(headers);
+    separateRepeatedKeys(headers, rest[1]);
     copySmallChunks(stream);
     if (!serve(stream, headers)) {
       advertiseEncodings(stream);

@@ -19,6 +19,7 @@ import { connectionOrigins } from '../connection-origins.js';
 import { endWithEarlyTrailers } from '../early-trailers.js';
 import { GrpcConnections } from '../grpc-connections.js';
 import { countStream, http2ServersOf } from '../grpc-js/http2-servers.js';
+import { separateRepeatedKeys } from '../repeated-keys.js';
 import { copiedIfSmall } from '../small-chunks.js';
 import type { Channel } from '../threads/channel.js';
 import type { ThreadContext, ThreadSide } from '../threads/contract.js';
@@ -92,7 +93,10 @@ class GrpcThreadSide implements ThreadSide {
     this.#sessions.set(id, session);
     this.#sessionIds.set(session, id);
     this.#channel.send(ToMain.CONNECTED, id, this.#originOf(session));
-    session.on('stream', (stream, headers) => this.#onStream(id, stream, headers));
+    session.on('stream', (stream, headers, ...rest: unknown[]) => {
+      separateRepeatedKeys(headers, rest[1]);
+      this.#onStream(id, stream, headers);
+    });
     // Node.js responds to pings by itself, which would hide a hung main thread from idle clients.
     session.on('ping', () => this.#channel.send(ToMain.PINGED, 0));
     session.once('close', () => {

@@ -32,7 +32,9 @@ it('ends reads, keyed writes and lock calls, but no write that could apply twice
   const locks = fixture.track(new LocksClient(fixture.address, credentials.createInsecure()));
   const claim = { key: 'lock', owner: 'me', name: 'me', ttlMs: 10_000 };
   const unkeyed = responseOf((done) => kv.set(entry, done));
-  await until(() => fixture.dispatcher.openCount === 1);
+  const fifth = Metadata.fromHttp2Headers({ 'grpc-previous-rpc-attempts': '4' });
+  const lastAttempt = responseOf((done) => kv.get({ ...read, key: 'other' }, fifth, done));
+  await until(() => fixture.dispatcher.openCount === 2);
   const ended = Promise.all([
     failure((done) => kv.get(read, done)),
     failure((done) => kv.set(entry, keyed('a'), done)),
@@ -50,6 +52,7 @@ it('ends reads, keyed writes and lock calls, but no write that could apply twice
   expect(fixture.dispatcher.unblockers.size).toBe(0);
   fixture.calls.release();
   expect(await unkeyed).toMatchObject({ revision: 1 });
+  expect(await lastAttempt).toMatchObject({ found: false });
 });
 
 it('holds calls through an election', async () => {

@@ -1,4 +1,4 @@
-// The unary fast path follows the gRPC protocol for any client, not only grpc-js. Writes raw HTTP/2
+// Unary calls follow the gRPC protocol for any client, not only grpc-js. Writes raw HTTP/2
 // streams to a server backed by an in-memory map.
 import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';

@@ -68,11 +68,12 @@ export class LockService {
 
   addToServer(server: Server): void {
     const { dispatcher, unary } = this.#options;
-    server.addService(definition, {
-      acquire: unary.handle('locks.acquire', retryable(this.#acquire)),
-      renew: unary.handle('locks.renew', retryable(renew)),
-      release: unary.handle('locks.release', retryable(release)),
-      getHolder: unary.handle('locks.getHolder', getHolder),
+    unary.add(definition.acquire, 'locks.acquire', retryable(this.#acquire));
+    unary.add(definition.renew, 'locks.renew', retryable(renew));
+    unary.add(definition.release, 'locks.release', retryable(release));
+    unary.add(definition.getHolder, 'locks.getHolder', getHolder);
+    const streams = { observe: definition.observe };
+    server.addService(streams, {
       observe: (call: ObserveCall) => {
         this.#observe(call).catch((error: unknown) => {
           const failure = failureOf(error) ?? dispatcher.internalFailure('locks.observe', error);

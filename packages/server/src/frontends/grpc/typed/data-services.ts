@@ -1,5 +1,4 @@
 /** Serves every call of data.proto with one handler, which runs its command as Execute does. */
-import type { Server } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../../../config/grpc-limits.js';
 import type { CommandExecutor } from '../../shared/commands/execute.js';
 import { receivingBytes } from '../received.js';
@@ -17,13 +16,11 @@ interface DataServicesOptions {
   readonly commands: CommandExecutor;
 }
 
-export function addDataServices(server: Server, options: DataServicesOptions): void {
+export function addDataServices(options: DataServicesOptions): void {
   for (const call of dataCalls) {
     const decode = (bytes: Buffer): RequestValues => decodeRequest(call.request, bytes);
-    server.addService(
-      { call: receivingBytes(call, decode, (bytes: Uint8Array) => bytes) },
-      { call: options.unary.handle(call.verb, handlerOf(call, options)) },
-    );
+    const definition = receivingBytes(call, decode, (bytes: Uint8Array) => bytes);
+    options.unary.add(definition, call.verb, handlerOf(call, options));
   }
 }
 
