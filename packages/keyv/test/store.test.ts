@@ -75,6 +75,35 @@ it('rejects during an outage, even on a fail-open client, and recovers', async (
   expect(await keyv.get('k')).toBe('v');
 });
 
+it('never reports success for a write or removal that an outage has stopped', async () => {
+  const keyv = createKeyv(client);
+  cluster.stop();
+  const calls = [
+    keyv.set('k', 1),
+    keyv.setMany([{ key: 'k', value: 1 }]),
+    keyv.delete('k'),
+    keyv.deleteMany(['k']),
+    keyv.clear(),
+  ];
+  const { value } = await timedOut(Promise.allSettled(calls));
+  expect(value.map(({ status }) => status)).toEqual(calls.map(() => 'rejected'));
+});
+
+it('applies overlapping calls on a key in their order', async () => {
+  const store = new KeyvCashe(client);
+  await Promise.all([store.set('cleared', 'old'), store.clear()]);
+  await Promise.all([
+    store.setMany(['replaced', 'deleted'].map((key) => ({ key, value: 'old' }))),
+    store.set('replaced', 'new'),
+    store.deleteMany(['deleted']),
+  ]);
+  expect(await store.getMany(['cleared', 'replaced', 'deleted'])).toEqual([
+    undefined,
+    'new',
+    undefined,
+  ]);
+});
+
 it('emits an error for a failed read that Keyv 5 returns as a miss', async () => {
   const errors = [];
   const keyv = new Keyv(new KeyvCashe(client)).on('error', (error) => errors.push(error.name));
