@@ -26,5 +26,16 @@ app.get('/slow-visit', async ({ session }, response) => {
   await once(app, 'resume');
   response.end(`${++session.visits}`);
 });
+app.get('/slow-read', async ({ query, session }, response) => {
+  response.flushHeaders();
+  await once(app, 'resume');
+  if (query.step === 'remember') session.cookie.maxAge = 20 * cookie.maxAge;
+  if (query.step === 'save') session.save(() => response.end());
+  else response.end();
+});
+app.get('/redirect', ({ session }, response) => {
+  session.visits = (session.visits ?? 0) + 1;
+  response.redirect('/visit');
+});
 app.get('/resume', (_, response) => response.json(app.emit('resume')));
 app.listen(process.env.PORT, '127.0.0.1');
