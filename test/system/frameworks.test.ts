@@ -16,7 +16,11 @@ const timeoutMs = 100_000;
 const next = 'node_modules/next/dist/bin/next';
 const project = new Project();
 const stops: (() => Promise<unknown>)[] = [];
-const origin = createServer((_, response) => response.end(`${Math.random()}`));
+/** Supplies the text of every article. Without a text, the article is not found. */
+let article: () => string | Promise<string> = () => '';
+const origin = createServer(async ({ url }, response) => {
+  response.end(url.startsWith('/articles/') ? await article() : `${Math.random()}`);
+});
 let cluster: ClusterProcess;
 let cashe: Cashe;
 let errorOutput = '';
@@ -104,6 +108,65 @@ describe('Next.js', () => {
     },
   );
 
+  async function publish(path: string, text: string) {
+    article = () => text;
+    expect((await fetch(`${a}/api/publish?path=${path}`)).status).toBe(200);
+  }
+
+  /** Removes the entries, but not the record of revalidations. */
+  async function evict() {
+    for await (const { key } of cashe.scan({ prefix: 'next:', keysOnly: true })) {
+      if (key !== 'next:tags') await cashe.delete(key);
+    }
+  }
+
+  it('never turns a page that was published after the build back into a 404', async () => {
+    const path = '/articles/draft';
+    expect((await fetch(b + path)).status).toBe(404);
+    await publish(path, 'live');
+    expect(await get(b + path)).toEqual({ numbers: ['live'], cache: 'HIT' });
+    await evict();
+    article = () => 'broken';
+    expect((await fetch(b + path)).status).toBe(500);
+    article = () => 'live';
+    for (const url of [b, a]) expect((await get(url + path)).numbers).toEqual(['live']);
+  });
+
+  it.each(['kept', 'evicted'])(
+    'lets no slow render undo res.revalidate, whose page is %s',
+    async (fate) => {
+      const path = `/articles/${fate}`;
+      let finish: ((text: string) => void) | undefined;
+      article = () =>
+        new Promise((resolve) => {
+          finish = resolve;
+        });
+      const slow = get(b + path);
+      await waitUntil('the render has begun', timeoutMs, async () => finish);
+      await publish(path, 'new');
+      if (fate === 'evicted') await evict();
+      finish('old');
+      await slow;
+      for (const url of [b, a]) expect((await get(url + path)).numbers).toEqual(['new']);
+    },
+  );
+
+  it("shares and revalidates 'use cache: remote'", async () => {
+    const value = async (url) => (await get(`${url}/remote`)).numbers[0];
+    await waitUntil(
+      'the instances agree',
+      timeoutMs,
+      async () => (await value(a)) === (await value(b)) || undefined,
+    );
+    const first = await value(b);
+    await revalidate({ tag: 'remote' });
+    await waitUntil(
+      'the value changes',
+      timeoutMs,
+      async () => (await value(b)) !== first || undefined,
+    );
+  });
+
   it('shares the lifetime and the prefetch segments of a page', async () => {
     const prefetch = async (url) => {
       const headers = {
@@ -171,6 +234,32 @@ describe('express-session', () => {
     expect([await slow.text(), await cashe.has(key)]).toEqual(['1', false]);
   });
 
+  it('has saved a new or changed session when its redirect arrives', async () => {
+    const headers = { cookie: '' };
+    for (let visits = 2; visits <= 60; visits += 2) {
+      // Like a browser, this does not wait for the body.
+      const redirect = await fetch(`${a}/redirect`, { headers, redirect: 'manual' });
+      [headers.cookie] = redirect.headers.get('set-cookie').split(';');
+      expect(await (await fetch(`${b}/visit`, { headers })).json()).toBe(visits);
+      await redirect.text();
+    }
+  });
+
+  it.each([
+    ['touch', 10],
+    ['save', 10],
+    ['remember', 20],
+  ])('keeps newer data when a slow request that changed none ends with %s', async (step, hours) => {
+    const { key, headers, get } = await login();
+    const slow = await fetch(`${a}/slow-read?step=${step}`, { headers });
+    for (const url of [`${b}/visit`, `${b}/remember`, `${a}/resume`]) await get(url);
+    await slow.text();
+    expect([Math.round((await cashe.ttl(key)) / HOUR_MS), await get(`${b}/visit`)]).toEqual([
+      hours,
+      2,
+    ]);
+  });
+
   it('reports and renews the expiry, and keeps a changed maxAge', async () => {
     const { key, get } = await login();
     const hours = (ms) => Math.round(ms / HOUR_MS);
@@ -189,6 +278,7 @@ describe('express-session', () => {
       import session from 'express-session';
       const store = createSessionStore(session, connect());
       session({ store, secret: 'test' });
+      store.ids((_, ids) => ids?.join());
       store.length((_, count) => count?.toFixed());`,
     );
     const flags = ['--noEmit', '--strict', '--skipLibCheck', '--module', 'nodenext'];

@@ -2,7 +2,7 @@ const handler = `${import.meta.dirname}/cache-handler.mjs`;
 
 export default {
   cacheHandler: handler,
-  cacheHandlers: { default: handler },
+  cacheHandlers: { default: handler, remote: handler },
   // These only make the build cheaper, except for `useCache`.
   experimental: {
     useCache: true,

@@ -35,10 +35,34 @@ describe('the Next.js cache handler', () => {
   const pageWith = (tags) => ({ kind: 'APP_PAGE', headers: { 'x-next-cache-tags': tags } });
   const now = () => performance.timeOrigin + performance.now();
 
-  function instance(buildId = 'one') {
+  function instance(buildId = 'one', options = {}) {
     const connection = cluster.connect({ timeoutMs });
-    const Handler = createCacheHandler({ connection, onError: (error) => errors.push(error) });
-    const request = () => new Handler({ serverDistDir: '.', fs: { readFileSync: () => buildId } });
+    const Handler = createCacheHandler({
+      connection,
+      onError: (error) => errors.push(error),
+      ...options,
+    });
+    const manifest = { notFoundRoutes: ['/', '/draft'], preview: { previewModeId: 'secret' } };
+    const fs = {
+      readFileSync: (path) => (path.endsWith('.json') ? JSON.stringify(manifest) : buildId),
+    };
+    const request = (secret?) =>
+      new Handler({
+        serverDistDir: '.',
+        fs,
+        _requestHeaders: { 'x-prerender-revalidate': secret },
+      });
+    /** Begins a request for a page of the Pages Router. */
+    async function visit(key = '/page', secret?) {
+      const handler = request(secret);
+      const cached = await handler.get(key, { kind: 'PAGES' });
+      return {
+        cached,
+        html: cached?.value.html,
+        store: (html) => handler.set(key, { kind: 'PAGES', html }, {}),
+        fail: () => handler.set(key, cached.value, { cacheControl: { revalidate: 3 } }),
+      };
+    }
     const has = async (key, kind = 'APP_PAGE') => (await request().get(key, { kind })) !== null;
     async function render(key, value, meanwhile?) {
       const handler = request();
@@ -46,7 +70,13 @@ describe('the Next.js cache handler', () => {
       await meanwhile?.();
       await handler.set(key, value, {});
     }
-    return { Handler, has, render, revalidate: (...args) => request().revalidateTag(...args) };
+    return {
+      Handler,
+      has,
+      render,
+      visit,
+      revalidate: (...args) => request().revalidateTag(...args),
+    };
   }
 
   it('drops a page whose tag was revalidated during its render', async () => {
@@ -57,6 +87,89 @@ describe('the Next.js cache handler', () => {
     await a.render('/y', pageWith('y'), meanwhile);
     await a.render('/x', pageWith('x'));
     expect([await b.has('/x'), await b.has('/y'), errors]).toEqual([true, true, []]);
+  });
+
+  it.each(['012', '021', '102', '120', '201', '210'])(
+    'keeps the latest of three renders that end in the order %s',
+    async (order) => {
+      for (const isAwaited of [true, false]) {
+        const renders = [];
+        for (let at = 0; at < 3; at++) renders.push(await instance().visit());
+        const writes = [];
+        for (const at of order) {
+          writes.push(renders[at].store(`${at} ${isAwaited}`));
+          if (isAwaited) await writes.at(-1);
+        }
+        await Promise.all(writes);
+        expect((await instance().visit()).html).toBe(`2 ${isAwaited}`);
+      }
+    },
+  );
+
+  it('does not let a failed render put the previous page back over a new one', async () => {
+    const [a, b] = [instance(), instance()];
+    await (await a.visit()).store('old');
+    const [good, failing] = [await a.visit(), await b.visit()];
+    await good.store('new');
+    await failing.fail();
+    expect((await b.visit()).html).toBe('new');
+  });
+
+  it('outdates a render that began before res.revalidate, whose own page was never stored', async () => {
+    const [a, b] = [instance(), instance()];
+    for (const [secret, html] of [
+      ['guess', 'old'],
+      ['secret', undefined],
+    ]) {
+      const slow = await b.visit();
+      await a.visit('/page', secret);
+      await slow.store('old');
+      expect((await b.visit()).html).toBe(html);
+    }
+    await (await a.visit('/page', 'secret')).store('new');
+    expect((await b.visit()).html).toBe('new');
+  });
+
+  it('removes the previous page if a full cache or an outage rejects the new one', async () => {
+    const [a, b] = [instance(), instance()];
+    for (const key of ['/full', '/down', '/kept']) await (await a.visit(key)).store('old');
+    await cashe.admin.changeSettings({ changes: { eviction: 'noeviction', bytesMax: 2 ** 21 } });
+    await (await a.visit('/full')).store('x'.repeat(2 ** 22));
+    await inOutage(async () => (await a.visit('/down')).store('new'));
+    await waitUntil(
+      'the page is outdated',
+      timeoutMs,
+      async () => !(await b.has('/down')) || undefined,
+    );
+    expect([await b.has('/full'), await b.has('/kept')]).toEqual([false, true]);
+  });
+
+  it('replaces an entry whose version a restore has undone', async () => {
+    const { revalidate, visit } = instance();
+    await revalidate('x');
+    await (await visit()).store('old');
+    await cashe.commands.hdel('next:tags', 'clock');
+    await (await visit()).store('new');
+    expect((await visit()).html).toBe('new');
+  });
+
+  it('has a page that the build did not find rendered, also in an outage and after an error', async () => {
+    const { visit } = instance();
+    await (await visit('/draft')).fail();
+    const visits = [
+      await visit('/draft'),
+      await visit('/index'),
+      await inOutage(() => visit('/draft')),
+    ];
+    expect(visits.map(({ cached }) => cached.lastModified)).toEqual([-1, -1, -1]);
+  });
+
+  it('rejects revalidations in an outage with failRevalidations', async () => {
+    const { revalidate, visit } = instance('one', { failRevalidations: true });
+    const results = await inOutage(() =>
+      Promise.allSettled([revalidate('x'), visit('/page', 'secret'), visit()]),
+    );
+    expect(results.map(({ status }) => status)).toEqual(['rejected', 'rejected', 'fulfilled']);
   });
 
   it('takes long keys, thousands of tags and pages that were not found', async () => {
@@ -139,8 +252,8 @@ describe('the Next.js cache handler', () => {
 });
 
 describe('the session store', () => {
-  function storeOn(client) {
-    const store = createSessionStore({ Store: class {} }, client, { ttlMs: 3_600_000 });
+  function storeOn(client, options = {}) {
+    const store = createSessionStore({ Store: class {} }, client, { ttlMs: 3_600_000, ...options });
     return (method, ...args) => promisify(store[method]).apply(store, args);
   }
 
@@ -152,8 +265,27 @@ describe('the session store', () => {
     for (const id of ['live', 'ended']) await call('set', id, { user: 'ada' });
     await call('touch', 'ended', { cookie: { expires: new Date(1) } });
     expect([await call('all'), await call('length')]).toEqual([[{ id: 'live', user: 'ada' }], 1]);
+    expect(await call('ids')).toEqual(['live']);
     await call('clear');
     expect([await call('get', 'live'), await cashe.get('other')]).toEqual([null, 'kept']);
+  });
+
+  it('lets an idle session expire with disableTouch', async () => {
+    const call = storeOn(cashe, { disableTouch: true });
+    await call('set', 'id', {});
+    await cluster.advance(3_000_000);
+    await call('touch', 'id', {});
+    await cluster.advance(700_000);
+    expect(await call('get', 'id')).toBeNull();
+  });
+
+  it('finds a session whose write is still in flight', async () => {
+    const call = storeOn({
+      getEntry: (...args) => cashe.getEntry(...args),
+      // The login commits just before the store's own write.
+      delete: (...args) => cashe.set('sess:id', '{"user":"ada"}').then(() => cashe.delete(...args)),
+    });
+    expect(await call('get', 'id')).toEqual({ user: 'ada' });
   });
 
   it('reports an outage even if the client fails open', async () => {

@@ -3,7 +3,10 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { createHash } from 'node:crypto';
 import { deserialize, serialize } from 'node:v8';
 import type { Cashe } from '../../api/cashe.js';
-import { nowMs, Revalidations, type Version } from './revalidations.js';
+import { hasCode, nowMs, Revalidations, type Version } from './revalidations.js';
+
+/** Orders the renders of one key by their start: first by revalidations, and then by the time. */
+export type Order = readonly [clock: number, startedMs: number];
 
 interface NewEntry {
   readonly data: unknown;
@@ -11,11 +14,14 @@ interface NewEntry {
   /** A time before the data was computed. Later revalidations apply to the entry. */
   readonly startedMs: number;
   readonly expireSeconds?: number | undefined;
+  /** Set if the data comes from an earlier render. */
+  readonly order?: Order | undefined;
 }
 
 interface FoundEntry {
   readonly data: unknown;
   readonly isStale: boolean;
+  readonly order: Order;
 }
 
 /** For how many seconds revalidated entries may be served; without `expire`, indefinitely. */
@@ -23,31 +29,49 @@ export interface Durations {
   readonly expire?: number | undefined;
 }
 
-/** No method rejects, because a page must render while its cache is down. */
+/** By default no method rejects, because a page must render while its cache is down. */
 export interface Entries {
   /** `tags` apply in addition to those that the entry was stored with. */
   get(key: string, tags: readonly string[]): Promise<FoundEntry | undefined>;
+  /** Keeps the entry of a later render. If the write fails, an earlier one is outdated instead. */
   set(key: string, entry: NewEntry): Promise<void>;
+  /** Outdates the key's entry, and those whose renders have begun. */
+  expire(key: string): Promise<void>;
   revalidate(tags: readonly string[], durations: Durations | undefined): Promise<void>;
 }
 
 type StoredEntry = NewEntry & { readonly version: Version };
 
+interface SharedOptions {
+  readonly keyPrefix: string;
+  readonly ttlMs: number;
+  readonly onError: (error: unknown) => void;
+  readonly failRevalidations: boolean;
+}
+
+/** An attempt is repeated only if an earlier render was stored meanwhile. */
+const WRITE_ATTEMPTS_MAX = 16;
+const READ_BYTES = { as: 'bytes', failOpen: false } as const;
 const BUILD_BYTES_MAX = 64 * 1024 * 1024;
 
 export function sharedEntries(
   client: () => Promise<Cashe>,
-  keyPrefix: string,
-  ttlMs: number,
-  onError: (error: unknown) => void,
+  { keyPrefix, ttlMs, onError, failRevalidations }: SharedOptions,
 ): Entries {
   const revalidations = new Revalidations(client, `${keyPrefix}tags`, ttlMs);
   // Inside a render, Next.js would notice the client's use of time and random numbers, and the
   // client's sockets would keep that request in memory.
   const outsideRender = AsyncLocalStorage.snapshot();
-  const attempt = <T>(call: () => Promise<T>): Promise<T | undefined> =>
-    outsideRender(() => call().catch((error) => void onError(error)));
-  // The key of a cached function includes its arguments, so it can be any string.
+  const attempt = <T>(call: () => Promise<T>, rejects = false): Promise<T | undefined> =>
+    outsideRender(() =>
+      call().catch((error) => {
+        onError(error);
+        if (rejects) throw error;
+        return undefined;
+      }),
+    );
+  // The key of a cached function includes its arguments, so it can be any string. The stored
+  // key is also a tag of its entry.
   const storedKey = (key: string): string =>
     keyPrefix + createHash('sha256').update(key, 'utf16le').digest('base64url');
 
@@ -62,28 +86,88 @@ export function sharedEntries(
     }
   }
 
+  /** An expired entry counts for nothing. After a restore, its clock may lie in the future. */
+  async function isSuperseded(
+    key: string,
+    entry: StoredEntry,
+    bytes: Uint8Array,
+  ): Promise<boolean> {
+    const other = decode(bytes);
+    if (other === undefined || !isLater(orderOf(other), orderOf(entry))) return false;
+    return (await revalidations.check(other.version, [key])) !== 'expired';
+  }
+
+  async function write(key: string, entry: StoredEntry, lifeMs: number): Promise<void> {
+    const cashe = await client();
+    const bytes = serialize(entry);
+    for (let attempts = 0; attempts < WRITE_ATTEMPTS_MAX; attempts++) {
+      const old = await cashe.getEntry(key, READ_BYTES);
+      if (old !== undefined && (await isSuperseded(key, entry, old.value))) return;
+      const options = { ttlMs: lifeMs, ifRevision: old?.revision ?? 0 };
+      if ((await cashe.set(key, bytes, options)).applied) return;
+    }
+    await cashe.delete(key);
+  }
+
+  /** Removes the entry that a failed write should have replaced. A full cache accepts that too. */
+  async function discard(key: string, cause: unknown): Promise<void> {
+    if (isOutage(cause)) return revalidations.recordLater([key]);
+    await (await client()).delete(key).catch((error: unknown) => {
+      if (isOutage(error) || hasCode(error, 'RESOURCE_EXHAUSTED')) revalidations.recordLater([key]);
+    });
+  }
+
   return {
-    get: (key, tags) =>
+    get: (given, tags) =>
       attempt(async () => {
-        const bytes = await (await client()).get(storedKey(key), { as: 'bytes', failOpen: false });
+        const key = storedKey(given);
+        const bytes = await (await client()).get(key, READ_BYTES);
         const entry = bytes && decode(bytes);
-        const found = await revalidations.check(entry?.version, entry?.tags.concat(tags) ?? []);
-        return found === 'expired' ? undefined : { data: entry?.data, isStale: found === 'stale' };
+        const found = await revalidations.check(
+          entry?.version,
+          entry?.tags.concat(tags, key) ?? [],
+        );
+        if (entry === undefined || found === 'expired') return undefined;
+        return { data: entry.data, isStale: found === 'stale', order: orderOf(entry) };
       }),
-    set: (key, entry) =>
+    set: (given, entry) =>
       attempt(async () => {
+        const key = storedKey(given);
         const version = revalidations.versionAt(entry.startedMs);
         const lifeMs = Math.min(ttlMs, Math.ceil((entry.expireSeconds ?? Infinity) * 1000));
-        if (version === undefined || lifeMs <= 0) return;
-        const bytes = serialize({ ...entry, version } satisfies StoredEntry);
-        await (await client()).set(storedKey(key), bytes, { ttlMs: lifeMs });
+        if (lifeMs <= 0) return;
+        if (version === undefined) return revalidations.recordLater([key]);
+        try {
+          await write(key, { ...entry, version }, lifeMs);
+        } catch (error) {
+          await discard(key, error);
+          throw error;
+        }
       }),
+    expire: (key) =>
+      attempt(async () => {
+        await revalidations.record([storedKey(key)], 0);
+        // The render that follows gets the new version.
+        await revalidations.check(undefined, []);
+      }, failRevalidations),
     revalidate: (tags, durations) =>
       attempt(async () => {
         const staleMs = durations === undefined ? 0 : (durations.expire ?? Infinity) * 1000;
         if (tags.length > 0) await revalidations.record(tags, staleMs);
-      }),
+      }, failRevalidations),
   };
+}
+
+function orderOf({ order, startedMs, version }: StoredEntry): Order {
+  return order ?? [version.clock, startedMs];
+}
+
+function isLater([clock, startedMs]: Order, [otherClock, otherMs]: Order): boolean {
+  return clock === otherClock ? startedMs > otherMs : clock > otherClock;
+}
+
+function isOutage(error: unknown): boolean {
+  return hasCode(error, 'UNAVAILABLE', 'DEADLINE_EXCEEDED', 'UNKNOWN_OUTCOME');
 }
 
 /** Lets the pages of `next build` share their fetches without a cluster. */
@@ -93,7 +177,7 @@ export function buildEntries(): Entries {
   return {
     async get(key) {
       const bytes = entries.get(key);
-      return bytes && { data: deserialize(bytes), isStale: false };
+      return bytes && { data: deserialize(bytes), isStale: false, order: [0, 0] };
     },
     async set(key, { data }) {
       if (totalBytes > BUILD_BYTES_MAX) {
@@ -105,6 +189,7 @@ export function buildEntries(): Entries {
       entries.set(key, bytes);
     },
     // Next.js rejects revalidations during a build.
+    async expire() {},
     async revalidate() {},
   };
 }

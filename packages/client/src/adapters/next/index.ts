@@ -20,6 +20,11 @@ export interface CacheHandlerOptions {
   readonly ttlMs?: number | undefined;
   /** Gets the errors of the cache, which fail no request. Default: a process warning per minute. */
   readonly onError?: ((error: unknown) => void) | undefined;
+  /**
+   * Rejects a revalidation that cannot be stored at once, so that its caller can repeat it. The
+   * handler retries it in any case, but only while the process runs. Default: false.
+   */
+  readonly failRevalidations?: boolean | undefined;
 }
 
 const WARNING_INTERVAL_MS = 60_000;
@@ -31,10 +36,13 @@ export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache
     keyPrefix = 'next:',
     ttlMs = 7 * 86_400_000,
     onError = throttledWarner(),
+    failRevalidations = false,
     ...unknown
   } = options;
   if ('then' in Object(options) || Object.keys(unknown).length > 0) {
-    throw invalid('createCacheHandler takes { connection, keyPrefix, ttlMs, onError }');
+    throw invalid(
+      'createCacheHandler takes { connection, keyPrefix, ttlMs, onError, failRevalidations }',
+    );
   }
   checkOptions(keyPrefix, ttlMs);
   let opened: Promise<Cashe> | undefined;
@@ -46,7 +54,9 @@ export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache
     return opened;
   };
   const isBuild = process.env['NEXT_PHASE'] === 'phase-production-build';
-  const entries = isBuild ? buildEntries() : sharedEntries(client, keyPrefix, ttlMs, onError);
+  const entries = isBuild
+    ? buildEntries()
+    : sharedEntries(client, { keyPrefix, ttlMs, onError, failRevalidations });
   return Object.assign(pageCache(entries), functionCache(entries));
 }
 

@@ -1,12 +1,7 @@
 /** Next.js's `cacheHandler`: pages, route handlers, `fetch` and `unstable_cache`. */
-import { join } from 'node:path';
-import type { Durations, Entries } from './entries.js';
+import { BuildInfo, type ServerContext } from './build-info.js';
+import type { Durations, Entries, Order } from './entries.js';
 import { nowMs } from './revalidations.js';
-
-interface ServerContext {
-  readonly serverDistDir: string;
-  readonly fs: { readFileSync(path: string, encoding: 'utf8'): string };
-}
 
 interface CallContext {
   readonly kind?: string;
@@ -40,13 +35,29 @@ export type PageCache = new (
   resetRequestCache(): void;
 };
 
+/**
+ * Next.js takes a miss as a 404 if the page was not found during the build, although it may have been
+ * published since. This entry is never served, and makes Next.js render the page.
+ */
+const RENDER_AGAIN: Cached = {
+  value: { kind: 'PAGES' },
+  lastModified: -1,
+  cacheControl: undefined,
+};
+/** After a failed render, Next.js stores the page that it had read again, for at most this long. */
+const RETAINED_SECONDS_MAX = 30;
+
 export function pageCache(entries: Entries): PageCache {
-  let buildId: string | undefined;
+  let build: BuildInfo | undefined;
 
   return class {
     readonly #server: ServerContext;
     readonly #createdMs = nowMs();
     #firstReadMs: number | undefined;
+    readonly #pagesRead = new Map<
+      string,
+      { readonly value: Value | null; readonly order: Order }
+    >();
 
     constructor(server: ServerContext) {
       this.#server = server;
@@ -56,10 +67,17 @@ export function pageCache(entries: Entries): PageCache {
       key: string,
       { kind, tags = [], softTags = [] }: CallContext,
     ): Promise<Cached | null> {
-      const found = await entries.get(this.#scoped(key, kind), [...tags, ...softTags]);
+      const scoped = this.#scoped(key, kind);
+      const found = await entries.get(scoped, [...tags, ...softTags]);
+      // Next.js only renders and stores the page, which would not stop the renders in progress.
+      if (isPage(kind) && this.#build.isRevalidation(this.#server)) await entries.expire(scoped);
       this.#firstReadMs ??= nowMs();
-      if (found === undefined) return null;
-      return found.isStale ? asStale(found.data as Cached) : (found.data as Cached);
+      if (found === undefined) {
+        return kind === 'PAGES' && this.#build.wasNotFound(key) ? RENDER_AGAIN : null;
+      }
+      const cached = found.data as Cached;
+      if (isPage(kind)) this.#pagesRead.set(key, { value: cached.value, order: found.order });
+      return found.isStale ? asStale(cached) : cached;
     }
 
     async set(
@@ -67,6 +85,10 @@ export function pageCache(entries: Entries): PageCache {
       given: Value | null,
       { tags = [], cacheControl }: CallContext,
     ): Promise<void> {
+      if (given === RENDER_AGAIN.value) return;
+      const read = this.#pagesRead.get(key);
+      const isRetained =
+        read?.value === given && (cacheControl?.revalidate || Infinity) <= RETAINED_SECONDS_MAX;
       // Props may hold objects that only JSON can serialize.
       const value = given?.pageData
         ? { ...given, pageData: JSON.parse(JSON.stringify(given.pageData)) }
@@ -75,7 +97,9 @@ export function pageCache(entries: Entries): PageCache {
       await entries.set(this.#scoped(key, value?.kind), {
         data: { value, cacheControl, lastModified: Math.floor(nowMs()) } satisfies Cached,
         tags: typeof header === 'string' ? header.split(',') : tags,
-        startedMs: this.#firstReadMs ?? this.#createdMs,
+        // One instance serves all requests for images.
+        startedMs: value?.kind === 'IMAGE' ? nowMs() : (this.#firstReadMs ?? this.#createdMs),
+        order: isRetained ? read.order : undefined,
         expireSeconds: cacheControl?.expire,
       });
     }
@@ -87,14 +111,21 @@ export function pageCache(entries: Entries): PageCache {
     /** Nothing is cached per request. */
     resetRequestCache(): void {}
 
+    get #build(): BuildInfo {
+      build ??= new BuildInfo(this.#server);
+      return build;
+    }
+
     /** A page refers to the scripts of its build. Data and images outlive a deployment. */
     #scoped(key: string, kind: string | undefined): string {
-      if (kind === 'FETCH' || kind === 'IMAGE') return `${kind} ${key}`;
-      const { fs, serverDistDir } = this.#server;
-      buildId ??= fs.readFileSync(join(serverDistDir, '..', 'BUILD_ID'), 'utf8');
-      return `page ${buildId} ${process.env['NEXT_DEPLOYMENT_ID'] ?? ''} ${key}`;
+      if (!isPage(kind)) return `${kind} ${key}`;
+      return `page ${this.#build.id} ${process.env['NEXT_DEPLOYMENT_ID'] ?? ''} ${key}`;
     }
   };
+}
+
+function isPage(kind: string | undefined): boolean {
+  return kind !== 'FETCH' && kind !== 'IMAGE';
 }
 
 /** Next.js tells a stale entry only by its age. */

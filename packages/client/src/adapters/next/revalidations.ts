@@ -48,6 +48,7 @@ export class Revalidations {
   readonly #seen: { readonly atMs: number; readonly version: Version }[] = [];
   readonly #unsent = new Set<string>();
   #resendTimer: NodeJS.Timeout | undefined;
+  #resending: Promise<void> | undefined;
 
   constructor(client: () => Promise<Cashe>, key: string, entryTtlMs: number) {
     this.#client = client;
@@ -62,11 +63,16 @@ export class Revalidations {
 
   /** Reads the current version, and checks an entry against the revalidations of its tags. */
   async check(entry: Version | undefined, tags: readonly string[]): Promise<Freshness> {
-    if (this.#unsent.size > 0) await this.#resend();
     const commands = (await this.#client()).commands.with({ as: 'string' });
     const fields = [...new Set(tags)].flatMap((tag) => [`expired:${tag}`, `stale:${tag}`]);
     const read = () => commands.hmget(this.#key, ['epoch', 'clock', ...fields]);
+    const isBehind = this.#unsent.size > 0 || this.#resending !== undefined;
     let values = await read();
+    // Only now is the cluster known to respond. In an outage, requests must not wait for a resend.
+    if (isBehind) {
+      await this.#resend();
+      values = await read();
+    }
     if (values[0] === null) {
       await commands.hsetnx(this.#key, 'epoch', randomUUID());
       values = await read();
@@ -93,7 +99,7 @@ export class Revalidations {
     try {
       await this.#write(tags, staleMs);
     } catch (error) {
-      if (!hasCode(error, 'CLOSED')) this.#keep(tags);
+      if (!hasCode(error, 'CLOSED')) this.recordLater(tags);
       throw error;
     }
   }
@@ -115,18 +121,27 @@ export class Revalidations {
     await commands.del(this.#key);
   }
 
-  #keep(tags: readonly string[]): void {
+  /** Expires the tags' entries once the cluster can be reached. */
+  recordLater(tags: readonly string[]): void {
     for (const tag of tags) if (this.#unsent.size <= UNSENT_TAGS_MAX) this.#unsent.add(tag);
     // The first failure was reported, and a further one sets this timer again.
-    this.#resendTimer ??= setTimeout(() => void this.#resend().catch(() => {}), RESEND_MS).unref();
+    this.#resendTimer ??= setTimeout(() => {
+      this.#resendTimer = undefined;
+      this.#resend().catch(() => {});
+    }, RESEND_MS).unref();
   }
 
-  #resend(): Promise<void> {
-    clearTimeout(this.#resendTimer);
-    this.#resendTimer = undefined;
-    const tags = [...this.#unsent];
-    this.#unsent.clear();
-    return this.record(tags, 0);
+  /** Waits for the resend in flight, and sends what has been added since or has failed. */
+  async #resend(): Promise<void> {
+    await this.#resending?.catch(() => {});
+    if (this.#resending === undefined && this.#unsent.size > 0) {
+      const tags = [...this.#unsent];
+      this.#unsent.clear();
+      this.#resending = this.record(tags, 0).finally(() => {
+        this.#resending = undefined;
+      });
+    }
+    await this.#resending;
   }
 
   #note(version: Version): void {
@@ -136,6 +151,6 @@ export class Revalidations {
   }
 }
 
-function hasCode(error: unknown, code: CasheError['code']): boolean {
-  return error instanceof CasheError && error.code === code;
+export function hasCode(error: unknown, ...codes: CasheError['code'][]): boolean {
+  return error instanceof CasheError && codes.includes(error.code);
 }
