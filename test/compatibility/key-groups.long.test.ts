@@ -1,5 +1,5 @@
 // SDKs before 0.5.0 keep one route per hash slot. Here each slot has keys in three shards.
-import { ClusterProcess, waitUntil } from '@cashe/bench';
+import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { collidingKeys, LOW, MIDDLE, migrated, range, splitWithGroups } from './grouped-keys.js';
@@ -10,9 +10,11 @@ jest.setTimeout(400_000);
 const KEYS = collidingKeys('');
 let cluster: ClusterProcess;
 let other: Cashe;
+let metricsAddress: string;
 
 beforeAll(async () => {
-  cluster = await ClusterProcess.start({ size: 1 });
+  metricsAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
+  cluster = await ClusterProcess.start({ size: 1, args: [`--metricsaddr=${metricsAddress}`] });
   other = await connect({ endpoints: cluster.endpoints, timeoutMs });
   await splitWithGroups(other);
   // The client routes by the groups once it has used them.
@@ -35,6 +37,19 @@ async function beside(load: () => Promise<unknown>, work: () => Promise<void>): 
   await Promise.all([repeat(), work().finally(end)]);
 }
 
+/** Scrapes are cached, so this waits for a newer one than the first. */
+async function crossSlotErrors(): Promise<number> {
+  const scrape = async () => (await fetch(`http://${metricsAddress}/metrics`)).text();
+  const cached = await scrape();
+  const text = await waitUntil('a new scrape', timeoutMs, async () => {
+    const next = await scrape();
+    return next === cached ? undefined : next;
+  });
+  const series = [...text.matchAll(/^cashe_cross_slot_errors_total\S* (\d+)/gm)];
+  expect(series).not.toEqual([]);
+  return series.reduce((sum, [, count]) => sum + Number(count), 0);
+}
+
 describe.each(releases)('with key groups, the SDK of %s', (release) => {
   let cashe: Cashe;
   beforeAll(async () => {
@@ -44,6 +59,21 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
   afterAll(() => cashe.close());
   const mset = (keys, value) =>
     cashe.commands.execute(['MSET', ...keys.flatMap((key) => [key, value(key)])]);
+
+  it('raises the count of CROSSSLOT errors only when a command fails', async () => {
+    const before = await crossSlotErrors();
+    await mset(KEYS, String);
+    await cashe.commands.mget(...KEYS);
+    const script = `return redis.call('GET', '${KEYS[1]}')`;
+    const outcomes = await Promise.allSettled(
+      [cashe, other].flatMap(({ commands }) =>
+        ['EVAL', 'EVAL_RO'].map((name) => commands.execute([name, script, 1, KEYS[0]])),
+      ),
+    );
+    const failed = outcomes.filter(({ status }) => status === 'rejected');
+    expect(failed).toHaveLength(release < '0.6.0' ? 2 : 0);
+    expect((await crossSlotErrors()) - before).toBe(failed.length);
+  });
 
   it('runs commands on many keys', async () => {
     const many = range(900).map((at) => `${[LOW, MIDDLE, 'k-'][at % 3]}x${at}`);

@@ -29,6 +29,7 @@ export {
   type EvaluatedRequest,
   Evaluator,
   isReadOnlyUnit,
+  mayRunAcross,
   type RequestBudget,
   type ReserveClaim,
 } from './evaluate/evaluator.js';

@@ -397,7 +397,8 @@ function isWatch({ commands, isTransaction }: CommandUnit): boolean {
   return !isTransaction && commandNamed(commands[0]![0]!) === watchCommand;
 }
 
-function mayRunAcross({ commands, isTransaction }: CommandUnit): boolean {
+/** Whether even an SDK of 0.5.0 runs the unit across shards. */
+export function mayRunAcross({ commands, isTransaction }: CommandUnit): boolean {
   const command = commandNamed(commands[0]?.[0] ?? '');
   return isTransaction || command?.fansOut === true || command?.name === 'msetnx';
 }

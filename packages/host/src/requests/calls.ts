@@ -57,7 +57,7 @@ export interface GroupView {
   readonly stats: StoreStats;
   readonly hits: number;
   readonly misses: number;
-  /** The commands and scripts that failed for lack of a key group. */
+  /** The commands and scripts that were handed back because they need other shards. */
   readonly crossSlots: number;
   /** Size of the change history kept for watches. */
   readonly watchedBytes: number;

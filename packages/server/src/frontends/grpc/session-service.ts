@@ -134,6 +134,7 @@ export class SessionService {
       onBug: (error) => dispatcher.internalFailure('session', error),
       observer: this.#observer,
       rejections: reporters,
+      onCrossSlotErrors: reporters && ((group, count) => reporters.crossSlotErrors(group, count)),
       isOldClient: mayBeOldClient(userAgent),
       onClosed: () => {
         this.#streams.delete(stream);

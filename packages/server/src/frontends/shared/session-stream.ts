@@ -3,6 +3,7 @@
  * in-process stream. It requires exactly one hello first, enforces the flow-control window,
  * responds to every batch, and pushes the leaders after the hello and on every leader change.
  */
+
 import { Buffer } from 'node:buffer';
 import type { Scheduler, TimerHandle } from '@cashe/client/core';
 import {
@@ -23,6 +24,7 @@ import type { Calls, HelloView, Quotas } from '@cashe/host';
 import type { SessionLimits } from '../../config/call-limits.js';
 import type { RejectedCallReason, RejectionReporter } from '../../net/rejections.js';
 import type { BatchObserver } from './batch-observer.js';
+import { crossSlotErrors } from './compat/cross-slot-errors.js';
 import { HashRoutedCalls } from './compat/hash-routed-calls.js';
 import { withUpgradeAdvice } from './compat/old-clients.js';
 import { type CallFailure, notInCluster } from './failure.js';
@@ -59,6 +61,7 @@ interface SessionStreamOptions {
    */
   readonly observer?: BatchObserver | undefined;
   readonly rejections?: RejectionReporter | undefined;
+  readonly onCrossSlotErrors?: ((group: number, count: number) => void) | undefined;
   /** True if the client may be an old SDK that cannot route keys after a shard split. */
   readonly isOldClient?: boolean;
   /** The sink's OutputAccount. In-process streams have no output to charge. */
@@ -90,6 +93,7 @@ export class SessionStream {
   #state: State = 'awaitingHello';
   #bytesMax = 0;
   #acceptsLargeMessages = false;
+  #runsAcrossShards = false;
   #batchesInFlight = 0;
   #bytesInFlight = 0;
   readonly #readConcurrency: ReadConcurrency;
@@ -237,7 +241,8 @@ export class SessionStream {
       const batchBytesMax = Math.min(hello.limits.batchBytesMax, wholeEntryLimitsMax.batchBytesMax);
       this.#bytesMax = Math.max(limits.bytesMax, batchBytesMax);
       if (this.#options.isOldClient) calls.oldClientConnected(this.#options.origin);
-      if (client.runsAcrossShards !== true) calls.keepAllGroups(this.#options.origin);
+      this.#runsAcrossShards = client.runsAcrossShards === true;
+      if (!this.#runsAcrossShards) calls.keepAllGroups(this.#options.origin);
       this.#sendHello(hello);
     }
   }
@@ -312,6 +317,14 @@ export class SessionStream {
     }
   }
 
+  #countCrossSlotErrors(batch: Batch, response: SessionResponse): void {
+    const { onCrossSlotErrors } = this.#options;
+    if (onCrossSlotErrors === undefined || (batch.kind !== 'read' && batch.kind !== 'write'))
+      return;
+    const count = crossSlotErrors(batch, response);
+    if (count > 0) onCrossSlotErrors(batch.group, count);
+  }
+
   #execute(received: Batch, bytes: number): void {
     const { calls, origin, observer } = this.#options;
     const observed = observer?.begin(received);
@@ -321,6 +334,7 @@ export class SessionStream {
       this.#release(bytes);
       try {
         observed?.ended(response);
+        if (!this.#runsAcrossShards) this.#countCrossSlotErrors(batch, response);
         this.#completed(response, bytes);
       } catch (error) {
         this.crash(error);

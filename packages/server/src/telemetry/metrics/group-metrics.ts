@@ -102,7 +102,7 @@ const counters: readonly GroupSeries[] = [
     read: ({ misses }) => misses,
   },
   {
-    name: 'cashe_cross_slot_errors_total',
+    name: 'cashe_cross_shard_commands_total',
     help: 'Commands and scripts that this node handed back because they need other shards',
     read: ({ crossSlots }) => crossSlots,
   },
