@@ -8,6 +8,7 @@ const optional = {
   ClusterServer: ['planSplit', 'mergeGroup', 'cancelReshard'],
   EntryHeader: ['span', 'premises'],
   EntryPayload: ['part'],
+  GroupStatus: ['voterMatchIndexes'],
   KVServer: ['subscribe'],
   SplitGroupCommand: ['choice'],
 };
@@ -73,6 +74,7 @@ export function withRelaxedEncoders(source) {
     return functions
       .replace(new RegExp(String.raw`(?<=for \(const v of ${field})(?=\))`, 'g'), ' ?? []')
       .replace(new RegExp(String.raw`(${field})\.push\(`, 'g'), optional[name] ? '$1!.push(' : '$&')
+      .replace(new RegExp(String.raw`(${field})\.length !== 0`, 'g'), '$1?.length')
       .replace(new RegExp(String.raw`if \((${field}) !== (0|false)\)`, 'g'), 'if ($1)');
   });
 }

@@ -94,6 +94,7 @@ function groupStatus(view: GroupView): GroupStatus {
     appliedIndex: view.digest.index,
     digest: digestText(view.digest),
     lastIndex: raft.lastIndex,
+    voterMatchIndexes: voterMatchIndexes(raft),
     firstIndex: raft.firstIndex,
     snapshotIndex: view.snapshotIndex,
     revision: stats.revision,
@@ -118,4 +119,14 @@ function limitsMessage(limits: Limits): LimitsMessage {
   const { valueBytesMax, keyBytesMax, opBytesMax } = limits;
   const { batchBytesMax, batchOpsMax, sessionWindow } = limits;
   return { valueBytesMax, keyBytesMax, opBytesMax, batchBytesMax, batchOpsMax, sessionWindow };
+}
+
+/** As in `GroupStatus`. A new leader's commit index may be too low, so it reports nothing. */
+export function voterMatchIndexes(raft: GroupView['raft']): number[] {
+  if (raft.role !== 'leader' || !raft.ownTermCommitted) return [];
+  return raft.configuration.voters.map((id) =>
+    id === raft.replicaId
+      ? raft.persistedIndex
+      : (raft.progress.find(({ replicaId }) => replicaId === id)?.matchIndex ?? 0),
+  );
 }

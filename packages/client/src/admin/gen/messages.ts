@@ -229,6 +229,11 @@ export interface GroupStatus {
    * is installed.
    */
   arriving: ArrivingSnapshot | undefined;
+  /**
+   * The highest index that each voter has synced, in no particular order. Empty unless this replica
+   * is the leader and has committed an entry of its term.
+   */
+  voterMatchIndexes?: number[];
 }
 
 /** GroupLeader names a group's leader. It is only a hint; the one with the highest term wins. */

@@ -47,6 +47,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":19,"name":"hits","kind":"uint64"},
     {"number":20,"name":"misses","kind":"uint64"},
     {"number":31,"name":"arriving","kind":"message","message":"ArrivingSnapshot","isOptional":true},
+    {"number":40,"name":"voterMatchIndexes","kind":"uint64","isRepeated":true},
   ],
   GroupLeader: [
     {"number":1,"name":"group","kind":"uint32"},

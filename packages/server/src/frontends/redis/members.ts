@@ -3,6 +3,7 @@
  * primary to which Sentinel and cluster clients are sent.
  */
 import { byNode, type Calls } from '@cashe/host';
+import type { StatusResponse } from '@cashe/proto';
 import { parseAddress } from '../../net/address.js';
 import { realClock } from '../../system/real-time.js';
 import type { Relay } from '../../wire/relay.js';
@@ -25,10 +26,11 @@ interface PeerHealth {
   readonly isReachable: boolean;
   /** When its process started, on this node's clock. */
   readonly startedMs: number;
+  /** Its replicas in its last response, and when that arrived. */
+  readonly reported?: { readonly groups: StatusResponse['groups']; readonly atMs: number };
 }
 
 type MemberCalls = Pick<Calls, 'status' | 'topology' | 'serving' | 'isPaused'>;
-type PeerStatus = { redisAddress: string; nodeUid: string; waitingFor: string; uptimeMs: number };
 
 /** A probe fails if the member takes longer to respond. */
 const RESPONSE_MS = 500;
@@ -88,6 +90,10 @@ export class RedisMembers {
       .slice(0, PEERS_MAX);
   }
 
+  lastKnown(nodeId: string): PeerHealth {
+    return this.#health.get(nodeId) ?? UNKNOWN;
+  }
+
   /** Whether the node is leaving the cluster or has left it. */
   isLeaving(nodeId: string): boolean {
     return this.#calls.topology().members.find((one) => one.nodeId === nodeId)?.leaving !== false;
@@ -104,7 +110,7 @@ export class RedisMembers {
       const self = this.#self();
       if (leaderId !== undefined && this.#calls.serving()) {
         if (leaderId === self?.nodeId) return self;
-        const { member, failures } = await this.#recent(leaderId);
+        const { member, failures } = await this.recent(leaderId);
         if (failures === 0 && leaderId === this.leaderId) return member ?? self;
       } else {
         for (const nodeId of this.peerIds) void this.probe(nodeId);
@@ -125,7 +131,7 @@ export class RedisMembers {
 
   /** Returns this node and the members that serve. */
   async live(): Promise<readonly RedisMember[]> {
-    const peers = await Promise.all(this.peerIds.map((nodeId) => this.#recent(nodeId)));
+    const peers = await Promise.all(this.peerIds.map((nodeId) => this.recent(nodeId)));
     const up = peers.map(({ member, failures }) => (failures === 0 ? member : undefined));
     return [this.#self(), ...up].filter((member) => member !== undefined);
   }
@@ -134,7 +140,7 @@ export class RedisMembers {
   probe(nodeId: string): Promise<PeerHealth> {
     const known = this.#probes.get(nodeId);
     if (known !== undefined && realClock.nowMs() < known.expiresMs) return known.result;
-    const result = this.#send(nodeId).then((status) => {
+    const result = this.statusOf(nodeId).then((status) => {
       probe.expiresMs = realClock.nowMs() + REUSE_MS;
       const health = this.#healthOf(nodeId, status);
       this.#health.set(nodeId, health);
@@ -146,7 +152,7 @@ export class RedisMembers {
   }
 
   /** Like `probe`, but does not wait for a peer that is paused or was down the last time. */
-  async #recent(nodeId: string): Promise<PeerHealth> {
+  async recent(nodeId: string): Promise<PeerHealth> {
     const last = this.#health.get(nodeId);
     const result = this.probe(nodeId);
     return last !== undefined && (last.failures > 0 || this.#calls.isPaused(nodeId))
@@ -154,8 +160,8 @@ export class RedisMembers {
       : result;
   }
 
-  #healthOf(nodeId: string, status: PeerStatus | undefined): PeerHealth {
-    const last = this.#health.get(nodeId) ?? UNKNOWN;
+  #healthOf(nodeId: string, status: StatusResponse | undefined): PeerHealth {
+    const last = this.lastKnown(nodeId);
     if (status === undefined) {
       const failures = this.#calls.isPaused(nodeId) ? 0 : last.failures + 1;
       return { ...last, failures, isReachable: false };
@@ -165,6 +171,7 @@ export class RedisMembers {
       failures: status.waitingFor === '' ? 0 : last.failures + 1,
       isReachable: true,
       startedMs: realClock.nowMs() - status.uptimeMs,
+      reported: { groups: status.groups, atMs: realClock.nowMs() },
     };
   }
 
@@ -173,7 +180,8 @@ export class RedisMembers {
     return memberAt(this.#ownAddress(), { nodeId, nodeUid, isSelf: true });
   }
 
-  #send(nodeId: string): Promise<PeerStatus | undefined> {
+  /** Undefined if the peer does not respond in time. */
+  statusOf(nodeId: string): Promise<StatusResponse | undefined> {
     return new Promise((resolve) => {
       // If this node was stalled itself, the response may already wait in the socket.
       const timer = setTimeout(() => setImmediate(resolve, undefined), RESPONSE_MS);

@@ -29,6 +29,8 @@ export class Pipeline implements RequestListener {
    */
   publishesViaLeader = false;
   usesScripts = false;
+  /** Whether the connection has ever sent a data command. */
+  isUsed = false;
   readonly #owner: PipelineOwner;
   #units: PendingUnit[] = [];
   /** The requests in flight. Those that were sent together share a list. */
@@ -68,6 +70,7 @@ export class Pipeline implements RequestListener {
     this.#owner.tracking?.queued(unit);
     this.#units = pushed(this.#units, unit);
     this.publishesViaLeader ||= unit.mayPublish;
+    this.isUsed = true;
     this.usesScripts ||= unit.isScripting;
     this.#inputBytes += unit.heldBytes;
   }

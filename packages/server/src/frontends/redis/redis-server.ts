@@ -19,6 +19,7 @@ import { infoText } from './commands/info/text.js';
 import { Connection } from './connection.js';
 import { encodeError } from './error-replies.js';
 import { PortState, type PortStateOptions } from './port-state.js';
+import { Replication } from './replication.js';
 import { Routes } from './routes.js';
 import { RedisAcceptor } from './sockets/acceptor.js';
 import type { ClientIdentity, ClientSocket } from './sockets/client-socket.js';
@@ -26,7 +27,7 @@ import { RemoteSockets, threadSideUrl } from './sockets/main-side.js';
 
 interface RedisServerOptions
   extends Omit<PortStateOptions, 'isTls'>,
-    Omit<CommandParts, 'port' | 'connections'> {
+    Omit<CommandParts, 'port' | 'connections' | 'replication'> {
   readonly tls: PortTls | undefined;
   readonly io: IoPool | undefined;
 }
@@ -65,7 +66,8 @@ export class RedisServer {
     this.#port = port;
     this.#isolation = new Isolation(dispatcher.calls);
     const connections = this.#connections;
-    const parts = { ...options, port, connections };
+    const replication = new Replication({ ...options, calls: dispatcher.calls });
+    const parts = { ...options, port, connections, replication };
     this.#routes = new Routes(connectionCommands(parts));
     this.infoText = (sections) =>
       infoText(parts, { routes: this.#routes, tcpPort: this.#tcpPort }, sections);

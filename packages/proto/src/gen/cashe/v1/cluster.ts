@@ -304,7 +304,14 @@ export interface GroupStatus {
    * Set while a snapshot is being received from the leader. applied_index does not advance until it
    * is installed.
    */
-  arriving: ArrivingSnapshot | undefined;
+  arriving:
+    | ArrivingSnapshot
+    | undefined;
+  /**
+   * The highest index that each voter has synced, in no particular order. Empty unless this replica
+   * is the leader and has committed an entry of its term.
+   */
+  voterMatchIndexes?: number[];
 }
 
 /**
@@ -1807,6 +1814,7 @@ function createBaseGroupStatus(): GroupStatus {
     hits: 0,
     misses: 0,
     arriving: undefined,
+    voterMatchIndexes: [],
   };
 }
 
@@ -1874,6 +1882,13 @@ export const GroupStatus: MessageFns<GroupStatus> = {
     }
     if (message.arriving !== undefined) {
       ArrivingSnapshot.encode(message.arriving, writer.uint32(250).fork()).join();
+    }
+    if (message.voterMatchIndexes?.length) {
+      writer.uint32(322).fork();
+      for (const v of message.voterMatchIndexes ?? []) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -2059,6 +2074,24 @@ export const GroupStatus: MessageFns<GroupStatus> = {
             message.arriving = ArrivingSnapshot.decode(reader, reader.uint32());
             continue;
           }
+          case 40: {
+            if (tag === 320) {
+              message.voterMatchIndexes!.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 322) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.voterMatchIndexes!.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2122,6 +2155,11 @@ export const GroupStatus: MessageFns<GroupStatus> = {
       hits: isSet(object.hits) ? globalThis.Number(object.hits) : 0,
       misses: isSet(object.misses) ? globalThis.Number(object.misses) : 0,
       arriving: isSet(object.arriving) ? ArrivingSnapshot.fromJSON(object.arriving) : undefined,
+      voterMatchIndexes: globalThis.Array.isArray(object?.voterMatchIndexes)
+        ? object.voterMatchIndexes.map((e: any) => globalThis.Number(e))
+        : globalThis.Array.isArray(object?.voter_match_indexes)
+        ? object.voter_match_indexes.map((e: any) => globalThis.Number(e))
+        : [],
     };
   },
 
@@ -2190,6 +2228,9 @@ export const GroupStatus: MessageFns<GroupStatus> = {
     if (message.arriving !== undefined) {
       obj.arriving = ArrivingSnapshot.toJSON(message.arriving);
     }
+    if (message.voterMatchIndexes?.length) {
+      obj.voterMatchIndexes = message.voterMatchIndexes.map((e) => Math.round(e));
+    }
     return obj;
   },
 
@@ -2223,6 +2264,7 @@ export const GroupStatus: MessageFns<GroupStatus> = {
     message.arriving = (object.arriving !== undefined && object.arriving !== null)
       ? ArrivingSnapshot.fromPartial(object.arriving)
       : undefined;
+    message.voterMatchIndexes = object.voterMatchIndexes?.map((e) => e) || [];
     return message;
   },
 };

@@ -13,7 +13,7 @@ import type { PortCommand } from './subcommands.js';
 import { transactionCommands } from './transactions.js';
 import { waitCommands } from './wait.js';
 
-export interface CommandParts extends InfoParts, SentinelParts {
+export interface CommandParts extends InfoParts, Omit<SentinelParts, 'members'> {
   /** Further commands, and further parameters for CONFIG. */
   readonly commands: readonly PortCommand[];
   readonly parameters: readonly ConfigParameter[];
@@ -24,7 +24,7 @@ export function connectionCommands(parts: CommandParts): readonly PortCommand[] 
     ...sessionCommands,
     ...transactionCommands,
     ...infoCommands(parts),
-    ...waitCommands,
+    ...waitCommands(parts.replication),
     clientCommand(parts.connections),
     slowLogCommand,
     configCommand(parts.port, parts.parameters),

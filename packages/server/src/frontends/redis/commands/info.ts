@@ -1,9 +1,11 @@
 /** INFO and ROLE. By default every node presents itself as a Redis primary. */
-import type { CommandArgs } from '@cashe/codec';
+import type { CommandArgs, Reply } from '@cashe/codec';
+import { type Later, whenSettled } from '../client.js';
 import type { Connection } from '../connection.js';
 import { textReply } from './clients.js';
+import { connectedReplicas, offsetOf } from './info/durability.js';
 import type { InfoParts } from './info/source.js';
-import { infoText } from './info/text.js';
+import { infoText, selectionOf } from './info/text.js';
 import type { SentinelParts } from './sentinel.js';
 import type { PortCommand } from './subcommands.js';
 
@@ -23,7 +25,9 @@ export function infoCommands(
         const hidesRole = isReplicaCheck(client, args);
         client.hasAskedInfo = true;
         const caller = { routes, tcpPort: socket.localPort ?? 0, primary, hidesRole };
-        return textReply(infoText(parts, caller, args.slice(1)));
+        const names = args.slice(1);
+        const reply = (): Reply => textReply(infoText(parts, caller, names));
+        return selectionOf(names)('Replication') ? afterProbes(parts, reply) : reply();
       },
     },
     {
@@ -35,10 +39,24 @@ export function infoCommands(
       inTransaction: 'queue',
       run: ({ port, primary, socket }) => {
         if (port.modeAt(socket.localPort) === 'sentinel') return ['sentinel', parts.sentinelNames];
-        return primary ? ['slave', primary.host, primary.port, 'connected', 0] : ['master', 0, []];
+        if (primary) return ['slave', primary.host, primary.port, 'connected', 0];
+        return afterProbes(parts, () => primaryRole(parts));
       },
     },
   ];
+}
+
+/** Only the replicas themselves know their Redis addresses and offsets. */
+function afterProbes({ members, replication }: InfoParts, reply: () => Reply): Reply | Later {
+  const probes = replication.connectedIds().map((nodeId) => members.recent(nodeId));
+  return probes.length === 0 ? reply() : whenSettled(Promise.all(probes).then(reply));
+}
+
+function primaryRole(parts: InfoParts): Reply {
+  const node = parts.port.dispatcher.calls.status();
+  const replicas = connectedReplicas(parts, node);
+  const listed = replicas.map(({ host, offset, port }) => [host, `${port}`, `${offset}`]);
+  return ['master', listed.length === 0 ? 0 : offsetOf(node), listed];
 }
 
 /**

@@ -1,48 +1,56 @@
-/** WAIT and WAITAOF. They never wait: a write is on a majority's disks before its reply. */
-import type { CommandArgs, Reply } from '@cashe/codec';
+/** WAIT and WAITAOF. A write is on a majority's disks before its reply, so few calls must wait. */
+import type { Bytes, Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
+import { type Later, whenSettled } from '../client.js';
 import type { Connection } from '../connection.js';
+import type { Replication } from '../replication.js';
 import type { PortCommand } from './subcommands.js';
 
 const LOCAL_RANGE = 'ERR value is out of range, value must between 0 and 1';
 const NEGATIVE = 'ERR value is out of range, must be positive';
 
-/** Checks the timeout, and counts the followers in the smallest majority. */
-function followers({ port }: Connection, args: CommandArgs): number {
-  if (integerOf(args.at(-1)!, 'ERR timeout is not an integer or out of range') < 0) {
-    throw new CommandError('ERR timeout is negative');
-  }
-  const voters = new Map<number, number>();
-  for (const { group, role } of port.dispatcher.calls.topology().replicas) {
-    if (role === 'voter') voters.set(group, (voters.get(group) ?? 0) + 1);
-  }
-  return voters.size === 0 ? 0 : Math.floor(Math.min(...voters.values()) / 2);
-}
+/** The writes are safe already, so a hung replica does not block a client for longer than this. */
+const WAIT_MS_MAX = 5000;
 
-export const waitCommands: readonly PortCommand[] = [
-  {
-    name: 'wait',
-    group: 'generic',
-    summary: 'Returns at once the number of followers that every acknowledged write is on.',
-    syntax: 'numreplicas timeout',
-    arity: 3,
-    inTransaction: 'queue',
-    run: (client, args): Reply => {
-      integerOf(args[1]!);
-      return followers(client, args);
+export function waitCommands(replication: Replication): readonly PortCommand[] {
+  const wait = (
+    client: Connection,
+    wanted: number,
+    timeout: Bytes,
+    replyOf: (count: number) => Reply,
+  ): Reply | Later => {
+    const timeoutMs = integerOf(timeout, 'ERR timeout is not an integer or out of range');
+    if (timeoutMs < 0) throw new CommandError('ERR timeout is negative');
+    const { guaranteedCount } = replication;
+    // With no write to wait for and no time limit, the reply stays that of earlier releases.
+    const isProbe = timeoutMs === 0 && !client.pipeline.isUsed;
+    if (wanted <= guaranteedCount || isProbe) return replyOf(guaranteedCount);
+    const waitMs = Math.min(timeoutMs || WAIT_MS_MAX, WAIT_MS_MAX);
+    return whenSettled(replication.waitFor(wanted, waitMs).then(replyOf));
+  };
+  return [
+    {
+      name: 'wait',
+      group: 'generic',
+      summary: 'Returns the number of followers that have every acknowledged write.',
+      syntax: 'numreplicas timeout',
+      arity: 3,
+      inTransaction: 'queue',
+      run: (client, args) => wait(client, integerOf(args[1]!), args[2]!, (count) => count),
     },
-  },
-  {
-    name: 'waitaof',
-    group: 'generic',
-    summary: 'Returns at once 1 and the number of further disks with every acknowledged write.',
-    syntax: 'numlocal numreplicas timeout',
-    arity: 4,
-    inTransaction: 'queue',
-    run: (client, args): Reply => {
-      if (![0, 1].includes(integerOf(args[1]!))) throw new CommandError(LOCAL_RANGE);
-      if (integerOf(args[2]!, NEGATIVE) < 0) throw new CommandError(NEGATIVE);
-      return [1, followers(client, args)];
+    {
+      name: 'waitaof',
+      group: 'generic',
+      summary: 'Returns 1 and the number of further disks with every acknowledged write.',
+      syntax: 'numlocal numreplicas timeout',
+      arity: 4,
+      inTransaction: 'queue',
+      run: (client, args) => {
+        if (![0, 1].includes(integerOf(args[1]!))) throw new CommandError(LOCAL_RANGE);
+        const wanted = integerOf(args[2]!, NEGATIVE);
+        if (wanted < 0) throw new CommandError(NEGATIVE);
+        return wait(client, wanted, args[3]!, (count) => [1, count]);
+      },
     },
-  },
-];
+  ];
+}

@@ -143,6 +143,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"hits","jsonName":"hits","kind":"uint64","description":"Cache hits of Get and GetMany that this node has served since it started."},
     {"name":"misses","jsonName":"misses","kind":"uint64","description":"Cache misses, counted in the same way."},
     {"name":"arriving","jsonName":"arriving","kind":"message","type":"ArrivingSnapshot","isOptional":true,"description":"Set while a snapshot is being received from the leader. applied_index does not advance until it is installed."},
+    {"name":"voterMatchIndexes","jsonName":"voter_match_indexes","kind":"uint64","isRepeated":true,"description":"The highest index that each voter has synced, in no particular order. Empty unless this replica is the leader and has committed an entry of its term."},
   ],
   GroupLeader: [
     {"name":"group","jsonName":"group","kind":"uint32"},

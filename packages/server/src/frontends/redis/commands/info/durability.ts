@@ -2,8 +2,18 @@
  * INFO persistence and replication. Raft's log stands for Redis's AOF. A snapshot stands for an RDB
  * file and for a rewrite of the AOF, and the other voters for replicas.
  */
+import type { NodeView } from '@cashe/host';
+import { type HostPort, parseAddress } from '../../../../net/address.js';
 import { realClock } from '../../../../system/real-time.js';
-import { flag, type InfoSource, type NodeSource, runIdOf, type Section, sum } from './source.js';
+import {
+  flag,
+  type InfoParts,
+  type InfoSource,
+  type NodeSource,
+  runIdOf,
+  type Section,
+  sum,
+} from './source.js';
 
 export function persistence({ facts, node }: NodeSource): Section {
   const { log, stallCount = 0, stalled = false, syncWaitingMs = 0 } = facts.condition() ?? {};
@@ -43,22 +53,54 @@ export function persistence({ facts, node }: NodeSource): Section {
 }
 
 export function replication(source: InfoSource): Section {
-  const { facts, hidesRole, node, primary } = source;
-  const offset = sum(node, ({ raft }) => raft.appliedIndex);
-  const connected = new Set(facts.peers().flatMap((peer) => (peer.connected ? peer.nodeId : [])));
-  const voters = node.members.filter(
-    ({ nodeId, role }) => role === 'voter' && connected.has(nodeId),
-  );
+  const { hidesRole, node, primary } = source;
+  const offset = offsetOf(node);
+  const replicas = primary === undefined ? connectedReplicas(source, node) : [];
+  const lines = replicas.map(({ host, port, offset, lag }, at) => [
+    `slave${at}`,
+    `ip=${host},port=${port},state=online,offset=${offset},lag=${lag}`,
+  ]);
   const isTransferring = node.groups.some(({ raft }) => raft.transferTarget !== 0);
   return {
     ...(primary === undefined ? !hidesRole && { role: 'master' } : replicaFields(source, offset)),
-    connected_slaves: primary === undefined ? voters.length : 0,
+    connected_slaves: replicas.length,
+    ...Object.fromEntries(lines),
     master_failover_state: isTransferring ? 'failover-in-progress' : 'no-failover',
     master_replid: runIdOf(node.clusterId),
     master_repl_offset: offset,
     repl_backlog_active: flag(node.groups.length > 0),
     repl_backlog_histlen: sum(node, ({ raft }) => raft.tailBytes),
   };
+}
+
+export function offsetOf(node: NodeView): number {
+  return sum(node, ({ raft }) => raft.appliedIndex);
+}
+
+interface ConnectedReplica extends HostPort {
+  readonly offset: number;
+  /** The seconds since it last responded. */
+  readonly lag: number;
+}
+
+/** As in Redis, the port is 0 for a replica that has not announced one. */
+export function connectedReplicas(parts: InfoParts, node: NodeView): ConnectedReplica[] {
+  return parts.replication.connectedIds().map((nodeId) => {
+    const { member, reported } = parts.members.lastKnown(nodeId);
+    const address = node.members.find((one) => one.nodeId === nodeId)?.clientAddress ?? '';
+    const parsed = parseAddress(address, 'advertise');
+    // Nodes hold different shards, so only those that both have can show a difference.
+    const offset = sum(node, ({ group, raft }) => {
+      const theirs = reported?.groups.find((one) => one.group === group);
+      return Math.min(raft.appliedIndex, theirs?.lastIndex ?? raft.appliedIndex);
+    });
+    return {
+      host: member?.host ?? (parsed.ok ? parsed.address.host : nodeId),
+      port: member?.port ?? 0,
+      offset: reported === undefined ? 0 : offset,
+      lag: reported === undefined ? 0 : seconds(realClock.nowMs() - reported.atMs),
+    };
+  });
 }
 
 function replicaFields({ calls, facts, node, primary }: InfoSource, offset: number): Section {

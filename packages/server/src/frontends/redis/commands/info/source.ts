@@ -3,7 +3,9 @@ import type { Calls, GroupView, NodeView } from '@cashe/host';
 import type { PubSub } from '../../../../pubsub/pubsub.js';
 import type { NodeSources } from '../../../../telemetry/metrics/sources.js';
 import type { Connection } from '../../connection.js';
+import type { RedisMembers } from '../../members.js';
 import type { PortState } from '../../port-state.js';
+import type { Replication } from '../../replication.js';
 
 export interface NodeFacts extends Pick<NodeSources, 'condition' | 'peers'> {
   /** The version of Cashe. */
@@ -19,6 +21,8 @@ export interface InfoParts {
   readonly port: PortState;
   readonly connections: ReadonlySet<Connection>;
   readonly pubsub: Pick<PubSub, 'topicCount'>;
+  readonly members: RedisMembers;
+  readonly replication: Replication;
   readonly facts: NodeFacts;
 }
 

@@ -25,14 +25,18 @@ function textOf<Source>(
   source: Source,
   given: readonly Bytes[],
 ): Bytes {
+  const isSelected = selectionOf(given);
+  const shown = Object.entries(sections).filter(([title]) => isSelected(title));
+  return shown.map(([title, of]) => format(title, of(source))).join('\r\n');
+}
+
+/** Which sections the arguments of INFO select. */
+export function selectionOf(given: readonly Bytes[]): (title: string) => boolean {
   const names = new Set(given.map((name) => name.toLowerCase()));
   const isAll = names.has('all') || names.has('everything');
   const isDefault = names.size === 0 || names.has('default');
-  const shown = Object.entries(sections).filter(
-    ([title]) =>
-      isAll || names.has(title.toLowerCase()) || (isDefault && !LONG_SECTIONS.includes(title)),
-  );
-  return shown.map(([title, of]) => format(title, of(source))).join('\r\n');
+  return (title) =>
+    isAll || names.has(title.toLowerCase()) || (isDefault && !LONG_SECTIONS.includes(title));
 }
 
 function format(title: string, fields: Section): Bytes {
