@@ -8,6 +8,7 @@ export type HuntResult = {
   readonly cpuMs: number;
 } & (
   | { readonly kind: 'died'; readonly seed: number; readonly says: string }
+  | { readonly kind: 'hung'; readonly seed: number }
   | { readonly kind: 'survived'; readonly seeds: number }
 );
 
@@ -48,7 +49,7 @@ export function hunt(root: string, copy: string, options: HuntOptions): Promise<
       resolve(result);
     };
     const died = (says: string): void => end({ kind: 'died', seed, says, cpuMs });
-    const silence = setTimeout(() => died('the run timed out'), SILENCE_MS_MAX);
+    const silence = setTimeout(() => end({ kind: 'hung', seed, cpuMs }), SILENCE_MS_MAX);
     child.on('message', (message) => {
       const report = message as SeedReport;
       cpuMs = report.cpuMs;

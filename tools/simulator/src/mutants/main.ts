@@ -2,10 +2,12 @@
  * `npm run sim -- mutants`: mutation testing. Reports whether and how quickly the checks detect
  * each deliberate bug.
  */
+
 import { fileURLToPath } from 'node:url';
 import type { Mutant } from './mutant.js';
 import { type MutantsCommand, parseMutantsCommand, usage } from './options.js';
 import { mutants } from './registry.js';
+import { fateOf, lineOf, summaryOf } from './report.js';
 import { type Trial, Trials } from './trial.js';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
@@ -28,7 +30,7 @@ async function run(command: MutantsCommand): Promise<number> {
     for (let next = left.shift(); next !== undefined; next = left.shift()) {
       const trial = await trials.run(next);
       done.push(trial);
-      printResult(trial);
+      say(lineOf(trial));
     }
   };
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
@@ -43,20 +45,8 @@ async function run(command: MutantsCommand): Promise<number> {
   } finally {
     trials.close();
   }
-  const unseen = done.filter(({ seeds, test }) => seeds?.kind !== 'died' && test !== true);
-  const names = unseen.map(({ mutant }) => mutant.name).join(', ');
-  say(`${done.length} mutants, ${unseen.length} survived${names === '' ? '' : `: ${names}`}`);
-  return unseen.length === 0 ? 0 : 1;
-}
-
-function printResult({ mutant, seeds, test }: Trial): void {
-  const ends: string[] = [];
-  const seconds = `${Math.ceil((seeds?.cpuMs ?? 0) / 1000)} s`;
-  if (seeds?.kind === 'died') ends.push(`seed ${seeds.seed}, ${seconds}: ${seeds.says}`);
-  if (seeds?.kind === 'survived') ends.push(`nothing in ${seeds.seeds} seeds, ${seconds}`);
-  if (test === true) ends.push(`killed by the test: ${mutant.test}`);
-  if (seeds?.kind !== 'died' && test !== true) ends.push('SURVIVED');
-  say(`${mutant.name.padEnd(28)} ${ends.join('; ')}`);
+  say(summaryOf(done));
+  return done.every((trial) => fateOf(trial) === 'killed') ? 0 : 1;
 }
 
 function titleOf({ name, breaks }: Mutant): string {

@@ -16,7 +16,7 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { type HuntResult, hunt } from './hunt.js';
 import type { Mutant } from './mutant.js';
-import { findTest, pass } from './named-test.js';
+import { findTest, runTests, type TestOutcome } from './named-test.js';
 import { mutated, readSources, readTests, type SourceFile, workspacesOf } from './place.js';
 
 /** Files and folders outside the workspaces that tests need. */
@@ -26,8 +26,8 @@ export interface Trial {
   readonly mutant: Mutant;
   /** The result of running simulator seeds on the mutant. Undefined if none were run. */
   readonly seeds: HuntResult | undefined;
-  /** Whether the named test killed the mutant. Undefined if the test was not run. */
-  readonly test: boolean | undefined;
+  /** How the named test ended on the mutant. Undefined if the test was not run. */
+  readonly test: TestOutcome | undefined;
 }
 
 interface TrialOptions {
@@ -69,7 +69,7 @@ export class Trials {
    */
   async checkTests(mutants: readonly Mutant[]): Promise<void> {
     const tests = mutants.map(({ test }) => findTest(this.#tests, test));
-    if (tests.length === 0 || (await pass(this.#control, tests))) return;
+    if (tests.length === 0 || (await runTests(this.#control, tests)) === 'passed') return;
     const paths = [...new Set(tests.map(({ path }) => path))];
     throw new Error(`a test fails on the unmodified code: run npx jest ${paths.join(' ')}`);
   }
@@ -101,8 +101,8 @@ export class Trials {
     return copy;
   }
 
-  async #test(copy: string, name: string): Promise<boolean> {
-    return !(await pass(copy, [findTest(this.#tests, name)]));
+  #test(copy: string, name: string): Promise<TestOutcome> {
+    return runTests(copy, [findTest(this.#tests, name)]);
   }
 
   async #hunt(copy: string): Promise<HuntResult> {
