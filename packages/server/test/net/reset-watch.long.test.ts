@@ -1,13 +1,15 @@
 // Every port closes the connections that their clients have reset, without waiting for a timeout.
+
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { connect as connectTls } from 'node:tls';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { connect as connectTls, Server as TlsServer } from 'node:tls';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { HttpPort } from '../../src/frontends/rest/http-port.js';
 import { defaultHttpLimits } from '../../src/frontends/rest/limits.js';
 import { scriptedLeader } from '../frontends/redis/scripted-leader.js';
 import { TestCa } from '../support/certificates.js';
 import { fakeLogger } from '../support/fake-logger.js';
+import { testThreads } from '../support/test-threads.js';
 import { until, untilSteady } from '../support/until.js';
 import { TestPort } from '../tls/port.js';
 
@@ -64,6 +66,27 @@ describe('a client that resets its connection at the end of the TLS handshake', 
     await once(socket, 'close');
   }
 
+  /**
+   * An HTTP/2 server that keeps reading sees the end of the input by itself. This stops its reads, as
+   * backpressure does, so that only the watch can notice the reset.
+   */
+  function stopReadsAfterHandshake(): Promise<void> {
+    const { emit } = TlsServer.prototype;
+    const spy = jest.spyOn(TlsServer.prototype, 'emit');
+    cleanups.push(() => spy.mockRestore());
+    return new Promise((resolve) => {
+      spy.mockImplementation(function (event, ...args) {
+        const isHandled = emit.call(this, event, ...args);
+        if (event !== 'secureConnection') return isHandled;
+        const { _handle: handle } = args[0];
+        handle.readStop();
+        handle.readStart = () => 0;
+        resolve();
+        return isHandled;
+      });
+    });
+  }
+
   it('leaves no socket on the Redis port', async () => {
     const { server, port } = await redisPort({ tls });
     await reset(port, 'PING\r\n');
@@ -73,13 +96,9 @@ describe('a client that resets its connection at the end of the TLS handshake', 
   it('leaves no socket on the gRPC port', async () => {
     const server = await TestPort.open({ material, limits });
     cleanups.push(() => server.close());
+    const stopped = stopReadsAfterHandshake();
     await reset(server.port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', ['h2']);
-    await closesAll(server);
-  });
-
-  it('leaves no socket on the REST port', async () => {
-    const { server, port } = await httpPort((app) => app.get('/', () => 'ok'), { tls });
-    await reset(port, 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    if (testThreads === undefined) await stopped;
     await closesAll(server);
   });
 });
@@ -101,17 +120,27 @@ describe('a client that is killed while the node is not reading from it', () => 
     await closesAll(leader.server);
   });
 
-  it('leaves no socket on the REST port', async () => {
+  it.each(['HTTP', 'HTTPS'])('leaves no socket on the REST port with %s', async (protocol) => {
+    const isTls = protocol === 'HTTPS';
     let isWaiting = false;
     const onRequest = () => {
       isWaiting = true;
       return new Promise(() => undefined);
     };
-    const { server, port } = await httpPort((app) => app.put('/', { onRequest }, async () => ''));
+    const { server, port } = await httpPort(
+      (app) => app.put('/', { onRequest }, async () => ''),
+      isTls ? { tls } : {},
+    );
     const killed = dial(port);
-    killed.write(`PUT / HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${2 ** 30}\r\n\r\n`);
+    const sender = isTls
+      ? connectTls({ socket: killed, ca: ca.cert, servername: 'localhost' }).on(
+          'error',
+          () => undefined,
+        )
+      : killed;
+    sender.write(`PUT / HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${2 ** 30}\r\n\r\n`);
     await until(() => isWaiting, 'the request');
-    await fill(killed, 'body');
+    await fill(sender, 'body');
     killed.resetAndDestroy();
     await closesAll(server);
   });

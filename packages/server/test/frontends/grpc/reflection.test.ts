@@ -1,9 +1,13 @@
+import { isUtf8 } from 'node:buffer';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import fc from 'fast-check';
 import { reflectionPaths } from '../../../src/frontends/grpc/reflection.js';
 import { ApiFixture, responseOf } from '../../support/api-fixture.js';
 
-it('responds to any reflection request, or rejects it as malformed', async () => {
+/** The fields of ServerReflectionRequest that must be UTF-8. */
+const STRING_FIELDS = [1, 3, 4, 6, 7];
+
+it('responds to every well-formed reflection request, and rejects the others', async () => {
   const fixture = await ApiFixture.start();
   const client = fixture.track(new Client(fixture.address, credentials.createInsecure()));
   const content = fc.oneof(
@@ -12,11 +16,15 @@ it('responds to any reflection request, or rejects it as malformed', async () =>
   );
   const property = fc.asyncProperty(fc.nat(8), content, async (field, bytes) => {
     const request = Buffer.of(field * 8 + 2, bytes.length, ...bytes);
-    await responseOf<Buffer>((done) =>
+    const outcome = await responseOf<Buffer>((done) =>
       client.makeUnaryRequest(reflectionPaths[0], Buffer.from, Buffer.from, request, done),
     ).then(
-      (response) => expect(response.includes(request)).toBe(true),
-      ({ code }) => expect(code).toBe(status.INVALID_ARGUMENT),
+      (response) => ({ echoesRequest: response.includes(request) }),
+      ({ code }) => ({ code }),
+    );
+    const isMalformed = field === 0 || (STRING_FIELDS.includes(field) && !isUtf8(bytes));
+    expect(outcome).toEqual(
+      isMalformed ? { code: status.INVALID_ARGUMENT } : { echoesRequest: true },
     );
   });
   await fc.assert(property, { numRuns: 60 }).finally(() => fixture.close());
