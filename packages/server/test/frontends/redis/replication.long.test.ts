@@ -9,7 +9,7 @@ it.each([
 ])(
   'WAIT reaches the listed replicas on each of $size nodes',
   async ({ size, groups }) => {
-    const cluster = await startRedisNodes(size, { groups });
+    const cluster = await startRedisNodes(size, {}, { cluster: { groups } });
     const check = async (nodes, count) => {
       for (const node of nodes) {
         const client = cluster.connect(node);
@@ -26,7 +26,8 @@ it.each([
             lines.filter(([, host, port]) => others.includes(`${host}:${port}`)).length,
             role[2].length,
           ];
-          return JSON.stringify(seen) === JSON.stringify(expected) || undefined;
+          expect(seen).toEqual(expected);
+          return true;
         });
         expect(await client.call('WAIT', 1, 0)).toBe(1);
       }
