@@ -366,7 +366,17 @@ export {
   idempotencyErrors,
   idempotencyOwner,
   OP_RESULT_MARK,
+  resultBytesMax,
 } from './ops/idempotency.js';
+export {
+  countsAsData,
+  overflowPool,
+  poolOfRecord,
+  poolOfRecordAt,
+  RecordPool,
+  resultOfRecord,
+  withPool,
+} from './ops/idempotency-pools.js';
 export {
   countOf,
   decodeStep,

@@ -13,6 +13,9 @@ export class CommandError {
   }
 }
 
+/** The command lacks a permission or its script, so the same request may succeed later. */
+export class NotTriedError extends CommandError {}
+
 /** Ends a whole transaction or script and discards all its writes. A script cannot catch it. */
 export class LimitError {
   readonly message: Bytes;

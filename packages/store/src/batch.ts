@@ -50,6 +50,7 @@ export function executeBatch(
   state: BatchState,
   envelope: BatchEnvelope,
   ops: readonly (DecodedOp | undefined)[],
+  format: number,
 ): BatchResponse {
   const { engine, sessions, slots } = state;
   const { rejections } = envelope;
@@ -72,7 +73,7 @@ export function executeBatch(
     const once =
       op.idempotency === undefined || routed !== undefined
         ? undefined
-        : new IdempotentOp(engine, envelope.principal, op, index);
+        : new IdempotentOp(engine, envelope.principal, op, index, format);
     let result = once?.response;
     if (result === undefined) {
       result = routed ? { index, ...routed } : executeOp(engine, op, index, room);

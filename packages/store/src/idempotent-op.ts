@@ -8,13 +8,18 @@ import {
   createWriter,
   type DecodedOp,
   decodeIdempotencyToken,
+  decodeTransaction,
   exceptionFields,
+  FeatureFormat,
   hashTag,
   type IdempotencyRecords,
   IdempotentWrite,
   idempotencyErrors,
   OP_RESULT_MARK,
   type OpException,
+  overflowPool,
+  RecordPool,
+  resultBytesMax,
   writeOpException,
 } from '@cashe/codec';
 import type { Engine } from './engine/engine.js';
@@ -31,8 +36,10 @@ export class IdempotentOp {
   readonly response: OpException | undefined;
   readonly #engine: Engine;
   readonly #write: IdempotentWrite;
+  #pool: RecordPool | undefined = RecordPool.ALLOWANCE;
 
-  constructor(engine: Engine, principal: string, op: DecodedOp, index: number) {
+  /** `format` is that of the op's log entry. */
+  constructor(engine: Engine, principal: string, op: DecodedOp, index: number, format: number) {
     const anchor = hashTag(binaryOf(op.bytes, op.keyStart, op.keyEnd));
     const token = { ...decodeIdempotencyToken(op.idempotency!)!, anchor };
     const write = new IdempotentWrite(recordsOf(engine), principal, token);
@@ -46,9 +53,29 @@ export class IdempotentOp {
       const reader = createReader(bytesOfBinary(write.result), OP_RESULT_MARK.length);
       this.response = { ...readException(reader), index };
     } else {
-      const message = write.rejection(op.returnPrevious ? valueBytesOf(engine, op) : 0);
+      const message = this.#admit(op, format >= FeatureFormat.recordPools);
       if (message) this.response = { index, code: Code.RESOURCE_EXHAUSTED, message, revision: 0 };
     }
+  }
+
+  /** Chooses the record's pool, or returns the reason why the result cannot be recorded. */
+  #admit(op: DecodedOp, hasPools: boolean): string | undefined {
+    const engine = this.#engine;
+    const write = this.#write;
+    const bytesLeft = (pool: RecordPool): number => engine.idempotency.bytesLeft(write.key, pool);
+    const previousBytes = op.returnPrevious ? valueBytesOf(engine, op) : 0;
+    if (previousBytes > resultBytesMax(hasPools))
+      return idempotencyErrors.IDEMPOTENCY_RESULT_TOO_LARGE;
+    if (write.bytesFor(previousBytes) <= bytesLeft(RecordPool.ALLOWANCE)) return undefined;
+    if (!hasPools) return idempotencyErrors.IDEMPOTENCY_MEMORY_FULL;
+    const resultBytes = op.kind === 'transaction' ? readBytesOf(engine, op) : previousBytes;
+    const isDeleted = op.kind === 'delete' && op.ifRevision === 0;
+    const freedBytes = isDeleted ? valueBytesOf(engine, op) : op.valueStart - op.valueEnd;
+    this.#pool = overflowPool(
+      { bytes: write.bytesFor(resultBytes), resultBytes, freedBytes, takesFromQueue: false },
+      { bytesLeft, cacheBytes: engine.capacity.roomForRecords, reserveBytes: 0 },
+    );
+    return this.#pool === undefined ? idempotencyErrors.IDEMPOTENCY_MEMORY_FULL : undefined;
   }
 
   /** Called right after the op has run. One that found no room may be tried again. */
@@ -59,11 +86,18 @@ export class IdempotentOp {
     writer.begin(1, (result.previous?.value ?? result.result)?.length);
     writeOpException(writer, exceptionFields({ ...result, index: 0, revision }));
     writer.end();
-    this.#write.record(binaryOf(writer.finish()));
+    this.#write.record(binaryOf(writer.finish()), this.#pool);
   }
 }
 
 const succeeded: OpException = { index: 0, code: Code.OK, message: '', revision: 0 };
+
+/** The size of the stored values that a transaction may return. */
+function readBytesOf(engine: Engine, op: DecodedOp): number {
+  const { elseOps, ops } = decodeTransaction(op);
+  const reads = [...ops, ...elseOps].filter(({ kind }) => kind === 'get');
+  return reads.reduce((sum, read) => sum + valueBytesOf(engine, read), 0);
+}
 
 function recordsOf(engine: Engine): IdempotencyRecords {
   return {
@@ -74,7 +108,6 @@ function recordsOf(engine: Engine): IdempotencyRecords {
       return isLive ? binaryOf(engine.pages.valueOf(record)) : undefined;
     },
     put: (key, value, ttlMs) => engine.putIdempotencyRecord(itemOf(key, value), ttlMs),
-    bytesLeft: (key) => engine.idempotency.bytesLeft(key),
   };
 }
 

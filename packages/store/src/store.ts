@@ -163,6 +163,7 @@ export class Store implements StateMachine {
     this.slots = tables?.slots ?? new SlotTable(genesis);
     const share = this.shareOf(genesis.settings);
     this.engine = new Engine(share, genesis.hashSeed, pageMemory);
+    this.engine.idempotency.setLimits(share, genesis.settings);
     this.followSlots();
     this.engine.onFlush = (database) => beforeFlush(this, database);
     this.sessions = new SessionTable(share);
@@ -431,6 +432,7 @@ export class Store implements StateMachine {
       sessions: sessions.size,
       sessionBytes: sessions.bytes,
       idempotencyBytes: engine.idempotency.bytes,
+      idempotencyFullness: engine.idempotency.fullness,
       revision: engine.revision,
       clusterTimeMs: engine.nowMs,
     };
@@ -671,7 +673,7 @@ export class Store implements StateMachine {
     const share = this.shareOf(this.settings());
     this.engine.capacity.settings = share;
     const withoutLoans = { ...this.slots.state, grant: undefined };
-    this.engine.idempotency.setLimit(this.shareOf(this.settings(), withoutLoans));
+    this.engine.idempotency.setLimits(this.shareOf(this.settings(), withoutLoans), this.settings());
     // The meta group has no slots, but caches the replies of the transactions that it coordinates.
     const coordinates = this.genesis.groupId === 0 && this.engine.spans.hash !== undefined;
     this.sessions.settings = coordinates ? this.settings() : share;
@@ -778,7 +780,7 @@ export class Store implements StateMachine {
       const envelope = envelopes[at]!;
       let response = this.sessions.admit(envelope, this.engine.nowMs);
       if (response === undefined) {
-        response = executeBatch(this, envelope, ops[at]!);
+        response = executeBatch(this, envelope, ops[at]!, payload.header.formatVersion);
         const isWhole = this.sessions.cacheResponse(envelope, response, this.engine.nowMs);
         if (!isWhole) response = { ...response, hasUncachedValues: true };
       }

@@ -126,6 +126,8 @@ export interface StoreStats {
   readonly sessions: number;
   readonly sessionBytes: number;
   readonly idempotencyBytes?: number;
+  /** At 1, some writes with an idempotency key are rejected. */
+  readonly idempotencyFullness?: number;
   readonly revision: number;
   readonly clusterTimeMs: number;
 }

@@ -1,4 +1,4 @@
-import { Code, encodeIdempotencyToken, idempotencyErrors, type Op, opFor } from '@cashe/codec';
+import { Code, encodeIdempotencyToken, idempotencyErrors, type Op, opFor, RecordPool } from '@cashe/codec';
 import { checkInvariants } from '../src/invariants.js';
 import { batchOf, Driver, restore, scanAll, setOp } from './support/driver.js';
 import { commit, effectFor } from './support/effects.js';
@@ -82,7 +82,7 @@ it('migrates the record of a write that changed nothing, in the format that has 
 
 it('keeps its limit when the shard lends its memory', () => {
   const { machine } = new Driver({ sessionBytesMax: 64 << 20, slotsPerNode: 1024 });
-  const bytesLeft = () => machine.keyView(0).idempotencyBytesLeft('');
+  const bytesLeft = () => machine.keyView(0).idempotencyBytesLeft('', RecordPool.ALLOWANCE);
   const before = bytesLeft();
   const grant = { slots: 1, partner: 0, pool: 0, imported: { bytes: 0, entries: 0 } };
   machine.restoreSlots({ ...machine.slots.state, grant });

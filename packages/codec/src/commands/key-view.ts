@@ -1,5 +1,7 @@
 /** The interfaces through which the command layer reads the store. */
+
 import type { ReadStamp } from '../log/span.js';
+import type { RecordPool } from '../ops/idempotency-pools.js';
 import type { Bytes } from './binary.js';
 import type { LibraryTable } from './libraries.js';
 
@@ -128,7 +130,9 @@ export interface KeyView {
   readonly reserveBytes: number;
   readonly reserveEntries: number;
   /** What the principal of this idempotency record may still store. The default is no limit. */
-  idempotencyBytesLeft?(key: Bytes): number;
+  idempotencyBytesLeft?(key: Bytes, pool: RecordPool): number;
+  /** The memory in the cache that more idempotency records could take. */
+  readonly roomForRecords?: number;
   /** Whether flushed keys still take up some of the room. */
   readonly isFlushing: boolean;
 }

@@ -81,4 +81,6 @@ export const FeatureFormat = {
   scriptWrites: 20,
   /** XDEL marks the pending entries that it deletes as cancelled. */
   cancelledEntries: 20,
+  /** Idempotency records may exceed their allowance and 4 MiB, and omit the fields of entries. */
+  recordPools: 20,
 } as const;

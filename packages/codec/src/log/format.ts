@@ -26,6 +26,7 @@ import {
   movesIdempotencyRecords,
   movesLongKeys,
   movesManyTags,
+  movesPooledRecords,
 } from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
@@ -84,7 +85,7 @@ export function formatVersionOf(control: ControlOp | undefined): number {
   if (control?.kind === 'moveSlots' && isTransitSlot(control.first)) return FeatureFormat.keyMoves;
   if (control !== undefined && isForCancellations(control)) return FeatureFormat.cancellations;
   if (control?.kind === 'moveKeys' && movesIdempotencyRecords(control.keys)) {
-    return FeatureFormat.idempotency;
+    return movesPooledRecords(control.keys) ? FeatureFormat.recordPools : FeatureFormat.idempotency;
   }
   if (control !== undefined && isForMerges(control)) return FeatureFormat.merges;
   if (control?.kind === 'splitGroup' && control.isAutomatic) return AUTO_SPLIT_FORMAT;

@@ -10,6 +10,7 @@ import { valueTypes } from '../commands/key-view.js';
 import { isStoredKey } from '../commands/stored-key.js';
 import { CodecError } from '../errors.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
+import { poolOfRecordAt, RecordPool } from '../ops/idempotency-pools.js';
 import { exceedsOldTagLimits, tagsError } from '../ops/key.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
@@ -131,6 +132,13 @@ export function movesIdempotencyRecords(bytes: Uint8Array): boolean {
   if (!movesCommandKeys(bytes)) return false;
   const { gone, keys } = decodeMovedKeys(bytes);
   return [...gone, ...keys].some(({ keyStart }) => isIdempotencyRecordAt(bytes, keyStart));
+}
+
+export function movesPooledRecords(bytes: Uint8Array): boolean {
+  const isPooled = ({ keyStart, valueStart }: MovedKey): boolean =>
+    isIdempotencyRecordAt(bytes, keyStart) &&
+    poolOfRecordAt(bytes, valueStart) !== RecordPool.ALLOWANCE;
+  return decodeMovedKeys(bytes).keys.some(isPooled);
 }
 
 /** Whether the chunk has a hash in the plain layout whose first element is the empty HASH_CLOCK. */

@@ -3,11 +3,13 @@
  * keeps for it. See docs/internals/requests.md#idempotency-keys.
  *
  * A record's stored key is 0xff, IDEMPOTENCY_DATABASE, a hash of the principal (8 bytes), the
- * token's id and step, and then its anchor. Its value is the fingerprint, followed by the result.
+ * token's id and step, and then its anchor. Its value is the fingerprint, the mark of its pool if
+ * it has one, and the result.
  */
 import { EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE, murmur3 } from '../cluster/slot.js';
 import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
-import { KEY_BYTES_MAX } from '../limits.js';
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
+import { FINGERPRINT_BYTES, RecordPool, resultOfRecord, withPool } from './idempotency-pools.js';
 
 export interface IdempotencyToken {
   /** 12 bytes of a hash of the idempotency key. */
@@ -30,7 +32,6 @@ const RECORD_MARK = String.fromCharCode(EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE)
 const FIXED_MARK = String.fromCharCode(EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE + 1);
 /** The measured memory of a stored key with a TTL, beside its name and value. */
 const RECORD_OVERHEAD_BYTES = 100;
-const RESULT_BYTES_MAX: number = 4 * 1024 * 1024;
 /** The result of step 0, as the reply of a command. */
 const BOUND = '_\r\n';
 const TTL_MS_MAX = 86_400_000;
@@ -86,23 +87,27 @@ export function idempotencyCharge(dataBytes: number): number {
   return dataBytes + RECORD_OVERHEAD_BYTES;
 }
 
+/** The largest result that is recorded, with or without `FeatureFormat.recordPools`. */
+export function resultBytesMax(hasPools: boolean): number {
+  return hasPools ? VALUE_BYTES_MAX_LIMIT : 4 * 1024 * 1024;
+}
+
 /** A shard's records, as `apply` or the evaluator of commands sees them. */
 export interface IdempotencyRecords {
   owns(key: Bytes): boolean;
   get(key: Bytes): Bytes | undefined;
   put(key: Bytes, value: Bytes, ttlMs: number): void;
-  /** What the principal of this record may still store. */
-  bytesLeft(key: Bytes): number;
 }
 
 /** Checks and records one write. */
 export class IdempotentWrite {
+  /** The stored key of the record. */
+  readonly key: Bytes;
   readonly isReused: boolean;
   /** The recorded result, if the write has already run. */
   readonly result: Bytes | undefined;
   readonly #records: IdempotencyRecords;
   readonly #token: IdempotencyToken;
-  readonly #key: Bytes;
   /** The record of step 0, if it belongs to this shard and is missing. */
   readonly #binding: Bytes | undefined;
 
@@ -113,30 +118,28 @@ export class IdempotentWrite {
     const binding = prefix + fixed(0, 2) + bindingAnchor(id);
     this.#records = records;
     this.#token = token;
-    this.#key = prefix + fixed(step, 2) + anchor;
-    const value = records.get(this.#key);
+    this.key = prefix + fixed(step, 2) + anchor;
+    const value = records.get(this.key);
     const binds = value === undefined && step > 0 && records.owns(binding);
     const first = binds ? records.get(binding) : value;
     this.isReused = first !== undefined && !first.startsWith(fingerprint);
-    this.result = value?.slice(fingerprint.length);
+    this.result = value === undefined ? undefined : resultOfRecord(value);
     this.#binding = binds && first === undefined ? binding : undefined;
   }
 
-  /** Returns the reason why a result of this size cannot be recorded, if there is one. */
-  rejection(resultBytes: number): string | undefined {
-    if (resultBytes > RESULT_BYTES_MAX) return idempotencyErrors.IDEMPOTENCY_RESULT_TOO_LARGE;
-    const { length } = this.#token.fingerprint;
-    let bytes = idempotencyCharge(this.#key.length + length + resultBytes);
-    if (this.#binding !== undefined)
-      bytes += idempotencyCharge(this.#binding.length + length + BOUND.length);
-    const fits = bytes <= this.#records.bytesLeft(this.#key);
-    return fits ? undefined : idempotencyErrors.IDEMPOTENCY_MEMORY_FULL;
+  /** The memory that recording a result of this size takes. */
+  bytesFor(resultBytes: number): number {
+    const bytes = idempotencyCharge(this.key.length + FINGERPRINT_BYTES + resultBytes);
+    if (this.#binding === undefined) return bytes;
+    return bytes + idempotencyCharge(this.#binding.length + FINGERPRINT_BYTES + BOUND.length);
   }
 
-  record(result: Bytes): void {
+  record(result: Bytes, pool: RecordPool = RecordPool.ALLOWANCE): void {
     const { fingerprint, ttlMs } = this.#token;
-    if (this.#binding !== undefined) this.#records.put(this.#binding, fingerprint + BOUND, ttlMs);
-    this.#records.put(this.#key, fingerprint + result, ttlMs);
+    if (this.#binding !== undefined) {
+      this.#records.put(this.#binding, withPool(fingerprint, pool) + BOUND, ttlMs);
+    }
+    this.#records.put(this.key, withPool(fingerprint, pool) + result, ttlMs);
   }
 }
 

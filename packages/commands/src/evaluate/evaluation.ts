@@ -37,7 +37,7 @@ import {
   type Keyspace,
   keysOf,
 } from '../command.js';
-import { CommandError, LimitError } from '../errors.js';
+import { CommandError, LimitError, NotTriedError } from '../errors.js';
 import { STEPS_MAX, STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import { commandNamed, resolveCommand, watchCommand } from '../table.js';
@@ -102,6 +102,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   format: number = COMMANDS_FORMAT;
   /** Whether the current unit has taken something from a queue. */
   hasTaken = false;
+  /** Whether one of its commands lacked a permission or its script. */
+  hasUntried = false;
   /** Whether it restores a backup, and may use the reserve for that. */
   isRestoring = false;
   /** Whether its new collections get the plain layout. */
@@ -209,9 +211,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   beginUnit(unit: CommandUnit): void {
     this.#unit = unit;
     this.hasTaken = false;
+    this.hasUntried = false;
     this.isRestoring = false;
     this.isPlain = false;
     this.#shownBytes = 0;
+    this.#edited.length = 0;
+    this.#foreignKey = undefined;
     this.#firstEffect = this.overlay.effects.length;
     this.#firstStep = ++this.stepsUsed;
     this.#checkStep = this.#firstStep + STEPS_PER_CHECK;
@@ -232,8 +237,6 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const { commands, isTransaction, watches } = unit;
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
     this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
-    this.#edited.length = 0;
-    this.#foreignKey = undefined;
     if (unit instanceof StagedUnit) {
       this.#keys.beginCommand('cashe.staged', true);
       return replay(unit, this);
@@ -295,10 +298,15 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return `${this.environment.watches.register(stored)} ${exists}${stored}`;
   }
 
-  #isCurrent({ key, group, consumer, id, deliveries }: Delivery): boolean {
-    const options = { protocol: this.protocol, isReadOnly: true, isInternal: true };
-    const listed = this.call(['xpending', key, group, id, id, '1', consumer], options);
+  /** Runs a read that is not the client's. */
+  readInternally(args: CommandArgs): Reply {
+    const reply = this.call(args, { protocol: this.protocol, isReadOnly: true, isInternal: true });
     if (this.#foreignKey !== undefined) throw this.#foreignKey;
+    return reply;
+  }
+
+  #isCurrent({ key, group, consumer, id, deliveries }: Delivery): boolean {
+    const listed = this.readInternally(['xpending', key, group, id, id, '1', consumer]);
     const [entry = null] = isArrayReply(listed) ? listed : [];
     if (!isArrayReply(entry) || String(entry[3]) !== deliveries) return false;
     return !isCancelled(this, key, group, String(entry[0]));
@@ -370,6 +378,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   #run(command: Command, args: CommandArgs, isReadOnly: boolean): Reply {
     this.charge(STEPS_PER_COMMAND + args.length / 4);
     const rejection = this.#rejection(command, args, isReadOnly);
+    this.hasUntried ||= rejection !== undefined;
     if (rejection !== undefined) return errorReply(rejection);
     const savepoint = this.overlay.savepoint();
     this.#isReading = command.access === 'read';
@@ -392,6 +401,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       // The command is timed when it runs again.
       if (error instanceof NeedsLongRun) this.#checkedMs = undefined;
       if (!(error instanceof CommandError)) throw error;
+      this.hasUntried ||= error instanceof NotTriedError;
       this.#edited.length = 0;
       this.overlay.rollBack(savepoint);
       return errorReply(error.message);
@@ -596,7 +606,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   #authorizeWrite(key: Bytes): void {
     const missing = this.#caller.authorizer?.check('write', key);
-    if (missing !== undefined) throw new CommandError(`NOPERM ${missing}`);
+    if (missing !== undefined) throw new NotTriedError(`NOPERM ${missing}`);
   }
 
   looked(found: boolean): void {

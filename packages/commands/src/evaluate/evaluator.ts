@@ -301,7 +301,7 @@ export class Evaluator {
       const reply =
         unit.idempotency === undefined
           ? this.#replyTo(unit)
-          : runOnce(evaluation, caller, unit.idempotency, this.#replyTo.bind(this, unit));
+          : runOnce(evaluation, caller, unit, this.#replyTo.bind(this, unit));
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
       if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax, this.#environment));

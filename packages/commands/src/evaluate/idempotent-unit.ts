@@ -4,30 +4,33 @@
  */
 import {
   type Bytes,
+  type CommandUnit,
   FeatureFormat,
   type IdempotencyRecords,
-  type IdempotencyToken,
   IdempotentWrite,
   idempotencyErrors,
   isEncodedNull,
   OP_RESULT_MARK,
+  RecordPool,
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
 import type { Evaluation, RequestContext } from './evaluation.js';
 import { ForeignKey } from './owned-slots.js';
+import { admitRecords } from './record-room.js';
+import { deliversEntries, withFields, withoutFields } from './recorded-deliveries.js';
 
-/** Errors that say that the unit could not be tried. */
-const NOT_TRIED = /^-(NOPERM|NOSCRIPT|OOM|TRYAGAIN) /;
 const RECORD_STEPS = 30;
+const COPIED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** `run` evaluates the unit, and returns its encoded reply. */
 export function runOnce(
   evaluation: Evaluation,
   { isReadOnly, principal = '' }: RequestContext,
-  token: IdempotencyToken,
+  unit: CommandUnit,
   run: () => Bytes,
 ): Bytes {
   const { overlay } = evaluation;
+  const token = unit.idempotency!;
   if (!evaluation.tryFormat(FeatureFormat.idempotency)) {
     throw new LimitError('ERR a node runs a release without idempotency keys: upgrade it first');
   }
@@ -37,16 +40,30 @@ export function runOnce(
   if (write.isReused || write.result?.startsWith(OP_RESULT_MARK)) {
     throw new LimitError(`ERR ${idempotencyErrors.IDEMPOTENCY_KEY_REUSED}`);
   }
-  if (write.result !== undefined) return write.result;
-  const { outputBytes } = overlay;
+  if (write.result !== undefined) return withFields(write.result, unit, evaluation);
+  const savepoint = overlay.savepoint();
   const reply = run();
   if (isReadOnly || token.records === 'none') return reply;
   if (token.records === 'notNull' && isEncodedNull(reply)) return reply;
-  if (overlay.outputBytes === outputBytes && NOT_TRIED.test(reply)) return reply;
-  const rejection = write.rejection(reply.length);
-  if (rejection !== undefined) throw new LimitError(`OOM ${rejection}`);
-  write.record(reply);
+  const hasChanged = overlay.outputBytes > savepoint.outputBytes;
+  const isError = reply.startsWith('-');
+  if (evaluation.hasUntried && isError && !hasChanged) return reply;
+  const { key } = write;
+  const result = omitsFields(evaluation, unit, key, reply) ? withoutFields(reply) : reply;
+  const records = { key, bytes: write.bytesFor(result.length), resultBytes: result.length };
+  write.record(result, admitRecords(evaluation, savepoint, records));
   return reply;
+}
+
+/** Copies of entries leave as much of the allowance as the spare pool has, for later deliveries. */
+function omitsFields(evaluation: Evaluation, unit: CommandUnit, key: Bytes, reply: Bytes): boolean {
+  const { overlay, protocol } = evaluation;
+  if (protocol !== 3 || !deliversEntries(unit)) return false;
+  const bytesLeft = overlay.idempotencyBytesLeft(key, RecordPool.ALLOWANCE) - reply.length;
+  const isShort = bytesLeft < overlay.idempotencyBytesLeft(key, RecordPool.SPARE);
+  return (
+    (isShort || reply.length > COPIED_BYTES_MAX) && evaluation.tryFormat(FeatureFormat.recordPools)
+  );
 }
 
 function recordsOf(evaluation: Evaluation): IdempotencyRecords {
@@ -68,6 +85,5 @@ function recordsOf(evaluation: Evaluation): IdempotencyRecords {
       return overlay.lookup(key, false)?.value;
     },
     put: (key, value, ttlMs) => overlay.putIdempotencyRecord(key, value, ttlMs),
-    bytesLeft: (key) => overlay.idempotencyBytesLeft(key),
   };
 }

@@ -5,6 +5,7 @@
  */
 import {
   type Bytes,
+  countsAsData,
   databaseOfStored,
   EffectKind,
   type EffectList,
@@ -16,6 +17,8 @@ import {
   type KeyView,
   type LibraryTable,
   NewEffect,
+  poolOfRecord,
+  type RecordPool,
   type StoredValue,
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
@@ -85,8 +88,9 @@ export class Overlay {
   #change = 0;
   #heldBytes = 0;
   #grownBytes = 0;
-  /** The memory of the buffered idempotency records. A rollback does not return it. */
-  #idempotencyBytes = 0;
+  /** The memory of the buffered idempotency records, by pool. A rollback does not return it. */
+  readonly #poolBytes: number[] = [];
+  #recordDataBytes = 0;
   /** The keys that have had only quiet writes. A rollback does not bring a key back. */
   #quietKeys: Set<Bytes> | undefined;
 
@@ -101,13 +105,21 @@ export class Overlay {
     return isFlushed ? undefined : this.view.lookup(key, isUse);
   }
 
-  idempotencyBytesLeft(key: Bytes): number {
-    return (this.view.idempotencyBytesLeft?.(key) ?? Infinity) - this.#idempotencyBytes;
+  idempotencyBytesLeft(key: Bytes, pool: RecordPool): number {
+    return (this.view.idempotencyBytesLeft?.(key, pool) ?? Infinity) - (this.#poolBytes[pool] ?? 0);
+  }
+
+  get roomForRecords(): number {
+    return (this.view.roomForRecords ?? 0) - this.#recordDataBytes;
   }
 
   putIdempotencyRecord(key: Bytes, value: Bytes, ttlMs: number): void {
-    this.#idempotencyBytes += idempotencyCharge(key.length + value.length);
-    this.set(key, stringValue(value, this.view.nowMs + ttlMs));
+    const pool = poolOfRecord(value);
+    const bytes = idempotencyCharge(key.length + value.length);
+    const dataBytes = countsAsData(pool) ? bytes : 0;
+    this.#poolBytes[pool] = (this.#poolBytes[pool] ?? 0) + bytes;
+    this.#recordDataBytes += dataBytes;
+    this.set(key, stringValue(value, this.view.nowMs + ttlMs), dataBytes);
     this.record(EffectKind.PUT, key, '', value, ttlMs, 0);
   }
 
@@ -130,7 +142,7 @@ export class Overlay {
 
   /**
    * Replaces the key's value, or deletes the key if it is null. The caller records the effect.
-   * `tagBytes` is the memory for any tags that the write adds.
+   * `tagBytes` is the memory for any tags that the write adds, or for a record that counts as data.
    */
   set(key: Bytes, value: StoredValue | null, tagBytes: number = 0): void {
     const previous = this.#written.get(key);
@@ -346,7 +358,7 @@ export class Overlay {
 
   /**
    * Visits each key that was written since the savepoint, with its value then and now. Returns the
-   * memory for the tags that those writes add.
+   * memory for the tags and idempotency records that those writes add to the cache.
    */
   forEachChange(
     savepoint: Savepoint,
@@ -356,9 +368,9 @@ export class Overlay {
     let tagBytes = 0;
     for (let at = savepoint.undoCount; at < this.#undo.length; at++) {
       const undo = this.#undo[at]!;
-      if (undo.key === undefined || isIdempotencyRecord(undo.key)) continue;
+      if (undo.key === undefined) continue;
       tagBytes += undo.tagBytes;
-      if (seen?.has(undo.key)) continue;
+      if (isIdempotencyRecord(undo.key) || seen?.has(undo.key)) continue;
       const { key, previous } = undo;
       seen?.add(key);
       const before =

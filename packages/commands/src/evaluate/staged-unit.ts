@@ -15,21 +15,23 @@ import {
   EffectKind,
   HASH_CLOCK,
   idempotencyCharge,
-  idempotencyErrors,
   isIdempotencyRecord,
   isQuietEffect,
   keyOfStored,
   OK_REPLY,
   type Reply,
+  resultOfRecord,
   type StoredValue,
   tagsOfEffect,
   valueTypes,
+  withPool,
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
 import { BYTES_PER_STEP, STEPS_PER_EDIT } from '../limits.js';
 import type { Publication } from './environment.js';
 import type { KeyspaceUser } from './open-collection.js';
 import type { Overlay } from './overlay.js';
+import { admitRecords, type RecordWriter } from './record-room.js';
 import { CollectionValue, copyOf, Draft, stringValue, withExpiry } from './values.js';
 import { checkCharge, expiryAfter } from './write-limits.js';
 
@@ -60,8 +62,12 @@ export class StagedUnit implements CommandUnit {
   }
 }
 
-export function replay({ staging }: StagedUnit, user: KeyspaceUser & { hasTaken: boolean }): Reply {
+export function replay(
+  { staging }: StagedUnit,
+  user: KeyspaceUser & RecordWriter & { hasTaken: boolean },
+): Reply {
   const { overlay } = user;
+  const savepoint = overlay.savepoint();
   const written = new Set<Bytes>();
   user.requireFormat(staging.format, 'commands across shards');
   user.hasTaken = staging.mayUseReserve;
@@ -71,7 +77,14 @@ export function replay({ staging }: StagedUnit, user: KeyspaceUser & { hasTaken:
     user.charge(STEPS_PER_EDIT + (effect.valueEnd - effect.keyStart) / BYTES_PER_STEP);
     written.add(key);
     if (effect.kind === EffectKind.COPY) written.add(argument);
-    repeat(overlay, staging, effect, key, argument);
+    if (isIdempotencyRecord(key)) {
+      // The coordinator does not know this shard's memory, so it has chosen no pool.
+      const value = binaryOf(effect.bytes, effect.valueStart, effect.valueEnd);
+      const bytes = idempotencyCharge(key.length + value.length);
+      const resultBytes = resultOfRecord(value).length;
+      const pool = admitRecords(user, savepoint, { key, bytes, resultBytes });
+      overlay.putIdempotencyRecord(key, withPool(value, pool), effect.first + staging.ttlShiftMs);
+    } else repeat(overlay, staging, effect, key, argument);
   }
   for (const key of written) {
     user.useKey(keyOfStored(key), databaseOfStored(key));
@@ -94,13 +107,6 @@ function repeat(
     kind === EffectKind.PUT || kind === EffectKind.EXPIRE || kind === EffectKind.CREATE;
   const first = hasTtl && effect.first > 0 ? effect.first + ttlShiftMs : effect.first;
   let value = binaryOf(effect.bytes, effect.valueStart, effect.valueEnd);
-  if (isIdempotencyRecord(key)) {
-    if (idempotencyCharge(key.length + value.length) > overlay.idempotencyBytesLeft(key)) {
-      throw new LimitError(`OOM ${idempotencyErrors.IDEMPOTENCY_MEMORY_FULL}`);
-    }
-    overlay.putIdempotencyRecord(key, value, first);
-    return;
-  }
   const existing = (what: 'key' | 'string' | 'collection'): StoredValue => {
     const old = overlay.lookup(key, false);
     if (old && (what === 'key' || (old.type === 'string') === (what === 'string'))) return old;

@@ -9,7 +9,7 @@ import { chargeSort, compareBytes, entriesOf } from '../collections/shared/names
 import type { Span } from '../collections/shared/options.js';
 import { SortedSet } from '../collections/sorted-set/sorted-set.js';
 import { type Command, type CommandContext, ONE_KEY } from '../command.js';
-import { CommandError, WRONG_TYPE } from '../errors.js';
+import { CommandError, NotTriedError, WRONG_TYPE } from '../errors.js';
 
 const SYNTAX = 'key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA]';
 /** The cost of parsing a number, in steps of the work budget. */
@@ -96,7 +96,7 @@ function lookUp(context: CommandContext, pattern: Bytes, item: Bytes): Bytes | u
   const key = pattern.slice(0, star) + item + pattern.slice(star + 1, field ? arrow : undefined);
   if (key.length > KEY_BYTES_MAX) return undefined;
   if (!context.mayRead(key)) {
-    throw new CommandError(`NOPERM SORT needs read on the keys of the pattern '${pattern}'`);
+    throw new NotTriedError(`NOPERM SORT needs read on the keys of the pattern '${pattern}'`);
   }
   const { keyspace } = context;
   if (keyspace.type(key) !== (field ? 'hash' : 'string')) return undefined;

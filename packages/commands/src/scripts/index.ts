@@ -2,7 +2,7 @@
 import { type Bytes, type CommandArgs, OK_REPLY, type Reply, statusReply } from '@cashe/codec';
 import { integerOf } from '../arguments.js';
 import { type Command, type CommandContext, NO_KEYS } from '../command.js';
-import { CommandError, wrongArity } from '../errors.js';
+import { CommandError, NotTriedError, wrongArity } from '../errors.js';
 import { functionCommands } from './functions.js';
 import { keepingDatabase, SCRIPT_KEYS, splitArguments } from './invocation.js';
 import { engineOf } from './script-engine.js';
@@ -35,10 +35,10 @@ function evaluate(
   isReadOnly: boolean,
 ): Reply {
   const engine = engineOf(context);
-  if (isByDigest && args[1]!.length !== DIGEST_LENGTH) throw new CommandError(NO_SCRIPT);
+  if (isByDigest && args[1]!.length !== DIGEST_LENGTH) throw new NotTriedError(NO_SCRIPT);
   const split = splitArguments(args, integerOf(args[2]!));
   const digest = isByDigest ? digestOf(args) : engine.load(args[1]!, context);
-  if (!engine.has(digest)) throw new CommandError(NO_SCRIPT);
+  if (!engine.has(digest)) throw new NotTriedError(NO_SCRIPT);
   return keepingDatabase(context, () => engine.run({ digest, ...split, isReadOnly }, context));
 }
 

@@ -77,7 +77,7 @@ export function upgradeFirst({ nodeId }: NodeRecord): string {
 
 /** Returns the batch with those ops rejected that some member's release is too old to apply. */
 export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
-  if (olderThan(nodes, batch.format) === undefined) return batch;
+  if (olderThan(nodes, batch.format) === undefined) return withRecordPools(batch, nodes);
   const rejections = [...batch.rejections];
   const ops = batch.ops.map((op, index) => {
     const older = op && olderThan(nodes, neededBy(op));
@@ -87,6 +87,13 @@ export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly Node
   });
   const format = Math.max(1, ...ops.map((op) => (op === undefined ? 1 : neededBy(op))));
   return { ...batch, ops, rejections: rejections.toSorted((a, b) => a.index - b.index), format };
+}
+
+/** The format of its entry tells `apply` whether a batch's records may exceed their allowance. */
+function withRecordPools<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
+  const format = FeatureFormat.recordPools;
+  if (batch.format !== FeatureFormat.idempotency || olderThan(nodes, format)) return batch;
+  return batch.ops.some((op) => op?.idempotency !== undefined) ? { ...batch, format } : batch;
 }
 
 /** The format version that an op needs, including the ops nested in a transaction. */

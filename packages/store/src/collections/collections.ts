@@ -2,6 +2,7 @@
  * The B+ trees of a group's large collections. A small collection has no tree: its elements are
  * stored directly in its record's value.
  */
+import { valueTypes } from '@cashe/codec';
 import type { Capacity } from '../engine/capacity.js';
 import type { PageMemory } from '../engine/page-memory.js';
 import { RecordMap, renumberIn } from '../engine/record-map.js';
@@ -16,6 +17,8 @@ interface Attached {
    * tree is edited in place before its record is rewritten.
    */
   readonly bytes: number;
+  /** The same for a list or stream, and otherwise 0. */
+  readonly queueBytes: number;
   /** The fork that a snapshot has taken of this collection. */
   frozen: FrozenTree | undefined;
 }
@@ -61,7 +64,7 @@ export class Collections {
   }
 
   /** Sets or removes the record's tree, and releases the one that it replaces. */
-  replace(record: number, tree: ElementTree | undefined): void {
+  replace(record: number, tree: ElementTree | undefined, type: number = 0): void {
     const bytes = tree?.elementBytes ?? 0;
     const old = this.size === 0 ? undefined : this.byRecord.get(record);
     const grownBytes = bytes - (old?.bytes ?? 0);
@@ -70,7 +73,9 @@ export class Collections {
     if (frozen) this.frozen.charge(frozen, allocatedBytes - this.allocatedBytes - grownBytes);
     this.allocatedBytes = allocatedBytes;
     this.capacity.treeBytes += grownBytes;
-    if (tree !== undefined) this.byRecord.set(record, { tree, bytes, frozen });
+    const queueBytes = valueTypes[type] === 'list' || valueTypes[type] === 'stream' ? bytes : 0;
+    this.capacity.queueBytes += queueBytes - (old?.queueBytes ?? 0);
+    if (tree !== undefined) this.byRecord.set(record, { tree, bytes, queueBytes, frozen });
     else if (old !== undefined) this.byRecord.delete(record);
     if (old?.tree !== tree) old?.tree.release();
   }

@@ -12,6 +12,8 @@ export interface LockUsage {
   readonly dataBytes: number;
 }
 
+const RESERVED_PART_MAX = 63 / 64;
+
 export class Capacity {
   entries = 0;
   /** Total bytes of keys and values. */
@@ -24,10 +26,14 @@ export class Capacity {
   tagBytes = 0;
   /** Bytes that the elements of large collections count against `bytesMax`. */
   treeBytes = 0;
+  /** The part of `treeBytes` in lists and streams. */
+  queueBytes = 0;
+  /** Bytes of the idempotency records that count as data. They are never evicted. */
+  idempotencyBytes = 0;
   /**
    * The entries and bytes that locks occupy, each capped at half of its cache limit. Locks can use
    * more after a limit was lowered or a shard was split. That excess is not counted, so other
-   * entries always have room.
+   * entries always have room. The bytes also include `idempotencyBytes`, up to RESERVED_PART_MAX.
    */
   reservedEntries = 0;
   reservedBytes = 0;
@@ -95,14 +101,29 @@ export class Capacity {
     const { entries, dataBytes } = this.evictsAnyKey ? this.locks : { entries: 0, dataBytes: 0 };
     const bytes = countedBytes(this.current, dataBytes, entries, entries);
     this.reservedEntries = Math.min(entries, half(entriesMaxOf(this.current)));
-    this.reservedBytes = Math.min(bytes, half(this.current.bytesMax));
+    const idempotencyBytes = this.evictsAnyKey ? this.idempotencyBytes : 0;
+    this.reservedBytes = Math.min(
+      Math.min(bytes, half(this.current.bytesMax)) + idempotencyBytes,
+      Math.floor(this.current.bytesMax * RESERVED_PART_MAX),
+    );
     this.excessEntries = entries - this.reservedEntries;
-    this.excessBytes = bytes - this.reservedBytes;
+    this.excessBytes = bytes + idempotencyBytes - this.reservedBytes;
+  }
+
+  addRecordBytes(bytes: number): void {
+    this.idempotencyBytes += bytes;
+    this.reserveForLocks();
+  }
+
+  /** What idempotency records may add. They must not evict the backlog that is being drained. */
+  get roomForRecords(): number {
+    const keptBytes = this.evictsAnyKey ? this.excessBytes + this.queueBytes : 0;
+    return this.current.bytesMax - this.pinnedBytes - keptBytes;
   }
 
   /** Total usage in the units of `bytesMax`, including overhead. */
   get bytes(): number {
-    const dataBytes = this.dataBytes + this.tagBytes + this.treeBytes;
+    const dataBytes = this.dataBytes + this.tagBytes + this.treeBytes + this.idempotencyBytes;
     return countedBytes(this.current, dataBytes, this.entries, this.ttls);
   }
 

@@ -11,7 +11,6 @@ import {
   COMMANDS_FORMAT,
   Code,
   EXTENDED_KEY_MARK,
-  FeatureFormat,
   IDEMPOTENCY_PREFIX_BYTES,
   KEY_BYTES_MAX,
   type KeySpan,
@@ -90,7 +89,7 @@ export class Engine {
   readonly collections: Collections;
   readonly spans: SpanTable = new SpanTable();
   readonly libraries: Libraries = new Libraries();
-  readonly idempotency: IdempotencyUsage = new IdempotencyUsage();
+  readonly idempotency: IdempotencyUsage;
   readonly databases: Databases;
   /** Counts all records except the flushed ones. */
   readonly slotCounts: SlotCounts;
@@ -141,7 +140,7 @@ export class Engine {
     this.index = new KeyIndex(this.pages);
     this.indexes = [this.index];
     this.capacity = new Capacity(settings);
-    this.idempotency.setLimit(settings);
+    this.idempotency = new IdempotencyUsage(this.capacity);
     this.slotCounts = new SlotCounts(new KeySlots(settings), {
       end: () => this.records.end,
       keyOf: (record) => {
@@ -181,7 +180,7 @@ export class Engine {
 
   /** The oldest snapshot format that can hold the current records. */
   get format(): number {
-    if (this.idempotency.count > 0) return FeatureFormat.idempotency;
+    if (this.idempotency.count > 0) return this.idempotency.format;
     return Math.max(
       this.pages.hasLongKeys ? LARGE_FORMAT : 1,
       this.records.kindCount > 0 || this.databases.isFlushing ? COMMANDS_FORMAT : 1,
@@ -542,7 +541,7 @@ export class Engine {
     this.revision = Math.max(this.revision, key.revision);
   }
 
-  /** Takes no revision, evicts nothing and notifies nobody. */
+  /** Takes no revision and notifies nobody. Any eviction is left to later writes and entries. */
   putIdempotencyRecord(item: Item, ttlMs: number): void {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = item;
     this.take({
@@ -884,7 +883,7 @@ export class Engine {
 
   private setContent(record: number, content: Content | undefined): void {
     this.records.setType(record, content?.type ?? STRING_TYPE);
-    this.collections.replace(record, content?.tree);
+    this.collections.replace(record, content?.tree, content?.type);
     if (content !== undefined) hashContent(this.hash, content);
   }
 

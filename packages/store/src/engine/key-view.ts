@@ -1,5 +1,5 @@
 /** The read-only view of an engine's keys against which Redis commands are evaluated. */
-import type { ReadStamp } from '@cashe/codec';
+import type { ReadStamp, RecordPool } from '@cashe/codec';
 import {
   BinaryParts,
   type Bytes,
@@ -139,8 +139,12 @@ export class EngineView implements KeyView {
     return evictsAnyKey || entriesMax === 0 ? Infinity : entriesMax - pinnedEntries;
   }
 
-  idempotencyBytesLeft(key: Bytes): number {
-    return this.engine.idempotency.bytesLeft(key);
+  idempotencyBytesLeft(key: Bytes, pool: RecordPool): number {
+    return this.engine.idempotency.bytesLeft(key, pool);
+  }
+
+  get roomForRecords(): number {
+    return this.engine.capacity.roomForRecords;
   }
 
   get isFlushing(): boolean {
