@@ -83,4 +83,6 @@ export const FeatureFormat = {
   cancelledEntries: 20,
   /** Idempotency records may exceed their allowance and 4 MiB, and omit the fields of entries. */
   recordPools: 20,
+  /** Each of a call's idempotency keys identifies it. */
+  linkedKeys: 20,
 } as const;

@@ -135,7 +135,7 @@ export class NodeServices {
       certificate: () => material,
       ending: () => (this.state.exit?.kind === 'stopped' ? 'draining' : this.state.exit?.kind),
     };
-    this.#health = new NodeHealth(sources, this.calls);
+    this.#health = new NodeHealth(sources, this.calls, log);
     this.observation = new Observation(options.id, options.http, sources);
     const { reporters, tracing } = this.observation;
     this.access = createAccess(options, this.calls, log, reporters);
@@ -150,6 +150,7 @@ export class NodeServices {
     this.#dispatcher = createDispatcher({
       calls: this.calls,
       limits,
+      ignoreIdempotencyKeys: options.ignoreIdempotencyKeys,
       freeBytes: () => this.ledger.freeBytes(),
       makeRoom: (bytes) => this.ledger.makeRoom(bytes),
       authenticator,

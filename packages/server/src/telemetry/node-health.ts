@@ -3,7 +3,7 @@
  * its failed readiness checks, and the faults that leave it ready.
  */
 import { type Settings, shardBytesMin, unpackSlots } from '@cashe/codec';
-import type { Calls, GroupView, HealthView, NodeView } from '@cashe/host';
+import type { Calls, GroupView, HealthView, Logger, NodeView } from '@cashe/host';
 import { readinessChecks } from './metrics/health.js';
 import type { NodeSources } from './metrics/sources.js';
 
@@ -16,22 +16,35 @@ const UNREACHABLE_MS = 2_000;
 const UNCOMMITTED_MS = 5_000;
 /** The share of a limit at which a cache that cannot evict is reported as full. */
 const FULL_SHARE = 0.95;
+/** The share of their memory at which idempotency records are reported, and how often in the log. */
+const RECORDS_SHARE = 0.75;
+const RECORDS_LOG_MS = 600_000;
+const RECORDS_ADVICE = 'lower limits.idempotency_ttl_ms or raise cache.max_bytes';
 
 export class NodeHealth {
   readonly #sources: NodeSources;
   readonly #calls: HealthCalls;
+  readonly #log: Logger | undefined;
+  #quietUntilMs = 0;
   /** When each peer disconnected, and when each group that this node leads stopped committing. */
   #disconnected = new Map<string, number>();
   #uncommitted = new Map<string, number>();
 
-  constructor(sources: NodeSources, calls: HealthCalls) {
+  constructor(sources: NodeSources, calls: HealthCalls, log?: Logger) {
+    this.#log = log;
     this.#sources = sources;
     this.#calls = calls;
   }
 
   /** Call this every HEALTH_SAMPLE_MS. */
   sample(): void {
-    this.#observe(this.#sources.view());
+    const node = this.#sources.view();
+    this.#observe(node);
+    const nowMs = this.#calls.unpausedClockMs();
+    const group = node.groups.find(lacksRoomForRecords)?.group;
+    if (group === undefined || nowMs < this.#quietUntilMs) return;
+    this.#quietUntilMs = nowMs + RECORDS_LOG_MS;
+    this.#log?.warn(`the memory for idempotency keys is nearly full: ${RECORDS_ADVICE}`, { group });
   }
 
   of(node: NodeView, wallMs: number): HealthView {
@@ -76,6 +89,11 @@ export class NodeHealth {
       if (nowMs - (this.#uncommitted.get(positionOf(view)) ?? nowMs) >= UNCOMMITTED_MS) {
         faults.push(`leads group ${view.group}, but no majority stores its writes`);
       }
+      if (lacksRoomForRecords(view)) {
+        faults.push(
+          `has little memory left for idempotency keys in group ${view.group}; ${RECORDS_ADVICE}`,
+        );
+      }
       if (view.snapshots.failuresInARow > 0) {
         faults.push(`cannot write a snapshot of group ${view.group}; its log says why`);
       }
@@ -116,6 +134,10 @@ function usableBytes({ bytesMax, valueBytesMax }: Settings, groups: readonly Gro
   const others = sizes.sort((a, b) => b - a).slice(1);
   const kept = others.reduce((sum, bytes) => sum + Math.max(0, bytesMin - bytes), 0);
   return kept === 0 ? bytesMax : Math.max(bytesMax - kept, Math.min(bytesMax, bytesMin));
+}
+
+function lacksRoomForRecords({ stats }: GroupView): boolean {
+  return (stats.idempotencyFullness ?? 0) >= RECORDS_SHARE;
 }
 
 function positionOf({ group, raft }: GroupView): string {

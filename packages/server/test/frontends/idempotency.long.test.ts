@@ -1,5 +1,6 @@
 // Every kind of write is repeated through three real nodes, while their shards change.
 import { type Cashe, connect } from '@cashe/client';
+import { idempotencyErrors } from '@cashe/codec';
 import { type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
 import { until } from '../support/until.js';
 import { sendRequest } from './rest/support/rest-nodes.js';
@@ -153,14 +154,32 @@ it('repeats an error, and the writes of a failed script only once', async () => 
   expect(await run('GET', 'half')).toBe('1');
 });
 
-it('changes nothing if the result is too large to keep', async () => {
-  await run('SETRANGE', 'large', 4 * 1024 * 1024, 'x');
-  for (const request of [command('GETDEL', 'large'), ['DELETE', 'keys/large?return_previous']]) {
-    const { json } = await send('large', request);
-    expect(json.details).toEqual({ reason: 'IDEMPOTENCY_RESULT_TOO_LARGE' });
-  }
-  expect(await run('DEL', 'large')).toBe(1);
+it.each([
+  'OOM the queue is full',
+  'NOPERM not today',
+  `ERR ${idempotencyErrors.IDEMPOTENCY_KEY_REUSED}`,
+  `OOM ${idempotencyErrors.IDEMPOTENCY_MEMORY_FULL}`,
+])("takes a script's error %s for a result like any other", async (text) => {
+  const script = "return redis.call('GET', KEYS[1]) or redis.error_reply(ARGV[1])";
+  const request = command('EVAL', script, '1', 'ready', text);
+  const first = await send(text, request);
+  expect(first.json.details).toEqual({ reply_code: text.split(' ')[0] });
+  await run('SET', 'ready', 'yes');
+  expect(await send(text, request, 1)).toEqual(first);
+  await run('DEL', 'ready');
+  const other = await send(text, command('EVAL', 'return 1', '0'));
+  expect(other.json.details).toEqual({ reason: 'IDEMPOTENCY_KEY_REUSED' });
 });
+
+it('keeps results above 4 MiB', async () => {
+  for (const request of [command('GETDEL', 'large'), ['DELETE', 'keys/large?return_previous']]) {
+    await run('SET', 'large', 'x'.repeat(4_200_000));
+    const first = await send(`large ${request[0]}`, request);
+    expect(first.status).toBe(200);
+    expect(await send(`large ${request[0]}`, request)).toEqual(first);
+    expect(await run('EXISTS', 'large')).toBe(0);
+  }
+}, 120_000);
 
 it('takes a quoted key for the same key', async () => {
   for (const key of ['a"b', '"a\\"b"']) {

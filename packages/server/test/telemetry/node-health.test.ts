@@ -102,6 +102,7 @@ const faults = [
   ['unready', 'expired', '', (s) => (s.certificate.notAfterMs = -1)],
   ['degraded', 'replica of group 2', '', (s) => s.condition.failures.set(2, 'a bug')],
   ['degraded', 'no connection to b', '', (s) => (s.peer.connected = false)],
+  ['degraded', 'idempotency keys', '', (s) => (s.group.stats.idempotencyFullness = 0.8)],
   ['degraded', 'no majority stores', '', (s) => (s.group.raft.lastIndex = 6)],
   [
     'degraded',

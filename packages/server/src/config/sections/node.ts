@@ -1,6 +1,16 @@
 /** The `node` section: the node's identity, data directory, and startup and shutdown behavior. */
 import type { Defaulted, OptionSpec } from '../option.js';
-import { bytes, bytesText, integer, integerOrAuto, nodeId, text, toggle, zone } from '../values.js';
+import {
+  bytes,
+  bytesText,
+  integer,
+  integerOrAuto,
+  nodeId,
+  oneOf,
+  text,
+  toggle,
+  zone,
+} from '../values.js';
 
 const drainMsMax = 600_000;
 const ioThreadsMax = 64;
@@ -70,6 +80,13 @@ export class NodeSection {
     help: 'let a node that was removed from its cluster start and ask to join again',
     fallback: false,
     embedded: 'rejoin',
+  };
+  readonly 'node.ignore_idempotency_keys': Defaulted<'none' | 'rest' | 'all'> = {
+    schema: oneOf(['none', 'rest', 'all']),
+    flag: { name: '--ignore-idempotency-keys', argument: 'CALLS' },
+    embedded: 'ignoreIdempotencyKeys',
+    help: 'calls whose idempotency key has no effect: none, rest or all',
+    fallback: 'none',
   };
   readonly 'node.drain_ms': Defaulted<number> = {
     schema: integer(0, drainMsMax),

@@ -68,7 +68,7 @@ export class RouteHandlers {
             ? undefined
             : caller.arrivedMs + requestedMs - performance.now(),
         traceparent: request.headers['traceparent'],
-        idempotencyKey: request.headers['idempotency-key'],
+        idempotencyKey: idempotencyKeysOf(request),
         preconditions: noneMatch === undefined ? match : `${match}\n${noneMatch}`,
         onCancelled: (listener: () => void) => onCancelled(reply, listener),
         responseStream: () => responseStreamOf(reply),
@@ -76,6 +76,12 @@ export class RouteHandlers {
       return this.#dispatcher.serve('rest', received, (call) => work(request, reply, call));
     };
   }
+}
+
+/** Node.js joins repeated headers with a comma, which a single key may contain too. */
+function idempotencyKeysOf({ headers, raw }: AuthenticatedRequest): string | string[] | undefined {
+  const joined = headers['idempotency-key'];
+  return joined?.includes(',') ? raw.headersDistinct['idempotency-key'] : joined;
 }
 
 function callerOf({ caller, url }: AuthenticatedRequest): RequestOrigin {

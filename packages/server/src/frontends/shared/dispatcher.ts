@@ -28,6 +28,7 @@ import type { Frontend, Reporters } from '../../telemetry/metrics/reporters.js';
 import type { Tracing } from '../../telemetry/tracing/tracing.js';
 import { type AdminResponseOf, expectResponse, throwRejection } from './admin-calls.js';
 import type { Authenticator } from './authenticate.js';
+import { BindingGate } from './binding-gate.js';
 import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js';
 import { Cancellation } from './cancellation.js';
 import { BlockingCommands } from './commands/blocking.js';
@@ -115,6 +116,7 @@ interface DispatcherOptions {
   readonly freeBytes?: (() => number) | undefined;
   /** Collects garbage if the node could not otherwise allocate this much. */
   readonly makeRoom?: ((bytes: number) => void) | undefined;
+  readonly ignoreIdempotencyKeys?: 'none' | 'rest' | 'all' | undefined;
   readonly log?: Logger | undefined;
   readonly reporters?: Reporters | undefined;
   readonly tracing?: Tracing | undefined;
@@ -123,6 +125,7 @@ interface DispatcherOptions {
 interface CallNode extends Pick<DispatcherOptions, 'calls' | 'limits' | 'sessions' | 'reporters'> {
   readonly output: OutputBudget;
   readonly shards: NodeShards;
+  readonly bindings: BindingGate;
 }
 
 export class Dispatcher {
@@ -162,7 +165,12 @@ export class Dispatcher {
       deadlineClockMs: () => options.calls.deadlineClockMs(),
       scheduler: realScheduler,
     });
-    this.#node = { ...options, output: this.output, shards: new NodeShards(options.calls) };
+    this.#node = {
+      ...options,
+      output: this.output,
+      shards: new NodeShards(options.calls),
+      bindings: new BindingGate(realScheduler),
+    };
     this.#quotas = new Quotas('unaryCalls', () => options.limits.unaryCallsMax);
   }
 
@@ -213,9 +221,12 @@ export class Dispatcher {
    */
   async serve<Reply>(
     frontend: Frontend,
-    received: ReceivedCall,
+    given: ReceivedCall,
     work: (call: CallContext) => Promise<Reply>,
   ): Promise<Reply> {
+    const ignored = this.#options.ignoreIdempotencyKeys;
+    const ignoresKey = ignored === 'all' || ignored === frontend;
+    const received = ignoresKey ? { ...given, idempotencyKey: undefined } : given;
     const { verb, origin, leftMs, traceparent } = received;
     if (!this.#quotas.take(origin, 1)) {
       this.reporters?.rejected('calls');
@@ -346,7 +357,7 @@ export class CallContext {
     node: CallNode,
   ) {
     this.origin = received.origin;
-    this.idempotent = IdempotentCall.of(node, received);
+    this.idempotent = IdempotentCall.of(node, received, remainingMs);
     this.#received = received;
     this.#remainingMs = remainingMs;
     this.#deadlineMs = this.startedMs + remainingMs;

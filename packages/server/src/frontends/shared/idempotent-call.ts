@@ -2,7 +2,6 @@
  * A unary or REST call with an idempotency key. The node keeps no state for the key: it attaches a
  * token to each write, and the shards decide. See docs/internals/requests.md#idempotency-keys.
  */
-import { createHash } from 'node:crypto';
 import { keysIn, runUnit, type Shards } from '@cashe/client/commands';
 import {
   type Bytes,
@@ -30,6 +29,7 @@ import {
   unitOf,
 } from '@cashe/codec';
 import type { Calls } from '@cashe/host';
+import type { BindingGate } from './binding-gate.js';
 import type { CommandTarget, NodeShards } from './commands/node-shards.js';
 import {
   CallError,
@@ -38,9 +38,11 @@ import {
   invalidArgument,
   rejectedCall,
 } from './failure.js';
+import { fieldsOf, fingerprintOf, idsOf } from './idempotency-keys.js';
 import type { SettledOp } from './ops.js';
 
 export interface IdempotencyHeaders {
+  /** An array if the header was sent several times. */
   readonly idempotencyKey?: unknown;
   /** Whatever else distinguishes two requests that begin with the same write. */
   readonly preconditions?: string | undefined;
@@ -50,9 +52,10 @@ interface CallNode {
   readonly calls: Pick<Calls, 'groupsWith' | 'outdatedMember'>;
   readonly limits: { readonly idempotencyTtlMs: number };
   readonly shards: NodeShards;
+  readonly bindings: BindingGate;
 }
 
-type Placement = Pick<IdempotencyToken, 'anchor' | 'records' | 'step'>;
+type Placement = Pick<IdempotencyToken, 'anchor' | 'records' | 'step'> & { readonly id?: Bytes };
 type RunOps = (ops: readonly Op[]) => Promise<readonly SettledOp[]>;
 
 /** A command or transaction of the call. */
@@ -65,27 +68,44 @@ export interface IdempotentUnit {
   endWait(reply: Reply): Promise<Reply>;
 }
 
-const KEY_PATTERN = /^[ -~]{1,255}$/;
+/** The step of the records that link a call's further keys to its first. */
+const LINK_STEP = 0xffff;
 /** Commands that do nothing. Their replies, which no pop has, stand for no record and a timeout. */
 const [PROBE, NO_RECORD] = [['ping'], 'PONG'];
 const [TIME_OUT, TIMED_OUT] = [['unwatch'], 'OK'];
 
+type Reason = keyof typeof idempotencyErrors;
+/** The fixed responses with which a shard rejects the token of an op or of a command. */
+const reasons: ReadonlyMap<string, Reason> = new Map(
+  Object.entries(idempotencyErrors).flatMap(([reason, message]) =>
+    ['', 'ERR ', 'OOM '].map((code) => [code + message, reason as Reason] as const),
+  ),
+);
+
 export class IdempotentCall {
   readonly #node: CallNode;
   readonly #received: IdempotencyHeaders;
+  readonly #remainingMs: number;
+  /** The ids of the call's further keys, until they are linked. */
+  #unlinked: Bytes[] = [];
   /** Set by the first write. */
   #request: Pick<IdempotencyToken, 'fingerprint' | 'id' | 'ttlMs'> | undefined;
   #steps = 0;
   #isBound = false;
 
   /** Older releases ignore the key, so a call that has one must not fail during an upgrade. */
-  static of(node: CallNode, received: IdempotencyHeaders): IdempotentCall | undefined {
+  static of(
+    node: CallNode,
+    received: IdempotencyHeaders,
+    remainingMs: number,
+  ): IdempotentCall | undefined {
     if (received.idempotencyKey === undefined) return undefined;
     if (node.calls.outdatedMember(FeatureFormat.idempotency) !== undefined) return undefined;
-    return new IdempotentCall(node, received);
+    return new IdempotentCall(node, received, remainingMs);
   }
 
-  private constructor(node: CallNode, received: IdempotencyHeaders) {
+  private constructor(node: CallNode, received: IdempotencyHeaders, remainingMs: number) {
+    this.#remainingMs = remainingMs;
     this.#node = node;
     this.#received = received;
   }
@@ -98,6 +118,8 @@ export class IdempotentCall {
     const runOne = async (op: Op): Promise<SettledOp> => (await run([op]))[0]!;
     const shards = this.#node.shards.of({ database: 0, protocol: 3, run: runOne });
     const { isForAll, isRemoval } = opRule(ops[0]!.kind);
+    if (this.#unlinked.length > 0)
+      await this.#link(storedKeyOf(0, hashTag(binaryOfText(writes[0]!.key))), shards);
     if (isForAll || isRemoval) return [await this.#runOnAllShards(ops[0]!, runOne, shards)];
     if (!writes.every(({ key }) => this.#bindsItself(binaryOfText(key)))) await this.#bind(shards);
     const settled = await run(
@@ -111,7 +133,7 @@ export class IdempotentCall {
     for (const one of settled) {
       const failure = one.kind === 'failed' ? failureOf(one.error) : undefined;
       if (failure === undefined) continue;
-      if (reasonOf(failure.message) === 'IDEMPOTENCY_KEY_REUSED') throw new CallError(failure);
+      if (reasonOf(failure) === 'IDEMPOTENCY_KEY_REUSED') throw new CallError(failure);
       if (ops.length > 1 && (failure.code === 'UNAVAILABLE' || failure.outcome === 'unknown')) {
         throw inDoubt(failure, 'other ops of the batch may have taken effect');
       }
@@ -156,7 +178,10 @@ export class IdempotentCall {
     const place = { step: ++this.#steps, anchor, records: isBlocking ? 'notNull' : 'all' } as const;
     const isGlobal = !isTransaction && shards().traitsOf(commands[0]!).isGlobal;
     return {
-      run: (unit) => runUnit(unit, this.#withTokens(shards(), place, isGlobal)),
+      run: async (unit) => {
+        if (this.#unlinked.length > 0) await this.#link(anchor, shards());
+        return runUnit(unit, this.#withTokens(shards(), place, isGlobal));
+      },
       hasResult: async () => {
         const reply = await this.#send(PROBE, { ...place, records: 'none' }, shards());
         return !isStatus(checked(reply), NO_RECORD);
@@ -197,7 +222,9 @@ export class IdempotentCall {
     if (failure === undefined || this.#request === undefined) return error;
     if (failure.code === 'UNKNOWN_OUTCOME')
       return new CallError({ ...failure, code: 'UNAVAILABLE' });
-    const reason = reasonOf(failure.message);
+    // Older releases do not report whether a script has written.
+    const hasOutcome = this.#node.calls.outdatedMember(FeatureFormat.scriptWrites) === undefined;
+    const reason = hasOutcome ? reasonOf(failure) : reasons.get(failure.message);
     if (reason === undefined) return error;
     const message = idempotencyErrors[reason];
     if (reason === 'IDEMPOTENCY_KEY_REUSED') return invalidArgument(message, { reason });
@@ -207,15 +234,28 @@ export class IdempotentCall {
   #identify(parts: readonly (Bytes | Uint8Array)[]): void {
     if (this.#request !== undefined) return;
     const { idempotencyKey: header, preconditions = '' } = this.#received;
-    const key = typeof header === 'string' ? unquoted(header) : '';
-    if (!KEY_PATTERN.test(key)) {
-      throw invalidArgument('an idempotency key must have 1 to 255 printable ASCII characters');
-    }
+    const keys = Array.isArray(header) ? header : [header];
+    // An older node joins the keys, and a retry through it must find the same record.
+    const isJoined = keys.length > 1 && this.#node.calls.outdatedMember(FeatureFormat.linkedKeys);
+    this.#unlinked = idsOf(isJoined ? [keys.join(', ')] : keys);
     this.#request = {
-      id: digestOf([key]).slice(0, 12),
-      fingerprint: digestOf([preconditions, ...parts]).slice(0, 8),
+      id: this.#unlinked.shift()!,
+      fingerprint: fingerprintOf([preconditions, ...parts]),
       ttlMs: this.#node.limits.idempotencyTtlMs,
     };
+  }
+
+  /**
+   * An interceptor may add a random key before or after the caller's own. So each further key
+   * records the id under which the call runs, and a repeat adopts the id that it finds there.
+   */
+  async #link(anchor: Bytes, shards: Shards): Promise<void> {
+    for (const id of this.#unlinked) {
+      const place = { id, step: LINK_STEP, records: 'all', anchor } as const;
+      const first = checked(await this.#send(['echo', this.#request!.id], place, shards));
+      this.#request = { ...this.#request!, id: first as Bytes };
+    }
+    this.#unlinked = [];
   }
 
   #token(place: Placement): IdempotencyToken {
@@ -224,14 +264,23 @@ export class IdempotentCall {
 
   /** Whether the shard of this anchor can bind the key to the request in the write's own commit. */
   #bindsItself(anchor: Bytes): boolean {
-    const slots = [anchor, bindingAnchor(this.#request!.id)].map((one) => this.#slotOf(one));
-    return new Set(slots.flatMap((slot) => this.#node.calls.groupsWith(slot))).size <= 1;
+    const { calls } = this.#node;
+    const own = calls.groupsWith(this.#slotOf(anchor));
+    const other = calls.groupsWith(this.#slotOf(bindingAnchor(this.#request!.id)));
+    return own.length <= 1 && other.length <= 1 && own[0] === other[0];
   }
 
   async #bind(shards: Shards): Promise<void> {
     if (this.#isBound) return;
     const anchor = bindingAnchor(this.#request!.id);
-    checked(await this.#send(PROBE, { step: 0, records: 'all', anchor }, shards));
+    const shard = this.#node.shards.shardOf(this.#slotOf(anchor));
+    const reply = await this.#node.bindings.run(shard, this.#remainingMs, () =>
+      this.#send(PROBE, { step: 0, records: 'all', anchor }, shards),
+    );
+    const error = errorTextOf(reply ?? null);
+    if (error !== undefined && reasons.get(error) === 'IDEMPOTENCY_KEY_REUSED') {
+      throw rejectedCall('INVALID_ARGUMENT', error);
+    }
     this.#isBound = true;
   }
 
@@ -246,29 +295,12 @@ export class IdempotentCall {
   }
 }
 
-/** The IETF's draft of the header sends the key as a quoted string of RFC 8941. */
-function unquoted(header: string): string {
-  return /^"((?:[^"\\]|\\["\\])*)"$/.exec(header)?.[1]?.replace(/\\(.)/g, '$1') ?? header;
-}
-
-/** Lists only the fields that are set, so that a later release computes the same fingerprint. */
-function fieldsOf({ value: _value, ...fields }: Op): Bytes {
-  const given = Object.entries(fields).filter(([, field]) => field && String(field) !== '');
-  return binaryOfText(JSON.stringify(given.sort()));
-}
-
-function digestOf(parts: readonly (Bytes | Uint8Array)[]): Bytes {
-  const hash = createHash('sha256');
-  for (const part of parts) {
-    if (typeof part === 'string') hash.update(`${part.length} ${part}`, 'latin1');
-    else hash.update(`${part.length} `).update(part);
-  }
-  return hash.digest('binary');
-}
-
-function reasonOf(message: string): keyof typeof idempotencyErrors | undefined {
-  const reasons = Object.keys(idempotencyErrors) as (keyof typeof idempotencyErrors)[];
-  return reasons.find((reason) => message.includes(idempotencyErrors[reason]));
+/**
+ * A script can return any error, but a keyed script's reply is recorded, so its outcome is never
+ * `notCommitted`. No other command lets a client choose the whole of its error.
+ */
+function reasonOf({ message, outcome }: CallFailure): Reason | undefined {
+  return outcome === 'notCommitted' ? reasons.get(message) : undefined;
 }
 
 /** Reports the whole call as unknown. `why` is added if the failed step itself had no effect. */
