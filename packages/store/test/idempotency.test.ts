@@ -1,4 +1,11 @@
-import { Code, encodeIdempotencyToken, idempotencyErrors, type Op, opFor, RecordPool } from '@cashe/codec';
+import {
+  Code,
+  encodeIdempotencyToken,
+  idempotencyErrors,
+  type Op,
+  opFor,
+  RecordPool,
+} from '@cashe/codec';
 import { checkInvariants } from '../src/invariants.js';
 import { batchOf, Driver, restore, scanAll, setOp } from './support/driver.js';
 import { commit, effectFor } from './support/effects.js';

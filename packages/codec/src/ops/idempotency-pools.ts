@@ -32,7 +32,7 @@ export interface RecordDemand {
 export interface RecordRoom {
   /** What the write's principal may still store in the pool. */
   bytesLeft(pool: RecordPool): number;
-  /** What the cache can add without evicting a queue or a key of this write. */
+  /** What the cache can hold beside its queues, its pinned data and the keys of this write. */
   readonly cacheBytes: number;
   /** How far a write that frees memory may exceed that. */
   readonly reserveBytes: number;

@@ -115,9 +115,9 @@ export class Capacity {
     this.reserveForLocks();
   }
 
-  /** What idempotency records may add. They must not evict the backlog that is being drained. */
+  /** What idempotency records may add. They leave the queues their memory, and some to spare. */
   get roomForRecords(): number {
-    const keptBytes = this.evictsAnyKey ? this.excessBytes + this.queueBytes : 0;
+    const keptBytes = this.evictsAnyKey ? this.excessBytes + this.queueBytes * (65 / 64) : 0;
     return this.current.bytesMax - this.pinnedBytes - keptBytes;
   }
 

@@ -105,7 +105,7 @@ export class IdempotencyUsage {
       case LARGE:
         return (this.#capacity.roomForRecords + this.#pools[LARGE]!.bytes) / 4;
       case CONSUMED:
-        return this.#nodeBytes * (15 / 16);
+        return this.#nodeBytes * (31 / 32);
     }
   }
 }
