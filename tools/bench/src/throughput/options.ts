@@ -43,6 +43,7 @@ Subcommands (each has its own --help):
   split       speed on three shards compared with one
   growth      scaling as nodes are added
   shrink      throughput after growing and shrinking again
+  keyed       the cost of an idempotency key
   leadership  failover time and spurious elections
 
 To compare Cashe with other servers, see: npm run bench -- --compare --help`;
