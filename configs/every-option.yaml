@@ -26,6 +26,9 @@ node:
   # --rejoin, CASHE_NODE_REJOIN: let a node that was removed from its cluster start and ask to
   # join again.
   rejoin: false
+  # --ignore-idempotency-keys, CASHE_NODE_IGNORE_IDEMPOTENCY_KEYS: calls whose idempotency key has
+  # no effect: none, rest or all. Default: none.
+  # ignore_idempotency_keys: rest
   # --drain-ms, CASHE_NODE_DRAIN_MS: time limit for a graceful shutdown, 0 to 600000.
   drain_ms: 10000
 
@@ -262,8 +265,8 @@ raft:
 limits:
   # CASHE_LIMITS_CONNECTIONS_MAX: client connections per listen address; more are rejected.
   connections_max: 10000
-  # CASHE_LIMITS_CALLS_PER_CONNECTION_MAX: calls in flight on one connection; more wait at the
-  # client.
+  # CASHE_LIMITS_CALLS_PER_CONNECTION_MAX: watches and subscriptions on one connection; beyond
+  # twice as many calls in total, more wait at the client.
   calls_per_connection_max: 1024
   # CASHE_LIMITS_UNARY_CALLS_MAX: unary calls in flight on this node; more get RESOURCE_EXHAUSTED.
   unary_calls_max: 10000

@@ -81,12 +81,13 @@ export class NodeSection {
     fallback: false,
     embedded: 'rejoin',
   };
-  readonly 'node.ignore_idempotency_keys': Defaulted<'none' | 'rest' | 'all'> = {
+  readonly 'node.ignore_idempotency_keys': OptionSpec<'none' | 'rest' | 'all'> = {
     schema: oneOf(['none', 'rest', 'all']),
     flag: { name: '--ignore-idempotency-keys', argument: 'CALLS' },
     embedded: 'ignoreIdempotencyKeys',
     help: 'calls whose idempotency key has no effect: none, rest or all',
-    fallback: 'none',
+    defaultText: 'none',
+    example: 'rest',
   };
   readonly 'node.drain_ms': Defaulted<number> = {
     schema: integer(0, drainMsMax),

@@ -130,6 +130,11 @@ export interface DeclaredOptions {
    */
   readonly rejoin?: EmbeddedValue<'node.rejoin'>;
   /**
+   * `node.ignore_idempotency_keys`: calls whose idempotency key has no effect: none, rest or all.
+   * Default: none.
+   */
+  readonly ignoreIdempotencyKeys?: EmbeddedValue<'node.ignore_idempotency_keys'>;
+  /**
    * `node.drain_ms`: time limit for a graceful shutdown, 0 to 600000. Default: 10000.
    */
   readonly drainMs?: EmbeddedValue<'node.drain_ms'>;
