@@ -68,7 +68,7 @@ export const gatheringMutants: readonly Mutant[] = [
     name: 'gather-keeps-raw-ttl',
     breaks: 'a key expires earlier in a shard that was frozen before the others',
     test: 'keeps a Unix expiry in a shard that was frozen earlier',
-    find: 'ttlShiftMs: view.lagOf(group),',
+    find: "ttlShiftMs: view.clock.lagOf(group, 'key'),",
     put: 'ttlShiftMs: 0,',
     isSimulated: false,
   },

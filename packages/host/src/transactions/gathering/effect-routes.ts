@@ -5,6 +5,7 @@ import {
   EffectKind,
   type EffectList,
   encodeTags,
+  HASH_CLOCK,
   NewEffect,
   type StoredValue,
   type ValueType,
@@ -57,11 +58,11 @@ export class EffectRoutes {
     this.copiedBytes += bytes;
     const items = elements?.range(0, size) ?? [value.value];
     charge(size * STEPS_PER_EDIT);
-    this.#copies.set(effect, {
-      type,
-      ttlMs: expireAtMs === 0 ? 0 : expireAtMs - view.nowMs,
-      items,
-    });
+    if (type === 'hash' && items[0] === HASH_CLOCK) {
+      items[1] = `${Number(items[1]) - view.clock.extensionOf(to, 'field')}`;
+    }
+    const leftMs = expireAtMs - view.nowMs + view.clock.extensionOf(to, 'key');
+    this.#copies.set(effect, { type, ttlMs: expireAtMs === 0 ? 0 : leftMs, items });
     return true;
   }
 

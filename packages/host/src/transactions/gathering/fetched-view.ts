@@ -27,6 +27,8 @@ import { type ElementSource, FetchedElements } from './fetched-elements.js';
 import { FetchedScans } from './fetched-scans.js';
 import { FetchedString } from './fetched-string.js';
 import type { Fetches } from './fetches.js';
+import { PassClock } from './pass-clock.js';
+import { PassValue, type ShardValue } from './pass-value.js';
 
 /** What one unit has used. */
 export class Footprint {
@@ -40,7 +42,7 @@ export class Footprint {
 
 interface FetchedKey {
   readonly group: number;
-  readonly value: Omit<StoredValue, 'expireAtMs' | 'value'> | undefined;
+  readonly value: ShardValue | undefined;
   /** As of the shard's freeze; 0 if the key does not expire. */
   readonly ttlMs: number;
 }
@@ -56,8 +58,6 @@ export interface ViewPorts {
   isUnreachable(group: number): boolean;
 }
 
-/** Wall clocks that differ by more are not trusted to lengthen a TTL. */
-const LAG_MS_MAX = 250;
 const ADVISED_KEYS_MAX = 128;
 
 export class FetchedView implements KeyView {
@@ -72,8 +72,8 @@ export class FetchedView implements KeyView {
   readonly reserveBytes = 0;
   readonly reserveEntries = 0;
   readonly isFlushing = false;
-  /** The Unix time of the pass: that of the shard which was frozen last. */
-  wallMs = 0;
+  /** Each pass sets its own. */
+  clock: PassClock = new PassClock(new Map(), 0, 0);
   footprint: Footprint = new Footprint();
   readonly #ports: ViewPorts;
   readonly #fetches: Fetches;
@@ -94,14 +94,6 @@ export class FetchedView implements KeyView {
     this.nowMs = ports.local.nowMs;
   }
 
-  /**
-   * How far the shard's frozen time is behind `wallMs`. TTLs are shifted by this, so that a Unix
-   * expiry reads the same here and in the shard.
-   */
-  lagOf(group: number): number {
-    return Math.min(this.wallMs - (this.#fetches.frozen.get(group)?.wallMs ?? 0), LAG_MS_MAX);
-  }
-
   /** Returns the shard that has served the key, or undefined if none has yet. */
   groupOf(key: Bytes): number | undefined {
     return this.#find(key)?.group;
@@ -110,14 +102,9 @@ export class FetchedView implements KeyView {
   lookup(key: Bytes): StoredValue | undefined {
     const { group = 0, ttlMs = 0, value } = this.#find(key) ?? {};
     if (value === undefined) return undefined;
-    const expireAtMs = ttlMs === 0 ? 0 : this.nowMs + Math.max(1, ttlMs - this.lagOf(group));
-    return {
-      ...value,
-      expireAtMs,
-      get value(): Bytes {
-        return value.parts?.slice(0, value.dataBytes) ?? '';
-      },
-    };
+    const leftMs = Math.max(1, ttlMs - this.clock.lagOf(group, 'key'));
+    const expireAtMs = ttlMs === 0 ? 0 : this.nowMs + leftMs;
+    return new PassValue(value, expireAtMs, this.clock.lagOf(group, 'field'));
   }
 
   isUnchanged(key: Bytes, stamp: Bytes): boolean {

@@ -4,8 +4,12 @@ import { countOf, listOf, malformed } from '../message-fields.js';
 import { decoded } from '../messages.js';
 import { FETCH_BYTES_TARGET, type FetchItem, sizeOf } from './fetch-items.js';
 import type { FrozenState } from './freeze.js';
+import type { FreezeTime } from './pass-clock.js';
 
-interface Frozen extends FrozenState {
+/** The times between which a call was served. */
+type RoundTrip = Omit<FreezeTime, 'wallMs'>;
+
+interface Frozen extends FrozenState, FreezeTime {
   readonly slots: SlotMap;
   /** Some keys may be in neither shard of a move, although all slots have an owner. */
   readonly isHandingOver: boolean;
@@ -73,21 +77,24 @@ export class Fetches {
   }
 
   /** Takes the response to the shard's call, or undefined if that has failed. */
-  received(group: number, response: Reply | undefined): void {
-    if (decoded(response, (message) => this.#accept(group, message))) return;
+  received(group: number, response: Reply | undefined, roundTrip: RoundTrip): void {
+    if (decoded(response, (message) => this.#accept(group, message, roundTrip))) return;
     this.failed.add(group);
     this.frozen.delete(group);
     this.#wanted.delete(group);
   }
 
-  #accept(group: number, message: Reply): boolean {
+  #accept(group: number, message: Reply, roundTrip: RoundTrip): boolean {
     const [numbers, packed, listed] = listOf(message);
     const [index = 0, clusterTimeMs = 0, wallMs = 0, flag] = listOf(numbers).map(countOf);
     const earlier = this.frozen.get(group);
     // A new leader has frozen the shard again, and may have other keys.
     if (earlier !== undefined && earlier.index !== index) return false;
-    const slots = earlier?.slots ?? unpackSlots(listOf(packed).map(countOf));
-    this.frozen.set(group, { index, clusterTimeMs, wallMs, slots, isHandingOver: flag === 1 });
+    if (earlier === undefined) {
+      const slots = unpackSlots(listOf(packed).map(countOf));
+      const state = { index, clusterTimeMs, wallMs, slots, isHandingOver: flag === 1 };
+      this.frozen.set(group, { ...state, ...roundTrip });
+    }
     const items = this.#wanted.get(group) ?? new Map<string, Wanted>();
     const results = listOf(listed);
     if (results.length === 0) throw malformed();

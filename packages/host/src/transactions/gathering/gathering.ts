@@ -142,13 +142,15 @@ export class Gathering {
 
   #fetch(): void {
     const { fetches } = this;
+    const { clock } = this.#ports.context;
     if (this.#exceedsLimits()) return;
+    const earliestMs = clock.nowMs();
     for (const group of fetches.groups) {
       this.#awaited.add(group);
       this.#ports.call(group, this.#callOf(fetches.next(group)), (response) => {
         const wasFrozen = fetches.frozen.has(group);
         this.#awaited.delete(group);
-        fetches.received(group, response);
+        fetches.received(group, response, { earliestMs, latestMs: clock.nowMs() });
         const frozen = fetches.frozen.get(group);
         // The wait for a shard that has failed must not count against the units that go on.
         if (frozen === undefined) this.#restartTimeLimit();

@@ -34,6 +34,7 @@ import { EffectRoutes } from './effect-routes.js';
 import { FETCH_BYTES_TARGET } from './fetch-items.js';
 import { type FetchedView, Footprint } from './fetched-view.js';
 import type { Fetches } from './fetches.js';
+import { PassClock } from './pass-clock.js';
 import { StagedPlan } from './staged-plan.js';
 
 /** One client request. Its units take effect in order, up to the first that gets no plan. */
@@ -89,14 +90,13 @@ export class Pass {
 
   constructor(ports: PassPorts) {
     const { fetches, replica, view } = ports;
-    const wallTimes = Array.from(fetches.frozen.values(), ({ wallMs }) => wallMs);
-    view.wallMs =
-      wallTimes.length > 0 ? Math.max(...wallTimes) : view.nowMs + replica.commands.wallOffsetMs();
+    const ownWallMs = view.nowMs + replica.commands.wallOffsetMs();
+    view.clock = new PassClock(fetches.frozen, replica.commands.nowMs(), ownWallMs);
     this.#ports = ports;
     this.#routes = new EffectRoutes(view);
     this.#evaluator = replica.commands.gatheringEvaluator({
       view,
-      wallOffsetMs: view.wallMs - view.nowMs,
+      wallOffsetMs: view.clock.wallMs - view.nowMs,
       ownsSlot: (slot) => view.footprint.slots.add(slot).size > 0,
       watches: {
         register: () => 'stale',
@@ -153,8 +153,12 @@ export class Pass {
         : [...footprint.groups]) {
         if (plan.parts.has(group)) continue;
         const frozenMs = fetches.frozen.get(group)?.clusterTimeMs ?? view.nowMs;
-        const shifts = { ttlShiftMs: view.lagOf(group), clockShiftMs: view.nowMs - frozenMs };
-        const rules = { ...shifts, format, mayUseReserve };
+        const rules = {
+          ttlShiftMs: view.clock.lagOf(group, 'key'),
+          clockShiftMs: view.nowMs - frozenMs - view.clock.lagOf(group, 'field'),
+          format,
+          mayUseReserve,
+        };
         bytes += plan.addPart(group, parts.get(group) ?? [], rules);
       }
       plan.scriptWrites = finished.scriptWrites;
