@@ -6,6 +6,7 @@ import {
   type KeyView,
   LARGE_FORMAT,
   type NewEffect,
+  type Reply,
   type StoredValue,
   type UsedKey,
 } from '@cashe/codec';
@@ -33,6 +34,8 @@ export interface Environment {
   readonly gathering?: {
     /** Called for each COPY effect, because it may cross shards. `charge` counts work. */
     copied(effect: NewEffect, value: StoredValue, charge: (steps: number) => void): void;
+    /** Runs a script's call. It may return another reply in a pass that will be discarded. */
+    call(args: CommandArgs, run: () => Reply, charge: (steps: number) => void): Reply;
   };
   /** The default is no key groups. */
   readonly keySlots?: {

@@ -354,7 +354,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#isPerShard = false;
     this.protocol = protocol;
     try {
-      return this.#run(command, args, this.#caller.isReadOnly);
+      const { gathering } = this.environment;
+      if (gathering === undefined) return this.#run(command, args, this.#caller.isReadOnly);
+      const run = this.#run.bind(this, command, args, this.#caller.isReadOnly);
+      return gathering.call(args, run, this.charge.bind(this));
     } catch (error) {
       if (!(error instanceof ForeignKey)) throw error;
       this.#foreignKey = error;

@@ -25,11 +25,14 @@ import { GatheringChoice } from './gathering/choice.js';
 import { FETCH_BYTES_TARGET } from './gathering/fetch-items.js';
 import { Freeze } from './gathering/freeze.js';
 import { Gathering } from './gathering/gathering.js';
+import { PostponedUnits } from './gathering/postponed-units.js';
 import { decoded, decodeVote, encodeCall, encodeId, type SpanCall } from './messages.js';
 import { type SharedRequest, sharedRequests } from './shared-requests.js';
 import { Span } from './span.js';
 import {
+  type FrozenState,
   isIdle,
+  type LocalShard,
   ownersIn,
   type Respond,
   type SpanCallbacks,
@@ -85,6 +88,8 @@ export class Coordinator implements SpanRole {
   readonly #freeze: Freeze;
   /** Whether another write invalidated the last span that read the meta group's keys. */
   #wasOvertaken = false;
+  readonly #postponed = new PostponedUnits();
+  #wasSlow = false;
   readonly #cache = { libraries: NO_LIBRARIES };
   #count = 0;
   /**
@@ -128,6 +133,10 @@ export class Coordinator implements SpanRole {
     this.#freeze.end(span.id);
     this.#run.phase = 'deciding';
     return span;
+  }
+
+  localShard(state: FrozenState): LocalShard | undefined {
+    return this.#freeze.localShard(state);
   }
 
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void {
@@ -286,6 +295,9 @@ export class Coordinator implements SpanRole {
       context: this.#context,
       cache: this.#cache,
       owners,
+      postponed: this.#postponed,
+      isUrgent: this.#wasSlow,
+      localShard: (group, state) => this.#context.localShard(group, state),
       isUnreachable: (group) => this.#isUnreachable(group),
       call: (group, call, done) => this.#fetch(group, call, done),
       learn: (group, slots) => this.#learn(group, slots),
@@ -428,10 +440,13 @@ export class Coordinator implements SpanRole {
     if (isQuick) this.#timeoutMs = Math.max(this.#timeoutMs / 2, TIMEOUT_MS_MIN);
     if (span.size > 0) this.#context.observer?.span(durationMs, span.size, run.committed);
     this.#enter(run, 'finishing');
+    this.#wasSlow = run.gathering?.isSlow === true;
     if (hasDelayedWrites) {
-      // A shard that has failed is left out from now on, so its delay will not repeat.
+      // A shard that has failed is left out from now on, so its delay will not repeat. After a
+      // slow script, the waiting transactions are close to their deadlines.
       const hasFailed = [...span.parts.keys()].some((group) => this.#unreachable.has(group));
-      const usualMs = hasFailed ? Math.min(durationMs, TIMEOUT_MS_MIN) : durationMs;
+      const isUnusual = hasFailed || this.#wasSlow;
+      const usualMs = isUnusual ? Math.min(durationMs, TIMEOUT_MS_MIN) : durationMs;
       this.#restUntilMs = nowMs + usualMs + Math.min(usualMs / 2, REST_MARGIN_MS_MAX);
     }
     this.#run = undefined;

@@ -28,7 +28,9 @@ import {
   type SpanCall,
 } from './messages.js';
 import {
+  type FrozenState,
   isIdle,
+  type LocalShard,
   type Respond,
   type SpanCallbacks,
   type SpanLog,
@@ -112,6 +114,10 @@ export class Participant implements SpanRole {
 
   takeSpan(): undefined {
     return undefined;
+  }
+
+  localShard(state: FrozenState): LocalShard | undefined {
+    return this.#freeze.localShard(state);
   }
 
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void {

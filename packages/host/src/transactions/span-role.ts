@@ -1,5 +1,5 @@
 /** The interface between a replica and its role in two-phase commit: coordinator or participant. */
-import type { DerivedLimits, Reply, SlotMap } from '@cashe/codec';
+import type { Bytes, DerivedLimits, KeyView, Reply, SlotMap } from '@cashe/codec';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongWrites } from '../commands/long-writes.js';
@@ -11,7 +11,22 @@ import type { BuiltEntry, EntryStamp, Writes } from '../writes/writes.js';
 import type { SlotOwners } from './division.js';
 import type { SpanCall } from './messages.js';
 
+export interface FrozenState {
+  /** The applied index, which identifies the state. */
+  readonly index: number;
+  readonly clusterTimeMs: number;
+  readonly wallMs: number;
+}
+
+/** A frozen shard as one of its replicas has it. Valid until that replica applies an entry. */
+export interface LocalShard {
+  readonly view: KeyView;
+  ownsKey(key: Bytes, database: number): boolean;
+}
+
 export interface SpanCallbacks {
+  /** Undefined unless this node has a replica of the shard in exactly that state. */
+  localShard(group: number, state: FrozenState): LocalShard | undefined;
   /** Sends a call of two-phase commit. `done` gets undefined if it fails, possibly at once. */
   callLeader(
     group: number,
@@ -24,6 +39,7 @@ export interface SpanCallbacks {
 export interface SpanReplica extends ReplicaView {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
+  readonly hasKeys: boolean;
   readonly limits: DerivedLimits;
   readonly longWrites: LongWrites;
   readonly lookups: LookupCounts;
@@ -46,6 +62,8 @@ export type Respond = (response: Reply | undefined) => void;
 export interface SpanRole extends RoundSpans {
   /** Whether the leader must propose no other entry. */
   readonly holdsLog: boolean;
+  /** Also called on a follower; see `SpanCallbacks`. */
+  localShard(state: FrozenState): LocalShard | undefined;
   /** Called only on a settled leader. It must respond by the deadline. */
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void;
   /** Called in each turn of a settled leader, before it proposes writes. */

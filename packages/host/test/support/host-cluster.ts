@@ -10,6 +10,7 @@ import {
   openPolicy,
   type Settings,
 } from '@cashe/codec';
+import type { ScriptEngine } from '@cashe/commands';
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import { newGenesisRecord, readGenesis } from '@cashe/server/simulation';
 import { type append, randomNumbers } from '../../../wal/test/support/wal.js';
@@ -18,6 +19,7 @@ import { type Cluster, hostConfig } from '../../src/index.js';
 import type { AdminResponse, ReplicaAddress } from '../../src/ports.js';
 import { byNode } from '../../src/requests/calls.js';
 import { LATENCY_MS, SimNode } from './sim-node.js';
+import { spinScripts } from './spin-scripts.js';
 import { AsyncTime } from './virtual-time.js';
 
 export interface HostClusterOptions {
@@ -39,6 +41,8 @@ export interface HostClusterOptions {
   readonly hasLargeBlocks?: boolean;
   /** Gives the nodes the script engine of spin-scripts.ts. */
   readonly hasScripts?: boolean;
+  /** Replaces that engine. `block` keeps the node busy. */
+  readonly scripts?: (block: (ms: number) => void) => ScriptEngine;
   /** The configuration a replica's log starts with; without it all nodes are voters. */
   readonly configurationOf?: (replicaId: ReplicaId) => Configuration;
 }
@@ -50,7 +54,7 @@ export class HostCluster {
   readonly config: HostConfig;
   readonly walBytesMax: number | undefined;
   readonly hasLargeBlocks: boolean;
-  readonly hasScripts: boolean;
+  readonly scripts: HostClusterOptions['scripts'];
   readonly #genesis: ReturnType<typeof readGenesis>;
   readonly #configurationOf: (replicaId: ReplicaId) => Configuration;
   readonly #cut = new Set<string>();
@@ -65,7 +69,7 @@ export class HostCluster {
     this.config = hostConfig(options.config);
     this.walBytesMax = options.walBytesMax;
     this.hasLargeBlocks = options.hasLargeBlocks ?? false;
-    this.hasScripts = options.hasScripts ?? false;
+    this.scripts = options.hasScripts ? spinScripts : options.scripts;
 
     const total = count + (options.joiners ?? 0);
     this.nodes = Array.from({ length: total }, (_, index) => {

@@ -1,7 +1,7 @@
 /** One node of a host cluster: the real host, replicas and log, over ports the test controls. */
 import { crc32 } from 'node:zlib';
 import { Code } from '@cashe/codec';
-import type { Publication } from '@cashe/commands';
+import type { Publication, ScriptEngine } from '@cashe/commands';
 import type { ReplicaId } from '@cashe/raft';
 import { configurationCodec } from '@cashe/server/simulation';
 import { type FileWal, openSnapshotStore } from '@cashe/wal';
@@ -24,7 +24,6 @@ import type {
 import { Replica } from '../../src/replica/replica.js';
 import { notServed } from '../../src/requests/forward-rejections.js';
 import type { SnapshotStore, Wal } from '../../src/storage-ports.js';
-import { spinScripts } from './spin-scripts.js';
 import type { AsyncTime } from './virtual-time.js';
 
 /** How long a message between two nodes takes. */
@@ -43,7 +42,7 @@ interface Surroundings {
   nodeOf(replica: ReplicaAddress): SimNode | undefined;
   identityOf(node: SimNode): Parameters<typeof Cluster.load>[0];
   readonly hasLargeBlocks: boolean;
-  readonly hasScripts: boolean;
+  readonly scripts: ((block: (ms: number) => void) => ScriptEngine) | undefined;
   readonly walBytesMax: number | undefined;
   firstRecords(replicaId: number): Parameters<typeof append>[1][];
   deliver(from: SimNode, to: SimNode | undefined, run: () => void): void;
@@ -146,7 +145,7 @@ export class SimNode {
         audit: { ...noAudit, record: (event) => void this.audited.push(event) },
       },
       commands: {
-        scripts: this.sim.hasScripts ? spinScripts((ms) => this.block(ms)) : undefined,
+        scripts: this.sim.scripts?.((ms) => this.block(ms)),
         freeBytes: () => this.freeBytes(),
         pubsub: {
           get wantsEvents() {

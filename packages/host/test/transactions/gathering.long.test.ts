@@ -1,59 +1,15 @@
 // Commands on the keys of two shards. Three different nodes lead the meta group and the shards.
-import { COORDINATOR_KEY, decodeCommandResult, groupOfKey, opFor, unitOf } from '@cashe/codec';
+import { decodeCommandResult, opFor, unitOf } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
-import { execute, multi, query, repliesOf } from '../support/command-client.js';
-import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
+import { execute, multi, repliesOf } from '../support/command-client.js';
+import { coordinated, start } from '../support/gathering-cluster.js';
+import { IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { controlMoves } from '../support/move-sizes.js';
-import { admin, split } from '../support/splits.js';
+import { split } from '../support/splits.js';
 
 const MOVE = `LMOVE ${IN_1} ${IN_2} LEFT RIGHT`;
-const coordinated = (unit) => ({ ...execute(unit), key: COORDINATOR_KEY });
-
-async function start(options = {}) {
-  const { sim, one, two } = await grouped({ hasLargeBlocks: true, ...options });
-  for (const [group, node] of sim.nodes.entries()) {
-    await admin(sim, node, { kind: 'transferLeadership', group, nodeId: node.nodeId });
-    await sim.time.until(() => replicaOf(node, group).isSettled, 5_000, 'the transfer');
-  }
-  const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
-  await client.open(sim.nodes[0]);
-  const groupOf = (op) => groupOfKey(op.key, 3);
-  const clientOf = (op) => (groupOf(op) === 1 ? one : two);
-  const until = (done) => sim.time.until(done, 20_000, String(done));
-  const writeOp = async (op) => clientOf(op).write(await leaderOf(sim, groupOf(op)), [op]);
-  const send = (...units) => {
-    const sent = { response: undefined };
-    client.send(sim.nodes[0], units.map(coordinated), (response) => {
-      sent.response = response;
-    });
-    return sent;
-  };
-  /** Keeps the coordinator from going on with what it has fetched, until the result is called. */
-  const stallOnceFrozen = async (group) => {
-    await until(() => replicaOf(sim.nodes[group], group).spans.holdsLog);
-    const stalled = jest.spyOn(replicaOf(sim.nodes[0], 0).spans, 'step').mockReturnValue();
-    await sim.time.run(20);
-    return () => stalled.mockRestore();
-  };
-  return {
-    ...{ sim, client, until, send, writeOp, stallOnceFrozen },
-    write: async (command) => repliesOf(await writeOp(execute(command)))[0],
-    read: async (command) => {
-      const op = query(command);
-      return repliesOf(await clientOf(op).read(await leaderOf(sim, groupOf(op)), [op]))[0];
-    },
-    run: async (unit) => {
-      for (let attempt = 0; attempt < 50; attempt++) {
-        const response = await client.write(await leaderOf(sim, 0), [coordinated(unit)]);
-        const [reply] = repliesOf(response);
-        if (reply !== undefined) return reply;
-      }
-      return 'skipped';
-    },
-  };
-}
 
 async function fill(write, key, count, item = (at) => `item-${at}`) {
   for (let first = 0; first < count; first += 2000) {
@@ -276,7 +232,7 @@ describe('a command on the keys of two shards', () => {
       sim.time.after(30, () => receive(...call));
     });
     const chain = steps.map(() => `SORT ${IN_1} BY nosort GET {${IN_1}}* STORE ${IN_1}`);
-    expect(await run(multi(chain))).toMatch(/needs more than 200 ms to fetch its keys/);
+    expect(await run(multi(chain))).toMatch(/needs more than 100 ms to fetch its keys/);
     expect(await read(`LRANGE ${IN_1} 0 -1`)).toEqual(['0']);
   });
 

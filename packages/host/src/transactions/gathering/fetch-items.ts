@@ -14,6 +14,7 @@ import {
 } from '@cashe/codec';
 import type { ScriptEngine } from '@cashe/commands';
 import { bytesOf, countOf, listOf, malformed } from '../message-fields.js';
+import type { LocalShard } from '../span-role.js';
 
 /**
  * Keys are in their stored form. A *run* is a rank, followed by the elements from that rank on and
@@ -55,12 +56,10 @@ const SCAN_PAGE_KEYS = 256;
 /** The memory of a decoded item in addition to its bytes. */
 const ITEM_BYTES = 24;
 
-interface FrozenShard {
-  readonly view: KeyView;
+interface FrozenShard extends LocalShard {
   /** The shard's cluster time minus the coordinator's. */
   readonly clockLeadMs: number;
   readonly scripts: ScriptEngine | undefined;
-  ownsKey(key: Bytes, database: number): boolean;
   isUnchanged(key: Bytes, stamp: Bytes): boolean;
 }
 

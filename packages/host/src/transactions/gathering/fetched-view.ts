@@ -1,6 +1,7 @@
 /**
- * The keys of all shards, as far as a span has fetched them. What is missing is requested, and
- * counts as absent until the next pass. See docs/internals/transactions.md#gathered-spans.
+ * The keys of all frozen shards: from this node's own replicas, or else as far as a span has fetched
+ * them. What is missing is requested, and counts as absent until the next pass. See
+ * docs/internals/transactions.md#gathered-spans.
  */
 import {
   type Bytes,
@@ -21,6 +22,7 @@ import {
 } from '@cashe/codec';
 import { ANY_SLOT, type SlotOwners } from '../division.js';
 import { bytesOf, countOf, listOf, malformed } from '../message-fields.js';
+import type { LocalShard, SpanCallbacks } from '../span-role.js';
 import { EditedElements } from './edited-elements.js';
 import { END_BYTES, NOT_OWNED } from './fetch-items.js';
 import { type ElementSource, FetchedElements } from './fetched-elements.js';
@@ -45,9 +47,11 @@ interface FetchedKey {
   readonly value: ShardValue | undefined;
   /** As of the shard's freeze; 0 if the key does not expire. */
   readonly ttlMs: number;
+  /** What converts the clock of a hash to the coordinator's. A fetch has done that already. */
+  readonly clockLeadMs?: number;
 }
 
-export interface ViewPorts {
+export interface ViewPorts extends Pick<SpanCallbacks, 'localShard'> {
   readonly fetches: Fetches;
   readonly owners: SlotOwners;
   /** The coordinator's own view, for its time and for the rules that all shards share. */
@@ -72,12 +76,15 @@ export class FetchedView implements KeyView {
   readonly reserveBytes = 0;
   readonly reserveEntries = 0;
   readonly isFlushing = false;
-  /** Each pass sets its own. */
   clock: PassClock = new PassClock(new Map(), 0, 0);
   footprint: Footprint = new Footprint();
+  /** The keys that the span has requested from shards. */
+  readonly requested: Set<Bytes> = new Set();
   readonly #ports: ViewPorts;
   readonly #fetches: Fetches;
   readonly #scans: FetchedScans;
+  /** The shards that the current pass reads from this node's replicas. */
+  readonly #localShards = new Map<number, LocalShard | undefined>();
   readonly #keys = new Map<Bytes, FetchedKey>();
   /** The keys that a shard has said are not its own, each after the shard's number. */
   readonly #refused = new Set<string>();
@@ -94,17 +101,25 @@ export class FetchedView implements KeyView {
     this.nowMs = ports.local.nowMs;
   }
 
+  beginPass(clock: PassClock): void {
+    this.clock = clock;
+    this.#localShards.clear();
+    for (const [group, state] of this.#fetches.frozen) {
+      this.#localShards.set(group, this.#ports.localShard(group, state));
+    }
+  }
+
   /** Returns the shard that has served the key, or undefined if none has yet. */
   groupOf(key: Bytes): number | undefined {
     return this.#find(key)?.group;
   }
 
   lookup(key: Bytes): StoredValue | undefined {
-    const { group = 0, ttlMs = 0, value } = this.#find(key) ?? {};
+    const { clockLeadMs = 0, group = 0, ttlMs = 0, value } = this.#find(key) ?? {};
     if (value === undefined) return undefined;
     const leftMs = Math.max(1, ttlMs - this.clock.lagOf(group, 'key'));
     const expireAtMs = ttlMs === 0 ? 0 : this.nowMs + leftMs;
-    return new PassValue(value, expireAtMs, this.clock.lagOf(group, 'field'));
+    return new PassValue(value, expireAtMs, clockLeadMs + this.clock.lagOf(group, 'field'));
   }
 
   isUnchanged(key: Bytes, stamp: Bytes): boolean {
@@ -174,10 +189,23 @@ export class FetchedView implements KeyView {
     const known = this.#keys.get(key);
     const group = known?.group ?? this.#routeOf(key);
     if (!this.#use(group)) return undefined;
+    const local = this.#localShards.get(group);
+    if (local !== undefined) return this.#read(group, local, key);
     if (known !== undefined) return known;
+    this.requested.add(key);
     if (this.#refused.has(`${group} ${key}`)) this.footprint.isBlocked = true;
     else this.#fetches.want(group, ['key', key], 0, (result) => this.#add(group, key, result));
     return undefined;
+  }
+
+  #read(group: number, { ownsKey, view }: LocalShard, key: Bytes): FetchedKey | undefined {
+    if (!ownsKey(keyOfStored(key), databaseOfStored(key))) {
+      this.footprint.isBlocked = true;
+      return undefined;
+    }
+    const value = view.lookup(key, true);
+    const ttlMs = value?.expireAtMs ? Math.ceil(value.expireAtMs - view.nowMs) : 0;
+    return { group, value, ttlMs, clockLeadMs: view.nowMs - this.nowMs };
   }
 
   #add(group: number, key: Bytes, result: Reply): void {

@@ -2,8 +2,8 @@
 import { type Reply, type SlotMap, unpackSlots } from '@cashe/codec';
 import { countOf, listOf, malformed } from '../message-fields.js';
 import { decoded } from '../messages.js';
+import type { FrozenState } from '../span-role.js';
 import { FETCH_BYTES_TARGET, type FetchItem, sizeOf } from './fetch-items.js';
-import type { FrozenState } from './freeze.js';
 import type { FreezeTime } from './pass-clock.js';
 
 /** The times between which a call was served. */
@@ -34,6 +34,8 @@ export class Fetches {
   readonly failed: Set<number> = new Set();
   /** How often evaluation has met something that is not fetched yet. */
   misses = 0;
+  /** How many of those misses were the first for their item. */
+  newMisses = 0;
   /** The size of the results so far. */
   bytes = 0;
   /** The items of each shard, by a text that identifies them. */
@@ -55,7 +57,9 @@ export class Fetches {
     const items = this.#wanted.get(group) ?? new Map<string, Wanted>();
     // Only the first text of an item can have any length.
     const name = `${item[0]} ${String(item[1]).length} ${item.slice(1).join(' ')}`;
-    if (!items.has(name)) items.set(name, { item, bytes, done });
+    if (items.has(name)) return;
+    this.newMisses++;
+    items.set(name, { item, bytes, done });
     this.#wanted.set(group, items);
   }
 

@@ -7,18 +7,18 @@ import { compareSpans, packSlots, type Reply, type SpanId } from '@cashe/codec';
 import type { ReplicaContext } from '../../context/replica-context.js';
 import { clockEntry } from '../../writes/writes.js';
 import { decoded, type FetchCall } from '../messages.js';
-import { isIdle, type Respond, type SpanLog, type SpanReplica } from '../span-role.js';
+import {
+  type FrozenState,
+  isIdle,
+  type LocalShard,
+  type Respond,
+  type SpanLog,
+  type SpanReplica,
+} from '../span-role.js';
 import { serveItems } from './fetch-items.js';
 
 /** A freeze ends after this long without a call. */
 export const FREEZE_MS = 1_000;
-
-export interface FrozenState {
-  /** The applied index, which identifies the state. */
-  readonly index: number;
-  readonly clusterTimeMs: number;
-  readonly wallMs: number;
-}
 
 interface Current {
   readonly id: SpanId;
@@ -65,6 +65,11 @@ export class Freeze {
     if (current?.state === undefined || compareSpans(id, current.id) !== 0) return undefined;
     const isIntact = current.state.index === this.#replica.store.appliedIndex;
     return isIntact && isIdle(this.#replica, this.#log) ? current.state : undefined;
+  }
+
+  localShard(state: FrozenState): LocalShard | undefined {
+    const { hasKeys, store } = this.#replica;
+    return hasKeys && store.appliedIndex === state.index ? this.#shardAt(state) : undefined;
   }
 
   receive(call: FetchCall, deadlineMs: number, respond: Respond): void {
@@ -131,14 +136,21 @@ export class Freeze {
     return true;
   }
 
+  #shardAt({ clusterTimeMs }: FrozenState): LocalShard {
+    const { commands, store } = this.#replica;
+    return {
+      view: store.keyView(clusterTimeMs, this.#log.hints),
+      ownsKey: (key, database) => commands.ownsKey(key, database),
+    };
+  }
+
   #serve({ items, timeMs }: FetchCall, state: FrozenState): Reply | undefined {
     const { commands, store } = this.#replica;
     const results = decoded(items, () =>
       serveItems(items, {
-        view: store.keyView(state.clusterTimeMs, this.#log.hints),
+        ...this.#shardAt(state),
         clockLeadMs: state.clusterTimeMs - timeMs,
         scripts: this.#context.commands.scripts,
-        ownsKey: (key, database) => commands.ownsKey(key, database),
         isUnchanged: (key, stamp) => commands.watches.isUnchanged(key, stamp),
       }),
     );

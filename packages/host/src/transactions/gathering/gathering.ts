@@ -6,8 +6,6 @@
 import {
   type Bytes,
   type CommandRequest,
-  encodeReply,
-  errorReply,
   KEY_BYTES_MAX,
   type Origin,
   type SlotMap,
@@ -24,18 +22,23 @@ import type { Respond, SpanReplica } from '../span-role.js';
 import { FetchedView, Footprint, type ViewPorts } from './fetched-view.js';
 import { Fetches } from './fetches.js';
 import { FREEZE_MS } from './freeze.js';
-import { failure, movesTooMuch, Pass, type Source, type Unit } from './pass.js';
-import { StagedPlan } from './staged-plan.js';
+import { failure, movesTooMuch, Pass, type Source, type Unfinished, type Unit } from './pass.js';
+import type { PostponedUnits } from './postponed-units.js';
 
-/** After this many passes, the span takes the units that are finished, or else only the first. */
+/** After this many passes, or this share of `cache.max_command_ms`, a span waits for one unit. */
 const PASSES_TARGET = 6;
-/** A unit may keep shards frozen for this many times `cache.max_command_ms`. */
-const TIME_FACTOR = 2;
-/** One round trip uses at most this share of that time. If it takes longer, a node has stalled. */
+const COMMON_SHARE_MAX = 1 / 2;
+/** Predictions begin after this many passes, which most scripts never reach. */
+const PLAIN_PASSES = 2;
+/** A span or long run that takes more than this share is slow. */
+const SLOW_SHARE = 1 / 8;
+/** One round trip counts as at most this share. If it takes longer, a node has stalled. */
 const ROUND_TRIP_SHARE_MAX = 1 / 4;
+/** A unit is not postponed again once its spans have taken this multiple of that limit. */
+const POSTPONED_FACTOR = 2;
 const KEEP_ALIVE_MS: number = FREEZE_MS / 4;
 
-interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'owners'> {
+interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'localShard'> {
   readonly id: SpanId;
   readonly replica: SpanReplica;
   readonly context: Pick<
@@ -43,6 +46,9 @@ interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'ow
     'clock' | 'commands' | 'longRuns' | 'pauses' | 'random' | 'wake'
   >;
   readonly owners: SlotOwners;
+  /** The previous span was slow, so the units that have waited for it must not wait again. */
+  readonly isUrgent: boolean;
+  readonly postponed: PostponedUnits;
   /** `done` gets undefined if the call fails or times out. Keep-alive calls omit `done`. */
   call(group: number, call: FetchCall, done?: Respond): void;
   learn(group: number, slots: SlotMap): void;
@@ -55,14 +61,18 @@ export class Gathering {
   readonly sources: Source[] = [];
   readonly #ports: GatheringPorts;
   readonly #view: FetchedView;
-  /** The time that counts against the limit: round trips, and the span's own long runs. */
+  /** The time that counts against the limit: round trips, passes and the span's own long runs. */
   #spentMs = 0;
   /** When the current round trip began, on the unpaused clock. */
   #roundTripSinceMs: number;
-  #units: Unit[] = [];
+  readonly #units: Unit[] = [];
+  /** The only unit that the span still waits for, once it has chosen one. */
+  #favoured: Unit | undefined;
+  /** Whether passes leave out the other requests, until the favoured unit misses nothing. */
+  #isAlone = false;
   #passes = 0;
   /** The unit that the last pass could not finish. */
-  #unfinished: Pass['unfinished'];
+  #unfinished: Unfinished | undefined;
   /** The shards whose responses the next pass waits for. */
   readonly #awaited = new Set<number>();
   #ticket: LongRunTicket | undefined;
@@ -82,6 +92,12 @@ export class Gathering {
     this.#view = new FetchedView({ ...ports, fetches: this.fetches, local, bytesMax });
   }
 
+  /** Whether one unit has kept the others waiting. */
+  get isSlow(): boolean {
+    const { limitMs } = this.#ports.context.longRuns;
+    return this.#favoured !== undefined && this.#spentMs > SLOW_SHARE * limitMs;
+  }
+
   /** Adds the request's first units, and asks for the keys that they list. */
   add(request: CommandRequest, origin: Origin, countMax: number): void {
     const authorizer = auditedOnce(this.#ports.replica.access.authorizer(origin));
@@ -89,8 +105,11 @@ export class Gathering {
     const source: Source = { request, origin, authorizer, scripts, missingScripts: [], plans: [] };
     this.sources.push(source);
     for (const unit of request.units.slice(0, countMax)) {
-      this.#units.push({ source, unit, randoms: [] });
+      const added: Unit = { source, unit, randoms: [] };
+      this.#units.push(added);
       this.#view.footprint = new Footprint();
+      for (const key of this.#ports.postponed.progressOf(added)?.keys ?? [])
+        this.#view.groupOf(key);
       for (const token of unit.watches)
         this.#prefetch(watchedKeyOf(token, request.database), source);
       for (const args of unit.commands) {
@@ -160,41 +179,59 @@ export class Gathering {
     this.#ports.context.wake();
   }
 
-  /**
-   * Checks the limits on time and fetched bytes. A single unit that exceeds them fails. If there
-   * are several, the span continues with only the first.
-   */
+  /** Checks the limits on time and fetched bytes. Only the favoured unit can fail for them. */
   #exceedsLimits(): boolean {
     const { context, replica } = this.#ports;
     const { fetches } = this;
-    const msMax = TIME_FACTOR * context.longRuns.limitMs;
+    const msMax = context.longRuns.limitMs;
     const nowMs = context.pauses.unpausedClockMs();
     this.#spentMs += Math.min(nowMs - this.#roundTripSinceMs, ROUND_TRIP_SHARE_MAX * msMax);
     this.#roundTripSinceMs = nowMs;
-    const isSlow = this.#spentMs > msMax;
-    if (!isSlow && fetches.bytes + fetches.wantedBytes <= replica.commands.unitBytesMax)
-      return false;
+    const isLate = this.#spentMs > msMax;
+    const isLarge = fetches.bytes + fetches.wantedBytes > replica.commands.unitBytesMax;
     const unfinished = this.#unfinished;
-    if (this.#units.length > 1 || unfinished === undefined) {
-      this.#goOnWith(this.#units.slice(0, 1));
+    if (this.#favoured === undefined && (isLarge || this.#spentMs > COMMON_SHARE_MAX * msMax)) {
+      this.#favour(unfinished?.unit ?? this.#units[0]!);
       return true;
     }
-    const { keys } = unfinished.footprint;
-    const tooSlow = `needs more than ${msMax} ms to fetch its keys from their shards`;
-    const text = isSlow ? failure(tooSlow, replica, keys) : movesTooMuch(replica, keys);
-    const { plans, request } = unfinished.source;
-    const slots = { used: new Set<number>(), written: new Set<number>() };
-    plans.push(new StagedPlan(request, encodeReply(errorReply(text), request.protocol), slots));
-    this.#end(0);
+    if (unfinished === undefined || !(isLarge || isLate)) return false;
+    this.#fail(unfinished, isLate ? msMax : undefined);
     return true;
   }
 
-  /** Forgets what the other units have cost or asked for, so that this one cannot fail for that. */
-  #goOnWith(units: Unit[]): void {
-    this.#units = units;
+  /** Without `msMax`, the unit fails for its bytes. */
+  #fail({ footprint, unit }: Unfinished, msMax: number | undefined): void {
+    const { replica } = this.#ports;
+    const { keys } = footprint;
+    unit.error =
+      msMax === undefined
+        ? movesTooMuch(replica, keys)
+        : failure(`needs more than ${msMax} ms to fetch its keys from their shards`, replica, keys);
+    this.#pass(undefined);
+  }
+
+  #postpone(unfinished: Unfinished): void {
+    const { context, postponed } = this.#ports;
+    const { unit } = unfinished;
+    const msMax = POSTPONED_FACTOR * context.longRuns.limitMs;
+    const spentMs = this.#spentMs + (postponed.progressOf(unit)?.spentMs ?? 0);
+    if (spentMs > msMax) this.#fail(unfinished, msMax);
+    else if (postponed.add(unit, { keys: [...this.#view.requested], spentMs })) {
+      this.#end(this.#evaluateWithout(unit));
+    } else this.#fetch();
+  }
+
+  /** Forgets what the other units have fetched or asked for, so that this one cannot fail for it. */
+  #favour(unit: Unit): void {
+    const others = this.#ports.isUrgent ? this.#evaluateWithout(unit) : undefined;
+    if (others !== undefined && others.finished.length > 0) {
+      this.#end(others);
+      return;
+    }
+    this.#favoured = unit;
+    this.#isAlone = this.sources.length > 1;
     this.fetches.dropWanted();
-    this.fetches.bytes = 0;
-    this.#restartTimeLimit();
+    if (this.#units.length > 1) this.fetches.bytes = 0;
     this.#ports.context.wake();
   }
 
@@ -204,24 +241,42 @@ export class Gathering {
   }
 
   #pass(run: LongRun | undefined): void {
-    const { context, replica } = this.#ports;
-    const { fetches } = this;
-    const pass = new Pass({ replica, view: this.#view, fetches, random: context.random });
-    const sinceMs = context.clock.nowMs();
-    pass.run(this.#units, run);
-    if (run !== undefined) this.#spentMs += context.clock.nowMs() - sinceMs;
-    const { finished, needsLongRun, unfinished } = pass;
-    const isLate = ++this.#passes >= PASSES_TARGET || run !== undefined;
+    const favoured = this.#favoured;
+    const isAlone = this.#isAlone && run === undefined;
+    const units = this.#units.filter(({ source }) => !isAlone || source === favoured?.source);
+    const [spentMs, keyCount] = [this.#spentMs, this.#view.requested.size];
+    const pass = this.#evaluate(units, (unit) => unit === (favoured ?? unit), run);
+    const { needsLongRun, unfinished } = pass;
+    const hasRunLong = this.#spentMs - spentMs > SLOW_SHARE * this.#ports.context.longRuns.limitMs;
     this.#unfinished = unfinished;
-    if (unfinished === undefined || (isLate && finished.length > 0)) {
-      this.#end(pass.stage());
-      return;
-    }
-    if (isLate && this.#units.length > 1) {
-      this.#goOnWith(this.#units.filter(({ unit }) => unit === unfinished.unit));
-    }
-    if (needsLongRun) this.#requestLongRun(unfinished.source.origin);
-    else if (fetches.groups.length > 0) this.#fetch();
+    if (unfinished === undefined) {
+      this.#isAlone = false;
+      if (isAlone) this.#pass(undefined);
+      else this.#end(pass);
+    } else if (favoured === undefined && (needsLongRun || this.#passes >= PASSES_TARGET)) {
+      this.#favour(unfinished.unit);
+    } else if (needsLongRun) this.#requestLongRun(unfinished.unit.source.origin);
+    else if (hasRunLong && this.#view.requested.size > keyCount) this.#postpone(unfinished);
+    else this.#fetch();
+  }
+
+  /** Finishes the units that need no further fetch, except this one and the rest of its request. */
+  #evaluateWithout(unit: Unit): Pass {
+    const first = this.#units.indexOf(unit);
+    const units = this.#units.filter(({ source }, at) => at < first || source !== unit.source);
+    return this.#evaluate(units, () => false, undefined);
+  }
+
+  #evaluate(units: Unit[], mayWaitFor: (unit: Unit) => boolean, run: LongRun | undefined): Pass {
+    const { context, replica } = this.#ports;
+    const { clock, random } = context;
+    const { fetches } = this;
+    const predicts = ++this.#passes > PLAIN_PASSES;
+    const pass = new Pass({ replica, view: this.#view, fetches, predicts, mayWaitFor, random });
+    const sinceMs = clock.nowMs();
+    pass.run(units, run);
+    if (run !== undefined) this.#spentMs += clock.nowMs() - sinceMs;
+    return pass;
   }
 
   #requestLongRun(origin: Origin): void {
@@ -237,9 +292,10 @@ export class Gathering {
     this.#ports.context.longRuns.request(this.#ticket);
   }
 
-  #end(bytes: number): void {
+  #end(pass: Pass): void {
     this.#isOver = true;
-    this.#ports.done(bytes);
+    for (const unit of pass.finished) this.#ports.postponed.delete(unit);
+    this.#ports.done(pass.stage());
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import {
   type Bytes,
+  type CommandArgs,
   type CommandRequest,
   type CommandUnit,
   databaseOfStored,
@@ -15,6 +16,7 @@ import {
   keyOfStored,
   type Origin,
   type ScriptWrites,
+  type Reply,
   type UsedKey,
 } from '@cashe/codec';
 import {
@@ -31,10 +33,11 @@ import { BatchBudget } from '../../commands/work-budget.js';
 import type { LongRun } from '../../pauses/long-runs.js';
 import type { SpanReplica } from '../span-role.js';
 import { EffectRoutes } from './effect-routes.js';
-import { FETCH_BYTES_TARGET } from './fetch-items.js';
+import { FETCH_BYTES_TARGET, sizeOf } from './fetch-items.js';
 import { type FetchedView, Footprint } from './fetched-view.js';
 import type { Fetches } from './fetches.js';
 import { PassClock } from './pass-clock.js';
+import { ReplyPredictor } from './reply-predictor.js';
 import { StagedPlan } from './staged-plan.js';
 
 /** One client request. Its units take effect in order, up to the first that gets no plan. */
@@ -53,6 +56,13 @@ export interface Unit {
   readonly unit: CommandUnit;
   /** Every pass draws the same numbers. Otherwise SPOP would miss other elements each time. */
   readonly randoms: number[];
+  /** Set once it has reached a limit of the span. It gets this error instead of running. */
+  error?: Bytes;
+}
+
+export interface Unfinished {
+  readonly unit: Unit;
+  readonly footprint: Footprint;
 }
 
 interface Finished extends Unit {
@@ -68,16 +78,22 @@ interface PassPorts {
   readonly replica: SpanReplica;
   readonly view: FetchedView;
   readonly fetches: Fetches;
+  /** Whether scripts get predicted replies to the calls that miss something. */
+  readonly predicts: boolean;
+  /** Whether the span may go on for this unit. If not, its client must send it again. */
+  mayWaitFor(unit: Unit): boolean;
   random(): number;
 }
 
+/** The cost of passing a predicted reply to a script. */
+const PREDICTED_BYTES_PER_STEP = 32;
 const COVERS_ALL = 'CROSSSLOT the command covers all shards, so it cannot be atomic';
 
 export class Pass {
   /** The units before the first that has missed something or needs a long run. */
   readonly finished: Finished[] = [];
   /** That unit, if there is one. */
-  unfinished: (Unit & { readonly footprint: Footprint }) | undefined;
+  unfinished: Unfinished | undefined;
   needsLongRun = false;
   readonly #ports: PassPorts;
   readonly #evaluator: Evaluator;
@@ -86,12 +102,13 @@ export class Pass {
   /** For each unit, the keys of its last command that used several slots. */
   readonly #together = new Map<Footprint, readonly UsedKey[]>();
   #current: Unit | undefined;
+  #predictor: ReplyPredictor | undefined;
   #drawn = 0;
 
   constructor(ports: PassPorts) {
     const { fetches, replica, view } = ports;
     const ownWallMs = view.nowMs + replica.commands.wallOffsetMs();
-    view.clock = new PassClock(fetches.frozen, replica.commands.nowMs(), ownWallMs);
+    view.beginPass(new PassClock(fetches.frozen, replica.commands.nowMs(), ownWallMs));
     this.#ports = ports;
     this.#routes = new EffectRoutes(view);
     this.#evaluator = replica.commands.gatheringEvaluator({
@@ -110,6 +127,7 @@ export class Pass {
         needsOneShard: () => undefined,
       },
       gathering: {
+        call: (args, run, charge) => this.#call(args, run, charge),
         copied: (effect, value, charge) => {
           const bytesMax = replica.commands.unitBytesMax;
           if (this.#routes.copied(effect, value, charge, bytesMax)) return;
@@ -129,6 +147,7 @@ export class Pass {
       const hasBegun = this.finished.length > 0 || this.unfinished !== undefined;
       if (this.needsLongRun || (hasBegun && (bytes > FETCH_BYTES_TARGET || shared.isOverdue())))
         break;
+      if (this.unfinished !== undefined && !this.#ports.mayWaitFor(unit)) break;
       if (!stopped.has(unit.source) && !this.#evaluate(unit, shared, run)) stopped.add(unit.source);
     }
   }
@@ -180,16 +199,41 @@ export class Pass {
     if (owners.size > 1) commands.keyObserver?.spannedShards(keys);
   }
 
+  #call(args: CommandArgs, run: () => Reply, charge: (steps: number) => void): Reply {
+    const { fetches } = this.#ports;
+    const { misses, newMisses } = fetches;
+    const reply = run();
+    if (fetches.misses === misses) {
+      this.#predictor?.learn(args, reply);
+      return reply;
+    }
+    const predicted = this.#predictor?.predict(args, fetches.newMisses > newMisses);
+    if (predicted === undefined) return reply;
+    charge(sizeOf(predicted) / PREDICTED_BYTES_PER_STEP);
+    return predicted;
+  }
+
+  #fail(unit: Unit, error: Bytes): void {
+    const reply = encodeReply(errorReply(error), unit.source.request.protocol);
+    const nothing = { scriptWrites: undefined, effects: [], publications: [], mayUseReserve: false };
+    this.finished.push({ ...unit, ...nothing, reply, footprint: new Footprint() });
+  }
+
   /** Returns false if the later units of its request must not run. */
   #evaluate(current: Unit, shared: BatchBudget, run: LongRun | undefined): boolean {
     const { fetches, replica, view } = this.#ports;
-    const { source, unit } = current;
+    const { error, source, unit } = current;
+    if (error !== undefined) {
+      this.#fail(current, error);
+      return true;
+    }
     const evaluator = this.#evaluator;
     const { misses } = fetches;
     const isCertain = this.unfinished === undefined;
     const footprint = new Footprint();
     const hasMissed = (): boolean => fetches.misses > misses || footprint.isBlocked;
-    const limit = replica.commands.workLimit(source.origin, isCertain ? run : undefined);
+    const mayWait = this.#ports.mayWaitFor(current);
+    const limit = replica.commands.workLimit(source.origin, mayWait ? run : undefined);
     const guarded = untilMissed(limit, () => !isCertain || hasMissed());
     const budget = new BatchBudget(
       evaluator,
@@ -200,6 +244,7 @@ export class Pass {
     );
     const savepoint = evaluator.savepoint();
     this.#current = current;
+    this.#predictor = this.#ports.predicts && mayWait ? new ReplyPredictor() : undefined;
     this.#drawn = 0;
     view.footprint = footprint;
     const request = { ...source.request, units: [unit], scripts: source.scripts };
@@ -219,13 +264,13 @@ export class Pass {
     }
     // A write that has read nothing needs its shard too.
     for (const key of writtenKeys(effects)) view.groupOf(key);
-    if (footprint.isBlocked) {
+    if (footprint.isBlocked || (!mayWait && (hasMissed() || evaluated.needsLongRun))) {
       evaluator.rollBack(savepoint);
       return false;
     }
     shared.bytesLeft -= evaluated.bytes;
     this.needsLongRun = evaluated.needsLongRun && isCertain && !hasMissed();
-    if (hasMissed() || this.needsLongRun) this.unfinished ??= { ...current, footprint };
+    if (hasMissed() || this.needsLongRun) this.unfinished ??= { unit: current, footprint };
     if (reply === undefined) return false;
     if (this.unfinished === undefined) {
       const publications = evaluator.publications.slice(savepoint.publicationCount);
