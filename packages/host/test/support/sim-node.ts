@@ -331,6 +331,10 @@ export class SimNode {
       done(notServed(call, Code.UNAVAILABLE, 'the node is not reachable'));
       return;
     }
+    if (this.sim.time.nowMs < this.blockedUntilMs) {
+      this.sim.time.at(this.blockedUntilMs, () => this.#forward(target, call, done));
+      return;
+    }
     let responded = false;
     const settle = (response: ForwardedResponse | undefined): void => {
       if (responded) return;

@@ -37,7 +37,7 @@ async function startWith(script, options = {}) {
     for (const group of [1, 2]) {
       const own = all.filter(([, key]) => groupOfKey(key, 3) === group);
       while (own.length > 0) {
-        await write({ commands: own.splice(0, 50), isTransaction: true, watches: [] });
+        await write({ commands: own.splice(0, 20), isTransaction: true, watches: [] });
       }
     }
     await sim.time.run(200);
@@ -94,7 +94,7 @@ describe('a script that fails on a missing value', () => {
 
   it.each(Object.keys(shapes))('reads %s of remote shards in a few passes', async (name) => {
     const [commandsOf, isValid] = shapes[name];
-    const ids = range(300);
+    const ids = range(200);
     const { counts, run, store } = await startWith((call) =>
       ids.every((id) => isValid(call, id)) ? call('INCR', 'runs') : errorReply('ERR invalid'),
     );

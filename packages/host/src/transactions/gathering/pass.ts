@@ -15,8 +15,8 @@ import {
   hashTag,
   keyOfStored,
   type Origin,
-  type ScriptWrites,
   type Reply,
+  type ScriptWrites,
   type UsedKey,
 } from '@cashe/codec';
 import {
@@ -215,7 +215,12 @@ export class Pass {
 
   #fail(unit: Unit, error: Bytes): void {
     const reply = encodeReply(errorReply(error), unit.source.request.protocol);
-    const nothing = { scriptWrites: undefined, effects: [], publications: [], mayUseReserve: false };
+    const nothing = {
+      scriptWrites: undefined,
+      effects: [],
+      publications: [],
+      mayUseReserve: false,
+    };
     this.finished.push({ ...unit, ...nothing, reply, footprint: new Footprint() });
   }
 
