@@ -65,6 +65,20 @@ export const gatheringMutants: readonly Mutant[] = [
     isSimulated: false,
   },
   {
+    name: 'gather-reads-old-replica',
+    breaks: 'the coordinator reads a replica that has not applied the frozen index',
+    test: 'does not read a replica that is behind the freeze',
+    find: 'hasKeys && store.appliedIndex === state.index',
+    put: 'hasKeys && store.appliedIndex <= state.index',
+  },
+  {
+    name: 'gather-trusts-wall-clocks',
+    breaks: 'a key expires early after it has moved to a shard whose wall clock is ahead',
+    test: 'shortens no TTL if a clock is',
+    find: "view.nowMs + view.clock.extensionOf(to, 'key');",
+    put: 'view.nowMs;',
+  },
+  {
     name: 'gather-keeps-raw-ttl',
     breaks: 'a key expires earlier in a shard that was frozen before the others',
     test: 'keeps a Unix expiry in a shard that was frozen earlier',
