@@ -208,7 +208,7 @@ export class Cluster {
       delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
       holdSplits: (holds) => ports.calls.holdSplits(holds),
       callLeader: (...call) => callLeader(ports.calls, ...call),
-      localShard: (group, state) => host.replicas.get(group)?.spans.localShard(state),
+      localReplica: (group) => host.replicas.get(group)?.spans.local,
       keyObserver: () => (cluster === undefined ? undefined : cluster.#keyLearner),
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),

@@ -30,9 +30,8 @@ import { decoded, decodeVote, encodeCall, encodeId, type SpanCall } from './mess
 import { type SharedRequest, sharedRequests } from './shared-requests.js';
 import { Span } from './span.js';
 import {
-  type FrozenState,
   isIdle,
-  type LocalShard,
+  type LocalReplica,
   ownersIn,
   type Respond,
   type SpanCallbacks,
@@ -135,8 +134,8 @@ export class Coordinator implements SpanRole {
     return span;
   }
 
-  localShard(state: FrozenState): LocalShard | undefined {
-    return this.#freeze.localShard(state);
+  get local(): LocalReplica {
+    return this.#freeze;
   }
 
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void {
@@ -297,7 +296,7 @@ export class Coordinator implements SpanRole {
       owners,
       postponed: this.#postponed,
       isUrgent: this.#wasSlow,
-      localShard: (group, state) => this.#context.localShard(group, state),
+      localReplica: (group) => this.#context.localReplica(group),
       isUnreachable: (group) => this.#isUnreachable(group),
       call: (group, call, done) => this.#fetch(group, call, done),
       learn: (group, slots) => this.#learn(group, slots),

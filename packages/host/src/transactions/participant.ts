@@ -28,9 +28,8 @@ import {
   type SpanCall,
 } from './messages.js';
 import {
-  type FrozenState,
   isIdle,
-  type LocalShard,
+  type LocalReplica,
   type Respond,
   type SpanCallbacks,
   type SpanLog,
@@ -116,8 +115,8 @@ export class Participant implements SpanRole {
     return undefined;
   }
 
-  localShard(state: FrozenState): LocalShard | undefined {
-    return this.#freeze.localShard(state);
+  get local(): LocalReplica {
+    return this.#freeze;
   }
 
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void {

@@ -14,6 +14,8 @@ import type { SpanCall } from './messages.js';
 export interface FrozenState {
   /** The applied index, which identifies the state. */
   readonly index: number;
+  /** The term of that entry. 0 from a leader of release 0.6.0. */
+  readonly term: number;
   readonly clusterTimeMs: number;
   readonly wallMs: number;
 }
@@ -24,9 +26,17 @@ export interface LocalShard {
   ownsKey(key: Bytes, database: number): boolean;
 }
 
+/** What the coordinator may do with a replica on its own node, which may be a follower. */
+export interface LocalReplica {
+  /** Commits the frozen index. Returns true if the replica has that entry and has yet to apply it. */
+  catchUp(state: FrozenState): boolean;
+  /** Undefined unless the replica is in exactly that state. */
+  shardAt(state: FrozenState): LocalShard | undefined;
+}
+
 export interface SpanCallbacks {
-  /** Undefined unless this node has a replica of the shard in exactly that state. */
-  localShard(group: number, state: FrozenState): LocalShard | undefined;
+  /** This node's replica of the shard, if it has one. */
+  localReplica(group: number): LocalReplica | undefined;
   /** Sends a call of two-phase commit. `done` gets undefined if it fails, possibly at once. */
   callLeader(
     group: number,
@@ -36,7 +46,7 @@ export interface SpanCallbacks {
   ): void;
 }
 
-export interface SpanReplica extends ReplicaView {
+export interface SpanReplica extends ReplicaView<'commitEntry'> {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly hasKeys: boolean;
@@ -62,8 +72,7 @@ export type Respond = (response: Reply | undefined) => void;
 export interface SpanRole extends RoundSpans {
   /** Whether the leader must propose no other entry. */
   readonly holdsLog: boolean;
-  /** Also called on a follower; see `SpanCallbacks`. */
-  localShard(state: FrozenState): LocalShard | undefined;
+  readonly local: LocalReplica;
   /** Called only on a settled leader. It must respond by the deadline. */
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void;
   /** Called in each turn of a settled leader, before it proposes writes. */

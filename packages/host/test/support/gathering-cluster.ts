@@ -16,7 +16,7 @@ export async function start({ readsReplicas = false, ...options } = {}) {
     await sim.time.until(() => replicaOf(node, group).isSettled, 5_000, 'the transfer');
   }
   for (const group of readsReplicas ? [] : [1, 2]) {
-    jest.spyOn(replicaOf(sim.nodes[0], group).spans, 'localShard').mockReturnValue(undefined);
+    jest.spyOn(replicaOf(sim.nodes[0], group).spans.local, 'shardAt').mockReturnValue(undefined);
   }
   const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
   await client.open(sim.nodes[0]);

@@ -13,16 +13,13 @@ const repliesTo = ({ response }) =>
 
 /** `script` stands in for Lua. It gets functions that call a command and that work for some ms. */
 async function startWith(script, options = {}) {
-  const counts = { runs: 0, calls: 0 };
+  const counts = { runs: 0 };
   const scripts = (block) => ({
     load: (source) => source,
     has: () => true,
     run: (_, context) => {
       counts.runs += 1;
-      const call = (...args) => {
-        counts.calls += 1;
-        return context.call(args.map(String), { protocol: 2, isReadOnly: false });
-      };
+      const call = (...args) => context.call(args.map(String), { protocol: 2, isReadOnly: false });
       return script(call, (ms) => {
         for (let spentMs = 0; spentMs < ms; spentMs += 10) {
           context.charge(10 * STEPS_PER_MS);
@@ -40,7 +37,6 @@ async function startWith(script, options = {}) {
         await write({ commands: own.splice(0, 20), isTransaction: true, watches: [] });
       }
     }
-    await sim.time.run(200);
   };
   /** Returns a function that gives the longest time for which shard 1 has taken no writes. */
   const watchHolds = () => {
@@ -122,12 +118,13 @@ describe('a script that follows references', () => {
     const { counts, run, store } = await startWith(follow, { readsReplicas: true });
     await store(chain(1000));
     expect(await run(SCRIPT)).toBe(1000);
-    expect(counts.calls).toBeLessThan(1100);
+    expect(counts.runs).toBeLessThanOrEqual(2);
   });
 
   it('does not read a replica that is behind the freeze', async () => {
     const { run, sim, store } = await startWith(follow, { readsReplicas: true });
     await store(chain(5));
+    await sim.time.run(200);
     for (const group of [1, 2]) replicaOf(sim.nodes[0], group).applyAndServe = () => false;
     await store(chain(10));
     expect(await run(SCRIPT)).toBe(10);

@@ -51,7 +51,7 @@ interface FetchedKey {
   readonly clockLeadMs?: number;
 }
 
-export interface ViewPorts extends Pick<SpanCallbacks, 'localShard'> {
+export interface ViewPorts extends Pick<SpanCallbacks, 'localReplica'> {
   readonly fetches: Fetches;
   readonly owners: SlotOwners;
   /** The coordinator's own view, for its time and for the rules that all shards share. */
@@ -105,7 +105,7 @@ export class FetchedView implements KeyView {
     this.clock = clock;
     this.#localShards.clear();
     for (const [group, state] of this.#fetches.frozen) {
-      this.#localShards.set(group, this.#ports.localShard(group, state));
+      this.#localShards.set(group, this.#ports.localReplica(group)?.shardAt(state));
     }
   }
 

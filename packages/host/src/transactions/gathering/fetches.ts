@@ -90,13 +90,13 @@ export class Fetches {
 
   #accept(group: number, message: Reply, roundTrip: RoundTrip): boolean {
     const [numbers, packed, listed] = listOf(message);
-    const [index = 0, clusterTimeMs = 0, wallMs = 0, flag] = listOf(numbers).map(countOf);
+    const [index = 0, clusterTimeMs = 0, wallMs = 0, flag, term = 0] = listOf(numbers).map(countOf);
     const earlier = this.frozen.get(group);
     // A new leader has frozen the shard again, and may have other keys.
     if (earlier !== undefined && earlier.index !== index) return false;
     if (earlier === undefined) {
       const slots = unpackSlots(listOf(packed).map(countOf));
-      const state = { index, clusterTimeMs, wallMs, slots, isHandingOver: flag === 1 };
+      const state = { index, term, clusterTimeMs, wallMs, slots, isHandingOver: flag === 1 };
       this.frozen.set(group, { ...state, ...roundTrip });
     }
     const items = this.#wanted.get(group) ?? new Map<string, Wanted>();

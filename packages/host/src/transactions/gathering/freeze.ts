@@ -10,6 +10,7 @@ import { decoded, type FetchCall } from '../messages.js';
 import {
   type FrozenState,
   isIdle,
+  type LocalReplica,
   type LocalShard,
   type Respond,
   type SpanLog,
@@ -30,7 +31,7 @@ interface Current {
   state: FrozenState | undefined;
 }
 
-export class Freeze {
+export class Freeze implements LocalReplica {
   readonly #replica: SpanReplica;
   readonly #context: Pick<ReplicaContext, 'commands' | 'pauses' | 'wake'>;
   readonly #log: SpanLog;
@@ -67,9 +68,16 @@ export class Freeze {
     return isIntact && isIdle(this.#replica, this.#log) ? current.state : undefined;
   }
 
-  localShard(state: FrozenState): LocalShard | undefined {
+  /** A follower would otherwise learn of the commit only with the next heartbeat. */
+  catchUp({ index, term }: FrozenState): boolean {
+    const { leads, raft, store } = this.#replica;
+    if (leads || term !== this.#replica.term || store.appliedIndex >= index) return false;
+    return raft.commitEntry(index, term);
+  }
+
+  shardAt(state: FrozenState): LocalShard | undefined {
     const { hasKeys, store } = this.#replica;
-    return hasKeys && store.appliedIndex === state.index ? this.#shardAt(state) : undefined;
+    return hasKeys && store.appliedIndex === state.index ? this.#read(state) : undefined;
   }
 
   receive(call: FetchCall, deadlineMs: number, respond: Respond): void {
@@ -106,7 +114,7 @@ export class Freeze {
     const wallMs = clusterTimeMs + commands.wallOffsetMs();
     const { call, respond } = current.waiting;
     current.waiting = undefined;
-    current.state = { index: store.appliedIndex, clusterTimeMs, wallMs };
+    current.state = { index: store.appliedIndex, term: this.#replica.term, clusterTimeMs, wallMs };
     current.untilMs = this.#context.pauses.unpausedClockMs() + FREEZE_MS;
     respond(this.#serve(call, current.state));
   }
@@ -136,7 +144,7 @@ export class Freeze {
     return true;
   }
 
-  #shardAt({ clusterTimeMs }: FrozenState): LocalShard {
+  #read({ clusterTimeMs }: FrozenState): LocalShard {
     const { commands, store } = this.#replica;
     return {
       view: store.keyView(clusterTimeMs, this.#log.hints),
@@ -148,14 +156,14 @@ export class Freeze {
     const { commands, store } = this.#replica;
     const results = decoded(items, () =>
       serveItems(items, {
-        ...this.#shardAt(state),
+        ...this.#read(state),
         clockLeadMs: state.clusterTimeMs - timeMs,
         scripts: this.#context.commands.scripts,
         isUnchanged: (key, stamp) => commands.watches.isUnchanged(key, stamp),
       }),
     );
-    const numbers = [state.index, state.clusterTimeMs, state.wallMs];
-    if (store.slots.keys.isHandingOver) numbers.push(1);
+    const flag = store.slots.keys.isHandingOver ? 1 : 0;
+    const numbers = [state.index, state.clusterTimeMs, state.wallMs, flag, state.term];
     return results && [numbers, packSlots(store.slots.state.map), results];
   }
 }

@@ -38,7 +38,7 @@ const ROUND_TRIP_SHARE_MAX = 1 / 4;
 const POSTPONED_FACTOR = 2;
 const KEEP_ALIVE_MS: number = FREEZE_MS / 4;
 
-interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'localShard'> {
+interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'localReplica'> {
   readonly id: SpanId;
   readonly replica: SpanReplica;
   readonly context: Pick<
@@ -77,6 +77,8 @@ export class Gathering {
   readonly #awaited = new Set<number>();
   #ticket: LongRunTicket | undefined;
   #keepAliveMs: number;
+  /** A replica of this node will apply a frozen index in the next turn. */
+  #isCatchingUp = false;
   #isOver = false;
 
   constructor(ports: GatheringPorts) {
@@ -129,6 +131,11 @@ export class Gathering {
       this.#keepAliveMs = nowMs + KEEP_ALIVE_MS;
       for (const group of this.fetches.called) this.#ports.call(group, this.#callOf([]));
     }
+    if (this.#isCatchingUp) {
+      this.#isCatchingUp = false;
+      this.#ports.context.wake();
+      return;
+    }
     if (this.#awaited.size > 0 || this.#ticket !== undefined) return;
     if (this.fetches.groups.length > 0) this.#fetch();
     else this.#pass(undefined);
@@ -174,6 +181,7 @@ export class Gathering {
         // The wait for a shard that has failed must not count against the units that go on.
         if (frozen === undefined) this.#restartTimeLimit();
         if (frozen !== undefined && !wasFrozen) this.#ports.learn(group, frozen.slots);
+        if (frozen && this.#ports.localReplica(group)?.catchUp(frozen)) this.#isCatchingUp = true;
       });
     }
     this.#ports.context.wake();
