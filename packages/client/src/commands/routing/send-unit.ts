@@ -94,7 +94,7 @@ export async function sendUnit(
     const decoded = decodeCommandResult(result);
     const reply = decodeReply(decoded.replies[0]!);
     // A leader that is short of time skips sources too, so only the reply shows a bad script.
-    if (unloaded !== undefined && !request.suppliesScripts && hasCompileError(reply))
+    if (unloaded !== undefined && hasCompileError(reply))
       for (const digest of unloaded) given.onInvalid?.(digest);
     if (decoded.scriptWrites !== undefined) {
       return new ScriptErrorReply(errorTextOf(reply) ?? '', decoded.scriptWrites);
