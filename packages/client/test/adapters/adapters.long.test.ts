@@ -115,7 +115,7 @@ describe('the Next.js cache handler', () => {
     expect((await b.visit()).html).toBe('new');
   });
 
-  it('outdates a render that began before res.revalidate, whose own page was never stored', async () => {
+  it('outdates a render that began before res.revalidate, which then stores nothing', async () => {
     const [a, b] = [instance(), instance()];
     for (const [secret, html] of [
       ['guess', 'old'],
@@ -153,7 +153,7 @@ describe('the Next.js cache handler', () => {
     expect((await visit()).html).toBe('new');
   });
 
-  it('has a page that the build did not find rendered, also in an outage and after an error', async () => {
+  it('renders a page that the build did not find, also in an outage or after an error', async () => {
     const { visit } = instance();
     await (await visit('/draft')).fail();
     const visits = [

@@ -95,8 +95,8 @@ export const commandMutants: readonly Mutant[] = [
     name: 'commit-of-old-delivery',
     breaks: 'a worker commits an entry that has been delivered again',
     test: 'commits writes with the acknowledgement only in the current delivery',
-    find: 'return isArrayReply(entry) && String(entry[3]) === deliveries;',
-    put: 'return isArrayReply(entry);',
+    find: 'if (!isArrayReply(entry) || String(entry[3]) !== deliveries) return false;',
+    put: 'if (!isArrayReply(entry)) return false;',
   },
   {
     name: 'blocked-not-woken',

@@ -36,8 +36,8 @@ export type PageCache = new (
 };
 
 /**
- * Next.js takes a miss as a 404 if the page was not found during the build, although it may have been
- * published since. This entry is never served, and makes Next.js render the page.
+ * Next.js takes a miss as a 404 if the page was not found during the build, although it may have
+ * been published since. This entry is never served, and makes Next.js render the page.
  */
 const RENDER_AGAIN: Cached = {
   value: { kind: 'PAGES' },

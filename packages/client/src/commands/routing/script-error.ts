@@ -1,4 +1,4 @@
-/** The error reply of a script. The script may have chosen its text, so the text decides nothing. */
+/** The error reply of a script. The script may have chosen its text, so that decides nothing. */
 import type { Bytes, Reply, ScriptWrites } from '@cashe/codec';
 
 export class ScriptErrorReply {
