@@ -101,7 +101,7 @@ export {
   settingValue,
   validateSettings,
 } from './cluster/settings.js';
-export { decodeShardBudgets, encodeShardBudgets } from './cluster/shard-budgets.js';
+export { decodeShardBudgets, encodeShardBudgets, isEmptyPlan } from './cluster/shard-budgets.js';
 export {
   EXTENDED_KEY_MARK,
   groupOfKey,

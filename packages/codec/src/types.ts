@@ -170,6 +170,8 @@ export type ControlOp =
       readonly slots: number;
       readonly partner: number;
       readonly pool: number;
+      /** The shard keeps as much of its former budget as it uses. */
+      readonly isSoft?: boolean | undefined;
     }
   /**
    * Imports one chunk of migrated keys (an encoded `MovedKeys`). If `attempt` is 0, it instead

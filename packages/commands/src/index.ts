@@ -19,8 +19,10 @@ export {
 export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
 export type {
   Authorizer,
+  Backlog,
   Environment,
   KeyObserver,
+  MemoryLoans,
   Publication,
   WatchedKeys,
 } from './evaluate/environment.js';

@@ -155,6 +155,8 @@ export interface GroupState {
   readonly isMovingSlots: boolean;
   /** The shard's part of the cache limits, counted in slots. 0 if it follows `slots`. */
   readonly budgetSlots: number;
+  /** The shard whose budget `budgetSlots` includes, during a split or merge. */
+  readonly partner?: number | undefined;
   /** See `StateMachine.changingKeys`. Older releases do not report it. */
   readonly changingKeys?: number | undefined;
   /** See `SlotState.handedOver`. */
@@ -176,6 +178,8 @@ export interface MemoryDemand {
   readonly pinnedSlots: number;
   /** The budget that waiting or rejected writes need, or 0. */
   readonly wantedSlots: number;
+  /** The budget with which waiting writes would evict nothing. It claims only free memory. */
+  readonly waitingSlots?: number | undefined;
   /** The data without the cold keys, which eviction takes next. */
   readonly warmSlots: number;
   /** What the latest writes have added, including what they evicted. */

@@ -57,6 +57,7 @@ export { smallPreviousBytesMax } from './sessions/large-previous.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';
 export type {
   GroupsState,
+  KeyReorder,
   KeyWalk,
   RangeMove,
   SlotPart,

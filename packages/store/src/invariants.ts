@@ -271,6 +271,8 @@ function liveRecords({ capacity, list, locks, records }: Engine): number[] {
 }
 
 function checkLimits(capacity: Capacity, settings: Settings, minimums: number): void {
+  // Keys with a TTL may exceed the limits by their share.
+  if (capacity.hasTtlShare && capacity.evictsOnlyTtls && capacity.isWithin) return;
   const { chargedBytes: bytes, chargedEntries: entries, ttls } = capacity;
   const { bytesMax, entriesMax, eviction } = settings;
   // Under `noeviction` a touch may add a TTL to a full cache, so TTL overhead may exceed the limit.

@@ -56,6 +56,8 @@ export const VISITS_PER_STEP_MAX = 1024;
 /** A migration chunk, which becomes one log entry, is full at this many keys or bytes. */
 export const KEYS_PER_CHUNK_MAX = 512;
 export const MIGRATION_CHUNK_BYTES: number = 128 * 1024;
+/** A shard restores its LRU order only if imports have added more than this part of its keys. */
+export const MISPLACED_PART_MAX: number = 1 / 32;
 /**
  * Maximum deleted keys that a slot migration buffers between chunks. Beyond that, it starts over.
  */

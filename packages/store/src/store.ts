@@ -23,6 +23,7 @@ import {
   DATABASE_COUNT,
   type DecodedOp,
   decodeLibraries,
+  decodeShardBudgets,
   type EntryPayload,
   FeatureFormat,
   type KeySpan,
@@ -38,7 +39,7 @@ import {
 } from '@cashe/codec';
 import { executeBatch } from './batch.js';
 import { AccessTable } from './cluster/access-table.js';
-import { groupBudget, slotsFor, splitBudget } from './cluster/group-budget.js';
+import { groupBudget, slotsFor, slotsPerNode, splitBudget } from './cluster/group-budget.js';
 import { NodeTable } from './cluster/nodes.js';
 import { regroupingRejection } from './cluster/regrouping.js';
 import { SettingsTable } from './cluster/settings-table.js';
@@ -65,6 +66,7 @@ import {
   DIGESTS_KEPT_MAX,
   EVICTIONS_PER_ENTRY_MAX,
   EXPIRE_PER_ENTRY_MAX,
+  MISPLACED_PART_MAX,
   RECOUNTED_PER_TICK_MAX,
 } from './limits.js';
 import { StagedEntry } from './log/parts.js';
@@ -79,10 +81,12 @@ import { KeyAges } from './slots/key-ages.js';
 import { sampleKeys } from './slots/key-sample.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
+import { ReorderWalk } from './slots/reorder-walk.js';
 import { beforeFlush, elsewhere, moveKeys, withSlots } from './slots/results.js';
 import { noUsage, SlotTable } from './slots/slot-table.js';
 import type {
   GroupsState,
+  KeyReorder,
   KeyWalk,
   KeyWalkOptions,
   SampleVisitor,
@@ -151,7 +155,7 @@ export class Store implements StateMachine {
   readonly staged: StagedEntry = new StagedEntry();
   private hashOfNodes: Hash64;
   private readonly digests = new DigestRing();
-  private readonly ages = new KeyAges();
+  readonly ages: KeyAges = new KeyAges();
   private readonly scalars = new Hash64();
   private snapshotScan: SnapshotScan | undefined = undefined;
 
@@ -196,6 +200,9 @@ export class Store implements StateMachine {
     }
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
     this.ages.note(engine);
+    const hasEffects = decoded.outcomes !== undefined || header.span?.kind === 'prepare';
+    if (hasEffects && header.formatVersion >= FeatureFormat.ttlShare)
+      engine.capacity.hasTtlShare = true;
     if (header.span?.kind === 'prepare') {
       engine.spans.prepare(header.span, firstIndex);
       this.keepRoundFormat(header.formatVersion);
@@ -417,7 +424,15 @@ export class Store implements StateMachine {
   }
 
   walkKeys(options: KeyWalkOptions): KeyWalk {
-    return new EngineWalk(this.engine, options);
+    return new EngineWalk(this.engine, this.ages, options);
+  }
+
+  reorderKeys(): KeyReorder | undefined {
+    const { ages, engine } = this;
+    const isUpset = ages.misplaced > engine.entries * MISPLACED_PART_MAX;
+    if (!isUpset || engine.walk !== undefined || this.settings().eviction === 'noeviction')
+      return undefined;
+    return new ReorderWalk(engine, ages);
   }
 
   stats(): StoreStats {
@@ -440,6 +455,12 @@ export class Store implements StateMachine {
 
   isWithinLimits(): boolean {
     return this.engine.capacity.isWithin;
+  }
+
+  hasRoomFor(added: Usage): boolean {
+    const { bytes, entries, settings } = this.engine.capacity;
+    if (bytes + added.bytes > settings.bytesMax) return false;
+    return settings.entriesMax === 0 || entries + added.entries <= settings.entriesMax;
   }
 
   keyspace(): readonly DatabaseCounts[] {
@@ -471,11 +492,8 @@ export class Store implements StateMachine {
   }
 
   slotsPinned(added: Usage = noUsage): number {
-    const { evictsAnyKey, pinnedBytes, pinnedEntries } = this.engine.capacity;
-    return this.slotsOf(
-      pinnedBytes + added.bytes,
-      pinnedEntries + (evictsAnyKey ? 0 : added.entries),
-    );
+    const { pinnedBytes, pinnedEntries } = this.engine.capacity;
+    return this.slotsOf(pinnedBytes + added.bytes, pinnedEntries + added.entries);
   }
 
   coldKeys(clusterTimeMs: number): { readonly ageMs: number; readonly warmSlots: number } {
@@ -617,7 +635,7 @@ export class Store implements StateMachine {
     if (control.kind === 'moveSlots') return this.moveSlots(control, index);
     if (control.kind === 'moveKeys') return this.moveKeys(control);
     if (control.kind === 'setBudget') {
-      this.slots.setBudget(control);
+      this.slots.setBudget(control, control.isSoft ? this.keptSlots(this.slots.budget, 0) : 0);
       this.share();
       return controlDone;
     }
@@ -643,16 +661,35 @@ export class Store implements StateMachine {
   }
 
   changeSettings(control: Extract<ControlOp, { kind: 'changeSettings' }>): ControlResponse {
-    const { shardBudgets } = this.settings();
+    const before = this.settings();
     const response = this.settingsTable.apply(control, this.genesis.groupId);
     const { engine, slots } = this;
-    if (this.settings().shardBudgets !== shardBudgets) slots.adoptBudget(this.settings());
+    if (this.settings().shardBudgets !== before.shardBudgets) this.adoptPlan(before);
     this.followKeyGroups();
     engine.fieldTtls.resume();
     // Revisions are fencing tokens, so they must keep rising for a key that now belongs here.
     if (slots.count > 0) engine.revision = Math.max(engine.revision, this.settings().revisionMin);
     this.share();
     return response;
+  }
+
+  private adoptPlan(before: Settings): void {
+    const { groupCount, groupId } = this.genesis;
+    const { budget, count } = this.slots;
+    const { budgets, evictions } = decodeShardBudgets(this.settings().shardBudgets);
+    const held =
+      (budget * slotsPerNode(this.settings(), groupCount)) / slotsPerNode(before, groupCount);
+    const kept = evictions ? this.keptSlots(held, evictions.get(groupId) ?? 0) : 0;
+    if (!budgets.has(groupId) && kept <= budget) return;
+    const slots = budgets.get(groupId) ?? budget;
+    const { partner = 0, pool = 0 } = budgets.has(groupId) ? {} : (this.slots.state.grant ?? {});
+    this.slots.setBudget({ slots: slots === count ? 0 : slots, partner, pool }, kept);
+  }
+
+  /** The part of its former budget that the shard keeps when it is ordered to evict so much. */
+  private keptSlots(formerSlots: number, evictedSlots: number): number {
+    if (this.slots.count === 0) return 0;
+    return Math.ceil(Math.min(formerSlots, this.slotsNeeded() - evictedSlots));
   }
 
   private followKeyGroups(): void {

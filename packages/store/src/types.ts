@@ -26,6 +26,7 @@ import type { DecodedOutcome } from './log/round.js';
 import type { RecencyHints } from './recency-hints.js';
 import type {
   GroupsState,
+  KeyReorder,
   KeyWalk,
   KeyWalkOptions,
   SampleVisitor,
@@ -307,6 +308,8 @@ export interface StateMachine {
   readonly spans: SpansView;
   /** Starts reading the keys of some slots for a migration. Only one walk may run at a time. */
   walkKeys(options: KeyWalkOptions): KeyWalk;
+  /** Undefined unless imports have upset the LRU order. It counts as a walk. */
+  reorderKeys(): KeyReorder | undefined;
   /** The banned ids of removed nodes, which no node may join with; group 0 only. */
   bannedIds(): readonly string[];
   /** The access policy. Every change creates a new object, so callers can cache by identity. */
@@ -325,6 +328,8 @@ export interface StateMachine {
   keyspace(): readonly DatabaseCounts[];
   /** False while usage still exceeds limits that were lowered. */
   isWithinLimits(): boolean;
+  /** Whether so much can be added without eviction. The limits of a tiny budget have a minimum. */
+  hasRoomFor(added: Usage): boolean;
   /**
    * Returns the memory use, counted in slots: the size of a shard whose cache limits it would fill.
    * It excludes the keys of an import in progress, and includes `added`.

@@ -1,4 +1,5 @@
 /** The types, conversions and validation of the settings that `setting-rules.ts` declares. */
+
 import { CodecError } from '../errors.js';
 import {
   type ChoiceRule,
@@ -7,6 +8,7 @@ import {
   settingRules,
   type TextRule,
 } from './setting-rules.js';
+import { formatOfShardBudgets } from './shard-budgets.js';
 
 export type SettingName = keyof SettingRules;
 export type Settings = { readonly [Name in SettingName]: SettingRules[Name]['initial'] };
@@ -85,6 +87,7 @@ export function formatOfValues(
 ): number {
   const formats = names.map((name) => {
     const rule: SettingRule = settingRules[name];
+    if (name === 'shardBudgets') return formatOfShardBudgets(String(values[name]));
     return rule.kind === 'choice' ? (rule.choiceFormats?.[String(values[name])] ?? 1) : 1;
   });
   return Math.max(formatOfSettings(names), ...formats);

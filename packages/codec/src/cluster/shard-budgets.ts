@@ -1,21 +1,50 @@
 /**
- * The text of `cluster.shard_budgets`, such as `17 1=300 2=724`: the settings revision that the
- * plan was made at, and each shard's budget in slots. A shard adopts a plan when the text changes,
- * so the revision makes a repeated plan count as new. See docs/internals/sharding.md#memory.
+ * The text of `cluster.shard_budgets`, such as `17 soft 1=300-16 2=724`: the settings revision that
+ * the plan was made at, and each shard's budget in slots. Under a soft plan, a shard keeps the memory
+ * that it uses, except for the amount after the minus sign. A shard adopts a plan when the text
+ * changes, so the revision makes a repeated plan count as new. See docs/internals/sharding.md#memory.
  */
 import { CodecError } from '../errors.js';
+import { FeatureFormat } from '../log/feature-formats.js';
 
-export function encodeShardBudgets(revision: number, budgets: ReadonlyMap<number, number>): string {
-  return [revision, ...[...budgets].map(([group, slots]) => `${group}=${slots}`)].join(' ');
+/** Slots by group. */
+type Amounts = ReadonlyMap<number, number>;
+
+interface BudgetPlan {
+  readonly budgets: Amounts;
+  /** What each shard may evict. Undefined unless the plan is soft. */
+  readonly evictions: Amounts | undefined;
 }
 
-/** Returns the budgets by group. Throws a CodecError if the text is malformed. */
-export function decodeShardBudgets(text: string): ReadonlyMap<number, number> {
+const SOFT = 'soft';
+
+export function encodeShardBudgets(revision: number, { budgets, evictions }: BudgetPlan): string {
+  const items = [...budgets].map(([group, slots]) => {
+    const evicted = evictions?.get(group) ?? 0;
+    return evicted > 0 ? `${group}=${slots}-${evicted}` : `${group}=${slots}`;
+  });
+  return [revision, ...(evictions ? [SOFT] : []), ...items].join(' ');
+}
+
+/** Throws a CodecError if the text is malformed. */
+export function decodeShardBudgets(text: string): BudgetPlan {
+  const items = text.split(' ').slice(1);
   const budgets = new Map<number, number>();
-  for (const item of text.split(' ').slice(1)) {
-    const [, group, slots] = /^(\d{1,4})=([1-9]\d{0,3})$/.exec(item) ?? [];
+  const evictions = items[0] === SOFT ? new Map<number, number>() : undefined;
+  for (const item of items.slice(evictions ? 1 : 0)) {
+    const [, group, slots, evicted = 0] = /^(\d{1,4})=([1-9]\d{0,3})(?:-(\d+))?$/.exec(item) ?? [];
     if (slots === undefined) throw new CodecError('a shard budget must have the form GROUP=SLOTS');
     budgets.set(Number(group), Number(slots));
+    evictions?.set(Number(group), Number(evicted));
   }
-  return budgets;
+  return { budgets, evictions };
+}
+
+/** Whether the plan is soft and lists no shard, so that it cannot disturb a migration. */
+export function isEmptyPlan(text: string): boolean {
+  return text.endsWith(SOFT);
+}
+
+export function formatOfShardBudgets(text: string): number {
+  return text.includes(SOFT) ? FeatureFormat.softBudgets : FeatureFormat.shardBudgets;
 }

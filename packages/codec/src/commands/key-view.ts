@@ -119,6 +119,8 @@ export interface KeyView {
   chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number;
   /** The most bytes that a single key may count against `cache.max_bytes`. */
   readonly chargeMax: number;
+  /** The most keys that fit under `lru`, if that is limited. */
+  readonly keysMax?: number | undefined;
   /** Whether the policy is known to be `lru`. A view of several shards does not know. */
   readonly evictsAnyKey: boolean;
   /** Whether the policy is `volatile-lru`, under which keys with a TTL take up no room. */

@@ -85,4 +85,10 @@ export const FeatureFormat = {
   recordPools: 20,
   /** Each of a call's idempotency keys identifies it. */
   linkedKeys: 20,
+  /** A lower budget takes only unused memory, unless it states an amount to evict. */
+  softBudgets: 20,
+  /** Under `volatile-lru`, keys with a TTL keep a small share of a full cache. */
+  ttlShare: 20,
+  /** Migrating keys carry their age, by which their new shard restores its LRU order. */
+  keyAges: 20,
 } as const;

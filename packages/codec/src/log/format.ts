@@ -20,6 +20,7 @@ import { opsFormat } from '../ops/ops.js';
 import type { ControlOp } from '../types.js';
 import { FeatureFormat } from './feature-formats.js';
 import {
+  movesAges,
   movesCommandKeys,
   movesCompactCollections,
   movesFieldTtls,
@@ -74,6 +75,8 @@ export function formatOfAccess({ tokens }: AccessPolicy): number {
  * does the same for ops.
  */
 export function formatVersionOf(control: ControlOp | undefined): number {
+  if (control?.kind === 'setBudget' && control.isSoft) return FeatureFormat.softBudgets;
+  if (control?.kind === 'moveKeys' && movesAges(control.keys)) return FeatureFormat.keyAges;
   if (control?.kind === 'barNode') return 2;
   if (control?.kind === 'setAccess') return formatOfAccess(control.policy);
   if (control?.kind === 'addNode') return formatOfNodes([{ ...control, cordoned: false }]);

@@ -52,6 +52,14 @@ export interface MovedKeys {
   readonly gone: readonly KeyPlace[];
   /** Least recently used first. */
   readonly keys: readonly MovedKey[];
+  readonly recency?: KeyRecency | undefined;
+}
+
+interface KeyRecency {
+  /** For each of `MovedKeys.keys`, or else of `reordered`, the time since it was used. */
+  readonly agesMs: readonly number[];
+  /** Keys that move to the end of the LRU order. */
+  readonly reordered: readonly KeyPlace[];
 }
 
 const KEY_FRAMING_BYTES = 48;
@@ -60,11 +68,14 @@ const KEY_FRAMING_BYTES = 48;
  * create: a collection or an extended key.
  */
 const COMMANDS_TAG = 0x20;
+const RECENCY_TAG = 0x2a;
 const noRanks: readonly number[] = [];
 
 export class MovedKeysWriter {
   readonly #writer: ReturnType<typeof createWriter>;
   #needsCommands = false;
+  /** When each key was last used, if the chunk is to carry ages. */
+  readonly usedAtMs: number[] = [];
   count = 0;
 
   constructor(bytesHint: number) {
@@ -101,9 +112,20 @@ export class MovedKeysWriter {
     this.count++;
   }
 
-  finish(nowMs: number): Uint8Array {
+  #writeRecency({ agesMs, reordered }: KeyRecency): void {
+    const fields = createWriter();
+    fields.packed(1, agesMs);
+    for (const { bytes, keyStart, keyEnd } of reordered) {
+      fields.bytesAlways(2, bytes.subarray(keyStart, keyEnd));
+    }
+    this.#writer.bytesAlways(RECENCY_TAG >>> 3, fields.finish());
+  }
+
+  finish(nowMs: number, reordered?: readonly KeyPlace[]): Uint8Array {
     this.#writer.uint(3, nowMs);
     this.#writer.bool(COMMANDS_TAG >>> 3, this.#needsCommands);
+    const agesMs = this.usedAtMs.map((atMs) => Math.max(0, Math.round(nowMs - atMs)));
+    if (agesMs.length > 0 || reordered) this.#writeRecency({ agesMs, reordered: reordered ?? [] });
     return this.#writer.finish();
   }
 }
@@ -113,9 +135,17 @@ export class MovedKeysWriter {
  * key). Does not decode the keys.
  */
 export function movesCommandKeys(bytes: Uint8Array): boolean {
+  return hasField(bytes, COMMANDS_TAG);
+}
+
+export function movesAges(bytes: Uint8Array): boolean {
+  return hasField(bytes, RECENCY_TAG);
+}
+
+function hasField(bytes: Uint8Array, wanted: number): boolean {
   const reader = createReader(bytes);
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === COMMANDS_TAG) return true;
+    if (tag === wanted) return true;
     reader.skip(tag);
   }
   return false;
@@ -188,6 +218,7 @@ export function decodeMovedKeys(bytes: Uint8Array): MovedKeys {
   const gone: KeyPlace[] = [];
   const keys: MovedKey[] = [];
   let nowMs = 0;
+  let recency: KeyRecency | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) {
       const keyStart = reader.start();
@@ -195,9 +226,27 @@ export function decodeMovedKeys(bytes: Uint8Array): MovedKeys {
     } else if (tag === 0x12) keys.push(readKey(reader));
     else if (tag === 0x18) nowMs = reader.uint();
     else if (tag === COMMANDS_TAG) reader.bool();
+    else if (tag === RECENCY_TAG) recency = readRecency(reader.view());
     else throw unknownField('MovedKeys', tag);
   }
-  return { gone, keys, nowMs };
+  if (recency && recency.agesMs.length !== keys.length + recency.reordered.length) {
+    throw new CodecError('MovedKeys: the numbers of keys and of ages differ');
+  }
+  return { gone, keys, nowMs, recency };
+}
+
+function readRecency(bytes: Uint8Array): KeyRecency {
+  const reader = createReader(bytes);
+  const agesMs: number[] = [];
+  const reordered: KeyPlace[] = [];
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x0a) reader.packed(agesMs);
+    else if (tag === 0x12) {
+      const keyStart = reader.start();
+      reordered.push(checked({ bytes, keyStart, keyEnd: reader.pos }));
+    } else throw unknownField('KeyRecency', tag);
+  }
+  return { agesMs, reordered };
 }
 
 function readKey(reader: WireReader): MovedKey {

@@ -81,8 +81,24 @@ export interface KeyObserver {
 export interface Backlog {
   /** A push to a list was rejected, or a consumer has taken from one. */
   fillsCache: boolean;
-  /** Asks for a larger budget. Returns true if the shard's writes now wait for it. */
-  readonly awaitsMemory?: (added: { bytes: number; entries: number }) => boolean;
+  /** Absent if the shard's budget is fixed. */
+  readonly loans?: MemoryLoans;
+}
+
+export interface Usage {
+  readonly bytes: number;
+  readonly entries: number;
+}
+
+/** How a shard gets memory that its nodes' other shards have. */
+export interface MemoryLoans {
+  /** The most by which the shard's limit could rise. */
+  readonly borrowableBytes: number;
+  /**
+   * Returns true if the shard's writes now wait for a larger budget. The round so far adds `added`,
+   * and `required` must fit beside the stored keys that cannot be evicted.
+   */
+  holdsRound(added: Usage, required: Usage): boolean;
 }
 
 /** The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns. */

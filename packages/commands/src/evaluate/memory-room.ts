@@ -1,17 +1,21 @@
 /**
- * Checks that the writes of a round fit beside the keys that cannot be evicted. `apply` cannot
- * reject them any more. Consumers of queues may exceed the limit by a reserve, because only they
- * can free the memory. See docs/internals/store.md#the-consumers-reserve.
+ * The one place where commands ask for memory, because `apply` cannot reject them any more. A unit's
+ * keys must fit together beside those that cannot be evicted. Consumers of queues may exceed the
+ * limit by a reserve, because only they can free the memory. See
+ * docs/internals/store.md#the-consumers-reserve.
  */
 import { type Bytes, EffectKind, FeatureFormat, type KeyView } from '@cashe/codec';
-import type { Backlog, Environment } from './environment.js';
+import type { Backlog, Environment, Usage } from './environment.js';
 import type { Footprint, Overlay, Savepoint } from './overlay.js';
+import { KEY_TOO_LARGE } from './write-limits.js';
 
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 const NOTHING_TO_EVICT = `${OUT_OF_MEMORY} Keys without a TTL fill the cache (volatile-lru).`;
 const RESERVE_USED =
   `${OUT_OF_MEMORY} The reserve for consumers is used up too: ` +
   'delete finished jobs, or raise cache.max_bytes.';
+const KEYS_TOO_LARGE =
+  "OOM the keys would not fit their shard's memory together (cache.max_bytes, cache.capacity)";
 /** A larger string is data, not the token of a lock. */
 const LOCK_BYTES_MAX = 1024;
 
@@ -23,7 +27,7 @@ interface Evaluation {
   readonly mayLock: boolean;
   readonly mayTakeElsewhere: boolean;
   readonly isRestoring: boolean;
-  requireFormat(format: number, feature: string): void;
+  tryFormat(format: number): boolean;
 }
 
 /** What one unit's writes do to the cache. */
@@ -34,6 +38,12 @@ class Growth {
   /** The largest evictable key that has grown. The others may be evicted to make room for it. */
   evictableBytes = 0;
   evictableEntries = 0;
+  /** All evictable keys that were written. The unit would evict itself unless they fit together. */
+  ownBytes = 0;
+  ownEntries = 0;
+  /** The evictable keys that were overwritten or deleted. */
+  replacedBytes = 0;
+  replacedEntries = 0;
   /** The small strings with a TTL that were written, if such keys can be evicted. */
   expiring: Bytes[] | undefined = undefined;
   pushes = false;
@@ -47,6 +57,19 @@ class Growth {
     return !this.pushes && !this.#growsLastingString && (!this.#growsStream || this.#editsHash);
   }
 
+  get netBytes(): number {
+    return this.bytes + this.ownBytes - this.replacedBytes;
+  }
+
+  get netEntries(): number {
+    return this.entries + this.ownEntries - this.replacedEntries;
+  }
+
+  /** Whether the writes add to the cache, or to its keys that cannot be evicted. */
+  get needsRoom(): boolean {
+    return Math.max(this.netBytes, this.netEntries, this.bytes, this.entries) > 0;
+  }
+
   classify(before: Footprint | undefined, after: Footprint | undefined): void {
     const grows = after !== undefined && after.dataBytes > (before?.dataBytes ?? -1);
     const type = (after ?? before)?.type;
@@ -58,8 +81,10 @@ class Growth {
   }
 
   count(view: KeyView, key: Bytes, before: Footprint | undefined, after: Footprint | undefined) {
-    const { evictsOnlyTtls } = view;
-    if (before !== undefined && !(evictsOnlyTtls && before.expireAtMs > 0)) {
+    if (before !== undefined && isEvictable(view, before)) {
+      this.replacedBytes += view.chargeOf(key, before.dataBytes, before.expireAtMs > 0);
+      this.replacedEntries++;
+    } else if (before !== undefined) {
       this.bytes -= view.chargeOf(key, before.dataBytes, false);
       this.entries--;
     }
@@ -67,21 +92,27 @@ class Growth {
     // Count the overhead of a TTL only for a new key, so that EXPIRE works in a full cache, as the
     // `touch` op does.
     const isNewTtl = before === undefined && after.expireAtMs > 0;
-    if (!evictsOnlyTtls || after.expireAtMs === 0) {
+    if (!isEvictable(view, after)) {
       this.bytes += view.chargeOf(key, after.dataBytes, isNewTtl);
       this.entries++;
       return;
     }
-    if (after.type === 'string' && after.dataBytes <= LOCK_BYTES_MAX) {
+    const charge = view.chargeOf(key, after.dataBytes, after.expireAtMs > 0);
+    this.ownBytes += charge;
+    this.ownEntries++;
+    if (view.evictsOnlyTtls && after.type === 'string' && after.dataBytes <= LOCK_BYTES_MAX) {
       this.expiring ??= [];
       this.expiring.push(key);
     }
     if (before === undefined || after.dataBytes > before.dataBytes) {
-      const withTtl = view.chargeOf(key, after.dataBytes, true);
-      this.evictableBytes = Math.max(this.evictableBytes, withTtl);
+      this.evictableBytes = Math.max(this.evictableBytes, charge);
       this.evictableEntries = 1;
     }
   }
+}
+
+function isEvictable(view: KeyView, { expireAtMs }: Footprint): boolean {
+  return view.evictsAnyKey || (view.evictsOnlyTtls && expireAtMs > 0);
 }
 
 export class MemoryRoom {
@@ -98,6 +129,9 @@ export class MemoryRoom {
    * The latest unit's error if no other shard's part takes from a queue. Empty if it fits.
    */
   errorUnlessTaken: Bytes = '';
+  /** What all units so far add to the cache. */
+  #total: Usage = { bytes: 0, entries: 0 };
+  /** What they add to the keys that cannot be evicted. */
   #addedBytes = 0;
   #addedEntries = 0;
   readonly #evaluation: Evaluation;
@@ -111,6 +145,7 @@ export class MemoryRoom {
     this.#evaluation = evaluation;
     this.#overlay = overlay;
     this.#backlog = environment.backlog;
+    overlay.borrowableBytes = this.#backlog.loans?.borrowableBytes ?? 0;
     this.#bytesLeft = overlay.view.bytesLeft;
     this.#entriesLeft = overlay.view.entriesLeft;
     if (!this.#isNearlyFull) this.#backlog.fillsCache = false;
@@ -137,35 +172,64 @@ export class MemoryRoom {
   reserve(savepoint: Savepoint, mayAbort = false): Bytes | undefined {
     const overlay = this.#overlay;
     this.errorUnlessTaken = '';
-    if (this.#bytesLeft === Number.POSITIVE_INFINITY) return undefined;
-    if (overlay.effects.length === savepoint.effectCount) return undefined;
+    const effectCount = overlay.effects.length - savepoint.effectCount;
     const { view } = overlay;
-    const { hasTaken, isRestoring, mayTakeElsewhere } = this.#evaluation;
+    const isLimited = this.#bytesLeft !== Number.POSITIVE_INFINITY;
+    // Under `lru`, `checkCharge` suffices for one key in a shard that cannot borrow.
+    const isSimple = !view.evictsAnyKey || (effectCount === 1 && overlay.borrowableBytes === 0);
+    if (effectCount === 0 || (!isLimited && isSimple)) return undefined;
     const growth = new Growth();
     // The memory that a flush frees is not counted, because the store reclaims it gradually.
     const tagBytes = overlay.forEachChange(savepoint, (key, before, after) => {
       growth.count(view, key, before, after);
       growth.classify(before, after);
     });
-    const { entries } = growth;
-    const bytes = growth.bytes + tagBytes;
-    this.#need(bytes + growth.evictableBytes, entries + growth.evictableEntries);
+    growth.bytes += tagBytes;
+    const total = {
+      bytes: this.#total.bytes + growth.netBytes,
+      entries: this.#total.entries + growth.netEntries,
+    };
+    if (this.#awaitsLoan(growth, total)) {
+      this.hasWithheld = true;
+      return OUT_OF_MEMORY;
+    }
+    const error = isLimited ? this.#admit(growth, mayAbort) : this.#lruError(growth);
+    if (error === undefined) this.#total = total;
+    return error;
+  }
+
+  #awaitsLoan(growth: Growth, total: Usage): boolean {
+    if (this.#overlay.borrowableBytes === 0 || !growth.needsRoom) return false;
+    return this.#backlog.loans!.holdsRound(total, {
+      bytes: this.#addedBytes + growth.bytes + growth.ownBytes,
+      entries: this.#addedEntries + growth.entries + growth.ownEntries,
+    });
+  }
+
+  #lruError({ bytes, needsRoom, ownBytes, ownEntries }: Growth): Bytes | undefined {
+    const { chargeMax, keysMax = Number.POSITIVE_INFINITY } = this.#overlay.view;
+    if (!needsRoom || (bytes + ownBytes <= chargeMax && ownEntries <= keysMax)) return undefined;
+    return ownEntries === 1 ? KEY_TOO_LARGE : KEYS_TOO_LARGE;
+  }
+
+  /** Like `reserve`, for the policies under which keys that cannot be evicted may fill the cache. */
+  #admit(growth: Growth, mayAbort: boolean): Bytes | undefined {
+    const { view } = this.#overlay;
+    const { hasTaken, isRestoring, mayTakeElsewhere } = this.#evaluation;
+    const { bytes, entries } = growth;
+    this.#need(bytes + growth.ownBytes, entries + growth.ownEntries);
     const isWorker = this.#backlog.fillsCache && growth.isBookkeeping;
     const share = hasTaken || isRestoring ? 1 : isWorker ? 1 / 2 : 0;
-    if (!this.#fits(growth, bytes, share)) {
-      const isPostponed = this.#backlog.awaitsMemory?.({
-        bytes: this.#addedBytes + bytes + growth.evictableBytes,
-        entries: this.#addedEntries + entries + growth.evictableEntries,
-      });
-      this.hasWithheld ||= isPostponed === true;
+    if (!this.#fits(growth, share)) {
       if (growth.pushes && this.#isNearlyFull) this.#backlog.fillsCache = true;
       const error = view.evictsOnlyTtls ? NOTHING_TO_EVICT : OUT_OF_MEMORY;
-      if (isPostponed || !mayTakeElsewhere || !this.#fits(growth, bytes, 1)) {
+      if (!mayTakeElsewhere || !this.#fits(growth, 1)) {
         return (hasTaken || mayTakeElsewhere) && this.#bytesLeft < 0 ? RESERVE_USED : error;
       }
       this.errorUnlessTaken = error;
       this.hasWithheld = true;
     }
+    if (view.evictsOnlyTtls && !this.#keepsOwnKeys(growth)) return NOTHING_TO_EVICT;
     if (this.#isNearlyFull) {
       if (hasTaken && growth.pops) this.#backlog.fillsCache = true;
       for (const key of growth.expiring ?? []) this.#protect(key);
@@ -178,12 +242,24 @@ export class MemoryRoom {
     return undefined;
   }
 
-  /** Whether the writes, which add `bytes`, fit with this share of the reserve. */
-  #fits(growth: Growth, bytes: number, share: number): boolean {
+  /** Whether the unit's keys with a TTL fit beside the others, or in the share for such keys. */
+  #keepsOwnKeys({ bytes, entries, needsRoom, ownBytes, ownEntries }: Growth): boolean {
+    const fitsBytes = bytes + ownBytes <= this.#bytesLeft;
+    const fitsEntries = entries + ownEntries <= this.#entriesLeft;
+    if (fitsBytes && fitsEntries && !this.#isNearlyFull) return true;
+    // Until all members have the share, a rejection would stop workers that record their jobs.
+    if (!this.#evaluation.tryFormat(FeatureFormat.ttlShare) || !needsRoom) return true;
+    const { reserveBytes, reserveEntries } = this.#overlay.view;
+    if (!fitsBytes && ownBytes > reserveBytes / 2) return false;
+    return fitsEntries || ownEntries <= reserveEntries / 2;
+  }
+
+  /** Whether the writes fit with this share of the reserve. */
+  #fits(growth: Growth, share: number): boolean {
     const { reserveBytes, reserveEntries } = this.#overlay.view;
     const bytesMax = Math.max(0, this.#bytesLeft + share * reserveBytes);
     const entriesMax = Math.max(0, this.#entriesLeft + share * reserveEntries);
-    if (bytes + growth.evictableBytes > bytesMax) return false;
+    if (growth.bytes + growth.evictableBytes > bytesMax) return false;
     return growth.entries + growth.evictableEntries <= entriesMax;
   }
 
@@ -196,18 +272,16 @@ export class MemoryRoom {
   }
 
   /**
-   * Under `volatile-lru` a full cache would at once evict a lock, and grant it to the next client
+   * Under `volatile-lru` a full cache would soon evict a lock, and grant it to the next client
    * too. So a key that may be one is stored as a lock, and stays one when it is renewed.
    */
   #protect(key: Bytes): void {
     const overlay = this.#overlay;
     const { view } = overlay;
     const wasLock = view.lookup(key, false)?.isLock === true;
-    const format = FeatureFormat.consumerLocks;
     if (!wasLock && !this.#evaluation.mayLock) return;
-    if (this.#evaluation.environment.outdatedMember?.(format) !== undefined) return;
+    if (!this.#evaluation.tryFormat(FeatureFormat.consumerLocks)) return;
     const { dataBytes, expireAtMs, value } = overlay.lookup(key, false)!;
-    this.#evaluation.requireFormat(format, 'locks of consumers');
     overlay.record(EffectKind.PUT, key, '', value, expireAtMs - view.nowMs, 1);
     if (wasLock) return;
     this.#bytesLeft -= view.chargeOf(key, dataBytes, true);

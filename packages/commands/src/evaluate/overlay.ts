@@ -73,6 +73,8 @@ export class Overlay {
   libraries: LibraryTable | undefined;
   /** Changes whenever the result of a `lookup` may change. */
   version = 0;
+  /** See `MemoryLoans`. A unit runs to its end if it could fit, so that it asks for memory once. */
+  borrowableBytes = 0;
   #written: Written = new Map();
   /**
    * A bit set of the databases that a buffered flush has emptied. Their keys in the store are
@@ -194,7 +196,11 @@ export class Overlay {
    */
   grow(bytes: number): void {
     this.#grownBytes = Math.max(0, this.#grownBytes + bytes);
-    if (this.#grownBytes <= GROWN_BYTES_MIN || this.#grownBytes <= this.view.chargeMax) return;
+    if (
+      this.#grownBytes <= GROWN_BYTES_MIN ||
+      this.#grownBytes <= this.view.chargeMax + this.borrowableBytes
+    )
+      return;
     throw new LimitError("OOM the new strings would exceed their shard's memory (cache.max_bytes)");
   }
 

@@ -423,9 +423,23 @@ describe('under volatile-lru', () => {
   });
 
   it('EXPIRE frees the room of a key, and PERSIST takes it', () => {
-    const server = serverWith({ view: { ...view, bytesLeft: 0 } }, 'SET a 1', 'SET b 1 EX 9');
+    const server = serverWith(
+      { view: { ...view, bytesLeft: 0, reserveBytes: 300 } },
+      'SET a 1',
+      'SET b 1 EX 9',
+    );
     expect(round(server, 'PERSIST b', 'EXPIRE a 9', 'PERSIST b')).toEqual([full, 1, 1]);
   });
+});
+
+it.each([
+  ['lru, by bytes', { chargeMax: 250 }],
+  ['lru, by keys', { keysMax: 2 }],
+  ['volatile-lru', { bytesLeft: 250, evictsOnlyTtls: true }],
+])('rejects a unit whose keys would evict each other under %s', (_, view) => {
+  const sets = (keys) => transaction(...[...keys].map((key) => `SET ${key} 1 EX 9`));
+  const replies = round(serverWith({ view }), sets('abc'), sets('ab'));
+  expect(replies).toEqual([errorWith(/^OOM/), [OK_REPLY, OK_REPLY]]);
 });
 
 describe('a key larger than its shard', () => {

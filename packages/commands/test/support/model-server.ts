@@ -138,7 +138,7 @@ export class ModelServer {
       emptyMap: () => new ModelMap(),
       chargeOf: (key, dataBytes, hasTtl) => 72 + key.length + dataBytes + (hasTtl ? 28 : 0),
       chargeMax: Infinity,
-      evictsAnyKey: true,
+      evictsAnyKey: this.view.bytesLeft === undefined,
       evictsOnlyTtls: false,
       bytesLeft: Infinity,
       entriesLeft: Infinity,

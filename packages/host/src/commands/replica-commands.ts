@@ -24,13 +24,15 @@ import {
   slotOfKeyAt,
 } from '@cashe/codec';
 import {
+  type Backlog,
   type Environment,
   Evaluator,
   firstKeyOf,
+  type MemoryLoans,
   type Publication,
   type WorkLimit,
 } from '@cashe/commands';
-import type { RecencyHints, StateMachine, Usage } from '@cashe/store';
+import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
@@ -66,7 +68,7 @@ interface CommandsOwner extends ReplicaView {
   readonly access: Pick<AccessGuard, 'authorizer'>;
   readonly limits: DerivedLimits;
   readonly lookups: LookupCounts;
-  awaitsMemory(added: Usage): boolean;
+  readonly memory: MemoryLoans;
 }
 
 export class ReplicaCommands {
@@ -80,10 +82,7 @@ export class ReplicaCommands {
   manyKeysAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #replica: CommandsOwner;
   readonly #context: Context;
-  readonly #backlog = {
-    fillsCache: false,
-    awaitsMemory: (added: Usage) => this.#replica.awaitsMemory(added),
-  };
+  readonly #backlog: Backlog;
   #wallOffsetMs = Number.NEGATIVE_INFINITY;
   #followsWallOffset = false;
   #slotCount: number;
@@ -93,6 +92,7 @@ export class ReplicaCommands {
 
   constructor(replica: CommandsOwner, context: Context) {
     this.#replica = replica;
+    this.#backlog = { fillsCache: false, loans: replica.memory };
     this.#context = context;
     this.#slotCount = replica.store.slots.count;
     this.#keySlots = replica.store.slots.keys;

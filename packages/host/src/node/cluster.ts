@@ -32,7 +32,6 @@ import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/gro
 import { KeyLearner } from '../placement/key-learning.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
 import { hostsOf } from '../placement/replica-hosts.js';
-import { reachOf } from '../placement/shard-memory.js';
 import { SlotMigration } from '../placement/slot-migration.js';
 import { HOLD_REPORT_MS, HoldReporter } from '../placement/split-holds.js';
 import { splitLeaderTransfers } from '../placement/split-leaders.js';
@@ -454,7 +453,10 @@ export class Cluster {
     this.#leadershipLog.note({ group, role, term, leader });
     this.#ports.observer?.leadership(group, state);
     this.#onLeader(group);
-    if (role === 'leader') this.#reportShard(replica);
+    if (role === 'leader') {
+      this.#reportShard(replica);
+      this.#updateReach();
+    }
     this.#updateServing();
   }
 
@@ -487,12 +489,11 @@ export class Cluster {
     const replica = this.host.replicas.get(group);
     if (group === 0 || !replica?.leads) return;
     this.#groupHeartbeats.report(replica, replica.demandMeter);
-    this.#updateReach(replica);
   }
 
-  #updateReach({ group, loanWait }: Replica): void {
-    loanWait.setReach(
-      reachOf(group, this.#meta().store, (other) => this.#groupHeartbeats.of(other)),
+  #updateReach(): void {
+    this.#migration.updateReach(this.host.replicas.values(), (group) =>
+      this.#groupHeartbeats.of(group),
     );
   }
 
@@ -513,8 +514,7 @@ export class Cluster {
       raft.setCordoned(new Set(hosts.map((node) => node.replicaId)));
     }
     this.#ports.transport.setPeers(this.#peers.others());
-    for (const replica of this.host.replicas.values())
-      if (replica.leads) this.#updateReach(replica);
+    this.#updateReach();
     this.#admin.checkWaits();
     this.#ports.calls.topologyListeners.emit(undefined);
   }
@@ -564,7 +564,7 @@ export class Cluster {
     this.#replicas.follow(this.#meta().store);
     for (const replica of this.host.replicas.values()) this.#reportShard(replica);
     this.#colocateSplitLeaders();
-    this.#migration.tendBudgets(this.host.replicas.values(), (group) =>
+    this.#migration.tend([...this.host.replicas.values()], (group) =>
       this.#groupHeartbeats.of(group),
     );
   }

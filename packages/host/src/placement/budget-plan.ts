@@ -5,6 +5,7 @@
  * docs/internals/sharding.md#memory.
  */
 import type { MemoryDemand } from '../ports.js';
+import { FREE_PART_MIN } from '../replica/loan-wait.js';
 
 export interface BudgetShard extends MemoryDemand {
   /** The budget that follows from its slots. */
@@ -41,7 +42,7 @@ export function planBudgets(
 ): number[] | undefined {
   const limits = [...nodes, { shards: [...shards.keys()], slots: totalSlots }];
   const budgets = shards.map(({ budget }) => budget);
-  const targets = divideMemory(shards, limits);
+  const targets = divideMemory(shards, nodes, totalSlots);
   const isDue =
     !fits(budgets, limits.slice(-1)) || shards.some((one, at) => pays(one, targets[at]!));
   const goals = isDue ? targets : fill(budgets, targets, limits);
@@ -50,45 +51,84 @@ export function planBudgets(
   return next.some((budget, at) => budget !== budgets[at]) ? next : undefined;
 }
 
-/** Returns the budgets that the shards should end up with. */
-export function divideMemory(shards: readonly BudgetShard[], limits: readonly Limit[]): number[] {
+/** Returns the budgets that the shards should end up with. Earlier grants take precedence. */
+export function divideMemory(
+  shards: readonly BudgetShard[],
+  nodes: readonly Limit[],
+  totalSlots: number = Number.POSITIVE_INFINITY,
+): number[] {
+  const limits = [...nodes, { shards: [...shards.keys()], slots: totalSlots }];
   const shares = shards.map(({ share }) => share);
   if (shards.every((one) => needOf(one) <= one.share * (7 / 8)) && fits(shares, limits))
     return shares;
   let budgets = shards.map(() => 1);
-  const grant = (claim: (one: BudgetShard) => number): void => {
+  const grant = (claim: (one: BudgetShard, at: number) => number): void => {
     budgets = fill(budgets, shards.map(claim).map(Math.ceil), limits);
   };
-  // No shard loses memory that it could not free.
-  grant(({ budget, least, pinnedSlots }) => Math.min(budget, Math.max(least, pinnedSlots)));
+  // Part of what a write needs is of no use to it, so the smallest lack is served in full first.
+  const grantInTurn = (claim: (one: BudgetShard) => number): void => {
+    const lackOf = (one: BudgetShard): number => claim(one) - one.budget;
+    const claiming = shards.filter((one) => claim(one) > 0).sort((a, b) => lackOf(a) - lackOf(b));
+    for (const next of claiming) grant((one) => (one === next ? claim(one) : 0));
+  };
+  const rivals = rivalsOnFullNodes(shards, nodes);
+  const kept = shards.map((one, at) => keptBy(one, rivals[at]!));
+
+  grant(floorOf);
   grant(({ pinnedSlots }) => pinnedSlots);
-  grant(({ wantedSlots }) => wantedSlots);
+  grant((_, at) => (rivals[at]!.length === 0 ? kept[at]! : 0));
+  grantInTurn(({ wantedSlots }) => wantedSlots);
   grant(({ pinnedSlots }) => pinnedSlots * (1 + STEP));
-  const pool = shards.filter(churns);
-  const warmPerGrowth =
-    pool.reduce((sum, one) => sum + one.warmSlots, 0) /
-    pool.reduce((sum, one) => sum + one.growthSlots, 0);
-  grant((one) => (churns(one) ? one.growthSlots * warmPerGrowth : one.warmSlots));
-  const growing = shards.filter(({ growthSlots }) => growthSlots > 0);
-  for (const next of growing.sort((a, b) => a.coldAgeMs - b.coldAgeMs)) {
-    const peers = churns(next) ? pool : [next];
-    const isYoung = (one: BudgetShard): boolean => one.coldAgeMs <= next.coldAgeMs * AGE_RATIO;
-    grant((one) => (isYoung(one) && !peers.includes(one) ? keptBy(one) : 0));
-    grant((one) => (peers.includes(one) ? Math.max(one.least, needOf(one)) : 0));
-  }
+  // A large write displaces the warm keys of all shards alike.
+  grant(
+    (one, at) =>
+      Math.min(kept[at]!, one.warmSlots) + Math.max(0, one.wantedSlots - one.pinnedSlots),
+  );
+  grant((_, at) => kept[at]!);
+  grantInTurn(({ waitingSlots = 0 }) => waitingSlots);
+  grant((one, at) => kept[at]! + growthOf(one));
   grant(({ usedSlots }) => usedSlots);
   grant(({ least, share }) => Math.max(least, share * STEP));
   grant((one) => Math.max(one.share, 2 * needOf(one)));
   return budgets;
 }
 
+/** The memory that the shard could not give up. */
+function floorOf({ budget, least, pinnedSlots }: BudgetShard): number {
+  return Math.min(budget, Math.max(least, pinnedSlots));
+}
+
+/**
+ * For each shard, the shards of those of its nodes that are nearly full. Only stored data and
+ * writes of a known size fill a node, so no estimate can cause an eviction.
+ */
+function rivalsOnFullNodes(
+  shards: readonly BudgetShard[],
+  nodes: readonly Limit[],
+): BudgetShard[][] {
+  const loads = shards.map((one) => Math.max(floorOf(one), one.usedSlots, one.wantedSlots));
+  const full = nodes.filter((node) => sumOf(loads, node) >= node.slots * (1 - FREE_PART_MIN));
+  return shards.map((_, at) => {
+    const own = full.filter((node) => node.shards.includes(at));
+    return own.flatMap((node) => node.shards.map((rival) => shards[rival]!));
+  });
+}
+
+/** The data that the shard does not give up for the growth of its rivals. */
+function keptBy(one: BudgetShard, rivals: readonly BudgetShard[]): number {
+  if (rivals.length > 0 && churns(one)) return 0;
+  const isYounger = (rival: BudgetShard): boolean =>
+    rival.growthSlots > 0 && rival.coldAgeMs * AGE_RATIO < one.coldAgeMs;
+  return rivals.some(isYounger) ? one.warmSlots : Math.max(one.usedSlots, one.warmSlots);
+}
+
 /**
  * Whether the shard replaces its keys so fast that their age depends mostly on the moment of its
  * report. Such shards divide their memory by the rates of their writes instead.
  */
-function churns({ growthSlots, usedSlots, warmSlots }: BudgetShard): boolean {
-  const mustKeepAll = warmSlots > usedSlots;
-  return growthSlots > 0 && growthSlots >= usedSlots * CHURN_GROWTH && !mustKeepAll;
+function churns({ growthSlots, usedSlots, wantedSlots, warmSlots }: BudgetShard): boolean {
+  const mustKeepAll = warmSlots > usedSlots || wantedSlots > 0;
+  return growthSlots > usedSlots * CHURN_GROWTH && !mustKeepAll;
 }
 
 /** The memory that a shard may occupy until it has a lower budget and has evicted the excess. */
@@ -96,31 +136,25 @@ export function heldBy({ budget, usedSlots }: BudgetShard): number {
   return Math.max(budget, usedSlots);
 }
 
-/** What the shard will soon use if it need not evict. */
-function needOf({ growthSlots, usedSlots, wantedSlots }: BudgetShard): number {
-  const growth = growthSlots > 0 ? Math.max(growthSlots, usedSlots * STEP) : 0;
-  return Math.max(wantedSlots, usedSlots + growth);
+function growthOf({ growthSlots, usedSlots }: BudgetShard): number {
+  return growthSlots > 0 ? Math.max(growthSlots, usedSlots * STEP) : 0;
 }
 
-/**
- * The budget that a shard keeps when it competes with shards whose keys are about as old. It
- * includes some free memory, which would otherwise move back and forth between them.
- */
-function keptBy(one: BudgetShard): number {
-  const { budget, usedSlots } = one;
-  return Math.max(usedSlots, Math.min(budget, Math.max(needOf(one), usedSlots * (1 + STEP))));
+/** What the shard will soon use if it need not evict. */
+function needOf(one: BudgetShard): number {
+  return Math.max(one.wantedSlots, one.usedSlots + growthOf(one));
 }
 
 /** Whether changing the shard's budget to `target` is worth the log entries that it costs. */
 function pays(one: BudgetShard, target: number): boolean {
-  const { budget, pinnedSlots, share, wantedSlots } = one;
+  const { budget, pinnedSlots, share, waitingSlots = 0, wantedSlots } = one;
   const need = needOf(one);
   // A shard returns borrowed memory once it needs much less.
   if (target < budget)
     return (
       budget > share && target <= Math.max(share, budget * (3 / 4)) && need <= target * (3 / 4)
     );
-  if (target > budget && Math.max(pinnedSlots, wantedSlots) > budget) return true;
+  if (target > budget && Math.max(pinnedSlots, waitingSlots, wantedSlots) > budget) return true;
   const step = churns(one) ? CHURN_STEP : STEP / 2;
   return need > budget / 2 && target - budget > Math.max(budget - one.usedSlots, budget * step);
 }

@@ -14,6 +14,7 @@ import type { Clock, Logger } from '../ports.js';
 import { type BudgetShard, heldBy, planBudgets } from './budget-plan.js';
 import {
   canPlan,
+  hasSoftBudgets,
   leastBudget,
   type Meta,
   nodeBudget,
@@ -97,16 +98,26 @@ export class Budgets {
       return (isBalanced && isCurrent && this.#planUnevenNodes(meta, shards)) || 'go';
     }
     // All limits are about to fall by the same factor.
-    const overfull = shardsOf(meta.groups())
-      .flatMap(({ group }) => reported(group) ?? [])
-      .filter(
-        ({ budgetSlots, slots, usedSlots }) => usedSlots * perNode > (budgetSlots || slots) * now,
-      );
+    const reports = shardsOf(meta.groups()).flatMap(({ group }) => reported(group) ?? []);
+    const overfull = reports.filter(
+      ({ budgetSlots, slots, usedSlots }) => usedSlots * perNode > (budgetSlots || slots) * now,
+    );
+    const used = reports.map(({ usedSlots }) => usedSlots);
+    const couldFit = used.reduce((sum, slots) => sum + slots, 0) * perNode <= SLOT_COUNT * now;
+    const keepsAll = overfull.length === 0 || (split !== undefined && couldFit);
+    if (keepsAll && hasSoftBudgets(meta) && used.some((slots) => slots > 1)) {
+      // An empty plan lets each shard keep what it uses, which may be more than it has reported.
+      const empty = { budgets: new Map(), evictions: new Map() };
+      return {
+        slotsPerNode: perNode,
+        shardBudgets: encodeShardBudgets(meta.settingsRevision(), empty),
+      };
+    }
     if (overfull.length === 0) return 'go';
     const isLeaving = meta.nodes().some(({ leaving }) => leaving);
     if (!isCurrent && canPlan(meta) && !isLate && (isLeaving || split === undefined)) return 'wait';
     const plan = isCurrent ? this.#plan(meta, shards, perNode) : undefined;
-    const planned = decodeShardBudgets(plan?.shardBudgets ?? '');
+    const planned = decodeShardBudgets(plan?.shardBudgets ?? '').budgets;
     const groups = overfull
       .filter(({ group, usedSlots }) => (usedSlots - 1) * perNode > (planned.get(group) ?? 0) * now)
       .map(({ group }) => group);
@@ -127,8 +138,11 @@ export class Budgets {
       if (isIdle && report.demand && report.settingsRevision === meta.settingsRevision()) {
         const { budgetSlots, demand, settingsRevision: revision, usedSlots } = report;
         const budget = budgetSlots || share;
+        // A shard without writes reports seldom, and its cold keys age meanwhile.
+        const idleMs = demand.growthSlots > 0 ? 0 : this.#parts.clock.nowMs() - report.receivedMs;
         this.#known.set(group, {
           ...demand,
+          coldAgeMs: demand.coldAgeMs + idleMs,
           // No key is evicted for the growth of a shard whose keys may be about to leave. The
           // extra slot covers the rounding of an import.
           ...(meta.settings().nextKeyGroups && { warmSlots: usedSlots + 1 }),
@@ -192,9 +206,11 @@ export class Budgets {
     const unchanged = factor > 1 ? shards.map(({ budget }) => budget) : undefined;
     const next = planBudgets(shards, nodes, leftOf(SLOT_COUNT, known)) ?? unchanged;
     if (next === undefined) return undefined;
+    const evictions = hasSoftBudgets(meta) ? new Map<number, number>() : undefined;
     for (const [at, one] of shards.entries()) {
       const planned = next[at]!;
       budgets.set(one.group, planned);
+      evictions?.set(one.group, Math.max(0, one.usedSlots - planned));
       this.#known.set(one.group, {
         ...one,
         budget: Math.max(one.budget, planned),
@@ -203,7 +219,10 @@ export class Budgets {
       });
     }
     this.#plannedAtMs = this.#parts.clock.nowMs();
-    return { slotsPerNode: perNode, shardBudgets: encodeShardBudgets(revision, budgets) };
+    return {
+      slotsPerNode: perNode,
+      shardBudgets: encodeShardBudgets(revision, { budgets, evictions }),
+    };
   }
 }
 
@@ -222,6 +241,7 @@ function scaled(one: KnownShard, factor: number): KnownShard {
     usedSlots: up(one.usedSlots),
     pinnedSlots: up(one.pinnedSlots),
     wantedSlots: up(one.wantedSlots),
+    waitingSlots: up(one.waitingSlots ?? 0),
     warmSlots: up(one.warmSlots),
     growthSlots: up(one.growthSlots),
   };

@@ -168,6 +168,7 @@ function stateOf({ group, isSettled, replicaId, raft, store }: ReplicaView): Gro
     // A new leader may have yet to apply whole splits and merges.
     isMovingSlots: !isSettled || isMoving(store.slots.state),
     budgetSlots: grant === undefined ? 0 : grant.pool || grant.slots,
+    partner: grant?.partner || undefined,
     usedSlots: Math.min(Math.ceil(store.slotsNeeded()), USED_SLOTS_MAX),
     revision: store.revision,
     reshard: reshard?.id ?? 0,

@@ -24,6 +24,10 @@ export function canPlan(meta: Meta): boolean {
   return meta.nodes().every((node) => node.formatVersionMax >= FeatureFormat.shardBudgets);
 }
 
+export function hasSoftBudgets(meta: Pick<Meta, 'nodes'>): boolean {
+  return meta.nodes().every((node) => node.formatVersionMax >= FeatureFormat.softBudgets);
+}
+
 /** The budget that equals one node's cache limits. */
 export function nodeBudget(meta: Meta): number {
   const { count, later } = meta.groups();
@@ -63,11 +67,12 @@ export function reachOf(group: number, meta: Meta, reported: Reports): Reach {
   };
   if (!canPlan(meta)) {
     const lent = leftBy(keptAfterLoans);
-    return meta.settings().keyGroups === '' ? noReach : { free: 0, evictable: lent };
+    return meta.settings().keyGroups === '' ? noReach : { free: 0, evictable: lent, perNode };
   }
   return {
     free: leftBy(({ usedSlots }) => usedSlots),
     evictable: leftBy(({ demand }) => demand?.pinnedSlots),
+    perNode,
   };
 }
 

@@ -8,12 +8,21 @@
  * are copied, and the target opens the slots. They are unavailable only between those two steps.
  * See docs/internals/sharding.md#shards-and-slots.
  */
-import { bytesOfBinary, Code, type ControlOp, encodeLibraries, type SlotStep } from '@cashe/codec';
+import {
+  bytesOfBinary,
+  Code,
+  type ControlOp,
+  encodeLibraries,
+  FeatureFormat,
+  type SlotStep,
+} from '@cashe/codec';
 import type { KeyWalk, NodeRecord, StateMachine } from '@cashe/store';
+import { LruReorder } from './lru-reorder.js';
 import { type Job, type MovingReplica, nextJob } from './migration-job.js';
+import { MigrationLoans } from './migration-loans.js';
 import { MoveSize, type MoveSizePorts } from './move-size.js';
 import { hostsOf } from './replica-hosts.js';
-import type { Reports } from './shard-memory.js';
+import { hasSoftBudgets, type Reports, reachOf } from './shard-memory.js';
 import { SplitBudget } from './split-budget.js';
 
 interface MigrationParts extends MoveSizePorts {
@@ -77,6 +86,7 @@ const YIELD_MS_MAX = 4_000;
 export class SlotMigration {
   readonly #parts: MigrationParts;
   readonly #budget: SplitBudget = new SplitBudget();
+  readonly #reorder: LruReorder = new LruReorder();
   readonly #size: MoveSize;
   #walk: Walk | undefined;
   /** Whether a migration control op is in flight. */
@@ -99,9 +109,14 @@ export class SlotMigration {
    * immediately.
    */
   step(): boolean {
+    const job = nextJob(this.#parts.replicaOf);
+    const isReordering = this.#reorder.step(job, this.#parts.clock.nowMs());
+    return this.#migrate(job) || isReordering;
+  }
+
+  #migrate(job: Job | undefined): boolean {
     const writtenBytes = Math.max(0, this.#parts.appliedBytes() - this.#seenBytes);
     this.#seenBytes += writtenBytes;
-    const job = nextJob(this.#parts.replicaOf);
     if (this.#walk !== undefined && !(isWanted(this.#walk, job) && isGoingOn(this.#walk)))
       this.#stop();
     if (job === undefined || this.#isWaiting) return false;
@@ -121,16 +136,31 @@ export class SlotMigration {
   }
 
   /**
-   * Called periodically. Releases budgets that a finished split left behind, and lends memory
-   * during a rolling upgrade.
+   * Called periodically. Adjusts the budgets that the planner cannot: during a migration or a rolling
+   * upgrade, and those that a finished split left behind. Also starts restoring LRU orders.
    */
-  tendBudgets(replicas: Iterable<MovingReplica>, reported: Reports): void {
+  tend(replicas: readonly MovingReplica[], reported: Reports): void {
     const meta = this.#parts.replicaOf(0)!.store;
-    for (const replica of replicas) {
-      if (!replica.isSettled) continue;
+    const leaders = replicas.filter(({ isSettled }) => isSettled);
+    this.updateReach(replicas, reported);
+    this.#budget.resize(leaders);
+    for (const replica of leaders) {
       this.#budget.release(replica, meta.groups());
       this.#budget.lend(replica, meta, reported);
     }
+    this.#reorder.start(leaders, nextJob(this.#parts.replicaOf));
+  }
+
+  /** Lets the leaders among the replicas know how much memory their writes may wait for. */
+  updateReach(replicas: Iterable<MovingReplica>, reported: Reports): void {
+    const { replicaOf } = this.#parts;
+    const meta = replicaOf(0)!.store;
+    const isMigrating = meta.groups().split !== undefined && hasSoftBudgets(meta);
+    const loans = isMigrating ? new MigrationLoans(meta, reported, replicaOf) : undefined;
+    for (const { group, leads, memory } of replicas) {
+      if (leads) memory.wait.reach = loans?.reachOf(group) ?? reachOf(group, meta, reported);
+    }
+    this.#budget.observe(loans);
   }
 
   /** Cleans up after any earlier attempt, then starts migrating the next range. */
@@ -249,7 +279,9 @@ export class SlotMigration {
       attempt === 0
         ? (slot: number) => !slots.owns(slot)
         : (slot: number) => slot >= first && slot < end;
-    const walk = from.store.walkKeys({ isWanted: isWalked, keysOnly: attempt === 0 });
+    const members = this.#parts.replicaOf(0)?.store.nodes() ?? [];
+    const withAges = members.every((node) => node.formatVersionMax >= FeatureFormat.keyAges);
+    const walk = from.store.walkKeys({ isWanted: isWalked, keysOnly: attempt === 0, withAges });
     const terms = [from.term, into.term] as const;
     const begun = { walk, from, into, store: from.store, terms, attempt, first, end };
     this.#walk = { ...begun, givenAtMs: 0, portions: 0, inFlight: 0, hasFailed: false };

@@ -8,12 +8,12 @@ import { Code, type ControlOp } from '@cashe/codec';
 import type { GroupsState, NodeRecord, StateMachine } from '@cashe/store';
 import { upgradeLoan } from '../compat/upgrade-loans.js';
 import { outdatedMember } from '../context/version-gate.js';
-import { budgetOf } from '../replica/loan-wait.js';
 import type { Replica } from '../replica/replica.js';
 import { divideMemory } from './budget-plan.js';
+import type { MigrationLoans } from './migration-loans.js';
 import { canPlan, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
 
-type Party = Pick<Replica, 'group' | 'store' | 'proposeControl'>;
+type Party = Pick<Replica, 'group' | 'store' | 'proposeControl' | 'memory'>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
 
 interface Demand {
@@ -23,8 +23,40 @@ interface Demand {
   readonly used: number;
 }
 
+interface Memory {
+  readonly budget: number;
+  readonly used: number;
+  /** Includes the writes that wait for memory. */
+  readonly need: number;
+  readonly isWaiting: boolean;
+}
+
+/** Two budgets are rounded to whole slots, so they hold all data only if this much is free. */
+const FREE_SLOTS_MIN = 2;
+
 export class SplitBudget {
   #inFlight = 0;
+  /** Undefined outside a migration, and while a member is too old for soft budgets. */
+  #loans: MigrationLoans | undefined;
+  /** The pair releases memory once for each view of the nodes' memory. */
+  #hasResized = false;
+
+  observe(loans: MigrationLoans | undefined): void {
+    this.#loans = loans;
+    this.#hasResized = false;
+  }
+
+  /** Borrows or releases memory for those of the shards that have no partner. */
+  resize(shards: readonly Party[]): void {
+    const loans = this.#loans;
+    if (loans === undefined || this.#inFlight > 0) return;
+    for (const shard of shards) {
+      const { budget, count } = shard.store.slots;
+      if (count === 0 || loans.isPaired(shard.group)) continue;
+      const slots = loans.resize([shard.group], budget, this.#memoryOf(shard).need);
+      if (slots !== budget) this.#propose(shard, { ...setBudget(slots), isSoft: true });
+    }
+  }
 
   /**
    * Returns true if the next slots may move. Otherwise it is setting up the two budgets. While a
@@ -33,9 +65,13 @@ export class SplitBudget {
   prepare(source: Party, target: Party, members: readonly NodeRecord[]): boolean {
     if (this.#inFlight > 0) return false;
     if (!arePartners(source, target)) {
-      const slots = budgetOf(source.store);
+      const slots = source.store.slots.budget;
       // A source that has given up everything gets slots back if that is cancelled.
-      const control = setBudget(Math.max(1, slots), target.group, slots + budgetOf(target.store));
+      const control = setBudget(
+        Math.max(1, slots),
+        target.group,
+        slots + target.store.slots.budget,
+      );
       if (outdatedMember(members, control) !== undefined) return true;
       this.#propose(source, control);
       return false;
@@ -53,19 +89,43 @@ export class SplitBudget {
   rebalance(source: Party, target: Party): void {
     const { giving, grant, hasStrays } = source.store.slots.state;
     if (grant?.partner !== target.group || giving !== undefined || this.#inFlight > 0) return;
-    const { pool } = grant;
     const granted = target.store.slots.state.grant?.slots ?? 0;
-    const used = target.store.slotsNeeded();
-    const free = pool - used - source.store.slotsNeeded();
-    const fair = Math.round(free < 0 ? Math.min(used, budgetOf(target.store)) : used + free / 2);
+    const [from, to] = [this.#memoryOf(source), this.#memoryOf(target)];
+    const isWaiting = from.isWaiting || to.isWaiting;
     // Until the source has deleted the keys that have moved, both shards need room for them.
-    const total = hasStrays ? Math.max(pool, grant.slots + granted) : pool;
-    const wanted = within(total, hasStrays ? Math.max(fair, granted) : fair);
+    const held = hasStrays ? Math.max(grant.pool, grant.slots + granted) : grant.pool;
+    const need = from.need + to.need;
+    const total =
+      hasStrays && !isWaiting ? held : this.#resized([source.group, target.group], held, need);
+    const pool = Math.max(1, grant.pool + total - held);
+    const wanted = within(total, Math.round(fairPart(total, to, from)));
     const rest = Math.max(1, total - wanted);
-    const isBalanced = Math.abs(wanted - granted) <= Math.max(1, free / 4);
-    if (granted > 0 && isBalanced && grant.slots + granted === wanted + rest) return;
-    this.#propose(source, setBudget(rest, target.group, pool));
-    this.#propose(target, setBudget(wanted));
+    const isBalanced =
+      Math.abs(wanted - granted) <= (isWaiting ? 0 : Math.max(1, (total - need) / 4));
+    if (granted > 0 && isBalanced && pool === grant.pool && grant.slots + granted === wanted + rest)
+      return;
+    const isSoft = this.#isSoft(wanted - to.used, rest - from.used);
+    this.#propose(source, { ...setBudget(rest, target.group, pool), isSoft });
+    this.#propose(target, { ...setBudget(wanted), isSoft });
+  }
+
+  #resized(groups: readonly number[], total: number, need: number): number {
+    const mayRelease = need + FREE_SLOTS_MIN <= total;
+    if (this.#loans === undefined || (mayRelease && this.#hasResized)) return total;
+    this.#hasResized = true;
+    return this.#loans.resize(groups, total, need + FREE_SLOTS_MIN);
+  }
+
+  #memoryOf({ memory, store }: Party): Memory {
+    const { budget } = store.slots;
+    const used = store.slotsNeeded();
+    const waiting = this.#loans === undefined ? 0 : memory.waitingSlots;
+    return { budget, used, need: Math.max(used, waiting), isWaiting: waiting > budget };
+  }
+
+  /** Budgets evict only if they are meant to, because the data already exceeds one of them. */
+  #isSoft(...freeSlots: readonly number[]): true | undefined {
+    return this.#loans !== undefined && freeSlots.every((free) => free >= 0) ? true : undefined;
   }
 
   /**
@@ -75,7 +135,7 @@ export class SplitBudget {
   grant(target: Party): boolean {
     if (this.#inFlight > 0) return false;
     if (target.store.slots.state.grant !== undefined) return true;
-    this.#propose(target, setBudget(budgetOf(target.store)));
+    this.#propose(target, setBudget(target.store.slots.budget));
     return false;
   }
 
@@ -86,8 +146,9 @@ export class SplitBudget {
     const [rest, part] = [demandOf(source), demandOf(target)];
     const budget = finalBudget(grant.pool, part, rest);
     const left = rest.slots === 0 ? 0 : Math.max(1, grant.pool - budget);
-    this.#propose(target, setBudget(budget === part.slots ? 0 : budget), () => {
-      this.#propose(source, setBudget(left === rest.slots ? 0 : left));
+    const isSoft = this.#isSoft(budget - part.used, left - rest.used);
+    this.#propose(target, { ...setBudget(budget === part.slots ? 0 : budget), isSoft }, () => {
+      this.#propose(source, { ...setBudget(left === rest.slots ? 0 : left), isSoft });
     });
   }
 
@@ -104,7 +165,7 @@ export class SplitBudget {
   /** See compat/upgrade-loans.ts. */
   lend(shard: Party, meta: StateMachine, reported: Reports): void {
     if (canPlan(meta)) return;
-    const slots = upgradeLoan({ group: shard.group, budget: budgetOf(shard.store) }, meta, {
+    const slots = upgradeLoan({ group: shard.group, budget: shard.store.slots.budget }, meta, {
       nodes: shardsByNode(meta),
       perNode: nodeBudget(meta),
       reported,
@@ -119,6 +180,15 @@ export class SplitBudget {
     });
     if (isQueued) this.#inFlight += 1;
   }
+}
+
+/** One shard's part of `total`. Data comes first, then waiting writes, and the rest is halved. */
+function fairPart(total: number, one: Memory, other: Memory): number {
+  const free = total - one.used - other.used;
+  if (free < 0) return Math.min(one.used, one.budget);
+  const margin = Math.min(free, FREE_SLOTS_MIN) / 2;
+  const part = one.need + Math.max(0, total - one.need - other.need) / 2;
+  return Math.max(one.used + margin, Math.min(part, total - other.used - margin));
 }
 
 /** Returns the new shard's part of `pool`. The planner divides it as if no key could be evicted. */

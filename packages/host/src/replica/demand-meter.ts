@@ -5,7 +5,7 @@ import type { LoanWait } from './loan-wait.js';
 
 /** Growth is measured over this time, which is longer than a transfer of memory takes. */
 const WINDOW_MS = 1_500;
-/** A shard that grows by this fraction of its size in that time is reported more often. */
+/** A shard that changes by this fraction of its size in that time is reported more often. */
 const FAST_GROWTH = 1 / 16;
 
 export class DemandMeter {
@@ -13,6 +13,7 @@ export class DemandMeter {
   readonly #loanWait: LoanWait;
   #steps: { readonly atMs: number; readonly slots: number }[] = [];
   #last = { atMs: 0, used: 0, evictions: 0, limits: {} };
+  #reported = { used: 0, waiting: 0 };
   #handedOver: number | undefined;
 
   constructor(replica: ReplicaView, loanWait: LoanWait) {
@@ -37,19 +38,24 @@ export class DemandMeter {
       const evicted = ((evictions - last.evictions) * used) / Math.max(1, entries);
       this.#steps.push({ atMs: nowMs, slots: used - last.used + evicted });
     }
-    const { useful, wanted } = this.#loanWait.demand(store, nowMs);
-    return wanted + useful > 0 || this.#growth > Math.max(1, used * FAST_GROWTH);
+    const { waiting, wanted } = this.#loanWait.demand(store, nowMs);
+    const change = Math.max(this.#growth, Math.abs(used - this.#reported.used));
+    return (
+      wanted + waiting + this.#reported.waiting > 0 || change > Math.max(1, used * FAST_GROWTH)
+    );
   }
 
   read(nowMs: number): MemoryDemand {
     const { clusterClock, store } = this.#replica;
-    const { useful, wanted } = this.#loanWait.demand(store, nowMs);
+    const { waiting, wanted } = this.#loanWait.demand(store, nowMs);
     const { ageMs, warmSlots } = store.coldKeys(clusterClock.stamp(nowMs));
+    this.#reported = { used: store.slotsNeeded(), waiting };
     return {
       pinnedSlots: whole(store.slotsPinned()),
       wantedSlots: whole(wanted),
+      waitingSlots: whole(waiting),
       warmSlots: whole(warmSlots),
-      growthSlots: whole(Math.max(this.#growth, useful - store.slotsNeeded())),
+      growthSlots: whole(Math.max(this.#growth, waiting - store.slotsNeeded())),
       coldAgeMs: Math.max(0, Math.ceil(ageMs)),
     };
   }

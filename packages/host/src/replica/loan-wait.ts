@@ -11,26 +11,31 @@ export interface Reach {
   readonly free: number;
   /** If the others evict all that they can. */
   readonly evictable: number;
+  /** The budget that equals one node's cache limits. */
+  readonly perNode: number;
 }
 
-export const noReach: Reach = { free: 0, evictable: 0 };
+export const noReach: Reach = { free: 0, evictable: 0, perNode: 1 };
 
+/** A node is nearly full, and its shards may evict, once less than this part of it is free. */
+export const FREE_PART_MIN: number = 1 / 16;
 /** Writes count on only this fraction of `Reach.evictable`, because reports are not exact. */
 const CERTAIN_PART = 63 / 64;
-/** A write that could evict instead waits for at most this fraction of `Reach.free`. */
-const WORTHWHILE_PART = 3 / 4;
 /** How long writes wait for each increase of the budget. The shard that must shrink may be down. */
 const WAIT_MS_MAX = 2_000;
 /** After a wait has timed out, no new one starts for this long. */
 const GIVE_UP_MS = 30_000;
 /** How long a write counts as demand after it was rejected or postponed. */
 const WANT_MS = 1_000;
+/** Other shards get this long to report what they have freed, before they must evict for a write. */
+const REPORT_DELAY_MS = 200;
 
 export class LoanWait {
-  #reach: Reach = noReach;
-  /** The size, in slots, of the largest recent write that did not fit even with eviction. */
-  #lacking = 0;
-  /** The budget with which recent writes would fit without eviction, or 0. */
+  reach: Reach = noReach;
+  /** The budget without which recent writes cannot be stored, or 0. */
+  #required = 0;
+  #requiredSinceMs = 0;
+  /** The budget with which recent writes would evict nothing, or 0. */
   #useful = 0;
   #wantedUntilMs = 0;
   #budget = 0;
@@ -38,40 +43,47 @@ export class LoanWait {
   #highest = 0;
   #waitingSinceMs: number | undefined;
 
-  setReach(reach: Reach): void {
-    this.#reach = reach;
+  /** The budgets for which other shards should evict, and give up their free memory. */
+  demand(store: StoreView, nowMs: number): { readonly wanted: number; readonly waiting: number } {
+    this.#expire(store, nowMs);
+    const wanted = nowMs - this.#requiredSinceMs < REPORT_DELAY_MS ? 0 : this.#required;
+    return { wanted, waiting: Math.min(this.#useful, this.reach.free) };
   }
 
-  /** The budgets that recent writes have lacked, or 0. */
-  demand(store: StoreView, nowMs: number): { readonly wanted: number; readonly useful: number } {
-    if (nowMs > this.#wantedUntilMs) this.#lacking = this.#useful = 0;
-    const wanted = this.#lacking === 0 ? 0 : store.slotsPinned() + this.#lacking;
-    if (wanted <= budgetOf(store)) this.#lacking = 0;
-    return { wanted: this.#lacking === 0 ? 0 : wanted, useful: this.#useful };
-  }
-
-  /** Whether writes that add this much must wait. */
-  holds(store: StoreView, added: Usage, nowMs: number): boolean {
-    const budget = budgetOf(store);
+  /**
+   * Whether writes must wait. They add at most `added`, and cannot be stored unless the budget
+   * reaches `required`.
+   */
+  holds(store: StoreView, added: Usage, required: number, nowMs: number): boolean {
+    const { budget } = store.slots;
+    const { evictable, free, perNode } = this.reach;
     this.#noteBudget(budget, nowMs);
-    const { evictable, free } = this.#reach;
-    const pinned = store.slotsPinned(added);
-    const size = pinned - store.slotsPinned();
-    // Other shards must not evict for a value that cannot fit anyway.
-    const isLacking = pinned > budget && size <= evictable;
-    const wanted = Math.max(this.demand(store, nowMs).wanted, isLacking ? pinned : 0);
-    if (isLacking) this.#lacking = Math.max(this.#lacking, size);
-    const useful = Math.min(store.slotsNeeded(added), free * WORTHWHILE_PART);
-    this.#useful = useful > budget ? useful : 0;
-    const isShort = Math.max(useful, Math.min(wanted, evictable * CERTAIN_PART)) > budget;
+    this.#expire(store, nowMs);
+    const fits = store.hasRoomFor(added);
+    // Other shards must not evict for a write that cannot fit anyway.
+    const isLacking = !fits && required > budget && required <= evictable + 1;
+    if (isLacking && this.#required === 0) this.#requiredSinceMs = nowMs;
+    if (isLacking) this.#required = Math.max(this.#required, required);
+    const hasRoom = free - budget > perNode * FREE_PART_MIN;
+    const useful = (hasRoom && !fits) || isLacking ? store.slotsNeeded(added) : 0;
+    if (useful > budget) this.#useful = Math.max(this.#useful, useful);
+    const reachable = Math.min(this.#required, evictable * CERTAIN_PART);
+    const isShort = reachable > budget || (hasRoom && this.#useful > budget);
     const waitedMs = nowMs - (this.#waitingSinceMs ?? nowMs);
     const isTimely = waitedMs < WAIT_MS_MAX;
-    // A command's size is known only while it runs, so one call that fits does not end the wait.
-    const isOver = isTimely && !isShort && nowMs > this.#wantedUntilMs;
-    if (waitedMs > GIVE_UP_MS || isOver) this.#waitingSinceMs = undefined;
+    if (waitedMs > GIVE_UP_MS || (isTimely && !isShort)) this.#waitingSinceMs = undefined;
     else if (isShort) this.#waitingSinceMs ??= nowMs;
-    if (isLacking || (isShort && isTimely)) this.#wantedUntilMs = nowMs + WANT_MS;
+    const isWanted = isLacking || useful > budget || (isShort && isTimely);
+    if (isWanted) this.#wantedUntilMs = nowMs + WANT_MS;
     return isShort && isTimely;
+  }
+
+  /** The claim on free memory outlasts its grant, so that the writes have time to use it. */
+  #expire({ slots }: StoreView, nowMs: number): void {
+    const isGranted = this.#useful <= slots.budget && nowMs > this.#wantedUntilMs - WANT_MS / 2;
+    if (isGranted) this.#useful = 0;
+    if (nowMs > this.#wantedUntilMs) this.#required = this.#useful = 0;
+    if (this.#required <= slots.budget) this.#required = 0;
   }
 
   /**
@@ -85,8 +97,4 @@ export class LoanWait {
     this.#highest = isWaiting ? Math.max(this.#highest, budget) : budget;
     this.#budget = budget;
   }
-}
-
-export function budgetOf({ slots }: StoreView): number {
-  return slots.state.grant?.slots ?? slots.count;
 }

@@ -22,7 +22,7 @@ import type {
   SnapshotMeta,
   SoftState,
 } from '@cashe/raft';
-import type { StateMachine, Usage } from '@cashe/store';
+import type { StateMachine } from '@cashe/store';
 import { AccessGuard, TOKEN_UNKNOWN } from '../access/access-guard.js';
 import { LongWrites } from '../commands/long-writes.js';
 import { ReplicaCommands } from '../commands/replica-commands.js';
@@ -66,7 +66,6 @@ import { FollowerRepairs } from './follower-repairs.js';
 import { Freshness } from './freshness.js';
 import { LeaderStamp } from './leader-stamp.js';
 import { LeasePermission } from './lease-permission.js';
-import { LoanWait } from './loan-wait.js';
 import { StoredReads } from './log-reads.js';
 import type { LogStamp } from './log-stamp.js';
 import { Outbox } from './outbox.js';
@@ -77,6 +76,7 @@ import { ReplicaDigests } from './replica-digests.js';
 import { ReplicaReads } from './replica-reads.js';
 import { ReplicaReporter } from './replica-reporter.js';
 import { RoundStarts } from './round-starts.js';
+import { WriteMemory } from './write-memory.js';
 
 /** Queued writes of this size do not wait for earlier ones. */
 const THROTTLED_WRITE_BYTES_MAX = 32 * 1024;
@@ -108,8 +108,8 @@ export class Replica implements ReplicaView {
   readonly #digests: ReplicaDigests;
   readonly snapshots: Snapshots;
   readonly #storedReads: StoredReads;
-  readonly loanWait: LoanWait = new LoanWait();
-  readonly demandMeter: DemandMeter = new DemandMeter(this, this.loanWait);
+  readonly memory: WriteMemory;
+  readonly demandMeter: DemandMeter;
   readonly #repairs: FollowerRepairs;
   readonly #leaderStamp: LeaderStamp;
   readonly #leases: LeasePermission;
@@ -182,6 +182,8 @@ export class Replica implements ReplicaView {
     this.#leases = new LeasePermission(this);
     this.#term = options.raft.status().currentTerm;
     this.changes = new ChangeReads(this, options.context, options.history);
+    this.memory = new WriteMemory(this, this.#writes, context.clock);
+    this.demandMeter = new DemandMeter(this, this.memory.wait);
     this.commands = new ReplicaCommands(this, options.context);
     this.reads = new ReplicaReads(this, options.context, {
       hints: this.#leaderStamp.hints,
@@ -194,7 +196,7 @@ export class Replica implements ReplicaView {
       writes: this.#writes,
       hints: this.#leaderStamp.hints,
       hasUnappended: () => this.#held.length > 0 || this.#largeRound !== undefined,
-      isBraked: () => this.#repairs.holdsWrites() || this.awaitsMemory(),
+      isBraked: () => this.#repairs.holdsWrites() || this.memory.holdsQueue(),
       stamp: (roomBytes) => this.#leaderStamp.next(roomBytes),
       append: (entry) => void this.#append([entry]),
     };
@@ -459,7 +461,7 @@ export class Replica implements ReplicaView {
         knownToAll(this.access.permit(write), this.#context.members());
       const takePlain = (): BuiltEntry[] => this.#writes.take(this.limits, stamp, permit);
       // The new budget is itself a control op.
-      if (this.awaitsMemory()) this.#append(this.#writes.takeControls(stamp));
+      if (this.memory.holdsQueue()) this.#append(this.#writes.takeControls(stamp));
       else if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
       else this.#proposePlain(takePlain);
     }
@@ -469,13 +471,6 @@ export class Replica implements ReplicaView {
   get #mayPropose(): boolean {
     if (!this.isSettled || !this.#writes.hasQueued || this.#largeRound !== undefined) return false;
     return !this.spans.holdsLog && !this.#repairs.holdsWrites();
-  }
-
-  /** Whether writes must wait for a larger budget, because `added` does not fit the present one. */
-  awaitsMemory(added?: Usage): boolean {
-    if (this.group === 0) return false;
-    const usage = added ?? this.#writes.pendingUsage(this.#store.settings().entryBytes);
-    return this.loanWait.holds(this.#store, usage, this.#context.clock.nowMs());
   }
 
   #rejectRemovedTokens(): void {

@@ -161,6 +161,14 @@ export class Writes {
     return usage;
   }
 
+  /** Whether such a control op is queued or in flight. */
+  hasControl(matches: (control: ControlOp) => boolean): boolean {
+    for (const { control } of this.#waiters.values()) {
+      if (control !== undefined && matches(control.control)) return true;
+    }
+    return this.#controls.some(({ control }) => matches(control));
+  }
+
   get queued(): readonly QueuedWrite[] {
     return this.#queue.slice(this.#head);
   }

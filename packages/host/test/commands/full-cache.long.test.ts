@@ -29,6 +29,16 @@ describe.each(['noeviction', 'volatile-lru'])('a cache that is full under %s', (
     expect(await read('XLEN jobs')).toEqual([0]);
   });
 
+  it('keeps the counters and sessions that it accepts', async () => {
+    const { fill, read, write } = await start();
+    await fill('RPUSH jobs');
+    await write('SET session ann EX 600', 'HSET worker state busy', 'EXPIRE worker 60');
+    for (const count of [1, 2, 3]) {
+      expect(await write(multi(['INCR logins', 'EXPIRE logins 60']))).toEqual([[count, 1]]);
+    }
+    expect(await read('GET session', 'HGET worker state')).toEqual(['ann', 'busy']);
+  });
+
   it('skips a write until the memory of flushed keys is free', async () => {
     const { fill, write } = await start();
     await fill('RPUSH jobs');

@@ -39,7 +39,7 @@ describe('the planner of budgets', () => {
 
   it('moves memory from old keys to young ones, and lowers before it raises', () => {
     const young = cache(512, { coldAgeMs: 1000, growthSlots: 200 });
-    const old = cache(512, { coldAgeMs: 5000, growthSlots: 10 });
+    const old = cache(512, { coldAgeMs: 5000 });
     expect(plan(young, old)).toEqual([512, 448]);
     expect(plan(young, { ...old, budget: 448, usedSlots: 500, warmSlots: 448 })).toEqual([
       524, 448,
@@ -50,8 +50,8 @@ describe('the planner of budgets', () => {
   });
 
   it('divides memory by the rates of writes that replace all keys within a second', () => {
-    const late = cache(24, { budget: 24, coldAgeMs: 490, growthSlots: 1800 });
     for (const slots of [512, 1000]) {
+      const late = cache(1024 - slots, { budget: 1024 - slots, coldAgeMs: 490, growthSlots: 1800 });
       const early = cache(slots, { budget: slots, coldAgeMs: 450, growthSlots: 2000 });
       const [budget] = divideMemory([late, early], oneNode);
       expect(budget).toBeGreaterThan(400);
@@ -85,6 +85,7 @@ describe('the planner of budgets', () => {
       usedSlots: fc.nat(200),
       pinnedSlots: fc.nat(200),
       wantedSlots: fc.constantFrom(0, 0, 150, 900),
+      waitingSlots: fc.constantFrom(0, 0, 900),
       growthSlots: fc.constantFrom(0, 1, 80),
       coldAgeMs: fc.nat(5000),
     })
@@ -95,6 +96,21 @@ describe('the planner of budgets', () => {
   const anyCluster = fc.record({
     shards: fc.array(anyShard, { minLength: 6, maxLength: 6 }),
     placement: fc.array(fc.subarray([0, 1, 2, 3, 4, 5]), { minLength: 1, maxLength: 6 }),
+  });
+
+  it('takes no memory in use from a shard whose nodes have room, whatever is forecast', () => {
+    fc.assert(
+      fc.property(anyCluster, ({ placement, shards }) => {
+        const loads = shards.map((one) => Math.max(1, one.usedSlots, one.wantedSlots));
+        const full = placement.filter((node) => sumOf(loads, node) >= 750).flat();
+        const next = divideMemory(
+          shards,
+          placement.map((node) => ({ shards: node, slots: 800 })),
+        );
+        const evicting = [...shards.keys()].filter((at) => next[at] < shards[at].usedSlots);
+        expect(full).toEqual(expect.arrayContaining(evicting));
+      }),
+    );
   });
 
   it('overbooks no node, whichever shards have the plan, and keeps what cannot be evicted', () => {

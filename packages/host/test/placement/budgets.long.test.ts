@@ -1,5 +1,5 @@
 // Memory follows the data across shards, and no node's shards ever have more than its limit.
-import { Code, FORMAT_VERSION, opFor, slotOfKey } from '@cashe/codec';
+import { Code, FeatureFormat, FORMAT_VERSION, opFor, slotOfKey } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { announce } from '../support/announce.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
@@ -116,7 +116,8 @@ describe('data that cannot be evicted', () => {
     const { fill, peak } = await start({ eviction: 'volatile-lru' });
     await fill('page', 1.2, { rest: `${ITEM} EX 1000` });
     expect(partOf(await fill('{a}', 0.9))).toBeGreaterThanOrEqual(0.9);
-    expect(peak()).toBeLessThanOrEqual(1);
+    // Keys with a TTL keep their share beside the queue.
+    expect(peak()).toBeLessThanOrEqual(1 + (128 * 1024) / BYTES_MAX);
   });
 
   it('reaches the memory of the emptier nodes', async () => {
@@ -165,7 +166,7 @@ describe('data that cannot be evicted', () => {
 
   it('keeps its share until every member can apply a plan', async () => {
     const { sim, fill } = await start(settings, { nodes: 3 });
-    await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FORMAT_VERSION - 1);
+    await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FeatureFormat.shardBudgets - 1);
     expect(partOf(await fill('{a}', 0.5))).toBeLessThan(0.26);
     await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FORMAT_VERSION);
     await sim.time.run(1_000);
@@ -178,7 +179,7 @@ it('lets a key group borrow while a member runs the previous release', async () 
     { eviction: 'noeviction', keyGroups: 'job:*' },
     { nodes: 3 },
   );
-  await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FORMAT_VERSION - 1);
+  await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FeatureFormat.shardBudgets - 1);
   expect(partOf(await fill('job:', 0.5))).toBeGreaterThanOrEqual(0.5);
   expect(sim.leader().replica.store.settings().shardBudgets).toBe('');
   expect(peak()).toBeLessThanOrEqual(1);

@@ -1,5 +1,5 @@
 // Plans that are made while some shards have not reported the latest settings.
-import { decodeShardBudgets, defaultSettings, FORMAT_VERSION } from '@cashe/codec';
+import { decodeShardBudgets, FORMAT_VERSION } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { Budgets } from '../../src/placement/budgets.js';
 
@@ -22,7 +22,7 @@ function planAfterScaleIn(nodes, reporting, usedSlots) {
     nodes: () => [{ formatVersionMax: FORMAT_VERSION }],
     placement: () =>
       nodes.flatMap((groups, at) => groups.map((group) => ({ group, nodeUid: `${at}` }))),
-    settings: () => ({ ...defaultSettings, slotsPerNode }),
+    settings: () => ({ bytesMax: 2 ** 30, valueBytesMax: 1024, slotsPerNode }),
     settingsRevision: () => revision,
   };
   const idle = { coldAgeMs: 0, growthSlots: 0, pinnedSlots: 0, wantedSlots: 0 };
@@ -32,13 +32,14 @@ function planAfterScaleIn(nodes, reporting, usedSlots) {
       budgetSlots: 0,
       demand: { ...idle, warmSlots: usedSlots },
       settingsRevision: reporting.includes(group) ? revision : 1,
+      receivedMs: 0,
       slots: SHARE,
       usedSlots,
     }),
   });
   budgets.next(meta, undefined, false);
   [revision, slotsPerNode] = [2, 1024];
-  return decodeShardBudgets(budgets.next(meta, undefined, false).shardBudgets ?? '');
+  return decodeShardBudgets(budgets.next(meta, undefined, false).shardBudgets ?? '').budgets;
 }
 
 it.each([

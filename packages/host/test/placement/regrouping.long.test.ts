@@ -232,7 +232,7 @@ it('moves keys between shards that have no node in common, if a node can hold th
 
   await sim.time.until(() => settings().slotsPerNode === 512, 60_000, 'the larger limits');
   await sim.time.run(500);
-  for (const key of names('page:', 50)) await client.run(`INCR ${key}`);
+  for (const key of names('page:', 60)) await client.run(`INCR ${key}`);
   const changes = { keyGroups: 'job:*, page:*' };
   expect(await call({ kind: 'changeSettings', changes })).toMatchObject({
     code: Code.RESOURCE_EXHAUSTED,

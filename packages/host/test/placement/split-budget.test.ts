@@ -99,6 +99,19 @@ it('keeps the share of an overfull target whose split began before budgets exist
   expect(drivers.map(({ machine }) => machine.slots.state.grant?.slots)).toEqual([512, 512]);
 });
 
+it.each([
+  ['1 soft 1=10', 20],
+  ['1 soft 1=10-4', 16],
+  ['1 soft 1=18-4', 18],
+  ['1 1=10', 10],
+])('a shard with 20 keys that gets the plan %s keeps %i', (shardBudgets, kept) => {
+  const driver = new Driver({ entriesMax: 1024 }, { groupId: 1, groupCount: 3 });
+  driver.write(Array.from({ length: 20 }, (_, at) => setOp(`key${at}`, 'value')));
+  driver.control({ kind: 'changeSettings', changes: { shardBudgets }, revision: 2 });
+  driver.control({ ...setBudget(1), isSoft: true });
+  expect([driver.machine.stats().entries, driver.machine.slots.budget]).toEqual([kept, kept]);
+});
+
 it('releases a source that recovery has left with the partner of a finished split', () => {
   const driver = new Driver({}, { groupId: 1, groupCount: 3 });
   const source = leaderOf(driver);

@@ -4,11 +4,10 @@ import { LoanWait } from '../../src/replica/loan-wait.js';
 /** Whether a write that needs 200 slots waits, as the budget changes at intervals of 600 ms. */
 function waitsAt(budgets: readonly number[]): boolean[] {
   const wait = new LoanWait();
-  wait.setReach({ free: 0, evictable: 1000 });
-  const used = (added): number => (added ? 200 : 50);
-  return budgets.map((count, at) => {
-    const store = { slots: { count, state: {} }, slotsPinned: used, slotsNeeded: used };
-    return wait.holds(store, { entries: 1, bytes: 1 }, 600 * at);
+  wait.reach = { free: 0, evictable: 1000, perNode: 1024 };
+  return budgets.map((budget, at) => {
+    const store = { slots: { budget }, hasRoomFor: () => false, slotsNeeded: () => 200 };
+    return wait.holds(store, { entries: 1, bytes: 1 }, 200, 600 * at);
   });
 }
 

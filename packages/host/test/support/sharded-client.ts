@@ -18,6 +18,11 @@ export class ShardedClient {
     return this.#send(execute(command));
   }
 
+  /** Writes with the key-value API, and returns the op's code. */
+  set(key: string, value: Uint8Array, ttlMs = 0): Promise<unknown> {
+    return this.#send(opFor.set(key, value, ttlMs));
+  }
+
   async #send(op: Op): Promise<unknown> {
     for (;;) {
       await this.#sim.time.until(() => this.#ownerOf(op.key) !== undefined, 20_000, 'an owner');
@@ -30,6 +35,7 @@ export class ShardedClient {
         response = await client.write(node, [op], { sequence: client.sequence });
       }
       if (response.exceptions[0]?.code === Code.WRONG_GROUP) continue;
+      if (op.kind === 'set') return response.exceptions[0]?.code ?? Code.OK;
       // A command that waits for memory has no reply, and is sent again.
       const replies = repliesOf(response);
       if (replies.length > 0) return replies[0];
@@ -48,10 +54,11 @@ export class ShardedClient {
   }
 
   #ownerOf(key: string): { group: number; node: SimNode } | undefined {
+    const bytes = Buffer.from(key);
     for (const node of this.#sim.nodes) {
       for (const { group, isSettled, store } of node.cluster?.host.replicas.values() ?? []) {
-        const slot = store.slots.keys.groups.slotOfText(key);
-        if (isSettled && store.slots.state.map[slot] === group) return { group, node };
+        if (isSettled && store.slots.has({ bytes, keyStart: 0, keyEnd: bytes.length }))
+          return { group, node };
       }
     }
     return undefined;

@@ -19,6 +19,7 @@ export function encodeGroupState(state: GroupState): Uint8Array {
     demand: state.demand,
     handedOver: state.handedOver,
     importedBytes: state.importedBytes,
+    partner: state.partner,
   }).finish();
 }
 
@@ -48,6 +49,7 @@ export function decodeGroupState(bytes: Uint8Array | undefined): GroupState {
     demand: rest.demand,
     handedOver: rest.handedOver,
     importedBytes: rest.importedBytes,
+    partner: rest.partner,
   };
 }
 

@@ -7,6 +7,7 @@ import {
   type ControlOp,
   changedSettings,
   decodeKeyMoves,
+  isEmptyPlan,
   NO_KEY_GROUPS,
   packSlots,
   type Settings,
@@ -42,7 +43,8 @@ export function regroupingRejection(
   if (control.kind !== 'changeSettings') return undefined;
   const after = changedSettings(before, control.changes);
   const { keyGroups, nextKeyGroups, shardBudgets } = after;
-  if (shardBudgets !== before.shardBudgets && groups.split !== undefined) return dividing;
+  const isPlan = shardBudgets !== before.shardBudgets && !isEmptyPlan(shardBudgets);
+  if (isPlan && groups.split !== undefined) return dividing;
   if (after.keyMoves !== before.keyMoves) return stepRejection(before, after, groups);
   if (keyGroups === before.keyGroups && nextKeyGroups === pending) return undefined;
   if (decodeKeyMoves(before.keyMoves).stage !== 'over') return changing;

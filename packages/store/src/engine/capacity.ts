@@ -37,6 +37,11 @@ export class Capacity {
    */
   reservedEntries = 0;
   reservedBytes = 0;
+  /**
+   * Whether `volatile-lru` spares the keys with a TTL while they take at most half as much as the
+   * consumers' reserve. The first commands that are logged in `FeatureFormat.ttlShare` turn it on.
+   */
+  hasTtlShare = false;
   private excessEntries = 0;
   private excessBytes = 0;
   private locks: LockUsage = { entries: 0, dataBytes: 0 };
@@ -129,18 +134,44 @@ export class Capacity {
 
   /** Whether a limit was lowered and eviction has not yet caught up with it. */
   get isShrinking(): boolean {
-    return this.canEvict && !this.isWithin;
+    return this.mustEvict(this.current.bytesMax, entriesMaxOf(this.current));
   }
 
   get isWithin(): boolean {
-    const { current } = this;
-    return this.chargedBytes <= current.bytesMax && this.chargedEntries <= entriesMaxOf(current);
+    const bytes = this.sparesBytes ? this.pinnedBytes : this.chargedBytes;
+    const entries = this.sparesEntries ? this.pinnedEntries : this.chargedEntries;
+    return bytes <= this.current.bytesMax && entries <= entriesMaxOf(this.current);
   }
 
   /** Whether an op has to evict. */
   get isExceeded(): boolean {
+    return this.mustEvict(this.bytesLimit, this.entriesLimit);
+  }
+
+  private mustEvict(bytesLimit: number, entriesLimit: number): boolean {
     if (!this.canEvict) return false;
-    return this.chargedBytes > this.bytesLimit || this.chargedEntries > this.entriesLimit;
+    if (this.chargedBytes > bytesLimit && !this.sparesBytes) return true;
+    return this.chargedEntries > entriesLimit && !this.sparesEntries;
+  }
+
+  private get sparesBytes(): boolean {
+    if (!this.hasTtlShare || !this.evictsOnlyTtls) return false;
+    return this.bytes - this.pinnedBytes <= this.reserveBytes / 2;
+  }
+
+  private get sparesEntries(): boolean {
+    if (!this.hasTtlShare || !this.evictsOnlyTtls) return false;
+    return this.entries - this.pinnedEntries <= this.reserveEntries / 2;
+  }
+
+  /** By how much the consumers of queues may exceed `bytesMax`. */
+  get reserveBytes(): number {
+    if (this.evictsAnyKey) return 0;
+    return Math.min(reserveOf(this.current.bytesMax, 256 * 1024), 64 * 1024 * 1024);
+  }
+
+  get reserveEntries(): number {
+    return this.evictsAnyKey ? 0 : reserveOf(this.current.entriesMax, 1024);
   }
 
   /**
@@ -223,6 +254,11 @@ export class Capacity {
     if (this.pinnedBytes - oldPinnedBytes + bytes > bytesMax) return false;
     return oldBytes > 0 || entriesMax === 0 || this.pinnedEntries < entriesMax;
   }
+}
+
+/** The consumers' reserve is 1/32 of a limit, and up to a quarter of a small one. */
+function reserveOf(limit: number, wanted: number): number {
+  return Math.ceil(Math.max(limit / 32, Math.min(limit / 4, wanted)));
 }
 
 function half(limit: number): number {

@@ -31,11 +31,6 @@ export function createKeyView(engine: Engine, atMs: number, hints?: RecencyHints
   return new EngineView(engine, Math.max(atMs, engine.nowMs), hints);
 }
 
-/** The consumers' reserve is 1/32 of a limit, and up to a quarter of a small one. */
-function reserveOf(limit: number, wanted: number): number {
-  return Math.ceil(Math.max(limit / 32, Math.min(limit / 4, wanted)));
-}
-
 /** A method that reads more of the state must be overridden in `RecordingEngineView`. */
 export class EngineView implements KeyView {
   readonly nowMs: number;
@@ -120,6 +115,11 @@ export class EngineView implements KeyView {
     return settings.bytesMax - reservedBytes;
   }
 
+  get keysMax(): number | undefined {
+    const { reservedEntries, settings } = this.engine.capacity;
+    return settings.entriesMax === 0 ? undefined : settings.entriesMax - reservedEntries;
+  }
+
   get evictsAnyKey(): boolean {
     return this.engine.capacity.evictsAnyKey;
   }
@@ -152,13 +152,11 @@ export class EngineView implements KeyView {
   }
 
   get reserveBytes(): number {
-    const { evictsAnyKey, settings } = this.engine.capacity;
-    return evictsAnyKey ? 0 : Math.min(reserveOf(settings.bytesMax, 256 * 1024), 64 * 1024 * 1024);
+    return this.engine.capacity.reserveBytes;
   }
 
   get reserveEntries(): number {
-    const { evictsAnyKey, settings } = this.engine.capacity;
-    return evictsAnyKey ? 0 : reserveOf(settings.entriesMax, 1024);
+    return this.engine.capacity.reserveEntries;
   }
 
   /** Returns the key's record even if it has expired, or NONE. */

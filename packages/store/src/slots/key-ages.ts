@@ -1,7 +1,7 @@
 /**
- * Estimates how long ago a shard's coldest keys were used. A record has only a sequence number in
- * the LRU order, so the store notes at which cluster times it reached some of those numbers. None
- * of this is replicated state. See docs/internals/sharding.md#memory.
+ * Estimates when keys were last used. A record has only a sequence number in the LRU order, so the
+ * store notes the times that some of those numbers stand for. None of this is replicated state. See
+ * docs/internals/sharding.md#lru-order.
  */
 import type { Engine } from '../engine/engine.js';
 import { Counter } from '../engine/records.js';
@@ -10,32 +10,70 @@ import type { Usage } from './types.js';
 
 interface Mark {
   readonly atMs: number;
-  /** Higher sequence numbers were assigned at `atMs` or later. */
+  /** Higher sequence numbers up to the next mark's were last used at about `atMs`. */
   readonly moves: number;
 }
 
 const MARK_INTERVAL_MS = 20;
-const MARKS_MAX = 2048;
-/** Thinning keeps ages exact to this fraction, with fewer than `MARKS_MAX` marks for years. */
+/** The marks are thinned whenever their number has doubled, but not below this number. */
+const MARKS_MIN = 2048;
+/** Each imported chunk adds marks that differ much from their neighbours. */
+const MARKS_MAX = 131_072;
+/** Thinning keeps ages exact to this fraction, unless that would leave too many marks. */
 const AGE_ERROR = 1 / 64;
 const SAMPLES_MAX = 1024;
 /** The fraction of the evictable keys that count as cold. */
 const COLD_PART = 1 / 8;
 
 export class KeyAges {
+  /** The keys that were imported since the LRU order was last restored. */
+  misplaced = 0;
   #marks: Mark[] = [];
+  #thinAt: number = MARKS_MIN;
 
-  /** Called before the ops of each log entry. */
-  note({ list, nowMs }: Engine): void {
+  /** Notes the age of the keys that move to the end of the LRU order from now on. */
+  note({ list, nowMs }: Engine, ageMs: number = 0): void {
+    const atMs = nowMs - ageMs;
     const last = this.#marks[this.#marks.length - 1];
-    if (last !== undefined && nowMs - last.atMs < MARK_INTERVAL_MS) return;
-    if (this.#marks.push({ atMs: nowMs, moves: list.moves }) < MARKS_MAX) return;
+    const errorMs = Math.max(MARK_INTERVAL_MS, ageMs * AGE_ERROR);
+    if (last !== undefined && Math.abs(atMs - last.atMs) < errorMs) return;
+    // The first mark also dates the keys of a snapshot.
+    if (last?.moves === list.moves && this.#marks.length > 1) this.#marks.pop();
+    if (this.#marks.push({ atMs, moves: list.moves }) < this.#thinAt) return;
+    let error = AGE_ERROR;
+    do {
+      this.#thin(nowMs, error);
+      error *= 2;
+    } while (this.#marks.length > MARKS_MAX / 2);
+    this.#thinAt = Math.max(MARKS_MIN, 2 * this.#marks.length);
+  }
+
+  #thin(nowMs: number, error: number): void {
     let keptMs = Number.NEGATIVE_INFINITY;
     this.#marks = this.#marks.filter(({ atMs }) => {
-      if (atMs - keptMs < (nowMs - atMs) * AGE_ERROR) return false;
+      if (Math.abs(atMs - keptMs) <= (nowMs - atMs + 1) * error) return false;
       keptMs = atMs;
       return true;
     });
+  }
+
+  /** The keys of a snapshot are spread over the time before it, which keeps their order. */
+  usedAtMs({ list, nowMs, records }: Engine, record: number): number {
+    const stamp = records.counter(record, Counter.stamp);
+    const mark = this.#markOf(stamp);
+    if (mark !== undefined) return mark.atMs;
+    const { atMs, moves } = this.#marks[0] ?? { atMs: nowMs, moves: list.moves };
+    return (atMs * stamp) / moves;
+  }
+
+  #markOf(stamp: number): Mark | undefined {
+    let [low, high] = [0, this.#marks.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#marks[middle]!.moves < stamp) low = middle + 1;
+      else high = middle;
+    }
+    return low === 0 ? undefined : this.#marks[low - 1];
   }
 
   /** The memory of the keys that eviction takes next, and the age of the youngest of them. */
@@ -61,7 +99,7 @@ export class KeyAges {
   }
 
   #ageMs(stamp: number, { list }: Engine, nowMs: number): number {
-    const mark = this.#marks.findLast(({ moves }) => moves < stamp);
+    const mark = this.#markOf(stamp);
     if (mark !== undefined) return nowMs - mark.atMs;
     // The key came with a snapshot. Assume that keys were used at the same rate before that.
     const { atMs, moves } = this.#marks[0] ?? { atMs: 0, moves: list.moves };

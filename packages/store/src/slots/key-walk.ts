@@ -22,6 +22,7 @@ import {
   MIGRATION_CHUNK_BYTES,
   VISITS_PER_STEP_MAX,
 } from '../limits.js';
+import type { KeyAges } from './key-ages.js';
 import type { KeyWalk, KeyWalkOptions, KeyWatcher } from './types.js';
 
 /**
@@ -55,6 +56,7 @@ interface Copy {
 export class EngineWalk implements KeyWalk, KeyWatcher {
   isBroken = false;
   readonly #engine: Engine;
+  readonly #ages: KeyAges;
   readonly #options: KeyWalkOptions;
   #gone: KeyPlace[] = [];
   #goneBytes = 0;
@@ -71,7 +73,8 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   #seenMoves: number;
 
   /** An engine supports only one walk at a time. */
-  constructor(engine: Engine, options: KeyWalkOptions) {
+  constructor(engine: Engine, ages: KeyAges, options: KeyWalkOptions) {
+    this.#ages = ages;
     this.#engine = engine;
     this.#options = options;
     if (engine.walk !== undefined) throw new StateMachineError('a key walk is already in progress');
@@ -282,6 +285,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     const isOwnChunk = valueEnd - valueStart > MIGRATION_CHUNK_BYTES && writer.count > 0;
     const chunk = isOwnChunk ? new MovedKeysWriter(MIGRATION_CHUNK_BYTES) : writer;
     this.#writer = chunk;
+    if (this.#options.withAges) chunk.usedAtMs.push(this.#ages.usedAtMs(this.#engine, record));
     chunk.key({
       bytes,
       keyEnd,

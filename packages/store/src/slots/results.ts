@@ -22,6 +22,7 @@ import { UNKNOWN_HOLDER } from '../engine/locks.js';
 import { NONE, STRING_TYPE } from '../engine/records.js';
 import { later } from '../engine/ttl-restart.js';
 import { collectionItem, contentOf, type RestoredRecord } from '../engine/written.js';
+import type { KeyAges } from './key-ages.js';
 import type { SlotTable } from './slot-table.js';
 
 type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
@@ -29,18 +30,27 @@ type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
 interface Importer {
   readonly engine: Engine;
   readonly slots: SlotTable;
+  readonly ages: KeyAges;
 }
 
 /**
  * Imports the next chunk of a slot migration. If `attempt` is 0, instead deletes the listed keys,
- * whose slots this group does not own.
+ * whose slots this group does not own, or reorders them.
  */
 export function moveKeys(
   importer: Importer,
   { attempt, keys: encoded, portion }: MoveKeys,
 ): ControlResponse {
-  const { engine, slots } = importer;
-  const { gone, keys, nowMs } = decodeMovedKeys(encoded);
+  const { ages, engine, slots } = importer;
+  const { gone, keys, nowMs, recency } = decodeMovedKeys(encoded);
+  if (attempt === 0 && recency !== undefined) {
+    if (recency.reordered.length === 0) ages.misplaced = 0;
+    for (const [at, key] of recency.reordered.entries()) {
+      ages.note(engine, recency.agesMs[at]);
+      engine.use(key);
+    }
+    return controlDone;
+  }
   if (attempt === 0) {
     if (!slots.state.hasStrays) return outOfSequence;
     for (const key of gone) if (!slots.has(key)) engine.forget(key);
@@ -48,8 +58,11 @@ export function moveKeys(
   }
   if (!slots.countChunk(attempt, portion)) return outOfSequence;
   for (const key of gone) if (slots.takes(key)) engine.forget(key);
-  for (const key of keys) {
+  if (recency !== undefined) ages.misplaced += keys.length;
+  for (let at = 0; at < keys.length; at++) {
+    const key = keys[at]!;
     if (!slots.takes(key)) continue;
+    ages.note(engine, recency?.agesMs[at]);
     if (key.type === STRING_TYPE) engine.take(arrived(engine, key, nowMs));
     else if (!takeCollection(engine, key, nowMs)) {
       abortImport(importer);

@@ -15,7 +15,6 @@
 import {
   Code,
   type ControlOp,
-  decodeShardBudgets,
   initialSlots,
   isTransitSlot,
   type KeyPlace,
@@ -169,22 +168,16 @@ export class SlotTable implements SlotsView {
     this.#state = { ...this.#state, taking: undefined, hasStrays: true };
   }
 
-  setBudget({ slots, partner, pool }: SetBudget): void {
+  get budget(): number {
+    return this.#state.grant?.slots ?? this.#count;
+  }
+
+  /** Sets the budget, but to no less than `keptSlots`. */
+  setBudget({ slots: given, partner, pool }: Omit<SetBudget, 'kind'>, keptSlots: number): void {
+    const slots = keptSlots > (given || this.#count) ? keptSlots : given;
     const imported = this.#state.grant?.imported ?? noUsage;
     const grant = slots === 0 ? undefined : { slots, imported, partner, pool };
     this.restore({ ...this.#state, grant });
-  }
-
-  /** Takes the budget of a new plan, if that lists this group. */
-  adoptBudget({ shardBudgets }: Settings): void {
-    const slots = decodeShardBudgets(shardBudgets).get(this.#own);
-    if (slots === undefined) return;
-    this.setBudget({
-      kind: 'setBudget',
-      slots: slots === this.#count ? 0 : slots,
-      partner: 0,
-      pool: 0,
-    });
   }
 
   /** Changes the group's grant, if it has one. */

@@ -70,6 +70,8 @@ export interface SlotsView {
   readonly state: SlotState;
   readonly keys: KeySlots;
   readonly count: number;
+  /** The shard's part of the cache limits, in slots. */
+  readonly budget: number;
   /**
    * Whether a split created this group or has moved its slots, so ops may arrive for slots it does
    * not own.
@@ -83,7 +85,12 @@ export interface KeyWalkOptions {
   readonly isWanted: (slot: number) => boolean;
   /** List only the keys, without values, in order to delete them. */
   readonly keysOnly: boolean;
+  /** Needs `FeatureFormat.keyAges`. */
+  readonly withAges?: boolean;
 }
+
+/** Produces the chunks that restore a shard's LRU order after an import. */
+export type KeyReorder = Pick<KeyWalk, 'next' | 'stop'>;
 
 /** Reads the keys of some slots for a migration while writes continue. */
 export interface KeyWalk {

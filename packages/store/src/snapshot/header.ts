@@ -42,6 +42,8 @@ export interface SnapshotHeader {
   readonly groupCount: number;
   /** See `StringEdits.firstRevision`. */
   readonly summedRevision: number;
+  /** 1 if `Capacity.hasTtlShare`. */
+  readonly ttlShare: number;
   readonly settings: Settings;
   readonly flushes: PendingFlushes | undefined;
 }
@@ -72,6 +74,7 @@ const scalars: readonly Scalar[] = [
   'accessRevision',
   'groupCount',
   'summedRevision',
+  'ttlShare',
 ];
 const SETTINGS_FIELD = 30;
 /**

@@ -273,6 +273,7 @@ function headerOf(source: ScanSource, mayWriteEarly: boolean): SnapshotHeader {
     evictions: engine.evictions,
     expiries: engine.expiries,
     summedRevision: engine.edits.firstRevision,
+    ttlShare: engine.capacity.hasTtlShare ? 1 : 0,
     moves: engine.list.moves,
     sessionMoves: sessions.list.moves,
     restartAtMs: engine.restart.atMs,

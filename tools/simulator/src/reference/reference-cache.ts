@@ -20,6 +20,7 @@ import {
   recordBytes,
   TTL_BYTES,
 } from '@cashe/store';
+import { fail } from '../run/failure.js';
 import { bytesOfElements, type Elements } from './reference-elements.js';
 
 export interface ReferenceRecord {
@@ -87,6 +88,7 @@ export class ReferenceCache {
   revision = 0;
   evictions = 0;
   expiries = 0;
+  hasTtlShare = false;
   #settings: Settings;
   /** Total size of all keys and values. */
   #dataBytes = 0;
@@ -173,6 +175,15 @@ export class ReferenceCache {
   #mustEvict(entriesLimit: number, bytesLimit: number): boolean {
     const { bytes, entries } = this.#charged();
     if (bytes <= bytesLimit && entries <= entriesLimit) return false;
+    if (this.hasTtlShare && this.settings.eviction === 'volatile-lru') {
+      const { bytesMax, entriesMax } = this.settings;
+      const staying = this.#staying([]);
+      const lacksBytes =
+        bytes > bytesLimit && bytes - staying.bytes > ttlShareOf(bytesMax, 256 * 1024);
+      const lacksEntries =
+        entries > entriesLimit && entries - staying.entries > ttlShareOf(entriesMax, 1024);
+      if (!lacksBytes && !lacksEntries) return false;
+    }
     return this.settings.eviction === 'lru' || this.#coldestEvictable() !== undefined;
   }
 
@@ -370,9 +381,10 @@ export class ReferenceCache {
 
   /**
    * Brings the cache back within its limits after a log entry of Redis commands. Removes expired
-   * keys first, in order of expiry, and then evicts.
+   * keys first, in order of expiry, and then evicts. A command that `isAlone` in its entry must
+   * not evict what it has written.
    */
-  evictAfterRound(): void {
+  evictAfterRound(isAlone: boolean): void {
     if (this.settings.eviction === 'noeviction') return;
     const due = this.#due().sort((one, other) => {
       const [a, b] = [one, other].map((key) => this.#records.get(key)) as [
@@ -384,7 +396,14 @@ export class ReferenceCache {
     for (const key of due) {
       if (this.#mustEvict(this.#entriesLimit, this.#bytesLimit)) this.#letGo(key);
     }
+    if (!this.#mustEvict(this.#entriesLimit, this.#bytesLimit)) return;
+    const own = [...this.#records.keys()].filter(
+      (key) => this.liveRecordOf(key)?.revision === this.revision,
+    );
     this.#evict();
+    const lost = own.find((key) => !this.#records.has(key));
+    const isPromised = isAlone && (this.hasTtlShare || this.settings.eviction === 'lru');
+    if (isPromised && lost !== undefined) fail(`the write of ${lost} has evicted itself`);
   }
 
   /**
@@ -649,6 +668,11 @@ export class ReferenceCache {
     this.#records.delete(key);
     this.#onEffect({ kind, key, revision: this.revision, record: undefined, before: record });
   }
+}
+
+/** What the keys with a TTL may take beyond a limit. */
+function ttlShareOf(limit: number, smallReserve: number): number {
+  return Math.ceil(Math.max(limit / 32, Math.min(limit / 4, smallReserve))) / 2;
 }
 
 /**

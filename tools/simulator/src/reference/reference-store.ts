@@ -20,6 +20,7 @@ import {
   type EntryPayload,
   EXTENDED_KEY_MARK,
   encodeTransactionResult,
+  FeatureFormat,
   type KeyPlace,
   keyText,
   type MovedKey,
@@ -173,6 +174,8 @@ export class ReferenceStore {
       );
     }
     cache.nowMs = Math.max(cache.nowMs, header.clusterTimeMs);
+    const hasEffects = span?.kind === 'prepare' || header.evaluatedAfter !== undefined;
+    cache.hasTtlShare ||= hasEffects && header.formatVersion >= FeatureFormat.ttlShare;
     if (span?.kind === 'prepare' && span.evaluatedAfter === firstIndex - 1) {
       this.#prepared = span;
       return this.#resultOf([], undefined);
@@ -203,7 +206,7 @@ export class ReferenceStore {
     this.#listener.onHeld?.(committed.length > 0 ? 'commits' : 'aborts');
     cache.settle();
     for (const change of committed) applyEffects(cache, decodeEffects(change), () => undefined);
-    if (committed.length > 0) cache.evictAfterRound();
+    if (committed.length > 0) cache.evictAfterRound(changes.length === 1);
     return true;
   }
 
@@ -263,7 +266,8 @@ export class ReferenceStore {
       this.#sessions.cacheResponse(envelope, response, nowMs);
       return response;
     });
-    if (cache.revision > before) cache.evictAfterRound();
+    const isAlone = cache.revision === before + 1 && payload.header.premises === undefined;
+    if (cache.revision > before) cache.evictAfterRound(isAlone);
     return envelopes.map((envelope, at) => {
       return evaluated[at] ?? this.#sessions.admit(envelope, nowMs) ?? busy;
     });
@@ -299,7 +303,11 @@ export class ReferenceStore {
     if (control?.kind === 'setAccess') return this.access.set(control, index);
     if (control?.kind === 'moveSlots') return this.#moveSlots(control, index);
     if (control?.kind === 'moveKeys') return this.#importing(() => this.#moveKeys(control));
-    if (control?.kind === 'setBudget') return this.#setBudget(control.slots);
+    if (control?.kind === 'setBudget')
+      return this.#setBudget(
+        control.slots,
+        control.isSoft ? Math.min(this.#budget, this.#usedSlots()) : 0,
+      );
     if (control?.kind !== 'closeSession') return undefined;
     return this.#sessions.close(control.session, control.principal);
   }
@@ -319,13 +327,7 @@ export class ReferenceStore {
     if (isNew) this.#settings = changedSettings(before, changes);
     if (group !== 0 && isNew) this.settingsRevision = revision;
     if (group === 0 && !isSame(before, this.#settings)) this.settingsRevision += 1;
-    const planned = this.#settings.shardBudgets
-      .split(' ')
-      .find((one) => one.startsWith(`${group}=`));
-    if (planned !== undefined && this.#settings.shardBudgets !== before.shardBudgets) {
-      const slots = Number(planned.split('=')[1]);
-      this.#setBudget(slots === this.slots.count() ? 0 : slots);
-    }
+    if (this.#settings.shardBudgets !== before.shardBudgets) this.#adoptPlan(before);
     this.slots.regroup(this.#settings, this.#cache.records);
     if (this.slots.count() > 0) {
       this.#cache.revision = Math.max(this.#cache.revision, this.#settings.revisionMin);
@@ -351,7 +353,33 @@ export class ReferenceStore {
     return slotsPerNode || Math.ceil((1024 * (groupsPerNode || bootstrapped)) / bootstrapped);
   }
 
-  #setBudget(slots: number): Code {
+  get #budget(): number {
+    return this.#granted || this.slots.count();
+  }
+
+  /** The memory in use, without the import in progress. */
+  #usedSlots(): number {
+    if (this.slots.count() === 0) return 0;
+    const { bytesMax, entriesMax } = this.#settings;
+    const bytes = this.#cache.bytes - this.#imported.bytes;
+    const entries = this.#cache.entries - this.#imported.entries;
+    const part = Math.max(bytes / bytesMax, entries / (entriesMax || Number.POSITIVE_INFINITY));
+    return part * this.#slotsPerNode(this.#settings);
+  }
+
+  /** A soft plan takes no more of the memory in use than it says. */
+  #adoptPlan(before: Settings): void {
+    const words = this.#settings.shardBudgets.split(' ');
+    const own = words.find((one) => one.startsWith(`${this.#genesis.group}=`));
+    const [, slots = this.#budget, evicted = 0] = own?.split(/[=-]/).map(Number) ?? [];
+    const former = (this.#budget * this.#slotsPerNode(this.#settings)) / this.#slotsPerNode(before);
+    const kept = words.includes('soft') ? Math.min(former, this.#usedSlots() - evicted) : 0;
+    if (own !== undefined || kept > slots)
+      this.#setBudget(slots === this.slots.count() ? 0 : slots, kept);
+  }
+
+  #setBudget(given: number, kept: number): Code {
+    const slots = kept > (given || this.slots.count()) ? Math.ceil(kept) : given;
     this.slots.hasInitialSlots = false;
     this.#granted = slots;
     if (slots === 0) this.#imported = { bytes: 0, entries: 0 };
@@ -411,8 +439,12 @@ export class ReferenceStore {
   }
 
   #moveKeys({ attempt, keys: encoded, portion }: MoveKeys): Code {
-    const { gone, keys, nowMs } = decodeMovedKeys(encoded);
+    const { gone, keys, nowMs, recency } = decodeMovedKeys(encoded);
     const cache = this.#cache;
+    if (attempt === 0 && recency !== undefined) {
+      for (const key of recency.reordered) cache.use(keyOf(key));
+      return Code.OK;
+    }
     if (attempt === 0) {
       if (!this.slots.mayDrop) return Code.ABORTED;
       for (const name of gone.map(keyOf)) if (!this.slots.has(name)) cache.forget(name);

@@ -552,6 +552,8 @@ export interface SetBudgetCommand {
   partner: number;
   /** The budget that this group and `partner` divide between them. */
   pool: number;
+  /** The group keeps as much of its former budget as it uses. Format 20. */
+  isSoft?: boolean | undefined;
 }
 
 /** MoveKeysCommand carries one chunk of migrating keys. */
@@ -576,6 +578,16 @@ export interface MovedKeys {
   nowMs: number;
   /** The chunk has a collection or an extended key (format 16). */
   hasCommandKeys: boolean;
+  /** Format 20. */
+  recency?: KeyRecency | undefined;
+}
+
+/** KeyRecency lets a group restore the LRU order of the keys that it has imported. */
+export interface KeyRecency {
+  /** For each of MovedKeys.keys, or else of `reordered`, the time since it was used. */
+  agesMs: number[];
+  /** With attempt 0: keys that move to the end of the LRU order. An empty list ends the reordering. */
+  reordered: Uint8Array[];
 }
 
 /** MovedKey is a key with its value and metadata. */
@@ -4698,7 +4710,7 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
 };
 
 function createBaseSetBudgetCommand(): SetBudgetCommand {
-  return { slots: 0, partner: 0, pool: 0 };
+  return { slots: 0, partner: 0, pool: 0, isSoft: undefined };
 }
 
 export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
@@ -4711,6 +4723,9 @@ export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
     }
     if (message.pool !== 0) {
       writer.uint32(24).uint32(message.pool);
+    }
+    if (message.isSoft !== undefined) {
+      writer.uint32(32).bool(message.isSoft);
     }
     return writer;
   },
@@ -4752,6 +4767,14 @@ export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
             message.pool = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isSoft = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4769,6 +4792,11 @@ export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
       slots: isSet(object.slots) ? globalThis.Number(object.slots) : 0,
       partner: isSet(object.partner) ? globalThis.Number(object.partner) : 0,
       pool: isSet(object.pool) ? globalThis.Number(object.pool) : 0,
+      isSoft: isSet(object.isSoft)
+        ? globalThis.Boolean(object.isSoft)
+        : isSet(object.is_soft)
+        ? globalThis.Boolean(object.is_soft)
+        : undefined,
     };
   },
 
@@ -4783,6 +4811,9 @@ export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
     if (message.pool !== 0) {
       obj.pool = Math.round(message.pool);
     }
+    if (message.isSoft !== undefined) {
+      obj.isSoft = message.isSoft;
+    }
     return obj;
   },
 
@@ -4794,6 +4825,7 @@ export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
     message.slots = object.slots ?? 0;
     message.partner = object.partner ?? 0;
     message.pool = object.pool ?? 0;
+    message.isSoft = object.isSoft ?? undefined;
     return message;
   },
 };
@@ -4900,7 +4932,7 @@ export const MoveKeysCommand: MessageFns<MoveKeysCommand> = {
 };
 
 function createBaseMovedKeys(): MovedKeys {
-  return { gone: [], keys: [], nowMs: 0, hasCommandKeys: false };
+  return { gone: [], keys: [], nowMs: 0, hasCommandKeys: false, recency: undefined };
 }
 
 export const MovedKeys: MessageFns<MovedKeys> = {
@@ -4916,6 +4948,9 @@ export const MovedKeys: MessageFns<MovedKeys> = {
     }
     if (message.hasCommandKeys !== false) {
       writer.uint32(32).bool(message.hasCommandKeys);
+    }
+    if (message.recency !== undefined) {
+      KeyRecency.encode(message.recency, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -4965,6 +5000,14 @@ export const MovedKeys: MessageFns<MovedKeys> = {
             message.hasCommandKeys = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.recency = KeyRecency.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4991,6 +5034,7 @@ export const MovedKeys: MessageFns<MovedKeys> = {
         : isSet(object.has_command_keys)
         ? globalThis.Boolean(object.has_command_keys)
         : false,
+      recency: isSet(object.recency) ? KeyRecency.fromJSON(object.recency) : undefined,
     };
   },
 
@@ -5008,6 +5052,9 @@ export const MovedKeys: MessageFns<MovedKeys> = {
     if (message.hasCommandKeys !== false) {
       obj.hasCommandKeys = message.hasCommandKeys;
     }
+    if (message.recency !== undefined) {
+      obj.recency = KeyRecency.toJSON(message.recency);
+    }
     return obj;
   },
 
@@ -5020,6 +5067,114 @@ export const MovedKeys: MessageFns<MovedKeys> = {
     message.keys = object.keys?.map((e) => MovedKey.fromPartial(e)) || [];
     message.nowMs = object.nowMs ?? 0;
     message.hasCommandKeys = object.hasCommandKeys ?? false;
+    message.recency = (object.recency !== undefined && object.recency !== null)
+      ? KeyRecency.fromPartial(object.recency)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseKeyRecency(): KeyRecency {
+  return { agesMs: [], reordered: [] };
+}
+
+export const KeyRecency: MessageFns<KeyRecency> = {
+  encode(message: KeyRecency, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.agesMs.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.agesMs) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    for (const v of message.reordered) {
+      writer.uint32(18).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyRecency {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseKeyRecency();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.agesMs.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.agesMs.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.reordered.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): KeyRecency {
+    return {
+      agesMs: globalThis.Array.isArray(object?.agesMs)
+        ? object.agesMs.map((e: any) => globalThis.Number(e))
+        : globalThis.Array.isArray(object?.ages_ms)
+        ? object.ages_ms.map((e: any) => globalThis.Number(e))
+        : [],
+      reordered: globalThis.Array.isArray(object?.reordered)
+        ? object.reordered.map((e: any) => bytesFromBase64(e))
+        : [],
+    };
+  },
+
+  toJSON(message: KeyRecency): unknown {
+    const obj: any = {};
+    if (message.agesMs?.length) {
+      obj.agesMs = message.agesMs.map((e) => Math.round(e));
+    }
+    if (message.reordered?.length) {
+      obj.reordered = message.reordered.map((e) => base64FromBytes(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<KeyRecency>): KeyRecency {
+    return KeyRecency.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<KeyRecency>): KeyRecency {
+    const message = createBaseKeyRecency();
+    message.agesMs = object.agesMs?.map((e) => e) || [];
+    message.reordered = object.reordered?.map((e) => e) || [];
     return message;
   },
 };

@@ -422,7 +422,11 @@ export type GroupState = {
     | number
     | undefined;
   /** The memory that the import in progress has added. */
-  importedBytes?: number | undefined;
+  importedBytes?:
+    | number
+    | undefined;
+  /** The shard whose budget is included in this shard's, while slots migrate between them. */
+  partner?: number | undefined;
 } & ({
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   usedSlots: number;
@@ -448,6 +452,8 @@ export interface MemoryDemand {
   growthSlots: number;
   /** The time since any of the cold keys was used. */
   coldAgeMs: number;
+  /** The budget with which waiting writes would evict nothing, or 0. It claims only free memory. */
+  waitingSlots?: number | undefined;
 }
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
@@ -3633,6 +3639,7 @@ function createBaseGroupState(): GroupState {
     demand: undefined,
     handedOver: undefined,
     importedBytes: undefined,
+    partner: undefined,
   };
 }
 
@@ -3692,6 +3699,9 @@ export const GroupState: MessageFns<GroupState> = {
     }
     if (message.importedBytes !== undefined) {
       writer.uint32(336).uint64(message.importedBytes);
+    }
+    if (message.partner !== undefined) {
+      writer.uint32(344).uint32(message.partner);
     }
     return writer;
   },
@@ -3855,6 +3865,14 @@ export const GroupState: MessageFns<GroupState> = {
             message.importedBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 43: {
+            if (tag !== 344) {
+              break;
+            }
+
+            message.partner = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3926,6 +3944,7 @@ export const GroupState: MessageFns<GroupState> = {
         : isSet(object.imported_bytes)
         ? globalThis.Number(object.imported_bytes)
         : undefined,
+      partner: isSet(object.partner) ? globalThis.Number(object.partner) : undefined,
     };
   },
 
@@ -3982,6 +4001,9 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.importedBytes !== undefined) {
       obj.importedBytes = Math.round(message.importedBytes);
     }
+    if (message.partner !== undefined) {
+      obj.partner = Math.round(message.partner);
+    }
     return obj;
   },
 
@@ -4011,12 +4033,13 @@ export const GroupState: MessageFns<GroupState> = {
       : undefined;
     message.handedOver = object.handedOver ?? undefined;
     message.importedBytes = object.importedBytes ?? undefined;
+    message.partner = object.partner ?? undefined;
     return message;
   },
 };
 
 function createBaseMemoryDemand(): MemoryDemand {
-  return { pinnedSlots: 0, wantedSlots: 0, warmSlots: 0, growthSlots: 0, coldAgeMs: 0 };
+  return { pinnedSlots: 0, wantedSlots: 0, warmSlots: 0, growthSlots: 0, coldAgeMs: 0, waitingSlots: undefined };
 }
 
 export const MemoryDemand: MessageFns<MemoryDemand> = {
@@ -4035,6 +4058,9 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     }
     if (message.coldAgeMs !== 0) {
       writer.uint32(40).uint64(message.coldAgeMs);
+    }
+    if (message.waitingSlots !== undefined) {
+      writer.uint32(48).uint32(message.waitingSlots);
     }
     return writer;
   },
@@ -4092,6 +4118,14 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
             message.coldAgeMs = longToNumber(reader.uint64());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.waitingSlots = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4131,6 +4165,11 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
         : isSet(object.cold_age_ms)
         ? globalThis.Number(object.cold_age_ms)
         : 0,
+      waitingSlots: isSet(object.waitingSlots)
+        ? globalThis.Number(object.waitingSlots)
+        : isSet(object.waiting_slots)
+        ? globalThis.Number(object.waiting_slots)
+        : undefined,
     };
   },
 
@@ -4151,6 +4190,9 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     if (message.coldAgeMs !== 0) {
       obj.coldAgeMs = Math.round(message.coldAgeMs);
     }
+    if (message.waitingSlots !== undefined) {
+      obj.waitingSlots = Math.round(message.waitingSlots);
+    }
     return obj;
   },
 
@@ -4164,6 +4206,7 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     message.warmSlots = object.warmSlots ?? 0;
     message.growthSlots = object.growthSlots ?? 0;
     message.coldAgeMs = object.coldAgeMs ?? 0;
+    message.waitingSlots = object.waitingSlots ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,121 @@
+/**
+ * Works out how much memory a leader's unapplied writes need, and asks `LoanWait` for it. The size
+ * of queued batches gives an estimate. Commands also report their exact growth once they have run.
+ */
+import { binaryOf, type ControlOp, type DecodedOp } from '@cashe/codec';
+import { TTL_BYTES, type Usage } from '@cashe/store';
+import type { ReplicaView } from '../context/replica-context.js';
+import type { Clock } from '../ports.js';
+import type { Writes } from '../writes/writes.js';
+import { LoanWait, noReach } from './loan-wait.js';
+
+const nothing: Usage = { bytes: 0, entries: 0 };
+
+export class WriteMemory {
+  readonly wait: LoanWait = new LoanWait();
+  readonly #replica: ReplicaView;
+  readonly #writes: Writes;
+  readonly #clock: Clock;
+  /** What the latest round adds. */
+  #round: Usage = nothing;
+  /** What earlier rounds add by the time that `index` is applied. */
+  #rounds: { readonly index: number; readonly added: Usage }[] = [];
+  /** What the entries in flight add. */
+  #inFlight: Usage = nothing;
+
+  constructor(replica: ReplicaView, writes: Writes, clock: Clock) {
+    this.#replica = replica;
+    this.#writes = writes;
+    this.#clock = clock;
+  }
+
+  get #canBorrow(): boolean {
+    return this.wait.reach !== noReach && this.#replica.store.slots.count > 0;
+  }
+
+  get borrowableBytes(): number {
+    if (!this.#canBorrow) return 0;
+    const { store } = this.#replica;
+    const { evictable, perNode } = this.wait.reach;
+    return (Math.max(0, evictable - store.slots.budget) * store.settings().bytesMax) / perNode;
+  }
+
+  /** The budget that the waiting writes ask for, or 0. */
+  get waitingSlots(): number {
+    return this.wait.demand(this.#replica.store, this.#clock.nowMs()).waiting;
+  }
+
+  /** Whether the queued writes must wait. Called before each proposal. */
+  holdsQueue(): boolean {
+    if (!this.#canBorrow) return false;
+    // Writes that were checked against one budget must not be applied under a lower one.
+    if (this.#writes.hasControl(changesBudget)) return true;
+    const { store } = this.#replica;
+    this.#inFlight = this.#addedByRounds();
+    const added = sum(
+      this.#inFlight,
+      this.#writes.pendingUsage(store.settings().entryBytes + TTL_BYTES),
+    );
+    const mayLack = this.borrowableBytes > 0 && store.slotsPinned(added) > store.slots.budget;
+    return this.wait.holds(store, added, mayLack ? this.#requiredByOps() : 0, this.#clock.nowMs());
+  }
+
+  /** See `MemoryLoans`. */
+  holdsRound(added: Usage, required: Usage): boolean {
+    const { store } = this.#replica;
+    const all = sum(this.#inFlight, added);
+    const holds = this.wait.holds(store, all, store.slotsPinned(required), this.#clock.nowMs());
+    if (!holds) this.#round = added;
+    return holds;
+  }
+
+  #addedByRounds(): Usage {
+    const { raft, store } = this.#replica;
+    if (this.#round !== nothing)
+      this.#rounds.push({ index: raft.status().lastIndex, added: this.#round });
+    this.#round = nothing;
+    this.#rounds = this.#rounds.filter(({ index }) => index > store.appliedIndex);
+    return this.#rounds.reduce((all, { added }) => sum(all, added), nothing);
+  }
+
+  /**
+   * The budget in which the unapplied ops of the key-value API fit, without those that cannot. Other
+   * shards may evict for it, so overwrites must not count as growth.
+   */
+  #requiredByOps(): number {
+    const { store } = this.#replica;
+    const inFlight = [...this.#writes.inFlight()].flatMap(({ writes }) => writes);
+    const batches = [...inFlight, ...this.#writes.queued].filter(({ isEvaluated }) => !isEvaluated);
+    const largest = new Map<string, Usage>();
+    for (const op of batches.flatMap(({ ops }) => ops)) {
+      if (op === undefined || op.kind === 'delete') continue;
+      const [key, added] = [binaryOf(op.bytes, op.keyStart, op.keyEnd), this.#addedBy(op)];
+      if (added.bytes > (largest.get(key)?.bytes ?? 0)) largest.set(key, added);
+    }
+    let required = nothing;
+    for (const added of largest.values()) {
+      const next = sum(required, added);
+      if (store.slotsPinned(next) <= this.wait.reach.evictable) required = next;
+    }
+    return required === nothing ? 0 : store.slotsPinned(required);
+  }
+
+  /** What must fit beside the keys that cannot be evicted. */
+  #addedBy(op: DecodedOp): Usage {
+    const { store } = this.#replica;
+    const { entryBytes, eviction } = store.settings();
+    const valueBytes = op.valueEnd - op.valueStart;
+    const oldBytes = eviction === 'lru' ? 0 : store.valueBytes(op);
+    if (oldBytes > 0) return { bytes: valueBytes - oldBytes, entries: 0 };
+    const bytes = op.keyEnd - op.keyStart + valueBytes + entryBytes + TTL_BYTES;
+    return { bytes, entries: eviction === 'lru' ? 0 : 1 };
+  }
+}
+
+function changesBudget({ kind }: ControlOp): boolean {
+  return kind === 'setBudget' || kind === 'changeSettings';
+}
+
+function sum(one: Usage, other: Usage): Usage {
+  return { bytes: one.bytes + other.bytes, entries: one.entries + other.entries };
+}
