@@ -21,8 +21,9 @@ import type { CallTrace, OpCall } from './op-call.js';
  * - `abandoned`: its callers got an unknown outcome. It may still be sent, so that the session's
  *   sequence numbers have no gap.
  * - `dead`: its callers got "not committed", so it must never be sent again.
+ * - `shed`: like `dead`, but the leader uses up its sequence number, so later batches may follow.
  */
-type WriteBatchState = 'live' | 'executed' | 'abandoned' | 'dead';
+type WriteBatchState = 'live' | 'executed' | 'abandoned' | 'dead' | 'shed';
 
 /** A batch of writes. Every transmission has the same bytes, so the server can deduplicate it. */
 export class NumberedBatch {
@@ -30,8 +31,8 @@ export class NumberedBatch {
   readonly ops: Uint8Array;
   /** Trace context of the first traced call. It is sent alongside the ops. */
   readonly traceparent: string | undefined;
-  /** The latest deadline of its callers. */
-  readonly deadlineMs: number;
+  /** The latest deadline of its callers when it was last sent. A pause may extend them. */
+  deadlineMs: number;
   /** A lower bound on the deadlines of the callers that are still waiting. */
   earliestMs: number;
   /** Sequence number in the session; 0 until one is assigned. */
@@ -80,7 +81,7 @@ export class ReadBatchCalls {
   readonly ops: Uint8Array;
   readonly traceparent: string | undefined;
   readonly consistency: Consistency;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   earliestMs: number;
   /** Session and sequence number of the last write before these reads, which they must see. */
   readonly session: number;
@@ -125,7 +126,7 @@ function traceOf(calls: readonly OpCall[]): string | undefined {
   return first?.traceparent;
 }
 
-function latestDeadline(calls: readonly OpCall[]): number {
+export function latestDeadline(calls: readonly OpCall[]): number {
   let latest = 0;
   for (const { caller } of calls) {
     latest = Math.max(latest, caller.deadlineMs, caller.outcomeDeadlineMs ?? 0);
@@ -142,6 +143,17 @@ export function earliestDeadline(calls: readonly OpCall[]): number {
   return earliest;
 }
 
+export interface DeadlineRules {
+  /** Calls with an earlier deadline are passed to `shed` instead of being sent. */
+  readonly cutoffMs: number;
+  shed(call: OpCall): void;
+  /**
+   * The latest deadline that may join a batch whose first call has this one. The node knows only a
+   * batch's latest deadline, so it would reject the batch too late for much earlier ones.
+   */
+  latestWith(deadlineMs: number): number;
+}
+
 interface BatchBounds {
   readonly limits: Limits;
   readonly bytesMax: number;
@@ -149,6 +161,7 @@ interface BatchBounds {
   readonly position: number;
   /** The batch ends before the first call that must wait. */
   readonly mustWait?: (call: OpCall) => boolean;
+  readonly deadlines?: DeadlineRules | undefined;
 }
 
 /**
@@ -180,13 +193,22 @@ export class Batcher {
     bounds: BatchBounds,
     makeTag: (() => Uint8Array) | undefined,
   ): { readonly calls: readonly OpCall[]; readonly ops: Uint8Array } | undefined {
-    const { limits, bytesMax, position, mustWait } = bounds;
+    const { limits, bytesMax, position, mustWait, deadlines } = bounds;
     const encoder = this.#encoderFor(limits);
     const calls: OpCall[] = [];
     let weight = 0;
     for (;;) {
       const call = queue.peek();
       if (call === undefined || call.position > position || mustWait?.(call) === true) break;
+      if (deadlines !== undefined) {
+        const { deadlineMs } = call.caller;
+        if (deadlineMs < deadlines.cutoffMs) {
+          queue.shift();
+          deadlines.shed(call);
+          continue;
+        }
+        if (calls[0] && deadlineMs > deadlines.latestWith(calls[0].caller.deadlineMs)) break;
+      }
       const message = this.#sizeError(call, limits);
       if (message !== '') {
         // Remove the call first, because its callback may change the queue.

@@ -11,6 +11,8 @@ export function byPosition(a: OpCall, b: OpCall): number {
  * while queued are removed lazily. `waitingOpsMax` limits the total over all queues of a client.
  */
 export class CallQueue {
+  /** An upper bound on the deadlines that the queued calls had when they were added. */
+  latestDeadlineMs = 0;
   #calls: OpCall[] = [];
   #head = 0;
   /** A lower bound on the deadlines in the queue. */
@@ -30,8 +32,10 @@ export class CallQueue {
   }
 
   push(call: OpCall): void {
+    const { deadlineMs } = call.caller;
+    if (this.isEmpty || deadlineMs > this.latestDeadlineMs) this.latestDeadlineMs = deadlineMs;
+    if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs;
     this.#calls.push(call);
-    if (call.caller.deadlineMs < this.#earliestMs) this.#earliestMs = call.caller.deadlineMs;
   }
 
   /** Returns the first unsettled call. */

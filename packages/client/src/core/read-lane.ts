@@ -1,6 +1,6 @@
 import { Code, Consistency, type ReadBatch, type ReadResponse } from '@cashe/codec';
 import { ResendPause } from './backoff.js';
-import { earliestDeadline, ReadBatchCalls } from './batch.js';
+import { earliestDeadline, latestDeadline, ReadBatchCalls } from './batch.js';
 import { CallQueue } from './call-queue.js';
 import type { CasheErrorCode } from './error.js';
 import {
@@ -9,6 +9,7 @@ import {
   type Redirect,
   remainingMs,
 } from './lane-context.js';
+import { LateCalls } from './late-calls.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideRead, describeResponse, errorCodeOf } from './retry.js';
@@ -24,12 +25,14 @@ export class ReadLane implements TransmissionOwner {
   readonly #writes: WriteLane | undefined;
   readonly #queue = new CallQueue();
   readonly #pause: ResendPause;
+  readonly #late: LateCalls;
   /** Batches that await a response. The connections' flow-control windows limit their number. */
   readonly #outstanding = new Set<ReadBatchCalls>();
 
   constructor(context: LaneContext, group: number, writes: WriteLane | undefined) {
     this.#context = context;
     this.#group = group;
+    this.#late = new LateCalls(context);
     this.#writes = writes;
     this.#consistency = writes === undefined ? Consistency.STALE : Consistency.LINEARIZABLE;
     const { resendMinMs, resendMaxMs } = context.options;
@@ -77,7 +80,9 @@ export class ReadLane implements TransmissionOwner {
       const link = this.#replicaFor(first.bytes) ?? fallback;
       if (!this.#hasRoom(link, first.bytes)) return;
       const bytesMax = Math.min(this.#context.batchBytesMax(), link.roomBytes);
-      const bounds = { limits, bytesMax, position: this.#writes?.numberedBefore() ?? Infinity };
+      const position = this.#writes?.numberedBefore() ?? Infinity;
+      const deadlines = this.#late.rulesFor(this.#queue, nowMs);
+      const bounds = { limits, bytesMax, position, deadlines };
       const sealed = this.#context.batcher.seal(this.#queue, bounds, undefined);
       if (sealed === undefined) return;
       const after = this.#writes?.mark() ?? { session: 0, sequence: 0 };
@@ -108,6 +113,7 @@ export class ReadLane implements TransmissionOwner {
     if (!this.#hasRoom(link, batch.ops.length)) return;
     const id = this.#context.nextTransmission();
     batch.needsSend = false;
+    if (batch.transmission > 0) batch.deadlineMs = latestDeadline(batch.calls);
     batch.transmission = id;
     batch.sentTerm = this.#context.termOf(this.#group);
     const { session, afterSequence } = this.#writes?.after(batch) ?? nothing;
@@ -123,7 +129,8 @@ export class ReadLane implements TransmissionOwner {
     };
     const { traceparent } = batch;
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
-    link.send(traceparent === undefined ? message : { ...message, traceparent }, transmission);
+    const traced = traceparent === undefined ? message : { ...message, traceparent };
+    link.send(this.#late.withReport(traced), transmission);
     batch.sentAfterSession = session;
   }
 
@@ -161,7 +168,7 @@ export class ReadLane implements TransmissionOwner {
     const next = decideRead(response.code);
     if (next === 'settle' && response.results.length === batch.calls.length) {
       this.#pause.succeeded();
-      this.#settle(batch, response);
+      this.#settle(transmission, batch, response);
       return;
     }
     batch.rejection = describeResponse(response.code, response.message);
@@ -171,6 +178,11 @@ export class ReadLane implements TransmissionOwner {
     }
     if (next === 'replaceSession') this.#writes?.evict(batch.sentAfterSession);
     if (transmission.id !== batch.transmission) return;
+    if (this.#late.isShedByNode(transmission, response.code)) {
+      for (const call of batch.calls) this.#late.missed(call);
+      this.#fail(batch, 'DEADLINE_EXCEEDED', batch.rejection);
+      return;
+    }
     batch.needsSend = true;
     batch.rejections += 1;
     if (next !== 'resend' || batch.rejections > immediateResendsMax)
@@ -182,7 +194,11 @@ export class ReadLane implements TransmissionOwner {
    * in the response, and those ops are queued again. So is a read whose response overtook that of
    * an earlier command on its key, which may have been skipped.
    */
-  #settle(batch: ReadBatchCalls, { results, ageMs }: ReadResponse): void {
+  #settle(
+    transmission: Transmission,
+    batch: ReadBatchCalls,
+    { results, ageMs }: ReadResponse,
+  ): void {
     this.#outstanding.delete(batch);
     const { ledger } = this.#context;
     const again: OpCall[] = [];
@@ -212,6 +228,7 @@ export class ReadLane implements TransmissionOwner {
         });
       }
     }
+    this.#late.served(transmission, batch.calls.length, again.length);
     this.#writes?.served(served, batch);
     if (redirects.length > 0) this.#context.moved(redirects, this.#group);
     if (again.length === 0) return;
@@ -244,6 +261,7 @@ export class ReadLane implements TransmissionOwner {
    * rejection that held up the group's queue.
    */
   #expire(call: OpCall, rejection: string): void {
+    this.#late.missed(call);
     const reason = rejection || this.#pause.reason || (this.#writes?.rejection ?? '');
     const message = `no response before the deadline${reason === '' ? '' : ` (${reason})`}`;
     this.#context.ledger.failed(call, {

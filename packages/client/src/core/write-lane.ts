@@ -1,6 +1,6 @@
 import type { SessionCallResponse, WriteBatch, WriteResponse } from '@cashe/codec';
 import { ResendPause } from './backoff.js';
-import { earliestDeadline, NumberedBatch } from './batch.js';
+import { earliestDeadline, latestDeadline, NumberedBatch } from './batch.js';
 import { byPosition, CallQueue } from './call-queue.js';
 import type { CasheErrorCode } from './error.js';
 import {
@@ -9,13 +9,14 @@ import {
   type Redirect,
   remainingMs,
 } from './lane-context.js';
+import { LateCalls } from './late-calls.js';
 import { alternates, LOOKAHEAD_CALLS, nextBatchFirst } from './mixed-writes.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep } from './retry.js';
 import type { BatchResponse, Transmission, TransmissionOwner } from './transmission.js';
 import { UnconfirmedCommands } from './unconfirmed-commands.js';
-import { settleRejected, settleWritten } from './write-results.js';
+import { settleRejected, settleWritten, skippedCount } from './write-results.js';
 import { WriteSession } from './write-session.js';
 
 /** The flow-control cost of a message without ops, such as OpenSession. */
@@ -36,6 +37,7 @@ export class WriteLane implements TransmissionOwner {
   readonly #group: number;
   readonly #queue = new CallQueue();
   readonly #pause: ResendPause;
+  readonly #late: LateCalls;
   #session: WriteSession | undefined;
   /** Batches of an evicted session that certainly never executed. They move to the next session. */
   #carried: NumberedBatch[] = [];
@@ -47,6 +49,7 @@ export class WriteLane implements TransmissionOwner {
   constructor(context: LaneContext, group: number) {
     this.#context = context;
     this.#group = group;
+    this.#late = new LateCalls(context);
     const { resendMinMs, resendMaxMs } = context.options;
     this.#pause = new ResendPause(context, { minMs: resendMinMs, maxMs: resendMaxMs }, () =>
       this.#wake(),
@@ -169,7 +172,7 @@ export class WriteLane implements TransmissionOwner {
       const estimate = batch?.ops.length ?? (first?.bytes ?? 0) + 8;
       if (!this.#hasRoom(link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
-        batch = this.#seal(Math.min(bytesMax, link.roomBytes));
+        batch = this.#seal(Math.min(bytesMax, link.roomBytes), nowMs);
         if (batch === undefined) return;
         this.unconfirmed.add(batch);
       } else {
@@ -180,7 +183,7 @@ export class WriteLane implements TransmissionOwner {
     }
   }
 
-  #seal(bytesMax: number): NumberedBatch | undefined {
+  #seal(bytesMax: number, nowMs: number): NumberedBatch | undefined {
     const { batcher, limits, random } = this.#context;
     const queue = this.#queue;
     const mustWait = this.unconfirmed.precede;
@@ -188,7 +191,8 @@ export class WriteLane implements TransmissionOwner {
     const calls = queue.length > 2 ? queue.front(LOOKAHEAD_CALLS) : [];
     const isMixed = alternates(calls);
     if (isMixed) queue.reorder(nextBatchFirst(calls, mustWait));
-    const bounds = { limits: limits(), bytesMax, position: Infinity, mustWait };
+    const deadlines = this.#late.rulesFor(queue, nowMs);
+    const bounds = { limits: limits(), bytesMax, position: Infinity, mustWait, deadlines };
     const sealed = batcher.seal(queue, bounds, () => random.bytes8());
     // Reads rely on the oldest call being first.
     if (isMixed) queue.reorder(queue.front(calls.length).sort(byPosition));
@@ -200,6 +204,7 @@ export class WriteLane implements TransmissionOwner {
     const id = this.#context.nextTransmission();
     batch.needsSend = false;
     batch.pending += 1;
+    if (batch.transmission > 0) batch.deadlineMs = latestDeadline(batch.calls);
     batch.transmission = id;
     batch.sentTerm = this.#context.termOf(this.#group);
     // A batch whose callers have given up is resent only so that later batches can execute. It
@@ -219,7 +224,7 @@ export class WriteLane implements TransmissionOwner {
     const { traceparent } = batch;
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
     const traced = traceparent === undefined ? message : { ...message, traceparent };
-    link.send(withRequests(traced, batch.calls), transmission);
+    link.send(withRequests(this.#late.withReport(traced), batch.calls), transmission);
   }
 
   #open(link: NodeLink, nowMs: number): void {
@@ -312,6 +317,7 @@ export class WriteLane implements TransmissionOwner {
     if (batch.state === 'executed') return;
     if (fate === 'executed') {
       this.#pause.succeeded();
+      this.#late.served(transmission, batch.calls.length, skippedCount(batch, response));
       const redirects: Redirect[] = [];
       const { ledger } = this.#context;
       const payloadBytes = settleWritten(ledger, batch, response, this.#group, redirects);
@@ -351,9 +357,19 @@ export class WriteLane implements TransmissionOwner {
       settleRejected(this.#context.ledger, batch, response);
       session.advance();
       return;
+    } else if (
+      batch.isEveryTransmissionRejected &&
+      this.#late.isShedByNode(transmission, response.code)
+    ) {
+      for (const call of batch.calls) this.#late.missed(call);
+      this.#giveUp(batch, 'DEADLINE_EXCEEDED', batch.rejection);
+      batch.state = 'shed';
+      session.advance();
+      return;
     } else if (next === 'resendFromGap') {
       for (const earlier of session.outstanding) {
         if (earlier === batch) break;
+        if (earlier.state === 'shed') earlier.state = 'dead';
         if (earlier.transmission < transmission.id) earlier.needsSend = true;
       }
     }
@@ -411,6 +427,7 @@ export class WriteLane implements TransmissionOwner {
   sweep(nowMs: number, hasAborted: boolean): void {
     this.#queue.sweep(nowMs, hasAborted, (call) => {
       const message = withReason('the deadline passed before the write was sent', this.rejection);
+      this.#late.missed(call);
       this.#context.ledger.failed(call, {
         code: 'DEADLINE_EXCEEDED',
         message,
@@ -444,6 +461,7 @@ export class WriteLane implements TransmissionOwner {
     );
     const late = 'no response before the deadline';
     if (!isWaitedFor) {
+      for (const call of batch.calls) this.#late.missed(call);
       this.#giveUp(batch, 'DEADLINE_EXCEEDED', withAttempts(late, batch, this.rejection));
       return;
     }
@@ -452,6 +470,7 @@ export class WriteLane implements TransmissionOwner {
     for (const call of batch.calls) {
       if (call.caller.deadlineMs > nowMs || awaitsOutcome(call)) continue;
       const outcome = 'unknown' as const;
+      this.#late.missed(call);
       this.#context.ledger.failed(call, { code: 'UNKNOWN_OUTCOME', message, outcome });
     }
     batch.earliestMs = earliestDeadline(batch.calls);

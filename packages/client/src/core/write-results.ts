@@ -80,6 +80,14 @@ export function settleWritten(
   return payloadBytes;
 }
 
+/** The number of commands that the leader has not even begun. */
+export function skippedCount({ calls }: NumberedBatch, { exceptions }: WriteResponse): number {
+  if (!calls[0]?.isEvaluated) return 0;
+  let count = 0;
+  for (const { code, result } of exceptions) if (code === Code.OK && !result?.length) count += 1;
+  return count;
+}
+
 /** If the leader skipped the command, prepares the call to be sent again and returns true. */
 function isSkipped(call: OpCall, result: Uint8Array): boolean {
   const op = call.caller.resendAfter?.(result);

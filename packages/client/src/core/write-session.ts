@@ -74,7 +74,8 @@ export class WriteSession {
     const last = this.lastLiveSequence(this.lastSequence);
     for (const batch of this.outstanding) {
       if (batch.sequence > last || batch.state === 'dead') break;
-      if (batch.needsSend && batch.state !== 'executed') batches.push(batch);
+      if (batch.needsSend && batch.state !== 'executed' && batch.state !== 'shed')
+        batches.push(batch);
     }
     return batches;
   }

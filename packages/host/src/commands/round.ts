@@ -295,7 +295,8 @@ export class Round {
       this.#unlogged.length = 0;
       return [];
     }
-    for (const { index, code } of rejections) outcomes[index] = rejected(code, 0);
+    const owner = write.isPlaceholder ? write.batch.group : 0;
+    for (const { index, code } of rejections) outcomes[index] = rejected(code, owner);
     const cachedBytes = replyBytes - budget.replyBytesLeft + (ops.length + 1) * CACHED_OP_BYTES;
     this.#admission.executed(envelope, cachedBytes);
     return outcomes;

@@ -7,7 +7,8 @@
  * 4. for the log to record the expiry of any of its keys whose TTL has passed, and the decision
  *    on a prepared transaction that changes one.
  *
- * Every wait ends at the read's deadline. See docs/internals/reads.md#linearizable-reads.
+ * Every wait ends at the read's deadline, or earlier under overload. See
+ * docs/internals/reads.md#linearizable-reads.
  */
 
 import { Code, type Origin } from '@cashe/codec';
@@ -15,6 +16,7 @@ import type { LogIndex, ReadResult } from '@cashe/raft';
 import { Quotas } from '../access/quotas.js';
 import type { QueryView } from '../commands/queries.js';
 import { Deadlines } from '../context/deadlines.js';
+import { LoadShedder, lateFromMs, OVERLOADED } from '../context/load-shedder.js';
 import type { StoreView } from '../context/replica-context.js';
 import type { HostConfig } from '../host-config.js';
 import type { Clock } from '../ports.js';
@@ -41,6 +43,8 @@ export interface ReadView extends QueryView {
 export interface PendingRead {
   readonly origin: Origin;
   readonly deadlineMs: number;
+  /** The time that the read had left on arrival. Without it, the read is never shed. */
+  readonly timeoutMs?: number;
   readonly opCount: number;
   /** Called after the read's barrier has passed, until it returns `served`. */
   serve(view: ReadView): Attempt;
@@ -78,6 +82,10 @@ export class ReadQueue {
   unconfirmedOps = 0;
   /** Reads that are served on arrival use this budget too. */
   readonly budget: ReadBudget;
+  /** A late read leaves no outcome in doubt, so it needs no margin without overload. */
+  readonly shedder: LoadShedder = new LoadShedder(0);
+  /** The ops served since the last tick. */
+  #servedOps = 0;
   readonly #config: HostConfig;
   readonly #source: ReadSource;
   #queued: PendingRead[] = [];
@@ -134,16 +142,24 @@ export class ReadQueue {
 
   #admit(read: PendingRead): boolean {
     if (!this.#quotas.take(read.origin, 1)) return false;
-    this.#deadlines.note(read.deadlineMs);
+    this.#deadlines.note(lateFromMs(read.deadlineMs, read.timeoutMs ?? 0));
     return true;
   }
 
-  /** Fails the reads whose deadline has passed, at whatever stage they are waiting. */
+  /** Fails the reads that are too late, at whatever stage they are waiting. */
   expire(nowMs: number): void {
+    this.shedder.nowMs = nowMs;
+    if (this.#servedOps > 0) this.shedder.served(this.#servedOps);
+    this.#servedOps = 0;
     if (!this.#deadlines.areDue(nowMs)) return;
     const late: PendingRead[] = [];
     const isAwaited = (read: PendingRead): boolean => {
-      if (this.#deadlines.awaits(read, nowMs)) return true;
+      const { deadlineMs, opCount, timeoutMs = 0 } = read;
+      if (!this.shedder.isLate(deadlineMs, timeoutMs)) {
+        this.#deadlines.note(lateFromMs(deadlineMs, timeoutMs));
+        return true;
+      }
+      this.shedder.missed(opCount, timeoutMs);
       late.push(read);
       return false;
     };
@@ -156,7 +172,7 @@ export class ReadQueue {
     this.#confirmed = this.#confirmed.filter(({ read }) => isAwaited(read));
     this.queuedOps = opsIn(this.#queued);
     this.unconfirmedOps = opsIn([...this.#rounds.values()].flat());
-    this.#reject(late, Code.DEADLINE_EXCEEDED, TOO_LATE);
+    this.#reject(late, Code.DEADLINE_EXCEEDED, this.shedder.isOverloaded ? OVERLOADED : TOO_LATE);
   }
 
   /** Assigns all queued reads to the ReadIndex request `context`, which had this result. */
@@ -246,6 +262,7 @@ export class ReadQueue {
       confirmed.awaitsLog = true;
       confirmed.wasHeld = isHeld;
     }
+    if (attempt === 'served') this.#servedOps += read.opCount;
     return attempt === 'served';
   }
 

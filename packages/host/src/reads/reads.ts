@@ -34,6 +34,7 @@ export interface QueuedRead {
 export class BatchRead implements PendingRead {
   readonly origin: Origin;
   readonly deadlineMs: number;
+  readonly timeoutMs: number;
   readonly opCount: number;
   readonly #read: QueuedRead;
   readonly #scans: number;
@@ -46,6 +47,7 @@ export class BatchRead implements PendingRead {
   constructor(read: QueuedRead) {
     this.origin = read.origin;
     this.deadlineMs = read.deadlineMs;
+    this.timeoutMs = read.batch.remainingMs;
     this.opCount = read.ops.length;
     this.#read = read;
     this.#scans = scansIn(read);

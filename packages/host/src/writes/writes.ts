@@ -28,7 +28,9 @@ import {
 } from '@cashe/store';
 import { chargeOf } from '../access/quotas.js';
 import { Deadlines } from '../context/deadlines.js';
+import { LoadShedder, lateFromMs, OVERLOADED } from '../context/load-shedder.js';
 import type { HostConfig } from '../host-config.js';
+import { withPlaceholders } from './placeholders.js';
 import { type UnloggedResult, UnloggedResults } from './unlogged-results.js';
 
 /** The result of a control op, such as opening a session or updating a node record. */
@@ -57,6 +59,8 @@ export interface QueuedWrite {
    * results.
    */
   readonly isEvaluated: boolean;
+  /** The batch has been rejected, and only uses up its sequence number. */
+  readonly isPlaceholder?: boolean;
   readonly crc: number;
   readonly deadlineMs: number;
   /** Responds to the caller, at the deadline at the latest. */
@@ -110,9 +114,15 @@ interface OpenRound {
 
 interface Waiter extends BuiltEntry {
   readonly term: Term;
+  /** When the leader began to work on the entry's batches. */
+  readonly startedMs: number;
 }
 
+/** This share of a batch's time is kept for the response, so that its outcome is known. */
+const MARGIN_SHARE_MIN = 0.05;
+
 export class Writes {
+  readonly shedder: LoadShedder = new LoadShedder(MARGIN_SHARE_MIN);
   /** The number of batches that are in the log but not applied yet. */
   proposedCount = 0;
   /** The number of ops in the rounds among them. */
@@ -128,6 +138,9 @@ export class Writes {
   #controls: QueuedControl[] = [];
   /** Batches that wait for a long run, or behind one of their session that does. */
   #parked: QueuedWrite[] = [];
+  /** The queued batches that a span is working on, and since when. They count as proposed. */
+  #inSpan: ReadonlySet<QueuedWrite> = new Set();
+  #spanStartedMs = 0;
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
   readonly #unlogged = new UnloggedResults();
@@ -198,8 +211,22 @@ export class Writes {
     this.#queue.push(write);
     this.#queueBytes = bytes;
     if (write.isEvaluated) this.#evaluatedCount += 1;
-    this.#deadlines.note(write.deadlineMs);
+    this.#noteQueued(write);
     return true;
+  }
+
+  #noteQueued({ batch, deadlineMs }: QueuedWrite): void {
+    this.#deadlines.note(lateFromMs(deadlineMs, batch.remainingMs));
+  }
+
+  /**
+   * Keeps the batches of the running span queued even beyond their deadlines, because taking one
+   * out would abort the transactions that depend on it.
+   */
+  keepForSpan(writes: readonly QueuedWrite[]): void {
+    for (const write of this.#inSpan) this.#noteQueued(write);
+    this.#inSpan = new Set(writes);
+    this.#spanStartedMs = this.shedder.nowMs;
   }
 
   /** Sets the session's queued batches aside, until `unpark` or until it sends another one. */
@@ -242,28 +269,43 @@ export class Writes {
   }
 
   /**
-   * Responds to every request whose deadline has passed, even while the log makes no progress.
-   * `held` are entries that are built but not yet appended. Their requests get an unknown outcome,
-   * like those already in the log.
+   * Rejects the queued batches that are too late to start, and responds to every request whose
+   * deadline has passed, even while the log makes no progress. `held` are entries that are built
+   * but not yet appended. Their requests get an unknown outcome, like those already in the log.
    */
   expire(nowMs: number, held: readonly BuiltEntry[]): void {
+    this.shedder.nowMs = nowMs;
     this.#unlogged.expire(nowMs);
     if (!this.#deadlines.areDue(nowMs)) return;
-    this.unpark();
-    const isAwaited = (one: QueuedWrite | QueuedControl): boolean =>
-      this.#deadlines.awaits(one, nowMs);
-    const queue = this.#queue.slice(this.#head);
+    this.#shed();
     const controls = this.#controls;
-    this.#replaceQueue(queue.filter(isAwaited));
-    this.#controls = controls.filter(isAwaited);
-    for (const write of queue) {
-      if (write.deadlineMs <= nowMs)
-        this.#completeWrite(write, rejectedWrite(write, TOO_LATE, UNSENT));
-    }
+    this.#controls = controls.filter((control) => this.#deadlines.awaits(control, nowMs));
     for (const control of controls) {
       if (control.deadlineMs <= nowMs) control.done(rejectedControl(TOO_LATE, UNSENT));
     }
+    const writes = this.queued.filter((write) => this.#inSpan.has(write));
+    this.#timeOut({ writes, control: undefined }, nowMs);
     for (const entry of [...this.#waiters.values(), ...held]) this.#timeOut(entry, nowMs);
+  }
+
+  #shed(): void {
+    const late = new Set<QueuedWrite>();
+    for (const write of [...this.#parked, ...this.queued]) {
+      if (this.#inSpan.has(write)) continue;
+      if (this.shedder.isLate(write.deadlineMs, write.batch.remainingMs)) late.add(write);
+      else this.#noteQueued(write);
+    }
+    if (late.size === 0) return;
+    for (const { batch } of this.#parked.filter((write) => late.has(write))) {
+      this.unpark(batch.session);
+    }
+    this.#replaceQueue(withPlaceholders(this.queued, late));
+    const message = this.shedder.isOverloaded ? OVERLOADED : UNSENT;
+    for (const write of late) {
+      if (this.#timedOut.delete(write)) continue;
+      this.shedder.missed(write.ops.length, write.batch.remainingMs);
+      write.done(rejectedWrite(write, TOO_LATE, message));
+    }
   }
 
   #replaceQueue(queue: QueuedWrite[]): void {
@@ -277,10 +319,11 @@ export class Writes {
     }
   }
 
-  #timeOut({ writes, control }: BuiltEntry, nowMs: number): void {
+  #timeOut({ writes, control }: Pick<BuiltEntry, 'writes' | 'control'>, nowMs: number): void {
     for (const write of writes) {
       if (this.#timedOut.has(write) || this.#deadlines.awaits(write, nowMs)) continue;
       this.#timedOut.add(write);
+      this.shedder.missed(write.ops.length, write.batch.remainingMs);
       write.done(writeResponse(write, TOO_LATE, Outcome.UNKNOWN, UNAPPLIED));
     }
     if (control === undefined || this.#timedOut.has(control)) return;
@@ -385,7 +428,9 @@ export class Writes {
       this.#head += 1;
       this.#queueBytes -= this.#chargeOf(next);
       if (next.isEvaluated) this.#evaluatedCount -= 1;
-      writes.push(next);
+      // Only a round can log a placeholder, and there are none while a member predates commands.
+      if (next.isPlaceholder) next.released();
+      else writes.push(next);
       bytes += size;
       weight += next.weight;
     }
@@ -404,6 +449,7 @@ export class Writes {
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
     for (const [i, entry] of built.entries()) {
       const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged, isEarly } = entry;
+      const endsSpan = this.#inSpan.size > 0 && writes.some((write) => this.#inSpan.has(write));
       const waiter = {
         data,
         decoded,
@@ -414,6 +460,7 @@ export class Writes {
         unlogged,
         isEarly,
         term,
+        startedMs: endsSpan ? this.#spanStartedMs : this.shedder.nowMs,
       };
       this.#waiters.set(firstIndex + i, waiter);
       this.proposedCount += writes.length;
@@ -487,28 +534,29 @@ export class Writes {
       waiter.onAccepted?.();
       if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
     }
+    let servedOps = 0;
     for (const [i, write] of waiter.writes.entries()) {
       const applied = result.responses[i] as BatchResponse;
+      if (isExecuted(applied) && !write.isPlaceholder) servedOps += write.ops.length;
       if (applied.hasUncachedValues) this.#unlogged.keepPrevious(write.batch, applied);
       const response = this.#unlogged.restore(write.batch, applied);
       this.#completeWrite(write, responseOf(write, response));
     }
+    this.shedder.served(servedOps, waiter.startedMs);
     this.#completeControl(waiter.control, controlResult(result, index));
   }
 
   /** Returns batches to the front of the queue, but behind their sessions' earlier ones. */
   #requeue(writes: readonly QueuedWrite[]): void {
-    const awaited: QueuedWrite[] = [];
-    for (const write of writes) {
-      if (this.#timedOut.delete(write)) write.released();
-      else awaited.push(write);
-    }
-    const sequences = new Map(awaited.map(({ batch }) => [batch.session, batch.sequence]));
+    for (const write of writes) this.#noteQueued(write);
+    const sequences = new Map(writes.map(({ batch }) => [batch.session, batch.sequence]));
     const queue = this.#queue.slice(this.#head);
     const earlier = queue.findLastIndex(
       ({ batch }) => batch.sequence < (sequences.get(batch.session) ?? 0),
     );
-    this.#replaceQueue([...queue.slice(0, earlier + 1), ...awaited, ...queue.slice(earlier + 1)]);
+    queue.splice(earlier + 1, 0, ...writes);
+    const timedOut = new Set(writes.filter((write) => this.#timedOut.delete(write)));
+    this.#replaceQueue(timedOut.size === 0 ? queue : withPlaceholders(queue, timedOut));
   }
 
   /**
@@ -518,6 +566,7 @@ export class Writes {
   abandon(): void {
     const waiters = [...this.#waiters.values()];
     this.#waiters.clear();
+    this.keepForSpan([]);
     this.proposedCount = 0;
     this.evaluatedOps = 0;
     const message = 'leadership was lost after the batch was proposed';
@@ -552,7 +601,7 @@ function isExecuted({ code }: BatchResponse): boolean {
 }
 
 const TOO_LATE = Code.DEADLINE_EXCEEDED;
-const UNSENT = 'deadline passed before proposing';
+const UNSENT = 'the leader could not propose the request in time';
 const UNAPPLIED = 'deadline passed before the entry was applied';
 
 /**

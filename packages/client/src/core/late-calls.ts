@@ -1,0 +1,101 @@
+/**
+ * A lane's part in load shedding: it fails calls that have too little time left, instead of sending
+ * them. See docs/internals/overload.md#in-the-client.
+ */
+import { Code, LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec/api';
+import { type DeadlineRules, latestDeadline } from './batch.js';
+import type { CallQueue } from './call-queue.js';
+import type { Failure } from './error.js';
+import type { LaneContext } from './lane-context.js';
+import type { OpCall } from './op-call.js';
+import type { Transmission } from './transmission.js';
+
+/** A node shortens a longer deadline, so its rejection does not mean that the calls are late. */
+const NODE_TIMEOUT_MS_MAX = 60_000;
+/** While the node only skips commands, no call is failed that has this much time left. */
+const BACKLOG_RESERVE_MS_MAX = 100;
+
+/** A deadline is tight if it leaves time for fewer responses than this, one after another. */
+const TIGHT_LATENCIES = 8;
+/** The calls that share a batch with a tight deadline have at most this many times as long. */
+const SPREAD_MAX = 1.125;
+/** Calls with less time left than this may always share a batch. */
+const SPREAD_MS_MIN = 20;
+
+const overloaded: Failure = {
+  code: 'DEADLINE_EXCEEDED',
+  message: 'the shard is overloaded, and could not respond before the deadline',
+  outcome: 'notCommitted',
+};
+
+export class LateCalls {
+  readonly #context: LaneContext;
+  readonly #meter = new LoadMeter();
+  /** Whether the node has served only a part of the latest batch. */
+  #hasBacklog = false;
+  #lastLatencyMs = 0;
+  #unreportedOps = 0;
+
+  constructor(context: LaneContext) {
+    this.#context = context;
+  }
+
+  served({ sentMs }: Transmission, opCount: number, skippedCount: number): void {
+    this.#hasBacklog = skippedCount > 0 && skippedCount < opCount;
+    const nowMs = this.#context.clock.nowMs();
+    this.#lastLatencyMs = nowMs - sentMs;
+    this.#meter.served(opCount - skippedCount, sentMs, nowMs);
+  }
+
+  /** Call this before failing a call at its deadline. */
+  missed({ isSettled }: OpCall): void {
+    if (!isSettled) this.#meter.missed(1);
+  }
+
+  /** The rules for the queue's next batch, or undefined if its first call has plenty of time. */
+  rulesFor(queue: CallQueue, nowMs: number): DeadlineRules | undefined {
+    const leftMs = (queue.peek()?.caller.deadlineMs ?? Infinity) - nowMs;
+    const isTight = leftMs < TIGHT_LATENCIES * this.#lastLatencyMs;
+    if (!isTight && this.#meter.overload(nowMs) === 0) return undefined;
+    return {
+      cutoffMs: this.#cutoffMs(queue, nowMs),
+      shed: this.#shed,
+      latestWith: (deadlineMs) =>
+        nowMs + Math.max(SPREAD_MS_MIN, SPREAD_MAX * (deadlineMs - nowMs)),
+    };
+  }
+
+  #cutoffMs(queue: CallQueue, nowMs: number): number {
+    const { latencyMs } = this.#meter;
+    const overload = this.#meter.overload(nowMs);
+    if (overload === 0 && !this.#hasBacklog) return Number.NEGATIVE_INFINITY;
+    const leastMs = Math.min(1.5 * latencyMs, BACKLOG_RESERVE_MS_MAX);
+    if (overload === 0) return nowMs + leastMs;
+    // The calls with the most time are sent, so that the lane notices when the overload ends.
+    const mostMs = RESERVE_SHARE_MAX * (queue.latestDeadlineMs - nowMs);
+    const reserveMs = Math.min(latencyMs * (1 + 2 * overload), mostMs);
+    return nowMs + (this.#hasBacklog ? Math.max(leastMs, reserveMs) : reserveMs);
+  }
+
+  readonly #shed = (call: OpCall): void => {
+    this.missed(call);
+    this.#unreportedOps += 1;
+    this.#context.ledger.failed(call, overloaded);
+  };
+
+  /** Adds the number of calls shed since the last batch, for the node's metrics. */
+  withReport<Batch>(message: Batch): Batch {
+    const shedOps = this.#unreportedOps;
+    this.#unreportedOps = 0;
+    return shedOps === 0 ? message : { ...message, shedOps };
+  }
+
+  /** Whether the node has shed the batch, so that resending it would only add to the load. */
+  isShedByNode({ batch, sentMs }: Transmission, code: Code): boolean {
+    if (code !== Code.DEADLINE_EXCEEDED || batch === undefined) return false;
+    const timeoutMs = batch.deadlineMs - sentMs;
+    const isExtended = latestDeadline(batch.calls) > batch.deadlineMs;
+    if (isExtended || timeoutMs > NODE_TIMEOUT_MS_MAX) return false;
+    return batch.deadlineMs - this.#context.clock.nowMs() <= RESERVE_SHARE_MAX * timeoutMs;
+  }
+}

@@ -1,0 +1,47 @@
+/** Decides which requests of a replica's queue are too late to start. */
+import { LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec/api';
+
+/** A request that had less time than this can miss its deadline on an idle node. */
+const TIMEOUT_MS_MIN = 50;
+
+export const OVERLOADED = 'the shard is overloaded, and could not respond before the deadline';
+
+/** The earliest time at which a request that arrived with `timeoutMs` left can be late. */
+export function lateFromMs(deadlineMs: number, timeoutMs: number): number {
+  return deadlineMs - RESERVE_SHARE_MAX * timeoutMs;
+}
+
+export class LoadShedder {
+  /** The time of the latest tick. Like all deadlines, it stands still during announced pauses. */
+  nowMs = 0;
+  /** The ops that were given up under overload, by this replica or by its clients. */
+  shedOps = 0;
+  readonly #meter = new LoadMeter();
+  readonly #marginShareMin: number;
+
+  /** Even without overload, `marginShareMin` of a request's time is kept for its response. */
+  constructor(marginShareMin: number) {
+    this.#marginShareMin = marginShareMin;
+  }
+
+  get isOverloaded(): boolean {
+    return this.#meter.overload(this.nowMs) > 0;
+  }
+
+  isLate(deadlineMs: number, timeoutMs: number): boolean {
+    const { nowMs } = this;
+    if (nowMs < lateFromMs(deadlineMs, timeoutMs)) return false;
+    const marginShare = Math.max(this.#marginShareMin, this.#meter.overload(nowMs) / 2);
+    return nowMs + this.#meter.latencyMs + marginShare * timeoutMs >= deadlineMs;
+  }
+
+  served(opCount: number, startedMs: number = this.nowMs): void {
+    this.#meter.served(opCount, startedMs, this.nowMs);
+  }
+
+  missed(opCount: number, timeoutMs: number): void {
+    if (timeoutMs < TIMEOUT_MS_MIN) return;
+    this.#meter.missed(opCount);
+    if (this.isOverloaded) this.shedOps += opCount;
+  }
+}

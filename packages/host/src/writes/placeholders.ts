@@ -1,0 +1,64 @@
+/**
+ * A placeholder uses up the sequence number of a batch that was rejected in the queue. Otherwise
+ * its session's later batches would wait through the whole queue only to get OUT_OF_ORDER. A round
+ * logs it as a batch of which no op has run. See docs/internals/overload.md#placeholders.
+ */
+import { COMMANDS_FORMAT, Code } from '@cashe/codec';
+import type { QueuedWrite } from './writes.js';
+
+const noBytes: Uint8Array = new Uint8Array(0);
+
+/**
+ * Replaces the rejected batches with placeholders, and releases those that no batch in the queue
+ * depends on. The session's window therefore limits how many sequence numbers have one.
+ */
+export function withPlaceholders(
+  queue: readonly QueuedWrite[],
+  rejected: ReadonlySet<QueuedWrite>,
+): QueuedWrite[] {
+  const isLive = (write: QueuedWrite): boolean => !write.isPlaceholder && !rejected.has(write);
+  const firstNeeded = new Map<string, number>();
+  for (const write of queue.filter(isLive)) {
+    const known = firstNeeded.get(sessionOf(write)) ?? Infinity;
+    firstNeeded.set(sessionOf(write), Math.min(known, write.batch.firstOutstanding));
+  }
+  return queue.flatMap((write) => {
+    if (isLive(write)) return write;
+    const first = firstNeeded.get(sessionOf(write)) ?? Infinity;
+    // The redirects of a client that ignores key groups have a meaning of their own.
+    const mayRedirect = write.isEvaluated || !write.batch.ignoresKeyGroups;
+    if (write.batch.sequence >= first && mayRedirect) return placeholderFor(write, first);
+    write.released();
+    return [];
+  });
+}
+
+/** Only `apply` checks who owns a session, so a queued batch may name another principal's. */
+function sessionOf({ batch, origin }: QueuedWrite): string {
+  return `${batch.session} ${origin.principal}`;
+}
+
+/**
+ * A client that resends the batch finds its commands skipped, or its key-value ops redirected to
+ * the same shard. In both cases it queues them again if they still have time.
+ */
+function placeholderFor(write: QueuedWrite, firstNeeded: number): QueuedWrite {
+  const firstOutstanding = Math.max(write.batch.firstOutstanding, firstNeeded);
+  const batch = { ...write.batch, firstOutstanding, ops: noBytes };
+  if (write.isPlaceholder) return { ...write, batch };
+  const rejections = write.isEvaluated
+    ? []
+    : write.ops.map((_, index) => ({ index, code: Code.WRONG_GROUP, message: '' }));
+  return {
+    ...write,
+    batch,
+    ops: write.ops.map(() => undefined),
+    rejections,
+    format: COMMANDS_FORMAT,
+    weight: 0,
+    isEvaluated: true,
+    isPlaceholder: true,
+    deadlineMs: Infinity,
+    done: () => undefined,
+  };
+}
