@@ -10,6 +10,7 @@ export const usage = `usage: sim --seed N [--trace] [--minimise] [--skip-faults 
        sim --size                                       measure large-cluster overhead
        sim mutants [--help]                             check that deliberate bugs are detected
    --groups N   use N shards instead of the number the seed chooses
+   --recovery   check the recovery from a fault while calls arrive at a fixed rate
        --minimise-runs R   runs spent shrinking a failure (default 80; 0 disables)`;
 
 /** Seeds are 32-bit integers. */
@@ -34,6 +35,7 @@ export interface SearchCommand {
   readonly minutes: number;
   readonly jobs: number;
   readonly keepGoing: boolean;
+  readonly recovery: boolean;
   /** Number of shards. If undefined, each seed chooses its own. */
   readonly shardCount: number | undefined;
   readonly minimiseRuns: number;
@@ -63,6 +65,7 @@ const OPTIONS = {
   callers: { type: 'string' },
   'safety-ms': { type: 'string' },
   steady: { type: 'boolean' },
+  recovery: { type: 'boolean' },
   groups: { type: 'string' },
   from: { type: 'string' },
   jobs: { type: 'string' },
@@ -73,7 +76,7 @@ type Name = keyof typeof OPTIONS;
 type Values = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'];
 
 /** The options shared by `--seeds` and `--minutes`. */
-const SEARCH: readonly Name[] = ['jobs', 'keep-going', 'minimise-runs', 'groups'];
+const SEARCH: readonly Name[] = ['jobs', 'keep-going', 'minimise-runs', 'groups', 'recovery'];
 /** The options that each mode accepts. Any other option is a usage error. */
 const TAKES: Readonly<Record<string, readonly Name[]>> = {
   seed: [
@@ -85,6 +88,7 @@ const TAKES: Readonly<Record<string, readonly Name[]>> = {
     'callers',
     'safety-ms',
     'steady',
+    'recovery',
     'groups',
   ] as Name[],
   seeds: SEARCH,
@@ -133,6 +137,7 @@ function replayOf(values: Values): ReplayCommand {
     clientCount: whole(values, 'clients', 1, 100),
     callersPerClient: whole(values, 'callers', 1, 1_000),
     safetyMs: whole(values, 'safety-ms', 1, 3_600_000),
+    recovery: values.recovery === true,
     steady: values.steady === true,
     shardCount: groupsOf(values),
   };
@@ -149,6 +154,7 @@ function searchOf(values: Values): SearchCommand {
     last: range?.last,
     minutes: whole(values, 'minutes', 1, MINUTES_MAX) ?? MINUTES_MAX,
     jobs: whole(values, 'jobs', 1, JOBS_MAX) ?? 1,
+    recovery: values.recovery === true,
     keepGoing: values['keep-going'] === true,
     shardCount: groupsOf(values),
     minimiseRuns: minimiseRunsOf(values),

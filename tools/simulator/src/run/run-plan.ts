@@ -4,6 +4,7 @@
 
 import { steadyLoad } from '../cli/steady-load.js';
 import type { SeededRandom } from '../environment/random.js';
+import { recoverySwarm } from './recovery.js';
 import { type Swarm, swarmOf } from './swarm.js';
 import { withSharding } from './swarm-sharding.js';
 
@@ -24,6 +25,8 @@ export interface RunPlan {
    * `sim --speed` sets this to benchmark the simulator itself.
    */
   readonly steady: boolean;
+  /** Check the recovery from one fault under a fixed arrival rate; see recovery.ts. */
+  readonly recovery: boolean;
 }
 
 export function planOf(seed: number): RunPlan {
@@ -36,13 +39,19 @@ export function planOf(seed: number): RunPlan {
     shardCount: undefined,
     fixed: {},
     steady: false,
+    recovery: false,
   };
+}
+
+function drawnSwarm(random: SeededRandom, plan: RunPlan): Swarm {
+  const drawn = swarmOf(random);
+  if (plan.recovery) return recoverySwarm(random, steadyLoad(drawn));
+  return plan.steady ? steadyLoad(drawn) : withSharding(random, drawn);
 }
 
 /** Generates a configuration, and applies the plan's overrides to it. */
 export function plannedSwarm(random: SeededRandom, plan: RunPlan): Swarm {
-  const drawn = swarmOf(random);
-  const swarm = plan.steady ? steadyLoad(drawn) : withSharding(random, drawn);
+  const swarm = drawnSwarm(random, plan);
   return {
     ...swarm,
     ...plan.fixed,
@@ -56,6 +65,7 @@ export function plannedSwarm(random: SeededRandom, plan: RunPlan): Swarm {
 /** The command-line options that reproduce this run. */
 export function replayOptions(plan: RunPlan): string {
   const words = [`--seed ${plan.seed}`];
+  if (plan.recovery) words.push('--recovery');
   if (plan.steady) words.push('--steady');
   if (plan.shardCount !== undefined) words.push(`--groups ${plan.shardCount}`);
   if (plan.skipFaults.size > 0) words.push(`--skip-faults ${formatRanges(plan.skipFaults)}`);

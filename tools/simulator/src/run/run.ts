@@ -1,4 +1,5 @@
 import { SimulationFailure } from './failure.js';
+import { runRecovery } from './recovery.js';
 import { planOf, type RunPlan } from './run-plan.js';
 import { describeSharding, type RunStats } from './run-stats.js';
 import { Simulation, type SimulationResult, type Tracer } from './simulation.js';
@@ -25,7 +26,8 @@ export async function runPlan(plan: RunPlan, tracer?: Tracer): Promise<SeedResul
   const simulation = new Simulation(plan, tracer);
   const { swarm } = simulation;
   try {
-    return { kind: 'passed', seed, swarm, result: await simulation.run() };
+    const result = await (plan.recovery ? runRecovery(simulation) : simulation.run());
+    return { kind: 'passed', seed, swarm, result };
   } catch (error) {
     const failure =
       error instanceof SimulationFailure

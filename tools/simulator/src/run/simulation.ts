@@ -200,6 +200,10 @@ export class Simulation implements World {
     await this.until(clients.watchersCaughtUp(), WATCHERS_WITHIN_MS, 'watchers catching up');
     clients.stopWatching();
     await this.verify(clients.records);
+    return this.result();
+  }
+
+  result(): SimulationResult {
     return { stats: this.stats(), digest: this.#digest() };
   }
 

@@ -37,6 +37,7 @@ describe('the command line', () => {
       callersPerClient: 2,
       safetyMs: 150,
       steady: true,
+      recovery: true,
       shardCount: 3,
     };
     const options = replayOptions(plan);
