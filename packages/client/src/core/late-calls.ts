@@ -18,7 +18,7 @@ const BACKLOG_RESERVE_MS_MAX = 100;
 /** A deadline is tight if it leaves time for fewer responses than this, one after another. */
 const TIGHT_LATENCIES = 8;
 /** The calls that share a batch with a tight deadline have at most this many times as long. */
-const SPREAD_MAX = 1.125;
+const SPREAD_MAX = 1.04;
 /** Calls with less time left than this may always share a batch. */
 const SPREAD_MS_MIN = 20;
 
