@@ -14,6 +14,8 @@ import type { Transmission } from './transmission.js';
 const NODE_TIMEOUT_MS_MAX = 60_000;
 /** While the node only skips commands, no call is failed that has this much time left. */
 const BACKLOG_RESERVE_MS_MAX = 100;
+/** A rejected batch with this much time left is always resent. */
+const RESEND_RESERVE_MS_MAX = 250;
 
 /** A deadline is tight if it leaves time for fewer responses than this, one after another. */
 const TIGHT_LATENCIES = 8;
@@ -59,10 +61,18 @@ export class LateCalls {
     if (!isTight && this.#meter.overload(nowMs) === 0) return undefined;
     return {
       cutoffMs: this.#cutoffMs(queue, nowMs),
-      shed: this.#shed,
+      shed: this.shed,
       latestWith: (deadlineMs) =>
         nowMs + Math.max(SPREAD_MS_MIN, SPREAD_MAX * (deadlineMs - nowMs)),
     };
+  }
+
+  /** Whether the node could not even reject a batch with this deadline in time. */
+  isTooLateToResend(deadlineMs: number, nowMs: number): boolean {
+    return (
+      this.#meter.overload(nowMs) > 0 &&
+      deadlineMs - nowMs < Math.min(this.#meter.latencyMs, RESEND_RESERVE_MS_MAX)
+    );
   }
 
   #cutoffMs(queue: CallQueue, nowMs: number): number {
@@ -77,7 +87,8 @@ export class LateCalls {
     return nowMs + (this.#hasBacklog ? Math.max(leastMs, reserveMs) : reserveMs);
   }
 
-  readonly #shed = (call: OpCall): void => {
+  readonly shed = (call: OpCall): void => {
+    if (call.isSettled) return;
     this.missed(call);
     this.#unreportedOps += 1;
     this.#context.ledger.failed(call, overloaded);

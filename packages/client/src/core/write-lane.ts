@@ -151,6 +151,7 @@ export class WriteLane implements TransmissionOwner {
       return;
     }
     if (session.isEvicted) return;
+    this.#shedRejected(session, nowMs);
     for (const batch of session.toSend()) {
       if (!this.#hasRoom(link, batch.ops.length)) return;
       this.#transmit(session, batch, link, nowMs);
@@ -158,6 +159,18 @@ export class WriteLane implements TransmissionOwner {
     if (session.isBlocked) return;
     this.#sendNew(session, link, nowMs);
     this.#maybeClose(session, link, nowMs);
+  }
+
+  /** Gives up the oldest batches while it is certain that they have not run. That leaves no gap. */
+  #shedRejected(session: WriteSession, nowMs: number): void {
+    for (;;) {
+      const batch = session.outstanding[0];
+      if (batch?.state !== 'live' || !batch.isEveryTransmissionRejected) return;
+      if (!this.#late.isTooLateToResend(latestDeadline(batch.calls), nowMs)) return;
+      batch.state = 'dead';
+      batch.calls.forEach(this.#late.shed);
+      session.advance();
+    }
   }
 
   #sendNew(session: WriteSession, link: NodeLink, nowMs: number): void {

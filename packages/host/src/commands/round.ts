@@ -66,6 +66,8 @@ interface Leader {
 const ROUND_STEPS_MAX = 50_000;
 const ROUND_MS_MAX = 20;
 const ROUND_BYTES_MAX = 1024 * 1024;
+/** The time limit of a round that decides a span. What it leaves out has been prepared in vain. */
+const DECIDING_MS_MAX = 100;
 /**
  * Upper bounds on the size of the entry's header without LRU recency hints, and on the per-op
  * overhead of a response cached for deduplication.
@@ -242,7 +244,7 @@ export class Round {
     // space in the entry the whole batch fits.
     const needed = 2 * batch.ops.length + ROUND_BYTES_MAX;
     if (this.#bytes + needed > limits.entryBytesMax) return false;
-    return commands.nowMs() - this.#startedMs <= ROUND_MS_MAX;
+    return commands.nowMs() - this.#startedMs <= (this.#span ? DECIDING_MS_MAX : ROUND_MS_MAX);
   }
 
   /** A batch that has to wait is evaluated again, so it leaves no trace in the statistics. */

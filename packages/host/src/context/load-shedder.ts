@@ -3,6 +3,8 @@ import { LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec/api';
 
 /** A request that had less time than this can miss its deadline on an idle node. */
 const TIMEOUT_MS_MIN = 50;
+/** A queue that has served nothing for this long is stalled. */
+const STALLED_MS = 2_000;
 
 export const OVERLOADED = 'the shard is overloaded, and could not respond before the deadline';
 
@@ -18,6 +20,7 @@ export class LoadShedder {
   shedOps = 0;
   readonly #meter = new LoadMeter();
   readonly #marginShareMin: number;
+  #servedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Even without overload, `marginShareMin` of a request's time is kept for its response. */
   constructor(marginShareMin: number) {
@@ -28,6 +31,10 @@ export class LoadShedder {
     return this.#meter.overload(this.nowMs) > 0;
   }
 
+  get isMoving(): boolean {
+    return this.nowMs - this.#servedAtMs < STALLED_MS;
+  }
+
   isLate(deadlineMs: number, timeoutMs: number): boolean {
     const { nowMs } = this;
     if (nowMs < lateFromMs(deadlineMs, timeoutMs)) return false;
@@ -36,6 +43,7 @@ export class LoadShedder {
   }
 
   served(opCount: number, startedMs: number = this.nowMs): void {
+    if (opCount > 0) this.#servedAtMs = this.nowMs;
     this.#meter.served(opCount, startedMs, this.nowMs);
   }
 

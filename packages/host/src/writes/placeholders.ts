@@ -9,12 +9,14 @@ import type { QueuedWrite } from './writes.js';
 const noBytes: Uint8Array = new Uint8Array(0);
 
 /**
- * Replaces the rejected batches with placeholders, and releases those that no batch in the queue
- * depends on. The session's window therefore limits how many sequence numbers have one.
+ * Replaces the rejected batches with placeholders. While the queue `isMoving`, all are kept, because
+ * later batches may be on their way. Otherwise they would pile up, so those that no queued batch
+ * depends on are released.
  */
 export function withPlaceholders(
   queue: readonly QueuedWrite[],
   rejected: ReadonlySet<QueuedWrite>,
+  isMoving: boolean,
 ): QueuedWrite[] {
   const isLive = (write: QueuedWrite): boolean => !write.isPlaceholder && !rejected.has(write);
   const firstNeeded = new Map<string, number>();
@@ -24,7 +26,7 @@ export function withPlaceholders(
   }
   return queue.flatMap((write) => {
     if (isLive(write)) return write;
-    const first = firstNeeded.get(sessionOf(write)) ?? Infinity;
+    const first = firstNeeded.get(sessionOf(write)) ?? (isMoving ? 0 : Infinity);
     // The redirects of a client that ignores key groups have a meaning of their own.
     const mayRedirect = write.isEvaluated || !write.batch.ignoresKeyGroups;
     if (write.batch.sequence >= first && mayRedirect) return placeholderFor(write, first);

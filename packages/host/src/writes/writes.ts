@@ -299,7 +299,7 @@ export class Writes {
     for (const { batch } of this.#parked.filter((write) => late.has(write))) {
       this.unpark(batch.session);
     }
-    this.#replaceQueue(withPlaceholders(this.queued, late));
+    this.#replaceQueue(withPlaceholders(this.queued, late, this.shedder.isMoving));
     const message = this.shedder.isOverloaded ? OVERLOADED : UNSENT;
     for (const write of late) {
       if (this.#timedOut.delete(write)) continue;
@@ -556,7 +556,7 @@ export class Writes {
     );
     queue.splice(earlier + 1, 0, ...writes);
     const timedOut = new Set(writes.filter((write) => this.#timedOut.delete(write)));
-    this.#replaceQueue(timedOut.size === 0 ? queue : withPlaceholders(queue, timedOut));
+    this.#replaceQueue(timedOut.size === 0 ? queue : withPlaceholders(queue, timedOut, true));
   }
 
   /**

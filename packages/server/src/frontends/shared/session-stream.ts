@@ -81,6 +81,7 @@ interface Ending {
 
 interface WaitingRead {
   readonly batch: ReadBatch;
+  readonly arrivedMs: number;
   readonly respond: (response: SessionResponse) => void;
 }
 
@@ -347,7 +348,8 @@ export class SessionStream {
     } else if (batch.kind === 'close') {
       calls.close(batch, origin, respond);
     } else {
-      this.#waitingReads.push({ batch: this.#withinDeadline(batch), respond });
+      const arrivedMs = calls.unpausedClockMs();
+      this.#waitingReads.push({ batch: this.#withinDeadline(batch), arrivedMs, respond });
       this.#startReads();
     }
   }
@@ -361,13 +363,20 @@ export class SessionStream {
     // Return in that case, because the outer call's loop will start the next read.
     if (this.#isStartingReads) return;
     this.#isStartingReads = true;
-    const { origin, limits, sink, output } = this.#options;
+    const { calls, origin, limits, sink, output } = this.#options;
     while (sink.bufferedBytes <= limits.outputPauseBytes && output?.isWaiting !== true) {
       const read = this.#waitingReads[0];
       if (read === undefined || !this.#readConcurrency.hasRoom(bytesOf(read.batch))) break;
       this.#waitingReads.shift();
+      const waitedMs = Math.floor(calls.unpausedClockMs() - read.arrivedMs);
+      const remainingMs = read.batch.remainingMs - waitedMs;
+      if (waitedMs > 0 && remainingMs <= 0) {
+        read.respond(rejected(read.batch, Code.DEADLINE_EXCEEDED, waitedTooLong));
+        continue;
+      }
+      const batch = waitedMs > 0 ? { ...read.batch, remainingMs } : read.batch;
       this.#readConcurrency.begun(bytesOf(read.batch));
-      this.#batchCalls.read(read.batch, origin, (response) => {
+      this.#batchCalls.read(batch, origin, (response) => {
         this.#serveRead(read, response);
         this.#startReads();
       });
@@ -451,6 +460,7 @@ const stopping = 'this node is stopping; use another one';
 const tooOld = 'this connection has reached its maximum age: reconnect';
 const resized = 'the size limits have changed: reconnect';
 const fullOutput = 'too many responses are unread: retry';
+const waitedTooLong = "the deadline passed behind the stream's earlier reads";
 const versionsShownMax = 8;
 
 /** The bytes that a batch counts against the flow-control window. */
