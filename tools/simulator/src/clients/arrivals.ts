@@ -34,6 +34,7 @@ export interface Traffic {
 export interface Arrival {
   readonly description: string;
   readonly atMs: number;
+  readonly timeoutMs: number;
   /** Undefined until the call has ended, and forever if its node crashed meanwhile. */
   outcome?: CasheOutcome;
 }
@@ -87,7 +88,7 @@ export class Arrivals {
     const type = random.pick(this.#traffic.types);
     const way = random.pick(this.#traffic.ways);
     const timeoutMs = random.pick(this.#traffic.timeoutsMs);
-    const arrival: Arrival = { description: `${type} (${way})`, atMs: time.nowMs };
+    const arrival: Arrival = { description: `${type} (${way})`, atMs: time.nowMs, timeoutMs };
     const id = `a#${this.calls.push(arrival)}`;
     const done: Done = (outcome) => {
       arrival.outcome = outcome;

@@ -1,0 +1,124 @@
+import { type Arrival, Arrivals, type Traffic } from '../../src/clients/arrivals.js';
+import { checkRecovery } from '../../src/run/recovery.js';
+import { lineOf, runPlan } from '../../src/run/run.js';
+import { planOf } from '../../src/run/run-plan.js';
+import { Simulation } from '../../src/run/simulation.js';
+import { Scenario } from '../support/scenario.js';
+
+const TEST_MS = 180_000;
+const SCRIPT_MS = 16;
+const CAPACITY = 1000 / SCRIPT_MS;
+
+/** Like TCP, a link with a constant latency keeps the order of its messages. */
+function links(ms: number) {
+  return { latencyMinMs: ms, latencyMaxMs: ms, loss: 0, duplication: 0, delay: 0, delayMaxMs: 0 };
+}
+
+async function start(traffic: Partial<Traffic>) {
+  const scenario = await Scenario.start({ network: links(0.5) });
+  const { simulation } = scenario;
+  const arrivals = new Arrivals(simulation, {
+    perSecond: CAPACITY * (traffic.types?.length ?? 1),
+    types: ['script'],
+    ways: ['sdk', 'proxy'],
+    timeoutsMs: [1_000],
+    scriptMs: SCRIPT_MS,
+    ...traffic,
+  });
+  /** Offers a multiple of the capacity, and returns the calls of that time. */
+  const offer = async (factor: number, ms: number): Promise<Arrival[]> => {
+    const before = arrivals.calls.length;
+    arrivals.factor = factor;
+    await simulation.pass(ms);
+    return arrivals.calls.slice(before);
+  };
+  const finish = async (): Promise<void> => {
+    arrivals.stop();
+    await simulation.until(() => count(arrivals.calls, undefined) === 0, 10_000, 'all calls');
+    await simulation.verify(arrivals.records);
+  };
+  await simulation.pass(200);
+  arrivals.start();
+  await offer(0.3, 500);
+  return { arrivals, finish, offer, scenario };
+}
+
+function count(calls: readonly Arrival[], wanted: Arrival['outcome']): number {
+  return calls.filter(({ outcome }) => outcome === wanted).length;
+}
+
+describe.each(['sdk', 'proxy'] as const)('through the %s', (way) => {
+  it.each([['script'], ['readScript'], ['script', 'set']].map((types) => [types]))(
+    'keeps serving %j at three times the capacity, and fails the rest with a known outcome',
+    async (types) => {
+      const { finish, offer, scenario } = await start({ types, ways: [way] });
+      await offer(3, 2_000);
+      const spike = await offer(3, 3_000);
+      await offer(0.3, 1_500);
+      const later = await offer(0.3, 1_000);
+      await finish();
+      const scripts = spike.filter(({ description }) => !description.startsWith('set'));
+      expect(count(scripts, 'committed')).toBeGreaterThan(0.8 * 3 * CAPACITY);
+      expect(count(spike, 'unknown')).toBeLessThan(0.1 * count(spike, 'notCommitted'));
+      expect(count(later, 'committed')).toBe(later.length);
+      expect(await scenario.leader()).toBeDefined();
+    },
+    TEST_MS,
+  );
+
+  it(
+    'serves all of a burst that takes most of its timeout',
+    async () => {
+      const { arrivals, finish } = await start({ ways: [way], timeoutsMs: [2_000] });
+      arrivals.stop();
+      for (let ms = 0; ms < 1_700; ms += SCRIPT_MS) arrivals.arrive();
+      await finish();
+      expect(count(arrivals.calls, 'committed')).toBe(arrivals.calls.length);
+    },
+    TEST_MS,
+  );
+});
+
+it(
+  'does not take a stall for overload',
+  async () => {
+    const { arrivals, finish, offer, scenario } = await start({
+      timeoutsMs: [300, 4_000],
+      scriptMs: 1,
+    });
+    const { network, nodes } = scenario.simulation;
+    for (const from of nodes) for (const to of nodes) network.clog(from.nodeId, to.nodeId);
+    await offer(1, 2_500);
+    network.heal();
+    await offer(1, 2_000);
+    await finish();
+    const failed = arrivals.calls.filter(({ outcome }) => outcome !== 'committed');
+    expect(new Set(failed.map(({ timeoutMs }) => timeoutMs))).toEqual(new Set([300]));
+  },
+  TEST_MS,
+);
+
+it(
+  'commits transactions across distant shards again after an outage',
+  async () => {
+    const fixed = { shardCount: 2, network: links(40), syncMs: 0.5 };
+    const simulation = new Simulation({ ...planOf(1), recovery: true, fixed }, undefined);
+    const traffic: Traffic = {
+      perSecond: 30,
+      types: ['mset'],
+      ways: ['proxy'],
+      timeoutsMs: [5_000],
+      scriptMs: 0,
+    };
+    await checkRecovery(simulation, traffic, 'stallLinks', 7_000);
+  },
+  TEST_MS,
+);
+
+it.each([4, 5])(
+  'recovers in the run with seed %i',
+  async (seed) => {
+    expect(lineOf(await runPlan({ ...planOf(seed), recovery: true }))).not.toContain('FAILED');
+  },
+  TEST_MS,
+);
