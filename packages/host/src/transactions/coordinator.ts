@@ -242,6 +242,7 @@ export class Coordinator implements SpanRole {
       admitted.push(write);
       bytes += batch.ops.length;
     }
+    this.#log.writes.keepForSpan(admitted);
     const waiting = {
       awaited: new Set<number>(),
       untilMs: 0,
@@ -418,6 +419,7 @@ export class Coordinator implements SpanRole {
   /** Sends the outcome that the log has. A shard that misses it inquires. */
   #finish(run: Run): void {
     const { id, parts, voters } = run.span;
+    this.#log.writes.keepForSpan([]);
     this.#freeze.end(id);
     if (run.span.ownKeys !== undefined) this.#wasOvertaken = run.span.ownKeys === 'changed';
     this.#enter(run, 'finishing');

@@ -56,7 +56,7 @@ export interface SpanReplica extends ReplicaView<'commitEntry'> {
 }
 
 export interface SpanLog {
-  readonly writes: Pick<Writes, 'hasQueued' | 'queued'>;
+  readonly writes: Pick<Writes, 'hasQueued' | 'keepForSpan' | 'queued'>;
   readonly hints: RecencyHints;
   /** Whether an entry has been built that is not in the log yet. */
   hasUnappended(): boolean;
