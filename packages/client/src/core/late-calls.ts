@@ -36,7 +36,6 @@ export class LateCalls {
   /** Whether the node has served only a part of the latest batch. */
   #hasBacklog = false;
   #lastLatencyMs = 0;
-  #unreportedOps = 0;
 
   constructor(context: LaneContext) {
     this.#context = context;
@@ -88,18 +87,9 @@ export class LateCalls {
   }
 
   readonly shed = (call: OpCall): void => {
-    if (call.isSettled) return;
     this.missed(call);
-    this.#unreportedOps += 1;
     this.#context.ledger.failed(call, overloaded);
   };
-
-  /** Adds the number of calls shed since the last batch, for the node's metrics. */
-  withReport<Batch>(message: Batch): Batch {
-    const shedOps = this.#unreportedOps;
-    this.#unreportedOps = 0;
-    return shedOps === 0 ? message : { ...message, shedOps };
-  }
 
   /** Whether the node has shed the batch, so that resending it would only add to the load. */
   isShedByNode({ batch, sentMs }: Transmission, code: Code): boolean {

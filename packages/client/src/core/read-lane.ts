@@ -129,8 +129,7 @@ export class ReadLane implements TransmissionOwner {
     };
     const { traceparent } = batch;
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
-    const traced = traceparent === undefined ? message : { ...message, traceparent };
-    link.send(this.#late.withReport(traced), transmission);
+    link.send(traceparent === undefined ? message : { ...message, traceparent }, transmission);
     batch.sentAfterSession = session;
   }
 

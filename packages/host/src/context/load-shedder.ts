@@ -16,7 +16,7 @@ export function lateFromMs(deadlineMs: number, timeoutMs: number): number {
 export class LoadShedder {
   /** The time of the latest tick. Like all deadlines, it stands still during announced pauses. */
   nowMs = 0;
-  /** The ops that were given up under overload, by this replica or by its clients. */
+  /** The ops that have been shed or have timed out under overload. */
   shedOps = 0;
   readonly #meter = new LoadMeter();
   readonly #marginShareMin: number;
