@@ -24,9 +24,13 @@ export {
 export { ExtraPorts } from './cluster/extra-ports.js';
 export { freePorts } from './cluster/free-ports.js';
 export type { ProcessUsage } from './cluster/node-probe.js';
-export type { NodeProcess } from './cluster/node-process.js';
+export { NodeProcess, ownCommand } from './cluster/node-process.js';
+export { ProcessCalls } from './cluster/process-calls.js';
 export { waitUntil } from './cluster/wait-until.js';
+export { clientCredentialsOf, tlsFilesOf } from './common/certificates.js';
+export { sdkOf, serverOf } from './common/checkout.js';
 export {
+  listOf,
   parseCommand,
   runCommand,
   runSubcommand,
@@ -37,6 +41,8 @@ export {
 } from './common/command-line.js';
 export { Latencies } from './common/latencies.js';
 export { describeMachine, machineText } from './common/machine.js';
-export { grouped, table } from './common/table.js';
+export { grouped, markdownTable, table } from './common/table.js';
+export { buildSyncHook } from './delays/sync-hook.js';
 export type { LoadResult } from './load/load.js';
+export { librariesDir } from './port/bullmq.js';
 export { medianRun } from './throughput/measure.js';

@@ -45,7 +45,7 @@ export class NodeProcess {
   #run: Run | undefined;
   #endPauseGuard: (() => void) | undefined;
 
-  /** Created by `ClusterProcess`. Nothing is spawned until `start`. */
+  /** Nothing is spawned until `start`. */
   constructor(options: NodeProcessOptions) {
     this.#options = options;
   }

@@ -1,23 +1,11 @@
 /** Makes the links between servers, and their disk syncs, as slow as they are in a cloud. */
-import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { hostAndPort } from '../clients/redis-client.js';
 import type { ClusterProcessOptions, MemberRoutes } from '../cluster/cluster-process.js';
+import { buildSyncHook } from './sync-hook.js';
 
 const workerUrl = new URL('../../dist/delays/link-worker.js', import.meta.url);
-
-/** Replaces the C library's function, so that it slows Redis and any release of Cashe alike. */
-const slowSyncSource = `
-#include <sys/syscall.h>
-#include <unistd.h>
-int fdatasync(int fd) {
-  usleep(DELAY_MICROS);
-  return syscall(SYS_fdatasync, fd);
-}`;
 
 export class Delays {
   readonly roundTripMs: number;
@@ -44,7 +32,7 @@ export class Delays {
   /** The environment variables that a server needs. */
   env(): Record<string, string> {
     if (this.syncMs === 0) return {};
-    this.#library ??= buildSlowSync(this.syncMs);
+    this.#library ??= buildSyncHook(`usleep(${Math.round(this.syncMs * 1000)});`);
     return { LD_PRELOAD: this.#library };
   }
 
@@ -66,15 +54,4 @@ export class Delays {
       routes: { portCount: (nodes) => other?.portCount(nodes) ?? 0, plan },
     };
   }
-}
-
-function buildSlowSync(delayMs: number): string {
-  const dir = mkdtempSync(join(tmpdir(), 'cashe-slow-sync-'));
-  process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
-  const library = join(dir, 'slow-sync.so');
-  const delay = `-DDELAY_MICROS=${Math.round(delayMs * 1000)}`;
-  const args = ['-shared', '-fPIC', delay, '-o', library, '-x', 'c', '-'];
-  const { status, error, stderr } = spawnSync('cc', args, { input: slowSyncSource });
-  if (status === 0 && process.platform === 'linux') return library;
-  throw new Error(`--sync-ms needs Linux and a C compiler named cc: ${error?.message ?? stderr}`);
 }

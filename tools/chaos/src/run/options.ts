@@ -72,6 +72,7 @@ Checks the client history and exits with 1 on any violation. Files go to ./data/
   --check DIR         check the history of an earlier run again
 
 Subcommands (each has its own --help):
+  soak    run an application at a fixed rate through planned events and faults
   fuzz    send malformed input to every port of a local cluster
   delay   measure the cost of network latency
   resize  measure write latency while a cluster grows and shrinks`;

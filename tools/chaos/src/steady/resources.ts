@@ -30,7 +30,7 @@ export class ResourceCheck {
   readonly #nodes: readonly NodeProcess[];
   readonly #holdings: Holding[][];
 
-  constructor({ nodes }: ClusterProcess) {
+  constructor({ nodes }: Pick<ClusterProcess, 'nodes'>) {
     this.#nodes = nodes;
     this.#holdings = nodes.map(() => []);
   }

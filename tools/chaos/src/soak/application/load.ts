@@ -1,0 +1,120 @@
+/** Starts calls at a fixed rate, whether or not earlier ones have returned, and records each. */
+import { Latencies } from '@cashe/bench';
+import type { ClientName, Failures, Period, Progress } from './messages.js';
+
+export interface Call {
+  readonly client: ClientName;
+  readonly name: string;
+  /** Its share of all calls is in proportion to this whole number. */
+  readonly weight: number;
+  /** `serial` is unique in the run. */
+  run(serial: number): Promise<unknown>;
+}
+
+/** The application gives up on a call after this time, because ioredis has no deadline. */
+const callMsMax = 25_000;
+const inFlightMax = 100_000;
+const tickMs = 5;
+/** A prime, with which the calls of one kind are spread between the others. */
+const stride = 7_919;
+
+export class Load {
+  #mix: readonly Call[] = [];
+  /** In the order in which they were due. */
+  readonly #inFlight: Set<{ readonly call: Call; readonly dueMs: number }> = new Set();
+  #serial = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #latencies = new Latencies();
+  #failures: Map<string, Failures> = new Map();
+  #lastFailureMs = 0;
+
+  add(calls: readonly Call[]): void {
+    this.#mix = [...this.#mix, ...calls.flatMap((call) => Array<Call>(call.weight).fill(call))];
+  }
+
+  setRate(perSecond: number): void {
+    clearInterval(this.#timer);
+    const intervalMs = 1000 / perSecond;
+    let dueMs = Date.now() + intervalMs;
+    this.#timer = setInterval(() => {
+      const nowMs = Date.now();
+      for (; dueMs <= nowMs; dueMs += intervalMs) void this.#runNext(dueMs);
+      this.#giveUpBefore(nowMs - callMsMax);
+    }, tickMs);
+  }
+
+  /** Keeps `concurrency` calls in flight for this long, and returns the successes per second. */
+  async saturate(concurrency: number, ms: number): Promise<number> {
+    const startMs = Date.now();
+    let successes = 0;
+    const repeat = async (): Promise<void> => {
+      while (Date.now() < startMs + ms) {
+        if (await this.#runNext(Date.now())) successes += 1;
+      }
+    };
+    await Promise.all(Array.from({ length: concurrency }, repeat));
+    return (1000 * successes) / (Date.now() - startMs);
+  }
+
+  noteFailure({ client, name }: Pick<Call, 'client' | 'name'>, error: unknown): void {
+    const nowMs = Date.now();
+    const text = error instanceof Error ? error.message : String(error);
+    const kind = `${client} ${text.replace(/\d+/g, '').slice(0, 40)}`;
+    const example = `${name}: ${JSON.stringify(text.slice(0, 200))}`;
+    const known = this.#failures.get(kind);
+    const failures = known ?? { client, example, firstMs: nowMs, lastMs: nowMs, count: 0 };
+    failures.count += 1;
+    failures.lastMs = nowMs;
+    this.#failures.set(kind, failures);
+    this.#lastFailureMs = nowMs;
+  }
+
+  progress(): Progress {
+    const [oldest] = this.#inFlight;
+    return { lastFailureMs: this.#lastFailureMs, settledUntilMs: oldest?.dueMs ?? Date.now() };
+  }
+
+  get isIdle(): boolean {
+    return this.#inFlight.size === 0;
+  }
+
+  endPeriod(): Period {
+    const latencies = this.#latencies;
+    const failures = [...this.#failures.values()];
+    this.#latencies = new Latencies();
+    this.#failures = new Map();
+    return {
+      calls: latencies.count,
+      failures,
+      p50Ms: latencies.percentileMs(50),
+      p99Ms: latencies.percentileMs(99),
+    };
+  }
+
+  /** Resolves with whether the call succeeded. */
+  async #runNext(dueMs: number): Promise<boolean> {
+    this.#serial += 1;
+    const call = this.#mix[(this.#serial * stride) % this.#mix.length] as Call;
+    const flight = { call, dueMs };
+    this.#inFlight.add(flight);
+    try {
+      if (this.#inFlight.size > inFlightMax) throw new Error('too many calls are in flight');
+      await call.run(this.#serial);
+      return true;
+    } catch (error) {
+      if (this.#inFlight.has(flight)) this.noteFailure(call, error);
+      return false;
+    } finally {
+      if (this.#inFlight.delete(flight)) this.#latencies.note(Date.now() - dueMs);
+    }
+  }
+
+  #giveUpBefore(limitMs: number): void {
+    for (const flight of this.#inFlight) {
+      if (flight.dueMs >= limitMs) return;
+      this.#inFlight.delete(flight);
+      this.#latencies.note(callMsMax);
+      this.noteFailure(flight.call, `no response within ${callMsMax} ms`);
+    }
+  }
+}

@@ -1,0 +1,110 @@
+/** `npm run chaos -- soak`: checks that a cluster keeps serving an application. */
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import {
+  describeMachine,
+  librariesDir,
+  listOf,
+  machineText,
+  parseCommand,
+  runCommand,
+  say,
+  UsageError,
+  wholeNumber,
+} from '@cashe/bench';
+import { repeatedEvents, upgrade } from './events.js';
+import { type SoakOptions, SoakRun } from './soak-run.js';
+
+const eventNames = [upgrade, ...repeatedEvents].map(({ name }) => name);
+const ciRate = '60';
+/** The shell convention: 128 + SIGINT. */
+const interruptedCode = 130;
+const compatibility = new URL('../../../../test/compatibility/', import.meta.url);
+
+const usage = `usage: npm run chaos -- soak [options]
+
+Runs an application at a fixed rate on three nodes with mutual TLS. Planned events may fail no
+call, and ten seconds after a fault no call may fail. All counts must be exact at the end, and the
+nodes' resources must level off. Needs Linux, openssl, cc and the git history.
+
+  --minutes N      repeat the events for this long; each runs at least once (default 60)
+  --rate N         calls per second (default: a third of the measured capacity)
+  --events LIST    some of ${eventNames.slice(0, 7).join(', ')},
+                   ${eventNames.slice(7).join(', ')}
+  --ci             one round of short events, which checks only results and eventual recovery
+  --release NAME   test the server and SDK of an earlier release, such as 0.6.0
+  --libraries DIR  an npm project with bullmq and ioredis (default test/system/redis-libraries)
+  --dir DIR        where to write data and logs (default data/chaos)`;
+
+/** Builds a release from the git history, by default the latest, and returns its directory. */
+function builtRelease(name?: string): string {
+  const commits: Record<string, string> = JSON.parse(
+    readFileSync(new URL('releases.json', compatibility), 'utf8'),
+  );
+  const commit = name === undefined ? Object.values(commits).at(-1) : commits[name];
+  if (commit === undefined) {
+    throw new UsageError(`--release takes ${Object.keys(commits).join(', ')}; not ${name}`);
+  }
+  const script = fileURLToPath(new URL('build-release.mjs', compatibility));
+  return execFileSync(process.execPath, [script, commit], { encoding: 'utf8' }).trim();
+}
+
+function optionsOf(args: readonly string[]): SoakOptions | undefined {
+  const { values } = parseCommand({
+    args: [...args],
+    options: {
+      minutes: { type: 'string' },
+      rate: { type: 'string' },
+      events: { type: 'string', default: eventNames.join() },
+      ci: { type: 'boolean', default: false },
+      release: { type: 'string' },
+      libraries: { type: 'string', default: librariesDir },
+      dir: { type: 'string', default: 'data/chaos' },
+      help: { type: 'boolean', default: false },
+    },
+  });
+  if (values.help) return undefined;
+  const { ci: isCi, release, libraries } = values;
+  const names = listOf('events', values.events, eventNames);
+  const events = repeatedEvents.filter(({ name }) => names.includes(name));
+  if (events.length === 0) throw new UsageError('--events needs an event besides upgrade');
+  if (!existsSync(join(libraries, 'node_modules/bullmq'))) {
+    throw new UsageError(`BullMQ is missing; run npm ci --prefix ${libraries}`);
+  }
+  const rate = values.rate ?? (isCi ? ciRate : undefined);
+  return {
+    dir: resolve(values.dir, `${new Date().toISOString().replace(/[:.]/g, '-')}-soak`),
+    minutes: wholeNumber('minutes', values.minutes ?? (isCi ? '0' : '60'), 0, 1_440),
+    rate: rate === undefined ? undefined : wholeNumber('rate', rate, 10, 100_000),
+    checkout: release === undefined ? undefined : builtRelease(release),
+    previous: release === undefined && names.includes(upgrade.name) ? builtRelease() : undefined,
+    libraries: resolve(libraries),
+    events,
+    isCi,
+  };
+}
+
+async function run(args: readonly string[]): Promise<number> {
+  const options = optionsOf(args);
+  if (options === undefined) {
+    say(usage);
+    return 0;
+  }
+  // The 'exit' handlers kill the nodes.
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.once(signal, () => process.exit(interruptedCode));
+  }
+  mkdirSync(options.dir, { recursive: true });
+  say(machineText(describeMachine(options.dir)));
+  say(`logs: ${options.dir}`);
+  const violations = await new SoakRun(options).run();
+  for (const violation of violations) say(`VIOLATION ${violation}`);
+  say(violations.length === 0 ? 'passed' : 'failed');
+  return violations.length === 0 ? 0 : 1;
+}
+
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('soak', usage, () => run(args));
+}

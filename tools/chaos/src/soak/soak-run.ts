@@ -1,0 +1,150 @@
+/** Takes a cluster through the events while the application's calls arrive at a fixed rate. */
+import { join } from 'node:path';
+import { grouped, say, waitUntil } from '@cashe/bench';
+import { writeJson } from '../run/run-files.js';
+import { ResourceCheck } from '../steady/resources.js';
+import { ApplicationProcess } from './application-process.js';
+import { crashingNode, type SoakEvent, type Stage, upgrade, warmUp } from './events.js';
+import { describeEvent, type EventResult, tableOf, violationsOf } from './results.js';
+import { type Build, initialNodes, SoakCluster } from './soak-cluster.js';
+
+export interface SoakOptions {
+  readonly dir: string;
+  /** The built checkout whose server and SDK are tested, or undefined for this one. */
+  readonly checkout: string | undefined;
+  /** The built release to upgrade from, or undefined for no upgrade. */
+  readonly previous: string | undefined;
+  readonly libraries: string;
+  /** These repeat until `minutes` have passed, and each runs at least once. */
+  readonly events: readonly SoakEvent[];
+  readonly minutes: number;
+  /** Calls per second, or undefined for a third of the measured capacity. */
+  readonly rate: number | undefined;
+  /** Short events, and no check that depends on the machine's speed. */
+  readonly isCi: boolean;
+}
+
+/** `quietMs` is how long no call may fail before the next event begins. */
+const fullTimes = { faultMs: 30_000, quietMs: 20_000 };
+const ciTimes = { faultMs: 4_000, quietMs: 1_000 };
+const connectionAgeMs = 60_000;
+const recoveryWaitMsMax = 120_000;
+/** With fewer samples, the trend of a leak would not be significant. */
+const leakSamplesMin = 24;
+
+export class SoakRun {
+  readonly #options: SoakOptions;
+  readonly #times: typeof fullTimes;
+  readonly #results: EventResult[] = [];
+  readonly #violations: string[] = [];
+
+  constructor(options: SoakOptions) {
+    this.#options = options;
+    this.#times = options.isCi ? ciTimes : fullTimes;
+  }
+
+  /** Returns the violations. */
+  async run(): Promise<readonly string[]> {
+    const { dir, checkout, previous } = this.#options;
+    const { faultMs } = this.#times;
+    const rate = this.#options.rate ?? Math.round((await this.#measureCapacity()) / 3);
+    say(`rate: ${grouped(rate)} calls per second`);
+    const build = { checkout, connectionAgeMs };
+    const firstBuild = previous === undefined ? build : { checkout: previous };
+    await this.#withApplication(dir, firstBuild, async (cluster, application) => {
+      try {
+        await this.#soak({ cluster, application, build, rate, faultMs });
+      } catch (error) {
+        const { message, cause } = error as Error;
+        this.#violations.push(cause === undefined ? message : `${message}: ${cause}`);
+      }
+      this.#violations.push(...cluster.unexpectedExits);
+    });
+    say(`\n${tableOf(this.#results)}\n`);
+    return this.#violations;
+  }
+
+  /** Uses a cluster of its own, because the soak's begins on the previous release. */
+  async #measureCapacity(): Promise<number> {
+    const { dir, checkout } = this.#options;
+    const capacity = await this.#withApplication(join(dir, 'capacity'), { checkout }, (_, app) =>
+      app.call('measureCapacity'),
+    );
+    say(`capacity: ${grouped(capacity)} calls per second`);
+    return capacity;
+  }
+
+  #withApplication<T>(
+    dir: string,
+    build: Build,
+    work: (cluster: SoakCluster, application: ApplicationProcess) => Promise<T>,
+  ): Promise<T> {
+    const { checkout, libraries } = this.#options;
+    return SoakCluster.run(dir, build, (cluster) =>
+      ApplicationProcess.run({ ...cluster.target, checkout, libraries }, (application) =>
+        work(cluster, application),
+      ),
+    );
+  }
+
+  async #soak(stage: Stage): Promise<void> {
+    const { cluster, application } = stage;
+    const { events, minutes, previous } = this.#options;
+    const endMs = performance.now() + minutes * 60_000;
+    await this.#runEvent(stage, warmUp);
+    if (previous !== undefined) await this.#runEvent(stage, upgrade);
+
+    const lasting = initialNodes.filter((node) => node !== crashingNode);
+    const resources = new ResourceCheck({ nodes: lasting.map((node) => cluster.process(node)) });
+    for (let step = 0; step < events.length || performance.now() < endMs; step += 1) {
+      await this.#runEvent(stage, events[step % events.length] as SoakEvent);
+      await resources.measure();
+    }
+    this.#checkResources(resources);
+
+    const { writes, violations } = await application.call('audit');
+    say(`counts: checked ${grouped(writes)} writes and jobs one by one`);
+    this.#violations.push(...violations);
+  }
+
+  async #runEvent(stage: Stage, event: SoakEvent): Promise<void> {
+    const { cluster, application } = stage;
+    if (event.victim !== undefined) await cluster.makeLeader(event.victim);
+    const startMs = Date.now();
+    let endMs: number | undefined;
+    try {
+      await event.run(stage);
+      endMs = Date.now();
+      for (const node of initialNodes) await cluster.waitUntilReady(node);
+      await this.#waitUntilQuiet(application, `"${event.title}"`);
+    } finally {
+      const period = await application.call('endPeriod');
+      const result = { ...period, event, startMs, endMs: endMs ?? Date.now() };
+      this.#results.push(result);
+      say(describeEvent(result));
+      if (!this.#options.isCi) this.#violations.push(...violationsOf(result));
+    }
+  }
+
+  /** Waits until all the calls of `quietMs` have succeeded, and all earlier ones have ended. */
+  async #waitUntilQuiet(application: ApplicationProcess, after: string): Promise<void> {
+    const startMs = Date.now();
+    await waitUntil(`calls stop failing after ${after}`, recoveryWaitMsMax, async () => {
+      const { lastFailureMs, settledUntilMs } = await application.call('progress');
+      return settledUntilMs - Math.max(startMs, lastFailureMs) >= this.#times.quietMs || undefined;
+    });
+  }
+
+  #checkResources(resources: ResourceCheck): void {
+    writeJson(this.#options.dir, 'resources.json', resources.holdings);
+    if (this.#results.length < leakSamplesMin) {
+      say('resources: not checked, because the run is too short to show a leak');
+      return;
+    }
+    for (const { node, resource, first, last, grew } of resources.growth()) {
+      const text = `${node} ${resource}: from ${grouped(first)} to ${grouped(last)}`;
+      say(`resources: ${text}`);
+      if (grew) this.#violations.push(`still growing, ${text}`);
+    }
+  }
+}
