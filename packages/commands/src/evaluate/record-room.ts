@@ -37,7 +37,8 @@ export function admitRecords(
   }
   if (bytes <= bytesLeft(RecordPool.ALLOWANCE)) return RecordPool.ALLOWANCE;
   let freedBytes = 0;
-  let cacheBytes = overlay.roomForRecords;
+  // `MemoryRoom` makes the unit wait for any memory that the shard has yet to borrow.
+  let cacheBytes = overlay.roomForRecords + overlay.borrowableBytes;
   overlay.forEachChange(savepoint, (_key, before, after) => {
     freedBytes += (before?.dataBytes ?? 0) - (after?.dataBytes ?? 0);
     if (before === undefined) return;
