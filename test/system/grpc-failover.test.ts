@@ -1,5 +1,6 @@
 // Runs the Go and Python programs of examples/grpc together, on the same keys, against three nodes
-// with mutual TLS that are killed in turn. Needs Debian's Go, Python and gRPC packages.
+// with mutual TLS that are killed, hung and cut off in turn. Needs Debian's Go, Python and gRPC
+// packages.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer, type Server } from 'node:net';
@@ -15,7 +16,8 @@ import { Project, repository } from './support/projects.js';
 
 const TIMEOUT_MS = 600_000;
 const KILLS = 3;
-/** The inputs that each example gets for one kill. */
+const FAULTS = KILLS + 2;
+/** The inputs that each example gets for one fault. */
 const BURST = 18;
 
 const project = new Project();
@@ -25,21 +27,34 @@ let cashe: Cashe<'string'>;
 const proxies: Server[] = [];
 /** The address of the node whose responses do not reach the examples. */
 let muted: string | undefined;
+/** The id of the node that reaches no peer. */
+let isolated: string | undefined;
 
-async function proxyTo(address: string): Promise<string> {
+async function proxyTo(address: string, isCut = () => false): Promise<string> {
   const proxy = createServer({ noDelay: true }, (client) => {
     const node = createConnection(Number(address.split(':')[1]), '127.0.0.1').setNoDelay();
     let isMuted = false;
-    client.on('error', () => node.destroy()).pipe(node);
+    client.on('error', () => undefined).on('close', () => node.end());
+    client.on('data', (chunk) => isCut() || node.write(chunk));
     node.on('error', () => undefined).on('close', () => client.destroy());
     node.on('data', (chunk) => {
-      isMuted ||= muted === address;
+      isMuted ||= muted === address || isCut();
       if (!isMuted) client.write(chunk);
     });
   });
   proxies.push(proxy);
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   return `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
+
+/** Gives each link between two nodes a proxy. */
+async function routeOf({ id, client }, _at, places) {
+  const args = [];
+  for (const peer of places.filter((place) => place.id !== id)) {
+    const proxy = await proxyTo(peer.raft, () => isolated === id || isolated === peer.id);
+    args.push(`--peer-route=${peer.id}=${proxy}`);
+  }
+  return { client, args };
 }
 
 /** One example in both languages. */
@@ -120,10 +135,18 @@ beforeAll(async () => {
   cluster = await ClusterProcess.start({
     config: { tls: { ...tls, client_auth: 'require' } },
     credentials: credentials.createSsl(root, key, cert),
+    routes: { portCount: () => 0, plan: (places) => Promise.all(places.map(routeOf)) },
   });
   const { endpoints } = cluster;
-  project.env['CASHE_ADDRESSES'] = (await Promise.all(endpoints.map(proxyTo))).join(',');
-  cashe = await connect({ endpoints, tls: { ca: ca.cert, ...client }, timeoutMs: 120_000 });
+  project.env['CASHE_ADDRESSES'] = (await Promise.all(endpoints.map((one) => proxyTo(one)))).join(
+    ',',
+  );
+  cashe = await connect({
+    endpoints,
+    tls: { ca: ca.cert, ...client },
+    timeoutMs: 120_000,
+    connectTimeoutMs: 120_000,
+  });
 }, TIMEOUT_MS);
 
 afterAll(async () => {
@@ -139,12 +162,13 @@ const ascending = (numbers: number[]) => numbers.toSorted((a, b) => a - b);
 const upTo = (count: number) => Array.from({ length: count }, (_, at) => at + 1);
 
 it(
-  'the examples count exactly, without retry code, while nodes are killed',
+  'the examples count exactly and keep their leader while nodes are killed, hung and cut off',
   async () => {
     // Both workers then have to recognize the error for an existing group.
     await cashe.commands.execute(['XGROUP', 'CREATE', 'jobs', 'workers', '0', 'MKSTREAM']);
     const examples = ['counter', 'leaderboard', 'worker', 'lock'].map((name) => new Example(name));
     const [counter, leaderboard, worker, lock] = examples;
+    const election = new Example('election');
     const addJob = (job: string | number) =>
       cashe.commands.execute(['XADD', 'jobs', '*', 'job', job]);
     let total = 0;
@@ -158,7 +182,12 @@ it(
       await Promise.all([...jobs, ...examples.map((example) => example.printed(total))]);
     };
 
-    await burst('ada');
+    await Promise.all([burst('ada'), election.printed(1)]);
+    const hung = await cluster.leader(TIMEOUT_MS);
+    hung.pause();
+    await burst('bob');
+    hung.resume();
+    await cluster.waitUntilServing();
     for (let kill = 0; kill < KILLS; kill++) {
       const leader = await cluster.leader(TIMEOUT_MS);
       const victim = kill % 2 === 0 ? leader : cluster.nodes.find((node) => node !== leader);
@@ -178,14 +207,24 @@ it(
       victim.start();
       await cluster.waitUntilServing();
     }
+    isolated = (await cluster.leader(TIMEOUT_MS)).id;
+    await burst('bob');
+
+    // The first leader has outlasted its TTL and all faults, but notices the loss of its lock.
+    expect(election.lines).toHaveLength(1);
+    await cashe.delete('scheduler');
+    await election.printed(3);
+    expect(election.lines).toContain(election.lines[0].replace('elected', 'deposed'));
     await Promise.all([addJob('stop'), addJob('stop')]);
     for (const { stdin } of running) stdin.end();
-    await Promise.all(examples.map(({ exited }) => exited));
+    await Promise.all([...examples, election].map(({ exited }) => exited));
 
+    // The second leader resigned, and so the other program was elected too.
+    expect(new Set(election.lines.filter((line) => line.startsWith('elected'))).size).toBe(3);
     expect(ascending(counter.lines.map(Number))).toEqual(upTo(total));
     expect(await cashe.get('visits:home')).toBe(String(total));
-    expect(leaderboard.lines).toContain(`bob=${10 * KILLS * BURST} ada=${10 * BURST}`);
-    expect(await cashe.commands.zscore('scores', 'bob')).toBe(10 * KILLS * BURST);
+    expect(leaderboard.lines).toContain(`bob=${10 * FAULTS * BURST} ada=${10 * BURST}`);
+    expect(await cashe.commands.zscore('scores', 'bob')).toBe(10 * FAULTS * BURST);
     expect(ascending(worker.lines.slice(0, -2).map(Number))).toEqual(upTo(total));
     expect(await cashe.commands.execute(['XPENDING', 'jobs', 'workers', '-', '+', 1])).toEqual([]);
     const holds = lock.lines.map((line) => line.split(' ').map(Number));

@@ -10,12 +10,15 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	_ "google.golang.org/grpc/health" // enables the service config's health checks
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
+	"google.golang.org/grpc/status"
 )
 
 func connect() *grpc.ClientConn {
@@ -39,17 +42,33 @@ func connect() *grpc.ClientConn {
 		grpc.WithResolvers(nodes),
 		grpc.WithTransportCredentials(credentials.NewTLS(mtls)),
 		grpc.WithDefaultServiceConfig(string(must(os.ReadFile("grpc-service-config.json")))),
+		// Without pings, a hung node would keep its share of the calls.
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second, PermitWithoutStream: true}),
+		grpc.WithBackoffMaxDelay(5*time.Second),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(128<<20)), // a job may exceed the default of 4 MiB
 		grpc.WithUnaryInterceptor(withIdempotencyKey)))
 }
 
-// withIdempotencyKey gives each call a deadline and a key. gRPC's retries repeat the key, so a
-// write runs once.
+// withIdempotencyKey gives each call a deadline and, unless it has one, a key. gRPC's retries
+// repeat the key, so a write runs once.
 func withIdempotencyKey(ctx context.Context, method string, request, response any,
 	conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	ctx = metadata.AppendToOutgoingContext(ctx, "idempotency-key", randomID())
+	if given, _ := metadata.FromOutgoingContext(ctx); len(given.Get("idempotency-key")) == 0 {
+		ctx = metadata.AppendToOutgoingContext(ctx, "idempotency-key", randomID())
+	}
 	return invoke(ctx, method, request, response, conn, options...)
+}
+
+// reason returns the cause of a failed call, such as LOCK_HELD.
+func reason(err error) string {
+	for _, detail := range status.Convert(err).Details() {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok {
+			return info.Reason
+		}
+	}
+	return ""
 }
 
 func randomID() string {

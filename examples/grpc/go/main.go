@@ -10,12 +10,12 @@ import (
 )
 
 var examples = map[string]func(context.Context, *grpc.ClientConn){
-	"counter": counter, "leaderboard": leaderboard, "worker": worker, "lock": lock,
+	"counter": counter, "leaderboard": leaderboard, "worker": worker, "lock": lock, "election": election,
 }
 
 func main() {
 	if len(os.Args) != 2 || examples[os.Args[1]] == nil {
-		log.Fatal("usage: go run . counter|leaderboard|worker|lock")
+		log.Fatal("usage: go run . counter|leaderboard|worker|lock|election")
 	}
 	conn := connect()
 	defer conn.Close()
@@ -23,8 +23,12 @@ func main() {
 }
 
 func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
 	if err != nil {
 		panic(err)
 	}
-	return value
 }

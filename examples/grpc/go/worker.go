@@ -5,9 +5,7 @@ import (
 	"fmt"
 
 	cashe "example/cashe/v1"
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
 )
 
 // worker prints the jobs of a stream, which it shares with other workers, until it gets the job "stop".
@@ -26,13 +24,4 @@ func worker(ctx context.Context, conn *grpc.ClientConn) {
 			must(streams.Ack(ctx, &cashe.StreamsAckRequest{Key: key, Group: group, Ids: []string{entry.Id}}))
 		}
 	}
-}
-
-func reason(err error) string {
-	for _, detail := range status.Convert(err).Details() {
-		if info, ok := detail.(*errdetails.ErrorInfo); ok {
-			return info.Reason
-		}
-	}
-	return ""
 }

@@ -3,14 +3,14 @@ import uuid
 
 import grpc
 from cashe.v1 import data_pb2, data_pb2_grpc
-from connection import connect
+from connection import connect, reason
 
 streams = data_pb2_grpc.StreamsStub(connect())
 group = {"key": "jobs", "group": "workers"}
 try:
     streams.CreateGroup(data_pb2.StreamsCreateGroupRequest(**group))
 except grpc.RpcError as error:
-    if dict(error.trailing_metadata() or ()).get("cashe-reason") != "BUSYGROUP":  # the group exists
+    if reason(error) != "BUSYGROUP":  # the group exists
         raise
 read = data_pb2.StreamsReadGroupRequest(**group, consumer=str(uuid.uuid4()), count=1, wait_ms=10_000)
 job = None
