@@ -23,7 +23,7 @@ export class EtcdClient {
   readonly #client: Client;
 
   constructor(endpoint: string) {
-    const options = { 'grpc.enable_http_proxy': 0 };
+    const options = { 'grpc.enable_http_proxy': 0, 'grpc.use_local_subchannel_pool': 1 };
     this.#client = new Client(endpoint, credentials.createInsecure(), options);
   }
 

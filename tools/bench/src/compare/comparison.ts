@@ -63,7 +63,7 @@ function workloadsOf({ ops, callers, clients }: CompareOptions): CompareCase[][]
 function takesPart(subject: Subject, { op, clients }: CompareCase): boolean {
   // WAITAOF blocks its connection, so one client cannot have concurrent writes.
   if (subject === 'redis-replicated') return op === 'set' && clients > 1;
-  return clients === 1 || !['grpc', 'etcd', 'redis-pipelined'].includes(subject);
+  return clients === 1 || subject !== 'redis-pipelined';
 }
 
 function availableRivals({ rivals }: CompareOptions, say: Say): readonly Rival[] {

@@ -28,7 +28,7 @@ ratios, latency and CPU time per op. LIST is none, or any of these; the default 
   redis-pipelined     the same with ioredis's enableAutoPipelining; measured for one client
   redis-replicated    a primary and two replicas, with WAITAOF 1 1 after each write; needs Redis
                       7.2; measured for the sets of many clients
-  etcd                three nodes, against Cashe's unary gRPC; measured for one client
+  etcd                three nodes, against Cashe's unary gRPC and the SDK
 
 If only one of --callers and --clients is given, the other workload is left out.
 

@@ -25,5 +25,6 @@ export function reportOf(series: readonly Series[], subjects: readonly Subject[]
     const ours = counterpartOf(theirs);
     return ours === undefined ? [] : [systemRatio(subjectTitles[ours], subjectTitles[theirs])];
   });
+  if (subjects.includes('etcd')) ratios.push(systemRatio(subjectTitles.sdk, subjectTitles.etcd));
   return `${rateTable(series, ratios)}\n\n${costTable(series)}`;
 }

@@ -11,6 +11,7 @@ import { EtcdClient } from '../clients/etcd-client.js';
 import { hostAndPort, infoField, openRedis } from '../clients/redis-client.js';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
+import { allThreadsMicros, type HasPid } from '../common/thread-time.js';
 import { Delays } from '../delays/delays.js';
 import type { ServerCpu } from '../rounds/trial.js';
 import { type ForeignProgram, startForeign } from './foreign-process.js';
@@ -35,6 +36,8 @@ export class RivalServer {
   readonly #processes: Subprocess[] = [];
   /** A connection to each Redis process, the primary first. */
   readonly #monitors: Redis[] = [];
+  /** The processes of etcd, the leader first. */
+  #etcdNodes: readonly HasPid[] = [];
 
   private constructor(parentDir: string, delays: Delays) {
     this.#delays = delays;
@@ -75,7 +78,9 @@ export class RivalServer {
   }
 
   async cpuMicros(): Promise<ServerCpu | undefined> {
-    const [leader, ...followers] = await Promise.all(this.#monitors.map(cpuMicrosOf));
+    const ofEtcd = process.platform === 'linux' ? this.#etcdNodes.map(allThreadsMicros) : [];
+    const ofRedis = await Promise.all(this.#monitors.map(cpuMicrosOf));
+    const [leader, ...followers] = [...ofEtcd, ...ofRedis];
     return leader === undefined ? undefined : { leader, followers };
   }
 
@@ -163,8 +168,10 @@ export class RivalServer {
     try {
       return await this.#waitUntil('etcd has a leader', async () => {
         const states = await Promise.all(clients.map(({ calls }) => calls.status()));
-        return clients.find((_, index) => states[index]?.memberId === states[index]?.leaderId)
-          ?.address;
+        const leader = states.findIndex(({ memberId, leaderId }) => memberId === leaderId);
+        const children = this.#processes.map(({ child }) => child);
+        this.#etcdNodes = [...children.splice(leader, 1), ...children];
+        return clients[leader]?.address;
       });
     } finally {
       for (const { calls } of clients) calls.close();
