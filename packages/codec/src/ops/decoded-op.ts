@@ -1,5 +1,6 @@
 import type { Bytes } from '../commands/binary.js';
 import type { CommandRequest } from '../commands/request.js';
+import { allocate } from '../wire/memory.js';
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 import { keyText } from './key-span.js';
 import { alwaysHasPayload, noTags, type Op, type OpKind } from './ops.js';
@@ -45,15 +46,29 @@ export class DecodedOp implements Op {
   }
 
   /** Builds a DecodedOp from a plain op, for callers that use a state machine directly. */
-  static of({ kind, key, value, ...fields }: Op): DecodedOp {
+  static of(plain: Op): DecodedOp {
+    const { kind, key, value } = plain;
     const keyBytes = utf8Bytes(key);
-    const bytes = new Uint8Array(keyBytes + value.length);
+    const bytes = allocate(keyBytes + value.length);
     writeUtf8(key, bytes, 0);
     bytes.set(value, keyBytes);
     const op = new DecodedOp(kind, bytes);
     op.keyEnd = keyBytes;
     op.valueStart = keyBytes;
     op.valueEnd = bytes.length;
-    return Object.assign(op, fields);
+    // Every unary read passes here, and `Object.assign` would cost more than its lookup.
+    op.ttlMs = plain.ttlMs;
+    op.keepTtl = plain.keepTtl;
+    op.noTtl = plain.noTtl;
+    op.ifAbsent = plain.ifAbsent;
+    op.ifPresent = plain.ifPresent;
+    op.ifRevision = plain.ifRevision;
+    op.returnPrevious = plain.returnPrevious;
+    op.clearing = plain.clearing;
+    op.lock = plain.lock;
+    op.tags = plain.tags;
+    op.idempotency = plain.idempotency;
+    op.request = plain.request;
+    return op;
   }
 }

@@ -6,9 +6,8 @@ import { CompressedMessage, FrameReader, framed } from '@cashe/client/core';
 import { type StatusObject, status } from '@grpc/grpc-js';
 import { errorText } from '../system/errors.js';
 import { falseCompressedFlag } from './grpc-js/compressed-flag.js';
+import { beginResponse, endWithTrailers } from './grpc-response.js';
 import type { RpcStream } from './rpc-stream.js';
-
-const head = { ':status': 200, 'content-type': 'application/grpc+proto' };
 
 export class DirectCall {
   readonly stream: RpcStream;
@@ -29,7 +28,7 @@ export class DirectCall {
 
   /** Drops the message if the call has ended. */
   write(message: Uint8Array, written?: () => void): void {
-    if (this.#beginResponse()) this.stream.write(framed(message), written);
+    if (beginResponse(this.stream)) this.stream.write(framed(message), written);
   }
 
   /** Sends the status after the messages so far, and discards any further input. */
@@ -37,21 +36,9 @@ export class DirectCall {
     if (this.#reader === undefined) return;
     this.#reader = undefined;
     this.onEnded?.();
-    if (!this.#beginResponse()) return;
-    const { stream } = this;
     // `encodeURI` throws on half a surrogate pair, which a truncated name may end with.
     const text = encodeURI(Buffer.from(details).toString());
-    stream.once('wantTrailers', () => {
-      stream.sendTrailers({ 'grpc-status': code, 'grpc-message': text });
-    });
-    stream.end();
-  }
-
-  #beginResponse(): boolean {
-    const { stream } = this;
-    if (stream.destroyed || stream.closed || stream.writableEnded) return false;
-    if (!stream.headersSent) stream.respond(head, { waitForTrailers: true });
-    return true;
+    endWithTrailers(this.stream, { 'grpc-status': code, 'grpc-message': text });
   }
 
   #receive(chunk: Buffer): void {

@@ -16,11 +16,22 @@ interface NativeStream {
 export function endWithNativeTrailers(stream: ServerHttp2Stream): boolean {
   const handle = hasNativeTrailers ? handleOf(stream) : undefined;
   if (handle === undefined) return false;
-  stream.once('wantTrailers', () => handle.trailers(OK_TRAILERS));
+  stream.on('wantTrailers', () => handle.trailers(OK_TRAILERS));
   stream.end();
   // `end` alone marks the end of the data only after the write has completed.
   stream._final(() => undefined);
   return true;
+}
+
+const alreadyClosed = new Error('the stream has closed');
+
+/**
+ * Call it from the callback of a stream's last write. With native trailers the stream has closed by
+ * then, and Node.js would build an error that nobody receives, for a tenth of a small call's time.
+ */
+export function skipClosedError(stream: { readonly destroyed: boolean }): void {
+  const state = (stream as { _writableState?: { errored: Error | null } })._writableState;
+  if (hasNativeTrailers && stream.destroyed && state !== undefined) state.errored ??= alreadyClosed;
 }
 
 function handleOf(stream: ServerHttp2Stream): NativeStream | undefined {

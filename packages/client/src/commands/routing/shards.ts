@@ -41,7 +41,8 @@ export interface Shards extends Routing {
 
 /** The keys that the unit watches or names. */
 export function keysIn(unit: CommandUnit, { traitsOf }: Pick<Routing, 'traitsOf'>): Bytes[] {
-  const named = unit.commands.flatMap((args) => traitsOf(args).keysOf(args));
+  const named: Bytes[] = [];
+  for (const args of unit.commands) for (const key of traitsOf(args).keysOf(args)) named.push(key);
   if (unit.watches.length === 0) return named;
   return [...named, ...unit.watches.map((token) => watchedKeyOf(token, 0).key)];
 }

@@ -16,8 +16,23 @@ import { outcomeNumber } from './status.js';
 /** The generated types exclude SharedArrayBuffer-backed views, so values need this cast. */
 type Bytes = GetResponse['value'];
 
+/** Room for the fields other than the value, so that the writer never grows. */
+const GET_FIELDS_BYTES_MAX = 64;
+
 export function getResponse({ found, value, revision, version, ttlMs }: ReadResult): GetResponse {
   return { found, value: value as Bytes, revision, version, ttlMs };
+}
+
+/** The generated encoder allocates several buffers outside the pool. */
+export function encodeGetResponse(response: GetResponse): Uint8Array {
+  const { found, value, revision, version, ttlMs } = response;
+  const writer = createWriter(value.length + GET_FIELDS_BYTES_MAX);
+  writer.bool(1, found);
+  writer.bytes(2, value);
+  writer.uint(3, revision);
+  writer.uint(4, version);
+  if (ttlMs !== undefined) writer.uintAlways(5, ttlMs);
+  return writer.finish();
 }
 
 export function getManyResults(settled: readonly SettledOp[], bytesMax: number): GetManyResult[] {

@@ -24,7 +24,7 @@ import {
   type GetManyRequest,
   GetManyResponse,
   type GetRequest,
-  GetResponse,
+  type GetResponse,
   type HasRequest,
   type HasResponse,
   type InvalidateTagRequest,
@@ -71,6 +71,7 @@ import {
   deleteManyResults,
   deleteResponse,
   encodeCounted,
+  encodeGetResponse,
   getAndTouchResponse,
   getManyResults,
   getResponse,
@@ -84,9 +85,7 @@ import { type WatchCall, type WatchService, watchMethod } from './watch-service.
 
 const definition = {
   // The generated serializers would copy each value once more.
-  get: receivingBytes(KVService.get, decodeGetRequest, (response: GetResponse) =>
-    GetResponse.encode(response).finish(),
-  ),
+  get: receivingBytes(KVService.get, decodeGetRequest, encodeGetResponse),
   set: receiving(KVService.set, decodeSetRequest),
   delete: receiving(KVService.delete, decodeDeleteRequest),
   // TouchRequest uses the same field numbers as SetRequest.

@@ -18,6 +18,7 @@ import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { countStream } from '../../net/grpc-js/http2-servers.js';
+import { fail } from '../../net/grpc-response.js';
 import type { RpcStream } from '../../net/rpc-stream.js';
 import { errorText } from '../../system/errors.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
@@ -25,7 +26,6 @@ import { BatchObserver } from '../shared/batch-observer.js';
 import { mayBeOldClient } from '../shared/compat/old-clients.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { SessionStream } from '../shared/session-stream.js';
-import { fail } from './grpc-stream.js';
 import { GrpcSessionSink } from './session-sink.js';
 import { toStatus } from './status.js';
 

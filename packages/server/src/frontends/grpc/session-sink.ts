@@ -9,12 +9,12 @@ import {
   type SessionResponse,
 } from '@cashe/codec';
 import type { StatusObject } from '@grpc/grpc-js';
+import { beginResponse, fail, succeed } from '../../net/grpc-response.js';
 import type { RpcStream } from '../../net/rpc-stream.js';
 import { SendProgress } from '../../net/send-progress.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { OutputAccount } from '../shared/output-budget.js';
 import type { SessionSink } from '../shared/session-stream.js';
-import { beginResponse, fail, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 
 interface GrpcSinkOptions {

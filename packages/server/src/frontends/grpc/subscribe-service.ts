@@ -9,9 +9,9 @@ import type { SubscriptionKind } from '../../wire/pubsub.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { SubscriptionResponse } from '../shared/subscriptions/stream-subscriber.js';
 import type { SubscriptionQuery, Subscriptions } from '../shared/subscriptions/subscriptions.js';
-import { responseStreamOf } from './grpc-stream.js';
 import type { PrincipalOf } from './principal.js';
 import { type Received, receivingBytes } from './received.js';
+import { responseStreamOf } from './response-stream.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 

@@ -5,12 +5,13 @@ import type { Logger } from '@cashe/host';
 import { Metadata, type MethodDefinition, type StatusObject, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
+import { fail, sendResponse } from '../../net/grpc-response.js';
 import type { RpcConnection, RpcStream } from '../../net/rpc-stream.js';
 import type { CallContext, Dispatcher, ReceivedCall, Verb } from '../shared/dispatcher.js';
 import { CallError, failureOf, rejectedCall } from '../shared/failure.js';
-import { fail, responseStreamOf, sendResponse } from './grpc-stream.js';
 import type { Received } from './received.js';
 import { RequestBytes } from './request-bytes.js';
+import { responseStreamOf } from './response-stream.js';
 import { toInternalStatus, toStatus } from './status.js';
 
 export interface UnaryMethod<Request = unknown, Response = unknown> {

@@ -69,7 +69,7 @@ export function serveLiveStreams(
       capTimeout(headers);
       for (const listener of listeners) Reflect.apply(listener, server, [stream, headers, ...rest]);
     }
-    stream.once('error', () => endBroken(stream));
+    stream.on('error', () => endBroken(stream));
   });
 }
 

@@ -2,14 +2,10 @@
  * The gRPC port on an I/O thread. Connections are handled by the same code as without threads, with
  * a grpc-js server that has no services. Their streams are relayed to the main thread.
  */
-import type {
-  IncomingHttpHeaders,
-  OutgoingHttpHeaders,
-  ServerHttp2Session,
-  ServerHttp2Stream,
-} from 'node:http2';
+import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
-import { Server, status } from '@grpc/grpc-js';
+import { Server } from '@grpc/grpc-js';
+import { skipClosedError } from '../../node-internals/native-trailers.js';
 import {
   allowMergedWrites,
   continueInput,
@@ -19,6 +15,7 @@ import { connectionOrigins } from '../connection-origins.js';
 import { endWithEarlyTrailers } from '../early-trailers.js';
 import { GrpcConnections } from '../grpc-connections.js';
 import { countStream, http2ServersOf } from '../grpc-js/http2-servers.js';
+import { endWithTrailers, succeed } from '../grpc-response.js';
 import { separateRepeatedKeys } from '../repeated-keys.js';
 import { copiedIfSmall } from '../small-chunks.js';
 import type { Channel } from '../threads/channel.js';
@@ -135,10 +132,10 @@ class GrpcThreadSide implements ThreadSide {
         this.#write(stream, id, copiedIfSmall(data as Buffer), kind === ToThread.WRITE);
         break;
       case ToThread.TRAILERS:
-        endWith(stream, JSON.parse(data as string));
+        endWithTrailers(stream, JSON.parse(data as string));
         break;
       case ToThread.EARLY_TRAILERS:
-        if (!endWithEarlyTrailers(stream)) endWith(stream, { 'grpc-status': status.OK });
+        if (!endWithEarlyTrailers(stream)) succeed(stream);
         break;
       case ToThread.RESET:
         stream.close(data as number);
@@ -155,6 +152,7 @@ class GrpcThreadSide implements ThreadSide {
   #write(stream: ServerHttp2Stream, id: number, chunk: Buffer, isAwaited: boolean): void {
     allowMergedWrites(stream, stream.writableLength + chunk.length <= MERGED_BYTES_MAX);
     stream.write(chunk, () => {
+      skipClosedError(stream);
       // After trailers or a reset, the main thread waits only for CLOSED.
       if (stream.writableEnded) return;
       this.#unreported.set(id, (this.#unreported.get(id) ?? 0) + chunk.length);
@@ -176,9 +174,4 @@ class GrpcThreadSide implements ThreadSide {
 
 function isOpen(stream: ServerHttp2Stream): boolean {
   return !stream.closed && !stream.destroyed;
-}
-
-function endWith(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
-  stream.once('wantTrailers', () => stream.sendTrailers(trailers));
-  stream.end();
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { GetRequest, GetResponse, SetRequest } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { ApiFixture, until } from '../../support/api-fixture.js';
 
 let fixture: ApiFixture;
@@ -122,6 +122,15 @@ describe('a unary call', () => {
       status.INTERNAL,
     );
   });
+
+  it.each([['a, b'], [['a', 'b']], [['a, b', 'c']]])(
+    'keeps the idempotency keys %j apart',
+    async (keys) => {
+      const serve = jest.spyOn(fixture.dispatcher, 'serve');
+      await query('Has', framed(Buffer.from('\x0a\x01k')), { 'idempotency-key': keys });
+      expect(serve.mock.calls[0][1].idempotencyKey).toEqual(keys);
+    },
+  );
 
   it('is cancelled when its stream closes', async () => {
     const { calls, server } = fixture;

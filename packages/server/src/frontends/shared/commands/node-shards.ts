@@ -106,13 +106,15 @@ export class NodeShards {
   of(target: CommandTarget): Shards {
     const run: Shards['run'] = (unit, slot) => send(unit, this.#routingKeys.ofSlot(slot), target);
     const coordinate: Shards['coordinate'] = (unit) => send(unit, COORDINATOR_KEY, target);
-    return { ...this.routing(target.database), run, coordinate, revisions: this.#revisions };
+    const { isSharded, owners, slotOf } = this.routing(target.database);
+    return { isSharded, owners, slotOf, traitsOf, run, coordinate, revisions: this.#revisions };
   }
 }
 
 function send(unit: CommandUnit, routingKey: string, target: CommandTarget): Promise<Reply> {
   const isReadOnly = routingKey !== COORDINATOR_KEY && isReadOnlyUnit(unit);
-  return sendUnit({ ...target, unit, routingKey, isReadOnly }, async (op) =>
+  // V8 is several times slower if properties follow a spread.
+  return sendUnit({ unit, routingKey, isReadOnly, ...target }, async (op) =>
     resultOf(await target.run(op)),
   );
 }

@@ -1,31 +1,23 @@
 /**
  * The response side of a gRPC call that is served directly on its HTTP/2 stream, without grpc-js.
  */
-import { constants } from 'node:http2';
+import { constants, type OutgoingHttpHeaders } from 'node:http2';
 import { framed } from '@cashe/client/core';
 import { type StatusObject, status } from '@grpc/grpc-js';
-import { respondEarly } from '../../net/early-response.js';
-import { endWithEarlyTrailers } from '../../net/early-trailers.js';
-import { errorTrailers } from '../../net/error-info.js';
-import type { RpcStream } from '../../net/rpc-stream.js';
-import type { ResponseStream } from '../shared/call-output.js';
+import { skipClosedError } from '../node-internals/native-trailers.js';
+import { respondEarly } from './early-response.js';
+import { endWithEarlyTrailers } from './early-trailers.js';
+import { errorTrailers } from './error-info.js';
+import type { RpcStream } from './rpc-stream.js';
 
 /** Only the headers that gRPC requires: each extra one costs CPU time on both ends. */
 const head = {
   [constants.HTTP2_HEADER_STATUS]: 200,
   [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
 };
-const headOptions = { waitForTrailers: true, sendDate: false };
+/** Node.js copies these options and sets `endStream`, which is slow if they lack it. */
+const headOptions = { endStream: false, waitForTrailers: true, sendDate: false };
 const okTrailers = { 'grpc-status': status.OK };
-
-export function responseStreamOf(stream: RpcStream | undefined): ResponseStream | undefined {
-  return (
-    stream && {
-      onEnded: (listener) => (stream.destroyed ? listener() : void stream.once('close', listener)),
-      drop: () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
-    }
-  );
-}
 
 /** Sends the response headers, unless they are sent. Returns false if the stream has ended. */
 export function beginResponse(stream: RpcStream): boolean {
@@ -36,8 +28,16 @@ export function beginResponse(stream: RpcStream): boolean {
 
 /** Ends the call successfully, after a last framed message if there is one. */
 export function succeed(stream: RpcStream, frame?: Uint8Array): void {
+  endWithTrailers(stream, okTrailers, frame);
+}
+
+export function endWithTrailers(
+  stream: RpcStream,
+  trailers: OutgoingHttpHeaders,
+  frame?: Uint8Array,
+): void {
   if (!beginResponse(stream)) return;
-  stream.once('wantTrailers', () => stream.sendTrailers(okTrailers));
+  stream.once('wantTrailers', () => stream.sendTrailers(trailers));
   stream.end(frame);
 }
 
@@ -48,7 +48,7 @@ const COPIED_BYTES_MAX = 16 * 1024;
 export function sendResponse(stream: RpcStream, message: Uint8Array): void {
   if (!beginResponse(stream)) return;
   if (message.length <= COPIED_BYTES_MAX) {
-    stream.write(framed(message));
+    stream.write(framed(message), () => skipClosedError(stream));
     if (!endWithEarlyTrailers(stream)) succeed(stream);
   } else {
     const prefix = Buffer.alloc(5);
@@ -64,10 +64,6 @@ export function sendResponse(stream: RpcStream, message: Uint8Array): void {
 export function fail(stream: RpcStream, error: StatusObject): void {
   if (stream.destroyed || stream.closed || stream.writableEnded) return;
   const trailers = errorTrailers(error);
-  if (stream.headersSent) {
-    stream.once('wantTrailers', () => stream.sendTrailers(trailers));
-    stream.end();
-    return;
-  }
-  respondEarly(stream, { ...head, ...trailers, 'grpc-accept-encoding': 'identity' });
+  if (stream.headersSent) endWithTrailers(stream, trailers);
+  else respondEarly(stream, { ...head, ...trailers, 'grpc-accept-encoding': 'identity' });
 }
