@@ -399,7 +399,7 @@ export class TrafficGuard {
 function tooManyWatches(limit: number): string {
   return (
     `a connection may have at most ${limit} subscriptions and watches ` +
-    '(limits.calls_per_connection_max): list several channels in one call, or use another connection'
+    '(limits.calls_per_connection_max): list several channels per call, or use another connection'
   );
 }
 

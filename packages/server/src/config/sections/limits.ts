@@ -30,7 +30,8 @@ export class LimitsSection {
   );
   readonly 'limits.calls_per_connection_max': Defaulted<number> = count(
     defaultGrpcLimits.callsPerConnectionMax,
-    'watches and subscriptions on one connection; beyond twice as many calls in total, more wait at the client',
+    'watches and subscriptions on one connection; beyond twice as many calls in total, ' +
+      'more wait at the client',
   );
   readonly 'limits.unary_calls_max': Defaulted<number> = count(
     defaultGrpcLimits.unaryCallsMax,

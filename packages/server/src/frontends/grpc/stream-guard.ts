@@ -76,7 +76,7 @@ export class StreamGuard {
   }
 }
 
-/** Always admits one stream per connection, because clients make no calls without a health watch. */
+/** Always admits one stream per connection, as clients make no calls without a health watch. */
 export class HealthStreamGuard extends StreamGuard {
   readonly #watching = new WeakSet<object>();
 
