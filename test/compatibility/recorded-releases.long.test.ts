@@ -3,16 +3,19 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { contentsOf } from './contents.js';
 import { pack, unpack, withNode } from './fixtures.js';
 import { migrated } from './grouped-keys.js';
+import { keyedCalls, ownTag, TAGGED_KEYS } from './recorded-calls.js';
 import { COUNTERS, cashe, type Recording, record, replay } from './recorded-scenarios.js';
 
 /** The data directories of each release. */
 const releases = {
   'release-691a5c2f': ['sharded', 'evicting'],
   'release-a15bd812': ['sharded', 'evicting', 'prepared', 'decided'],
+  'release-71560b3b': ['budgets', 'keyed', 'moving'],
 };
 
 let directory = '';
@@ -41,6 +44,44 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     expect(replay(pathOf(name))).toEqual(states);
     expect(await withNode(pathOf(name), contentsOf)).toEqual(contents);
   });
+
+  for (const name of names.filter((one) => ['keyed', 'moving'].includes(one))) {
+    it(`keeps the idempotency records and the tags of the ${name} data directory`, async () => {
+      const { contents, responses } = await recordingOf(name);
+      await withNode(pathOf(name), async (client, endpoint) => {
+        if (name === 'moving') {
+          await waitUntil('the key move ends', 100_000, async () => {
+            const { settings } = await client.admin.getSettings({});
+            return settings?.keyGroups === 'job:*' || undefined;
+          });
+        }
+        for (const [prefix, first] of Object.entries(responses)) {
+          expect(await keyedCalls(endpoint, prefix)).toEqual(first);
+        }
+        expect(await contentsOf(client)).toEqual(contents);
+        for (const prefix of Object.keys(responses)) {
+          await client.invalidateTag(ownTag(prefix, 0));
+          expect(await client.count({ prefix: `${prefix}:tagged:` })).toBe(TAGGED_KEYS - 1);
+          await client.invalidateTag(`${prefix} tag 200`);
+          expect(await client.count({ prefix: `${prefix}:tagged:` })).toBe(0);
+        }
+      });
+    });
+  }
+
+  if (names.includes('keyed')) {
+    it('restores a backup whose keys have many tags', async () => {
+      const { backup } = await recordingOf('keyed');
+      await withNode(pathOf('tagged'), async (client, endpoint) => {
+        cashe('restore', pathOf('keyed.backup'), endpoint);
+        expect(await contentsOf(client)).toEqual(backup);
+        await client.invalidateTag(ownTag('early', 0));
+        expect(await client.count({ prefix: 'early:tagged:' })).toBe(TAGGED_KEYS - 1);
+      });
+    });
+  }
+
+  if (!names.includes('sharded')) return;
 
   it('restores the backup, and runs its functions and consumer groups', async () => {
     const { backup } = await recordingOf('sharded');

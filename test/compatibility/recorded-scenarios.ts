@@ -4,7 +4,6 @@ import { cp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
-import type { SpanStep } from '@cashe/codec';
 import type { Scheduler } from '@cashe/host';
 import type { Entry } from '@cashe/raft';
 import { decodeEntry } from '@cashe/store';
@@ -13,6 +12,7 @@ import { casheCommand } from '../processes/support/server-process.js';
 import { type Contents, contentsOf } from './contents.js';
 import { withNode } from './fixtures.js';
 import { migrated, range } from './grouped-keys.js';
+import { keyedCalls, writeTagged } from './recorded-calls.js';
 import { churn, writeEverything, writeGrouped, writeLarge } from './recorded-writes.js';
 
 export interface Recording {
@@ -20,16 +20,27 @@ export interface Recording {
   readonly states: string[];
   readonly contents: Contents;
   readonly backup: Contents;
+  /** What the scenario returned: the responses of `keyedCalls`, by prefix. */
+  readonly responses?: Record<string, string[]>;
 }
+
+/** A group's last step of two-phase commit, and its last control op. */
+type LastSteps = Partial<Pick<ReturnType<typeof decodeEntry>['header'], 'span' | 'control'>>;
 
 interface Scenario {
   /** Calls `backUp` at most once. Later writes are only in the log. The node is then killed. */
-  write(client: Cashe, run: (...args: string[]) => string, backUp: () => Promise<void>): unknown;
-  /** The scenario is repeated until the last steps of two-phase commit, by group, pass this. */
-  isWanted?(steps: (SpanStep | undefined)[]): boolean;
+  write(
+    client: Cashe,
+    run: (...args: string[]) => string,
+    backUp: () => Promise<void>,
+    endpoint: string,
+  ): Promise<unknown>;
+  /** The scenario is repeated until the last steps, by group, pass this. */
+  isWanted?(steps: LastSteps[]): boolean;
 }
 
 const ATTEMPTS_MAX = 100;
+const MOVED_KEYS = 900;
 
 /** Keys in several shards. Every transaction increments all of them. */
 export const COUNTERS: readonly string[] = range(8).map((at) => `counter:${at}`);
@@ -58,8 +69,16 @@ const interrupted = (isDecided: boolean): Scenario => ({
     await waitUntil('some transactions', 60_000, async () => committed >= 5 || undefined);
   },
   isWanted: ([meta, ...shards]) =>
-    shards.some((step) => step?.kind === 'prepare' && (step.number === meta?.number) === isDecided),
+    shards.some(
+      ({ span }) => span?.kind === 'prepare' && (span.number === meta.span?.number) === isDecided,
+    ),
 });
+
+function splitWithLastingRecords(run: (...args: string[]) => string): void {
+  // Otherwise the idempotency records would have expired when the fixture is opened.
+  run('config', 'set', 'cache.ttl_after_restart', 'reset');
+  run('split', '0', '--into=3');
+}
 
 const scenarios: Record<string, Scenario> = {
   sharded: {
@@ -98,22 +117,68 @@ const scenarios: Record<string, Scenario> = {
       await churn(client, 1200, 20);
     },
   },
+  budgets: {
+    async write(client, run, backUp) {
+      run('config', 'set', 'cache.max_bytes', '1MiB');
+      await churn(client, 0, 300);
+      run('split', '0', '--into=2');
+      await migrated(client);
+      await backUp();
+      for (const at of range(60)) await client.set(`{skewed}:${at}`, 'x'.repeat(10_000));
+      await churn(client, 300, 700);
+      run('config', 'set', 'cache.eviction', 'volatile-lru');
+      await churn(client, 1000, 20);
+    },
+  },
+  keyed: {
+    async write(client, run, backUp, endpoint) {
+      splitWithLastingRecords(run);
+      await migrated(client);
+      await writeTagged(client, 'early');
+      const early = await keyedCalls(endpoint, 'early');
+      await backUp();
+      await writeTagged(client, 'tail');
+      return { early, tail: await keyedCalls(endpoint, 'tail') };
+    },
+  },
+  moving: {
+    async write(client, run, _backUp, endpoint) {
+      splitWithLastingRecords(run);
+      await migrated(client);
+      await client.setMany(range(MOVED_KEYS).map((at) => [`job:${at}`, `${at}`.padEnd(16_000)]));
+      await writeTagged(client, 'job');
+      const job = await keyedCalls(endpoint, 'job');
+      client.admin.changeSettings({ changes: { keyGroups: 'job:*' } }).catch(() => {});
+      // The target has most keys after the first move. A few entries later, it copies the rest.
+      for (let openedIndex: number | undefined; ; ) {
+        const { groups } = await client.admin.status({});
+        const target = groups.find(({ entries }) => entries > MOVED_KEYS / 2);
+        if (target === undefined) continue;
+        openedIndex ??= target.appliedIndex;
+        if (target.appliedIndex >= openedIndex + 8) return { job };
+      }
+    },
+    isWanted: (steps) => steps.some(({ control }) => control?.kind === 'moveKeys'),
+  },
   prepared: interrupted(false),
   decided: interrupted(true),
 };
 
-async function lastSteps(dataDir: string): Promise<(SpanStep | undefined)[]> {
+async function lastSteps(dataDir: string): Promise<LastSteps[]> {
   // Reading entries needs no timers.
   const storage = await inspectStorage(dataDir, { defer: setImmediate } as Scheduler);
-  const steps: (SpanStep | undefined)[] = [];
+  const steps: LastSteps[] = [];
   for (const { group, firstIndex, lastIndex } of storage.groupLogs) {
-    for (let index = lastIndex; index >= firstIndex && steps[group] === undefined; index--) {
+    steps[group] = {};
+    for (let index = firstIndex; index <= lastIndex; index++) {
       const [{ kind, data }] = await new Promise<readonly Entry[]>((resolve, reject) =>
         storage.readEntries(group, index, 1, (error, read) =>
           error ? reject(error) : resolve(read),
         ),
       );
-      if (kind === 'normal') steps[group] = decodeEntry(data).header.span;
+      if (kind !== 'normal') continue;
+      const { span = steps[group].span, control = steps[group].control } = decodeEntry(data).header;
+      steps[group] = { span, control };
     }
   }
   await storage.close();
@@ -125,13 +190,15 @@ export async function record(home: string, name: string): Promise<void> {
   const { write, isWanted } = scenarios[name];
   const dataDir = join(home, name);
   let backup: Contents = {};
+  let responses: Recording['responses'];
   for (let attempt = 1; ; attempt++) {
     await withNode(dataDir, async (client, endpoint, node) => {
       const run = (...args: string[]): string => cashe(...args, endpoint);
-      await write(client, run, async () => {
+      const backUp = async (): Promise<void> => {
         run('backup', join(home, `${name}.backup`));
         backup = await contentsOf(client);
-      });
+      };
+      responses = await write(client, run, backUp, endpoint);
       await node.kill();
     });
     if (isWanted?.(await lastSteps(dataDir)) ?? true) break;
@@ -143,6 +210,6 @@ export async function record(home: string, name: string): Promise<void> {
   await cp(dataDir, copy, { recursive: true, filter: (path) => !path.includes('/lock-') });
   const contents = await withNode(copy, contentsOf);
   await rm(copy, { recursive: true });
-  const recording: Recording = { states: replay(dataDir), contents, backup };
+  const recording: Recording = { states: replay(dataDir), contents, backup, responses };
   await writeFile(join(home, `${name}.json`), JSON.stringify(recording));
 }
