@@ -57,9 +57,17 @@ export function stage({ folder, manifest }, target) {
     // npm does not pack symbolic links, and packages/proto/proto is one.
     cpSync(realpathSync(source), join(target, name), { recursive: true, filter });
   }
+  for (const file of filesIn(join(target, 'dist'))) dropMapReference(file);
   cpSync(join(root, 'LICENSE'), join(target, 'LICENSE'));
   const { private: _, ...published } = { ...manifest, ...legacyTypes(manifest) };
   writeFileSync(join(target, 'package.json'), `${JSON.stringify(published, null, 2)}\n`);
+}
+
+/** Source maps are not shipped, and bundlers warn about a reference to a missing one. */
+function dropMapReference(file) {
+  const text = readFileSync(file, 'utf8');
+  const reference = /^\/\/# sourceMappingURL=.*\n?/m;
+  if (reference.test(text)) writeFileSync(file, text.replace(reference, ''));
 }
 
 /** TypeScript 5 ignores `exports` under `"module": "commonjs"`, and reads these fields instead. */

@@ -260,6 +260,15 @@ describe('every published package', () => {
     // Publishing directly from the package's folder would include whatever files are in it.
     const manifest = readFileSync(join(root, 'packages', name, 'package.json'), 'utf8');
     expect(JSON.parse(manifest)).toMatchObject({ private: true });
+    expect(JSON.parse(manifest).keywords).toContain('cashe');
+  });
+
+  it('refers to no source map, because none is shipped', async () => {
+    for (const { filename } of packed.values()) {
+      const options = { cwd: directory, maxBuffer: 2 ** 26 };
+      const { stdout } = await run('tar', ['-xzOf', filename], options);
+      expect(stdout.match(/sourceMappingURL=.*/)?.[0]).toBeUndefined();
+    }
   });
 
   /** Copies the parts of the repository that packing the codec needs. */
