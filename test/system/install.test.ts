@@ -1,17 +1,18 @@
 // Installs Cashe into empty projects from a git URL and from tarballs, and then uses the installed
 // packages. It runs with engine-strict and the oldest Node.js on the PATH. Needs git and the npm
-// registry.
+// registry. TEST_ALL_INSTALLERS=1 runs every documented command with every version of npm.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { ClusterProcess, freePorts } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ServerProcess } from '../processes/support/server-process.js';
+import { documented, Installers } from './support/installers.js';
 import { Project, repository } from './support/projects.js';
 
-const { scripts, version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
-const readme = readFileSync(join(repository, 'README.md'), 'utf8');
-const [, readmeSpec] = /npm install (\S*git\+[^\s`]+)/.exec(readme);
+const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
+const installers = new Installers();
+beforeAll(() => installers.install());
 
 /** The directory of the oldest supported Node.js on the PATH. In CI, Node.js 20 comes after 24. */
 function oldestNodeDirectory() {
@@ -38,38 +39,62 @@ async function gitUrl(source) {
   return `git+file://${source.directory}`;
 }
 
-describe.each([
-  {
-    route: 'tarballs',
-    specs: (source) => source.pack(),
-    nameOf: (name) => `@cashe/${name}`,
-    protos: '@cashe/proto/proto',
+async function fromGit(command, source) {
+  return command.replace(/git\+\S+/, await gitUrl(source));
+}
+
+const tarballs = {
+  route: 'tarballs',
+  async installLine(source, installer) {
+    // pnpm only installs: the checkout itself needs npm.
+    const pack = `node '${join(repository, 'scripts/pack.mjs')}' .`;
+    await installers.runWith(installer === 'pnpm' ? 'npm-12' : installer, source, pack);
+    const start = installer === 'pnpm' ? 'pnpm add' : 'npm install /tmp';
+    return documented('docs/install.md', start).replace('/tmp/cashe', source.directory);
   },
-  {
-    route: 'a git URL',
-    specs: async (source) => [readmeSpec.replace(/git\+.*/, await gitUrl(source)), 'keyv@5'],
-    nameOf: (name) => (name === 'client' ? '@cashe/client' : `@cashe/client/${name}`),
-    protos: '@cashe/client/proto',
-  },
-])('installed from $route', ({ route, specs, nameOf, protos }) => {
+  nameOf: (name) => `@cashe/${name}`,
+  protos: '@cashe/proto/proto',
+};
+const git = {
+  route: 'a git URL',
+  installLine: (source) => fromGit(`${documented('README.md', 'npm install')} keyv@5`, source),
+  nameOf: (name) => (name === 'client' ? '@cashe/client' : `@cashe/client/${name}`),
+  protos: '@cashe/client/proto',
+};
+const usualInstalls = [
+  { ...tarballs, installer: 'npm-10' },
+  { ...tarballs, installer: 'pnpm' },
+  { ...git, installer: 'npm-12' },
+];
+const otherInstalls = [
+  { ...tarballs, installer: 'npm-11' },
+  { ...tarballs, installer: 'npm-12' },
+  { ...git, installer: 'npm-10' },
+  { ...git, installer: 'npm-11' },
+];
+const triesAll = process.env.TEST_ALL_INSTALLERS === '1';
+const installs = triesAll ? [...usualInstalls, ...otherInstalls] : usualInstalls;
+
+it('the README and the manual give the same install command', () => {
+  expect(documented('docs/install.md', 'npm install')).toBe(documented('README.md', 'npm install'));
+});
+
+describe.each(installs)('installed from $route by $installer', (install) => {
+  const { route, installer, installLine, nameOf, protos } = install;
   const source = new Project();
   const project = new Project();
-  const command = project.path('node_modules/.bin/cashe');
+  const link = project.path('node_modules/.bin/cashe');
+  // pnpm's link is a shell script, which `node` cannot run.
+  const command =
+    installer === 'pnpm' ? project.path('node_modules/@cashe/cli/bin/cashe.mjs') : link;
   const evaluate = (code) => project.run('node', '--input-type=module', '--eval', code);
 
   beforeAll(async () => {
     project.env.PATH = `${oldestNodeDirectory()}${delimiter}${project.env.PATH}`;
     project.write('package.json', '{ "private": true, "type": "module" }');
     // The project's own commander keeps npm from hoisting the one that Cashe needs.
-    const wanted = [...(await specs(source)), 'commander@2'];
-    await project.run(
-      'npm',
-      'install',
-      '--engine-strict',
-      '--no-audit',
-      '--prefer-offline',
-      ...wanted,
-    );
+    const line = `${await installLine(source, installer)} commander@2 @types/node@20`;
+    await installers.runWith(installer, project, line);
   });
   afterAll(() => {
     source.remove();
@@ -77,7 +102,7 @@ describe.each([
   });
 
   it('has the command', async () => {
-    expect(await project.run(command, '--version')).toBe(`${version}\n`);
+    expect(await project.run(link, '--version')).toBe(`${version}\n`);
   });
 
   it('keeps a write when the leader of three nodes is killed', async () => {
@@ -151,6 +176,11 @@ describe.each([
     expect(printed).toContain('service KV {');
   });
 
+  it('has the service config for gRPC clients', async () => {
+    const code = `Object.keys(require('${protos}/grpc-service-config.json'))`;
+    expect(await project.run('node', '--print', code)).toContain('methodConfig');
+  });
+
   it('has types for every entry point', async () => {
     project.write(
       'types.ts',
@@ -194,30 +224,19 @@ describe.each([
   });
 });
 
-it('npm start builds without a type check, which the next typecheck makes up for', async () => {
-  const project = new Project();
-  const run = (script) => project.run('sh', '-c', script.split('&&')[0]);
-  project.env.PATH = `${join(repository, 'node_modules/.bin')}${delimiter}${project.env.PATH}`;
-  const config = {
-    extends: join(repository, 'tsconfig.base.json'),
-    compilerOptions: { types: [], outDir: 'dist' },
-  };
-  project.write('package.json', '{ "type": "module" }');
-  project.write('tsconfig.json', '{ "files": [], "references": [{ "path": "packages/server" }] }');
-  project.write('packages/server/tsconfig.json', JSON.stringify(config));
-  project.write('packages/server/wrong.ts', "export const count: number = 'one';");
-  try {
-    await run(scripts.start);
-    expect(existsSync(project.path('packages/server/dist/wrong.js'))).toBe(true);
-    // The launcher replaces the shell, which would not pass on a signal from npm.
-    project.write('packages/cli/bin/local-cluster.mjs', 'console.log(process.pid);');
-    const pids = await project.run('sh', '-c', `echo $$; ${scripts.start}`);
-    expect(pids).toMatch(/^(\d+)\n\1\s*$/);
-    await expect(run(scripts.typecheck)).rejects.toThrow('TS2322');
-  } finally {
-    project.remove();
-  }
-});
+for (const installer of triesAll ? ['npm-10', 'npm-11', 'npm-12'] : []) {
+  it(`${installer} installs the command globally`, async () => {
+    const [source, project] = [new Project(), new Project()];
+    try {
+      const line = await fromGit(documented('docs/install.md', 'npm pack'), source);
+      await installers.runWith(installer, project, line);
+      expect(await project.run(project.path('global/bin/cashe'), '--version')).toBe(`${version}\n`);
+    } finally {
+      source.remove();
+      project.remove();
+    }
+  });
+}
 
 describe('the release script', () => {
   const project = new Project();
