@@ -5,11 +5,10 @@
 /** These become optional properties. Add new repeated fields and RPCs here. */
 const optional = {
   BackupStart: ['cache'],
-  ClusterServer: ['planSplit', 'mergeGroup', 'cancelReshard'],
+  ClusterServer: ['cancelReshard'],
   EntryHeader: ['span', 'premises'],
   EntryPayload: ['part'],
   GroupStatus: ['voterMatchIndexes'],
-  KVServer: ['subscribe'],
   SplitGroupCommand: ['choice'],
 };
 
@@ -20,16 +19,34 @@ const optional = {
 const released = {
   AppendEntriesRequest: ['pauseMessages'],
   AppendEntriesResponse: ['pauseMessages'],
+  ClusterServer: ['planSplit', 'mergeGroup'],
   CommandRequest: ['writer'],
   ForwardedWrite: ['recencyHints'],
   GroupState: ['usedSlots', 'revision', 'reshard'],
   HeartbeatRequest: ['servesReadIndex'],
+  KVServer: ['subscribe'],
   NodeOverview: ['outdated'],
   NodeReport: ['evictsCollections', 'steps'],
   Samples: ['pauses'],
   SplitGroupCommand: ['reused'],
   StatusResponse: ['steps'],
 };
+
+/** The SDK always has these methods, but a program's fake of `Admin` may lack them. */
+export const addedAdminMethods = [...released.ClusterServer, ...optional.ClusterServer];
+
+/** The directive is in a doc comment, because declaration files keep only those. */
+export const omittableSource = `
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;
+`;
 
 /** Removes the properties, with their comments, from an interface's body and returns them. */
 function take(owner, body, names = []) {
@@ -44,26 +61,29 @@ function take(owner, body, names = []) {
   return [rest, taken];
 }
 
-const lines = (properties, line) => `{\n${properties.map(line).join('')}}`;
+const linesOf = (properties, mark) =>
+  properties.map(({ comment, name, type }) => `${comment}  ${name}${mark}: ${type};\n`).join('');
 
 function relaxedType(whole, name, base, body) {
   const [withoutOptional, added] = take(name, body, optional[name]);
   const [rest, present] = take(name, withoutOptional, released[name]);
   if (added.length + present.length === 0) return whole;
-  const addedLines = added.map((one) => `${one.comment}  ${one.name}?: ${one.type};\n`).join('');
+  const own = `{\n${rest}${linesOf(added, '?')}}`;
+  if (!base && present.length === 0) return `export interface ${name} ${own}`;
   // An optional handler does not fit the index signature of a server's base type.
-  if (base) return `export type ${name} = ${base} & {\n${rest}${addedLines}};`;
-  if (present.length === 0) return `export interface ${name} {\n${rest}${addedLines}}`;
-  // An object may lack what an index signature describes. Reading it through a union does not add
-  // `undefined`, even with `noUncheckedIndexedAccess`.
-  const given = lines(present, (one) => `${one.comment}  ${one.name}: ${one.type};\n`);
-  const leftOut = lines(present, (one) => `  [name: \`${one.name}\${string}\`]: ${one.type};\n`);
-  return `export type ${name} = {\n${rest}${addedLines}} & (${given} | ${leftOut});`;
+  const parts = base ? [base, own] : [own];
+  if (present.length > 0) {
+    // Unlike an interface, the type of its copy is assignable to `Record<string, unknown>`.
+    parts.push(`ReturnType<({ ...copy }: Omittable<{\n${linesOf(present, '')}}>) => typeof copy>`);
+  }
+  return `export type ${name} = ${parts.join(' & ')};`;
 }
 
 /** Rewrites the interfaces in generated source. */
 export function withRelaxedTypes(source) {
-  return source.replace(/^export interface (\w+)(?: extends (\w+))? \{\n(.*?)^\}/gms, relaxedType);
+  const declaration = /^export interface (\w+)(?: extends (\w+))? \{\n(.*?)^\}/gms;
+  const relaxed = source.replace(declaration, relaxedType);
+  return relaxed.includes('Omittable<') ? relaxed + omittableSource : relaxed;
 }
 
 /** Makes ts-proto's `encode` and `toJSON` treat a missing field like its default value. */

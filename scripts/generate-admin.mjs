@@ -2,7 +2,7 @@
 //
 //   node scripts/generate-admin.mjs DESCRIPTOR_SET.json OUTPUT_DIRECTORY
 import { join } from 'node:path';
-import { withRelaxedTypes } from './added-fields.mjs';
+import { addedAdminMethods, omittableSource, withRelaxedTypes } from './added-fields.mjs';
 import { readProtoTypes, typesOfMethods, writeGenerated } from './proto-types.mjs';
 
 const [descriptorFile, outputDirectory] = process.argv.slice(2);
@@ -149,14 +149,19 @@ export const methodSchemas: Readonly<Record<string, MethodSchema>> = {
 ${methods.map(methodSchemaSource).join('')}};\n`,
 );
 
+const addedMethods = methods.filter(({ name }) => addedAdminMethods.includes(lowerFirst(name)));
+const firstMethods = methods.filter((method) => !addedMethods.includes(method));
 write(
   'admin.ts',
   `import type { AdminCallOptions, AdminInvoker, Input } from '../types.js';
 import type * as messages from './messages.js';
 
 /** The methods of the Cluster service. They fail with a CasheError. */
-export interface Admin {\n${methods.map(signatureSource).join('')}}
+export interface Admin extends Omittable<AddedMethods> {
+${firstMethods.map(signatureSource).join('')}}
 
+interface AddedMethods {\n${addedMethods.map(signatureSource).join('')}}
+${omittableSource}
 /** Each call gets its invoker from \`load\`, so nothing else is imported before the first call. */
 export function createAdmin(load: () => Promise<AdminInvoker>): Admin {
   const unary = <T>(method: string) =>

@@ -4,7 +4,7 @@ import type { AdminCallOptions, AdminInvoker, Input } from '../types.js';
 import type * as messages from './messages.js';
 
 /** The methods of the Cluster service. They fail with a CasheError. */
-export interface Admin {
+export interface Admin extends Omittable<AddedMethods> {
   /**
    * Status describes the responding node. A node that does not serve yet reports what it is waiting
    * for.
@@ -83,33 +83,6 @@ export interface Admin {
     options?: AdminCallOptions,
   ): Promise<messages.SplitGroupResponse>;
   /**
-   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
-   * permission.
-   */
-  planSplit(
-    request?: Input<messages.PlanSplitRequest>,
-    options?: AdminCallOptions,
-  ): Promise<messages.PlanSplitResponse>;
-  /**
-   * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
-   * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
-   * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
-   */
-  mergeGroup(
-    request?: Input<messages.MergeGroupRequest>,
-    options?: AdminCallOptions,
-  ): Promise<messages.MergeGroupResponse>;
-  /**
-   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
-   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
-   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
-   * moving keys. Requires the admin permission.
-   */
-  cancelReshard(
-    request?: Input<messages.CancelReshardRequest>,
-    options?: AdminCallOptions,
-  ): Promise<messages.CancelReshardResponse>;
-  /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
    * wait during the attempt. If the voter does not take over within an election timeout, the call
    * fails with ABORTED (not committed) and the leader stays in place.
@@ -173,6 +146,46 @@ export interface Admin {
     options?: AdminCallOptions,
   ): AsyncIterableIterator<messages.WatchTopologyResponse>;
 }
+
+interface AddedMethods {
+  /**
+   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
+   * permission.
+   */
+  planSplit(
+    request?: Input<messages.PlanSplitRequest>,
+    options?: AdminCallOptions,
+  ): Promise<messages.PlanSplitResponse>;
+  /**
+   * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
+   * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
+   * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
+   */
+  mergeGroup(
+    request?: Input<messages.MergeGroupRequest>,
+    options?: AdminCallOptions,
+  ): Promise<messages.MergeGroupResponse>;
+  /**
+   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
+   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
+   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
+   * moving keys. Requires the admin permission.
+   */
+  cancelReshard(
+    request?: Input<messages.CancelReshardRequest>,
+    options?: AdminCallOptions,
+  ): Promise<messages.CancelReshardResponse>;
+}
+
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;
 
 /** Each call gets its invoker from `load`, so nothing else is imported before the first call. */
 export function createAdmin(load: () => Promise<AdminInvoker>): Admin {

@@ -174,12 +174,10 @@ export type StatusResponse = {
   suggestedBytesMax?: number | undefined;
   /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
   health?: NodeHealth | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
-} | {
-  [name: `steps${string}`]: StepProgress[];
-});
+}>) => typeof copy>;
 
 /** GroupStatus describes one replica. */
 export interface GroupStatus {
@@ -517,15 +515,13 @@ export type NodeOverview = {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /**
    * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
    * is false.
    */
   outdated: boolean;
-} | {
-  [name: `outdated${string}`]: boolean;
-});
+}>) => typeof copy>;
 
 /** ShardOverview describes one group. */
 export interface ShardOverview {
@@ -575,12 +571,10 @@ export type Samples = {
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** The latest pauses of the last hour, newest first. */
   pauses: NodePause[];
-} | {
-  [name: `pauses${string}`]: NodePause[];
-});
+}>) => typeof copy>;
 
 /** HotKey estimates a key's use over about the last five seconds. */
 export interface HotKey {
@@ -1276,3 +1270,13 @@ export interface WatchTopologyResponse {
   /** As in CacheSettings. */
   keyGroups?: string | undefined;
 }
+
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

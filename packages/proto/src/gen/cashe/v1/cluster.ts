@@ -228,12 +228,10 @@ export type StatusResponse = {
     | undefined;
   /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
   health?: NodeHealth | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
-} | {
-  [name: `steps${string}`]: StepProgress[];
-});
+}>) => typeof copy>;
 
 /** NodeHealth describes the faults of one node. The texts are meant for people. */
 export interface NodeHealth {
@@ -979,15 +977,13 @@ export type NodeOverview = {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /**
    * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
    * is false.
    */
   outdated: boolean;
-} | {
-  [name: `outdated${string}`]: boolean;
-});
+}>) => typeof copy>;
 
 /** ShardOverview describes one group. */
 export interface ShardOverview {
@@ -1037,12 +1033,10 @@ export type Samples = {
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** The latest pauses of the last hour, newest first. */
   pauses: NodePause[];
-} | {
-  [name: `pauses${string}`]: NodePause[];
-});
+}>) => typeof copy>;
 
 /** NodePause is a time in which a node served nothing else, and which it announced to its peers. */
 export interface NodePause {
@@ -9954,3 +9948,13 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
+
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

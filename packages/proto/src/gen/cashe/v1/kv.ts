@@ -1419,12 +1419,10 @@ export type CommandRequest = {
   connection?:
     | number
     | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** Identifies a Redis connection that wants no invalidations for its own writes (NOLOOP). */
   writer: number;
-} | {
-  [name: `writer${string}`]: number;
-});
+}>) => typeof copy>;
 
 /**
  * CommandWait waits on the leader until a blocking command is worth trying again. The result's
@@ -13143,3 +13141,13 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
+
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

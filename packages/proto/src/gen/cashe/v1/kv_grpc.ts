@@ -374,13 +374,14 @@ export type KVServer = UntypedServiceImplementation & {
    * hello. The client must stay within the window that the server's hello grants.
    */
   session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
+} & ReturnType<({ ...copy }: Omittable<{
   /**
    * Subscribe streams the messages that are published to channels, through any node and protocol.
    * To publish, call Execute with PUBLISH. Messages are not stored: a gap reports that some may have
    * been missed. A node that stops or loses its majority ends the stream with UNAVAILABLE.
    */
-  subscribe?: handleServerStreamingCall<SubscribeRequest, SubscribeResponse>;
-};
+  subscribe: handleServerStreamingCall<SubscribeRequest, SubscribeResponse>;
+}>) => typeof copy>;
 
 export interface KVClient extends Client {
   /** Get reads one key. */
@@ -696,3 +697,13 @@ export const KVClient = makeGenericClientConstructor(KVService, "cashe.v1.KV") a
   service: typeof KVService;
   serviceName: string;
 };
+
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

@@ -445,12 +445,10 @@ export type SplitGroupCommand = {
   /** Replaces the recorded choice. Format 18. */
   choice?: | ShardChoice
     | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** Retired shards that take the place of the first new groups. Format 18. */
   reused: TargetShard[];
-} | {
-  [name: `reused${string}`]: TargetShard[];
-});
+}>) => typeof copy>;
 
 /** MergeGroupCommand starts migrating all slots of a shard to the shard of an adjacent range. */
 export interface MergeGroupCommand {
@@ -6556,3 +6554,13 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
+
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

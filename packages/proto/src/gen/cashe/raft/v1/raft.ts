@@ -152,12 +152,10 @@ export type AppendEntriesRequest = {
     | undefined;
   /** Heartbeats first, then replication. */
   messages: GroupMessage[];
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** Pause notices and their responses. They have a field of their own, which older releases skip. */
   pauseMessages: GroupMessage[];
-} | {
-  [name: `pauseMessages${string}`]: GroupMessage[];
-});
+}>) => typeof copy>;
 
 /** AppendEntriesResponse holds the responses that one loop iteration sends to one peer. */
 export type AppendEntriesResponse = {
@@ -167,12 +165,10 @@ export type AppendEntriesResponse = {
     | undefined;
   /** Raft responses and notifications. */
   messages: GroupMessage[];
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** Pause notices and their responses. They have a field of their own, which older releases skip. */
   pauseMessages: GroupMessage[];
-} | {
-  [name: `pauseMessages${string}`]: GroupMessage[];
-});
+}>) => typeof copy>;
 
 /** GroupMessage is one Raft message. */
 export interface GroupMessage {
@@ -307,12 +303,10 @@ export type HeartbeatRequest = {
   caughtUpIndex?:
     | number
     | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** The sender responds to ReadIndexRequest. Older releases do not. */
   servesReadIndex: boolean;
-} | {
-  [name: `servesReadIndex${string}`]: boolean;
-});
+}>) => typeof copy>;
 
 /** ReadIndexRequest asks the leader for a read index, on behalf of the reads that wait on a follower. */
 export interface ReadIndexRequest {
@@ -427,18 +421,14 @@ export type GroupState = {
     | undefined;
   /** The shard whose budget is included in this shard's, while slots migrate between them. */
   partner?: number | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   usedSlots: number;
   /** The shard's revision. */
   revision: number;
   /** The latest split or merge that the shard took part in, as in MoveSlotsCommand.reshard. */
   reshard: number;
-} | {
-  [name: `usedSlots${string}`]: number;
-  [name: `revision${string}`]: number;
-  [name: `reshard${string}`]: number;
-});
+}>) => typeof copy>;
 
 /** MemoryDemand is a shard's input to the planning of budgets. Memory is counted in slots. */
 export interface MemoryDemand {
@@ -602,12 +592,10 @@ export type ForwardedWrite = {
   address: string;
   /** The forwarding node cannot reach the leader, and asks the receiver to pass the request on. */
   needsRelay?: boolean | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** As in ReadIndexRequest. They come with the write, so that it does not evict these keys. */
   recencyHints: Uint8Array[];
-} | {
-  [name: `recencyHints${string}`]: Uint8Array[];
-});
+}>) => typeof copy>;
 
 /** ForwardedRead is a read batch and the client's identity. */
 export interface ForwardedRead {
@@ -986,14 +974,11 @@ export type NodeReport = {
     | undefined;
   /** Absent if nothing is wrong. Its problems are those above. */
   health?: NodeHealth | undefined;
-} & ({
+} & ReturnType<({ ...copy }: Omittable<{
   /** Whether it has recently evicted a collection that had no TTL. */
   evictsCollections: boolean;
   steps: StepProgress[];
-} | {
-  [name: `evictsCollections${string}`]: boolean;
-  [name: `steps${string}`]: StepProgress[];
-});
+}>) => typeof copy>;
 
 /** ReplicaReport describes one of the node's replicas. */
 export interface ReplicaReport {
@@ -10384,3 +10369,13 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
+
+type Same<T> = T;
+/** @ts-ignore The compiler supports a generic base, but cannot check it. */
+interface MembersOf<T extends object> extends Same<T> {}
+/**
+ * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
+ * property in this way if another alternative has an index signature. Unlike the union itself, an
+ * interface that inherits the property can be extended, spread and mapped.
+ */
+type Omittable<T extends object> = MembersOf<T | Record<string, never>>;
