@@ -5,7 +5,15 @@
 // It writes one line of code for each way to use each public function, method and property of a
 // release, and prints as JSON, by release, the lines that compile there but no longer do.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { API, SignatureKind, SymbolFlags } from 'typescript/unstable/sync';
@@ -14,10 +22,20 @@ import { ANY_VALUE, propertiesOf, shapeOf, valuesOf, variations } from './type-s
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const releases = process.argv.slice(2).map((path) => resolve(path));
 const current = releases.pop();
-const packagesOf = (checkout) =>
-  ['client', 'server', 'testing', 'keyv', 'raft', 'proto'].filter((name) =>
-    existsSync(join(checkout, 'packages', name)),
-  );
+const entries = [
+  ...['client', 'server', 'testing', 'keyv', 'raft', 'proto'],
+  ...['client/admin', 'client/express-session', 'client/next', 'proto/data'],
+];
+
+function hasEntry(checkout, entry) {
+  const [name, ...path] = entry.split('/');
+  const file = join(checkout, 'packages', name, 'package.json');
+  return existsSync(file) && ['.', ...path].join('/') in JSON.parse(readFileSync(file)).exports;
+}
+
+const entriesOf = (checkout) => entries.filter((entry) => hasEntry(checkout, entry));
+const aliasOf = (entry) => entry.replace(/\W/g, '_');
+const packagesOf = (checkout) => entriesOf(checkout).map(aliasOf);
 
 /** These members, and the constructors of these classes, are marked `@internal`. */
 const internal = ['Cashe', 'runUnit'];
@@ -26,7 +44,7 @@ const SAMPLE_STEP = 23;
 
 const headOf = (checkout) =>
   [
-    ...packagesOf(checkout).map((name) => `import * as ${name} from '@cashe/${name}';`),
+    ...entriesOf(checkout).map((entry) => `import * as ${aliasOf(entry)} from '@cashe/${entry}';`),
     `declare const ${ANY_VALUE}: never;`,
     'declare function wrap<A extends unknown[], R>(f: (...args: A) => R): (...args: A) => R;',
   ].join(' ');
@@ -123,10 +141,20 @@ function* usesOfMembers(checker, owner, type) {
   }
 }
 
-/** Stubs and mocks write messages and servers out, with only the properties that are required. */
-function literalOf(checker, type, name) {
-  const required = propertiesOf(checker, type).filter((one) => !(one.flags & SymbolFlags.Optional));
-  return `(): ${name} => ({ ${required.map((one) => `${one.name}: ${ANY_VALUE}`).join(', ')} });`;
+/** The uses of an object type as a whole: as a stub, a base, a copy and an argument. */
+function* usesOfType(checker, type, name) {
+  const { flags = 0 } = type.getSymbol() ?? {};
+  const properties = propertiesOf(checker, type);
+  const required = properties.filter((one) => !(one.flags & SymbolFlags.Optional));
+  const each = (value) => `{ ${required.map((one) => `${one.name}: ${value}`).join(', ')} }`;
+  if (flags & SymbolFlags.Class || properties.length === 0) return;
+  yield `(): ${name} => (${each(ANY_VALUE)});`;
+  if (!type.isUnionType()) yield `{ interface Extended extends ${name} { own: 1 } }`;
+  yield `(x: ${name}): ${each('unknown')} => x;`;
+  yield `(x: ${name}): ${each('unknown')} => ({ ...x });`;
+  yield `(x: Readonly<${name}>): ${each('unknown')} => x;`;
+  yield `(x: Omit<${name}, 'own'>): ${each('unknown')} => x;`;
+  if (!(flags & SymbolFlags.Interface)) yield `(x: ${name}): Record<string, unknown> => x;`;
 }
 
 /** Calls `read` with the checker, and with a function that finds the symbol of a declared name. */
@@ -160,8 +188,6 @@ function exportedTypes(home, release) {
 
 function allUses(scratch, release) {
   const types = exportedTypes(join(scratch, 'exports'), release);
-  // The SDK exports some of the same messages.
-  const generated = new Set(types.flatMap((type) => /^proto\.(\w+)$/.exec(type)?.[1] ?? []));
   const subjects = [...packagesOf(release).map((name) => `typeof ${name}`), ...types];
   const declared = subjects.map((type, at) => `declare const subject${at}: ${type};`);
   const invalid = compile(join(scratch, 'declared'), release, declared);
@@ -170,9 +196,9 @@ function allUses(scratch, release) {
       if (invalid.has(declared[at])) return [];
       const subject = checker.getTypeOfSymbol(find(`subject${at}:`));
       const uses = [...new Set(usesOfMembers(checker, 'x', subject))];
-      const isMessage = generated.has(type.split('.')[1]) && !/^raft\.|Service$/.test(type);
-      const literals = isMessage ? [literalOf(checker, subject, type)] : [];
-      return [...literals, ...uses.map((use) => `(x: ${type}) => ${use};`)];
+      const isValue = /^typeof |^proto\w*\.\w+Service$/.test(type);
+      const whole = isValue ? [] : usesOfType(checker, subject, type);
+      return [...whole, ...uses.map((use) => `(x: ${type}) => ${use};`)];
     }),
   );
 }

@@ -14,7 +14,8 @@ const run = promisify(execFile);
 /** The uses that no declaration can serve for all releases. docs/upgrading.md names each. */
 const unservable = [
   /\{ transaction: \(first\) =>/,
-  /^\(x: proto\.(Cluster|KV)Server\) => .*x\.(planSplit|mergeGroup|subscribe)\b/,
+  /^\(\): (client\.(Transaction)?Commands|server\.HostConfig|raft\.RaftCore)\b/,
+  /^\(x: [\w<]+\.(BackupStart|EntryHeader|EntryPayload|SplitGroupCommand)\b[^)]*\): \{/,
   /^\(x: \w+\.(CommandOp|GetOverviewResponse|GroupNotice)\) => x\.(request|nodes|state) satisfies /,
 ];
 
