@@ -128,6 +128,13 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.job }} fail"
           runbook: docs/monitoring.md#casheerrors
+      - alert: CasheOverloaded
+        expr: rate(cashe_shed_ops_total[1m]) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve all requests to group {{ $labels.group }} in time"
+          runbook: docs/monitoring.md#casheoverloaded
       - alert: CasheSlow
         expr: |
           histogram_quantile(0.99, sum by (job, surface, le)

@@ -40,7 +40,6 @@ export {
   type WatchPart,
   type WatchQuery,
 } from './ops/watch.js';
-export { LoadMeter, RESERVE_SHARE_MAX } from './session/load-meter.js';
 export { misspelledOption } from './text/misspelling.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';

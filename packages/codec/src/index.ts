@@ -490,6 +490,7 @@ export {
   type Origin,
 } from './session/forward.js';
 export { writeOpException } from './session/gen/bodies.js';
+export { LoadMeter, RESERVE_SHARE_MAX } from './session/load-meter.js';
 export { exceptionFields, exceptionOf, withPayload } from './session/op-exception.js';
 export { hintBytesMax } from './session/read-keys.js';
 export {

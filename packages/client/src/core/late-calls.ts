@@ -2,7 +2,7 @@
  * A lane's part in load shedding: it fails calls that have too little time left, instead of sending
  * them. See docs/internals/overload.md#in-the-client.
  */
-import { Code, LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec/api';
+import { Code, LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec';
 import { type DeadlineRules, latestDeadline } from './batch.js';
 import type { CallQueue } from './call-queue.js';
 import type { Failure } from './error.js';

@@ -1,5 +1,5 @@
 /** Decides which requests of a replica's queue are too late to start. */
-import { LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec/api';
+import { LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec';
 
 /** A request that had less time than this can miss its deadline on an idle node. */
 const TIMEOUT_MS_MIN = 50;
@@ -27,8 +27,12 @@ export class LoadShedder {
     this.#marginShareMin = marginShareMin;
   }
 
+  get overload(): number {
+    return this.#meter.overload(this.nowMs);
+  }
+
   get isOverloaded(): boolean {
-    return this.#meter.overload(this.nowMs) > 0;
+    return this.overload > 0;
   }
 
   get isMoving(): boolean {
@@ -38,7 +42,7 @@ export class LoadShedder {
   isLate(deadlineMs: number, timeoutMs: number): boolean {
     const { nowMs } = this;
     if (nowMs < lateFromMs(deadlineMs, timeoutMs)) return false;
-    const marginShare = Math.max(this.#marginShareMin, this.#meter.overload(nowMs) / 2);
+    const marginShare = Math.max(this.#marginShareMin, this.overload / 2);
     return nowMs + this.#meter.latencyMs + marginShare * timeoutMs >= deadlineMs;
   }
 

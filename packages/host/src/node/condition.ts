@@ -15,6 +15,10 @@ export interface ReplicaCondition {
   readonly applyLagEntries: number;
   /** The staleness of the replica's state. Undefined until it has caught up with a leader. */
   readonly ageMs: number | undefined;
+  /** The recent share of reads or of writes, whichever is higher, that it is too busy to serve. */
+  readonly overload: number;
+  /** The ops that have missed their deadline under overload. */
+  readonly shedOps: number;
 }
 
 export interface HostCondition {
@@ -53,5 +57,7 @@ export function replicaCondition(
     electionMsMax: (electionTicksMax + silence.patienceTicks) * tickMs,
     applyLagEntries: commitIndex - appliedIndex,
     ageMs: replica.ageMs(),
+    overload: Math.max(replica.writeShedder.overload, replica.reads.shedder.overload),
+    shedOps: replica.writeShedder.shedOps + replica.reads.shedder.shedOps,
   };
 }

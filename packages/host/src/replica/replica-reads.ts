@@ -10,6 +10,7 @@ import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
 import { SharedEvaluator } from '../commands/shared-evaluator.js';
+import type { LoadShedder } from '../context/load-shedder.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { ReadIndexRequest, ReadIndexResponse } from '../read-index-messages.js';
 import type { Attempt } from '../reads/read-attempt.js';
@@ -94,6 +95,10 @@ export class ReplicaReads {
   submit(read: PendingRead): boolean {
     this.#context.observer?.batch('read', read.opCount);
     return this.#admit(read);
+  }
+
+  get shedder(): LoadShedder {
+    return this.#queue.shedder;
   }
 
   #admit(read: PendingRead): boolean {

@@ -28,6 +28,7 @@ import { LongWrites } from '../commands/long-writes.js';
 import { ReplicaCommands } from '../commands/replica-commands.js';
 import { Round } from '../commands/round.js';
 import type { ClockedMessage, ClusterClock } from '../context/cluster-clock.js';
+import type { LoadShedder } from '../context/load-shedder.js';
 import { isForCore } from '../context/message-delay.js';
 import { lacksRedundancy } from '../context/redundancy.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
@@ -211,6 +212,9 @@ export class Replica implements ReplicaView {
   }
   get limits(): DerivedLimits {
     return this.#limits.of(this.#store.settings(), this.#context.members());
+  }
+  get writeShedder(): LoadShedder {
+    return this.#writes.shedder;
   }
   get leads(): boolean {
     return this.#role === 'leader';

@@ -14,6 +14,8 @@ export const HEALTH_SAMPLE_MS = 1_000;
 const UNREACHABLE_MS = 2_000;
 /** A leader is reported once entries have waited this long without any being committed. */
 const UNCOMMITTED_MS = 5_000;
+/** A replica is reported while it sheds this share of its reads or writes. */
+const OVERLOAD_MIN = 0.02;
 /** The share of a limit at which a cache that cannot evict is reported as full. */
 const FULL_SHARE = 0.95;
 /** The share of their memory at which idempotency records are reported, and how often in the log. */
@@ -85,6 +87,13 @@ export class NodeHealth {
     const faults = [...(this.#sources.condition()?.failures.keys() ?? [])].map(
       (group) => `has stopped its replica of group ${group} after a fault; its log says why`,
     );
+    for (const { group, overload } of this.#sources.condition()?.replicas ?? []) {
+      if (overload >= OVERLOAD_MIN) {
+        faults.push(
+          `is overloaded, and rejects requests to group ${group} that it cannot serve in time`,
+        );
+      }
+    }
     for (const view of groups) {
       if (nowMs - (this.#uncommitted.get(positionOf(view)) ?? nowMs) >= UNCOMMITTED_MS) {
         faults.push(`leads group ${view.group}, but no majority stores its writes`);

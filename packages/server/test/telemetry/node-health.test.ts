@@ -103,6 +103,7 @@ const faults = [
   ['degraded', 'replica of group 2', '', (s) => s.condition.failures.set(2, 'a bug')],
   ['degraded', 'no connection to b', '', (s) => (s.peer.connected = false)],
   ['degraded', 'idempotency keys', '', (s) => (s.group.stats.idempotencyFullness = 0.8)],
+  ['degraded', 'is overloaded', '', (s) => (s.replica.overload = 0.3)],
   ['degraded', 'no majority stores', '', (s) => (s.group.raft.lastIndex = 6)],
   [
     'degraded',

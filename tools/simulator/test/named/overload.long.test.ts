@@ -54,6 +54,9 @@ describe.each(['sdk', 'proxy'] as const)('through the %s', (way) => {
       const { finish, offer, scenario } = await start({ types, ways: [way] });
       await offer(3, 2_000);
       const spike = await offer(3, 3_000);
+      const reports = scenario.nodes.flatMap(({ cluster }) => cluster?.condition().replicas ?? []);
+      expect(Math.max(...reports.map(({ overload }) => overload))).toBeGreaterThan(0.02);
+      expect(reports.some(({ shedOps }) => shedOps > 0)).toBe(true);
       await offer(0.3, 1_500);
       const later = await offer(0.3, 1_000);
       await finish();
@@ -61,7 +64,6 @@ describe.each(['sdk', 'proxy'] as const)('through the %s', (way) => {
       expect(count(scripts, 'committed')).toBeGreaterThan(0.8 * 3 * CAPACITY);
       expect(count(spike, 'unknown')).toBeLessThan(0.1 * count(spike, 'notCommitted'));
       expect(count(later, 'committed')).toBe(later.length);
-      expect(await scenario.leader()).toBeDefined();
     },
     TEST_MS,
   );

@@ -133,6 +133,8 @@ export class GroupMetrics {
   readonly #leaderSilent: Gauge;
   readonly #electionTimeout: Gauge;
   readonly #age: Gauge;
+  readonly #overload: Gauge;
+  readonly #shed: Counter;
   readonly #peerLag: Gauge;
   readonly #peerSilent: Gauge;
   readonly #peerState: Gauge;
@@ -177,6 +179,16 @@ export class GroupMetrics {
     this.#age = instruments.gauge(
       'cashe_raft_state_age_seconds',
       'Staleness: time since this replica was last known to be caught up with the leader',
+      labels,
+    );
+    this.#overload = instruments.gauge(
+      'cashe_overload_ratio',
+      'Recent share of reads or writes that this replica is too busy to serve in time',
+      labels,
+    );
+    this.#shed = instruments.counter(
+      'cashe_shed_ops_total',
+      'Ops that this replica rejected or finished too late because of overload',
       labels,
     );
     this.#peerLag = instruments.gauge(
@@ -227,6 +239,10 @@ export class GroupMetrics {
       this.#age,
       replicas.flatMap(({ group, ageMs }) => (ageMs === undefined ? [] : [seconds(group, ageMs)])),
     );
+    const perReplica = (name: 'overload' | 'shedOps'): Sample[] =>
+      replicas.map((one) => ({ labels: { group: String(one.group) }, value: one[name] }));
+    setAll(this.#overload, perReplica('overload'));
+    countAll(this.#shed, perReplica('shedOps'));
     this.#refreshPeers(view, condition?.tickMs ?? 0);
   }
 

@@ -21,6 +21,8 @@ const replica: ReplicaCondition = {
   electionMsMax: 320,
   applyLagEntries: 0,
   ageMs: 40,
+  overload: 0,
+  shedOps: 0,
 };
 const ready = { diskBytes: 1, diskBytesMax: 2, segmentCount: 1, pinning: undefined };
 const condition: HostCondition = {
