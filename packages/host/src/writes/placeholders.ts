@@ -4,14 +4,14 @@
  * logs it as a batch of which no op has run. See docs/internals/overload.md#placeholders.
  */
 import { COMMANDS_FORMAT, Code } from '@cashe/codec';
-import type { QueuedWrite } from './writes.js';
+import type { QueuedWrite } from './queued-write.js';
 
 const noBytes: Uint8Array = new Uint8Array(0);
 
 /**
- * Replaces the rejected batches with placeholders. While the queue `isMoving`, all are kept, because
- * later batches may be on their way. Otherwise they would pile up, so those that no queued batch
- * depends on are released.
+ * Replaces the rejected batches with placeholders. While the queue `isMoving`, all are kept,
+ * because later batches may be on their way. Otherwise they would pile up, so those that no queued
+ * batch depends on are released.
  */
 export function withPlaceholders(
   queue: readonly QueuedWrite[],

@@ -5,12 +5,10 @@
 import {
   Code,
   type ControlOp,
-  type DecodedOp,
   type DerivedLimits,
   type EntryPayload,
   formatVersionOf,
   type KeySpan,
-  type LoggedRejection,
   type OpException,
   type Origin,
   Outcome,
@@ -31,7 +29,10 @@ import { Deadlines } from '../context/deadlines.js';
 import { LoadShedder, lateFromMs, OVERLOADED } from '../context/load-shedder.js';
 import type { HostConfig } from '../host-config.js';
 import { withPlaceholders } from './placeholders.js';
+import type { QueuedWrite } from './queued-write.js';
 import { type UnloggedResult, UnloggedResults } from './unlogged-results.js';
+
+export type { QueuedWrite };
 
 /** The result of a control op, such as opening a session or updating a node record. */
 export interface ControlResult {
@@ -42,33 +43,6 @@ export interface ControlResult {
    * The index of the control op's entry, if committed. Session and replica ids are derived from it.
    */
   readonly index: LogIndex;
-}
-
-/** A batch the leader has checked and decoded. */
-export interface QueuedWrite {
-  readonly batch: WriteBatch;
-  readonly origin: Origin;
-  readonly ops: readonly (DecodedOp | undefined)[];
-  readonly rejections: readonly (LoggedRejection & { readonly message: string })[];
-  /** The lowest log format version that supports all the ops. */
-  readonly format: number;
-  /** The batch's cost in ops, counted against `entryOpsMax`. */
-  readonly weight: number;
-  /**
-   * Whether the batch holds Redis commands, which the leader evaluates before it logs their
-   * results.
-   */
-  readonly isEvaluated: boolean;
-  /** The batch has been rejected, and only uses up its sequence number. */
-  readonly isPlaceholder?: boolean;
-  readonly crc: number;
-  readonly deadlineMs: number;
-  /** Responds to the caller, at the deadline at the latest. */
-  readonly done: (response: WriteResponse) => void;
-  /**
-   * Releases the write's quota once it holds no resources, which may be long after its deadline.
-   */
-  readonly released: () => void;
 }
 
 interface QueuedControl {

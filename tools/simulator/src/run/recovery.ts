@@ -45,7 +45,7 @@ const FAULTS = [
   'spike',
 ] as const;
 
-export type RecoveryFault = (typeof FAULTS)[number];
+type RecoveryFault = (typeof FAULTS)[number];
 
 /** Varies the shards, links and disks of a cluster with the default settings. */
 export function recoverySwarm(random: SeededRandom, steady: Swarm): Swarm {
@@ -114,7 +114,9 @@ export async function checkRecovery(
   const failed = checked.filter(({ outcome }) => outcome !== 'committed');
   if (failed.length > 0) {
     const kinds = [...new Set(failed.map(({ description }) => description))].join(', ');
-    const message = `${failed.length} of ${checked.length} calls still failed ${RECOVERY_MS} ms after the fault ${fault}: ${kinds}`;
+    const message =
+      `${failed.length} of ${checked.length} calls still failed ` +
+      `${RECOVERY_MS} ms after the fault ${fault}: ${kinds}`;
     throw new SimulationFailure('liveness', message);
   }
   await simulation.pass(timeoutMs);
