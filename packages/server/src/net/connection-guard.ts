@@ -53,7 +53,8 @@ export class ConnectionGuard {
     });
     server.on('session', (session) => this.#onSession(session, socket));
     renewBeforeResetLimit(server, (session) => {
-      this.#report(session, 'cancellations', 'Node.js before 22.10 limits them per connection');
+      this.#report(session, 'cancellations', 'open calls go on, and new ones must reconnect');
+      setTimeout(() => session.close(), CROSSING_MS).unref();
     });
   }
 
