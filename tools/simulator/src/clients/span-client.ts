@@ -32,6 +32,8 @@ const THINK_MS_MAX = 50;
 const TIMEOUTS_MS: readonly number[] = [100, 1_000, 3_000];
 const REJECTED = /^(OOM|NOPERM|EXECABORT .*NOPERM|ERR no such key)/;
 const SOURCE_TTL_MS = 2_000;
+/** What the conversion of a TTL between two shards may round off. */
+const MOVE_ROUNDING_MS = 3;
 /** The SDK sends a script of this size only to a leader that it does not expect to have it. */
 const SOURCE_BYTES = 1_100;
 
@@ -119,6 +121,7 @@ export class SpanClient {
     if (random.chance(0.2)) this.#learnSlots();
     if (this.#runner.isSharded && random.chance(0.1)) return this.#pipeline();
     const id = this.#nextId();
+    if (random.chance(0.1)) return this.#moveExpiring(id);
     const keys = this.#someKeys(2 + random.below(3));
     const kind = random.pick(['MGET', 'MGET', 'MSET', 'MSETNX', 'RENAME', 'UNIT', 'UNIT', 'UNIT']);
     if (kind === 'UNIT') return this.#transact(id, keys, random.chance(0.25));
@@ -217,6 +220,34 @@ export class SpanClient {
     });
     if (call.outcome !== 'committed') return;
     if ((await this.#run(unitOf(['EXISTS', source]))) === 1) fail(`${id} has kept its source`);
+  }
+
+  /** Moves a key with a TTL to a name that no other call uses, where it must not expire early. */
+  async #moveExpiring(id: string): Promise<void> {
+    const { groups, time } = this.#world;
+    const [source, target] = [SOURCE_PREFIX + id, `${SOURCE_PREFIX}moved-${id}`];
+    const calledMs = time.nowMs;
+    await this.#run(unitOf(['SET', source, ` ${id}`, 'PX', `${SOURCE_TTL_MS}`]));
+    const move = [this.#random.pick(['RENAME', 'COPY']), source, target];
+    // The shard of a script's listed key is frozen before the other.
+    const listed = this.#random.pick([source, target]);
+    const script = ['EVAL', 'script 0', '1', listed, JSON.stringify([move])];
+    const [sentMs, skewMs] = [time.nowMs, this.#wallSkewMs()];
+    await this.#run(unitOf(this.#random.pick([move, script])));
+    // The coordinator cannot notice a skew that is shorter than its round trips.
+    const unnoticedMs = Math.min(Math.max(skewMs, this.#wallSkewMs()), time.nowMs - sentMs);
+    groups.ttlCheck.inherited(target, SOURCE_TTL_MS - MOVE_ROUNDING_MS - unnoticedMs, calledMs);
+  }
+
+  /** The largest difference between the Unix times of two leaders. */
+  #wallSkewMs(): number {
+    const times = [...this.#world.nodes]
+      .flatMap((node) => [...(node.cluster?.host.replicas.values() ?? [])])
+      .filter(({ leads }) => leads)
+      .map(({ clusterClock, commands }) => {
+        return clusterClock.stamp(commands.nowMs()) + commands.wallOffsetMs();
+      });
+    return times.length < 2 ? Infinity : Math.max(...times) - Math.min(...times);
   }
 
   #countGathered(): void {

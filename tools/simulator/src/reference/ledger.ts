@@ -286,6 +286,7 @@ export class Ledger {
     if (isWatched && !effect.isReported) this.changes.push(effect);
     if (key.startsWith(SPAN_PREFIX)) {
       this.#spans.changed(effect, this.group);
+      if (kind === 'expire') this.ttlCheck.onEffect(effect, this.term, this.#nowMs);
       return;
     }
     if (isCommandKey(key)) {

@@ -65,6 +65,12 @@ export class TtlCheck {
     if (lease?.revision === revision) this.#ttls.set(key, { ...lease, calledMs: invokedMs });
   }
 
+  /** A command may give the key a TTL that ends no sooner than `ttlMs` after `calledMs`. */
+  inherited(key: string, ttlMs: number, calledMs: number): void {
+    const unknown = { appliedMs: Infinity, term: 0, errorMs: 0, revision: 0 };
+    this.#ttls.set(key, { ...unknown, ttlMs, calledMs, isLock: false });
+  }
+
   /** The key has migrated, and its new shard has rounded its own time down to a millisecond. */
   moved(key: string): void {
     const lease = this.#ttls.get(key);
