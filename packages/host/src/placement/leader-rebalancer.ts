@@ -34,11 +34,13 @@ export class LeaderRebalancer {
   }
 
   /** Runs one rebalance check, which starts at most one transfer. */
-  evaluate(meta: Pick<StateMachine, 'groups' | 'placement'>): void {
+  evaluate(meta: Pick<StateMachine, 'groups' | 'placement' | 'settings'>): void {
     const table = meta.groups();
     const { count, slots, split } = table;
     const { leaderOf, peers, replicaOf, self } = this.#parts;
     const isCordoned = peers.byReplica({ group: 0, replicaId: self })?.cordoned === true;
+    // The next move of regrouped keys would transfer the leadership again.
+    if (meta.settings().nextKeyGroups !== '' && !isCordoned) return;
     const splitting = split === undefined ? [] : [split, ...split.parts].map(({ group }) => group);
     // Groups without keys have almost no load, so they are left out.
     const idle = count === 1 || isCordoned ? [] : [0, ...retiredGroups(table)];

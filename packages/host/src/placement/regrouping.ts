@@ -18,10 +18,11 @@ import {
 } from '@cashe/codec';
 import { type StateMachine, shardsOf } from '@cashe/store';
 import { runControl } from '../control/run-control.js';
-import type { AdminResponse, GroupState, Logger } from '../ports.js';
+import type { AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
 interface RegroupingParts {
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly log: Logger;
   readonly reported: (group: number) => GroupState | undefined;
 }
@@ -51,6 +52,8 @@ export class Regrouping {
   readonly #parts: RegroupingParts;
   readonly #meta: Replica;
   #isProposing = false;
+  /** When a move was last seen that was not closed yet. */
+  #movedAtMs: number = Number.NEGATIVE_INFINITY;
 
   /** `meta` is this node's replica of the meta group. */
   constructor(parts: RegroupingParts, meta: Replica) {
@@ -111,6 +114,7 @@ export class Regrouping {
 
   #afterMove(moves: KeyMoves, move: KeyMove): ControlOp | undefined {
     const { frontier, id, isClosed, source, target } = move;
+    if (!isClosed) this.#movedAtMs = this.#parts.clock.nowMs();
     // The source may yet take the keys back, so only the target can tell.
     const hasArrived = this.#parts.reported(target)?.handedOver === id;
     if (hasArrived && moves.frontier !== frontier) {
@@ -134,6 +138,8 @@ export class Regrouping {
       const keyGroups = isBack ? change.recorded.from : change.recorded.to;
       return record({ ...moves, stage: 'over' }, { keyGroups, nextKeyGroups: '' });
     }
+    const nowMs = this.#parts.clock.nowMs();
+    if (nowMs < this.#movedAtMs + this.#meta.spans.pace.restMs(nowMs)) return undefined;
     const [from, to] = change.shardsOf(slot);
     const [source, target, frontier] = isBack ? [to, from, slot] : [from, to, slot + 1];
     const { revision } = this.#parts.reported(target)!;

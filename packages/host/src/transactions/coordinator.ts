@@ -8,6 +8,7 @@ import {
   compareSpans,
   FeatureFormat,
   isCoordinated,
+  type KeyGroups,
   NO_LIBRARIES,
   type SlotMap,
   type SpanId,
@@ -29,6 +30,7 @@ import { PostponedUnits } from './gathering/postponed-units.js';
 import { decoded, decodeVote, encodeCall, encodeId, type SpanCall } from './messages.js';
 import { type SharedRequest, sharedRequests } from './shared-requests.js';
 import { Span } from './span.js';
+import { SpanPace } from './span-pace.js';
 import {
   isIdle,
   type LocalReplica,
@@ -77,6 +79,7 @@ interface Run {
 }
 
 export class Coordinator implements SpanRole {
+  readonly pace: SpanPace = new SpanPace();
   readonly #replica: SpanReplica;
   readonly #context: Context;
   readonly #log: SpanLog;
@@ -175,6 +178,9 @@ export class Coordinator implements SpanRole {
     if (this.#cutters[0] && this.#cutters[0].deadlineMs <= this.#context.pauses.deadlineClockMs()) {
       this.#cutters.shift()?.respond(undefined);
     }
+    // After a leader transfer, the shard must be known to be back before the next span needs it.
+    if (this.#log.writes.hasQueued)
+      for (const group of this.#unreachable.keys()) this.#probe(group);
     const run = this.#run;
     if (run === undefined) return;
     const { awaited, phase, span } = run;
@@ -270,7 +276,7 @@ export class Coordinator implements SpanRole {
       return;
     }
     const requests = sharedRequests(writes);
-    const owners = ownersIn(this.#replica, this.#currentRoutes());
+    const owners = ownersIn(this.#replica, this.#currentRoutes(), this.#openedGroups());
     const divided = requests.map(({ countMax, request }) =>
       this.#divisionsOf(request, countMax, owners),
     );
@@ -391,6 +397,12 @@ export class Coordinator implements SpanRole {
     return this.#routes.map;
   }
 
+  /** Regrouped keys are served by their new shard several commits before the meta group knows. */
+  #openedGroups(): KeyGroups | undefined {
+    const { move } = this.#replica.store.slots.keys.moves;
+    return move && this.#context.localReplica(move.target)?.groupsAfter(move.id);
+  }
+
   /** A shard knows its own slots, and where those that it gave up have gone. */
   #learn(group: number, theirs: SlotMap | undefined): void {
     if (theirs === undefined || this.#routes === undefined) return;
@@ -441,6 +453,7 @@ export class Coordinator implements SpanRole {
     if (isQuick) this.#timeoutMs = Math.max(this.#timeoutMs / 2, TIMEOUT_MS_MIN);
     if (span.size > 0) this.#context.observer?.span(durationMs, span.size, run.committed);
     this.#enter(run, 'finishing');
+    this.pace.ended(durationMs, this.#context.clock.nowMs());
     this.#wasSlow = run.gathering?.isSlow === true;
     if (hasDelayedWrites) {
       // A shard that has failed is left out from now on, so its delay will not repeat. After a

@@ -27,6 +27,7 @@ import {
   type PrepareCall,
   type SpanCall,
 } from './messages.js';
+import { SpanPace } from './span-pace.js';
 import {
   isIdle,
   type LocalReplica,
@@ -66,6 +67,7 @@ interface Preparing extends Caller {
 }
 
 export class Participant implements SpanRole {
+  readonly pace: SpanPace = new SpanPace();
   readonly #replica: SpanReplica;
   readonly #context: Context;
   readonly #log: SpanLog;
@@ -80,6 +82,8 @@ export class Participant implements SpanRole {
   #publicationsOf: ((position: number) => readonly Publication[]) | undefined;
   /** The `writer` of each position that has one, in the span that this leader last prepared. */
   readonly #writers = new Map<number, number>();
+  /** When this leader got the first call of the latest span. */
+  #began: { readonly id: SpanId; readonly atMs: number } | undefined;
   #inquiryMs = 0;
   #inquiries = 0;
   /** Until when the current hold has been reported. */
@@ -140,7 +144,18 @@ export class Participant implements SpanRole {
       respond(undefined);
     }
     this.#reportHold();
+    this.#time(call);
     this.#context.wake();
+  }
+
+  #time(call: SpanCall): void {
+    if (call.kind === 'cut') return;
+    const nowMs = this.#context.clock.nowMs();
+    if (this.#began === undefined || compareSpans(call.id, this.#began.id) > 0) {
+      this.#began = { id: call.id, atMs: nowMs };
+    } else if (call.kind === 'finish' && compareSpans(call.id, this.#began.id) === 0) {
+      this.pace.ended(nowMs - this.#began.atMs, nowMs);
+    }
   }
 
   /** Also called during a hold, so that one that does not end shows in the metrics. */

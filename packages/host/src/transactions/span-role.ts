@@ -1,5 +1,5 @@
 /** The interface between a replica and its role in two-phase commit: coordinator or participant. */
-import type { Bytes, DerivedLimits, KeyView, Reply, SlotMap } from '@cashe/codec';
+import type { Bytes, DerivedLimits, KeyGroups, KeyView, Reply, SlotMap } from '@cashe/codec';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongWrites } from '../commands/long-writes.js';
@@ -10,6 +10,7 @@ import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import type { BuiltEntry, EntryStamp, Writes } from '../writes/writes.js';
 import type { SlotOwners } from './division.js';
 import type { SpanCall } from './messages.js';
+import type { SpanPace } from './span-pace.js';
 
 export interface FrozenState {
   /** The applied index, which identifies the state. */
@@ -28,6 +29,8 @@ export interface LocalShard {
 
 /** What the coordinator may do with a replica on its own node, which may be a follower. */
 export interface LocalReplica {
+  /** The shard's key groups, if it has already handed over or opened the keys of this move. */
+  groupsAfter(moveId: number): KeyGroups | undefined;
   /** Commits the frozen index. Returns true if the replica has that entry and has yet to apply it. */
   catchUp(state: FrozenState): boolean;
   /** Undefined unless the replica is in exactly that state. */
@@ -73,6 +76,7 @@ export interface SpanRole extends RoundSpans {
   /** Whether the leader must propose no other entry. */
   readonly holdsLog: boolean;
   readonly local: LocalReplica;
+  readonly pace: SpanPace;
   /** Called only on a settled leader. It must respond by the deadline. */
   receive(call: SpanCall, deadlineMs: number, respond: Respond): void;
   /** Called in each turn of a settled leader, before it proposes writes. */
@@ -90,8 +94,8 @@ export function isIdle({ raft, store }: ReplicaView, log: SpanLog): boolean {
 export function ownersIn(
   { group, store }: ReplicaView,
   map: SlotMap = store.slots.state.map,
+  groups: KeyGroups = store.slots.keys.groups,
 ): SlotOwners {
-  const { groups } = store.slots.keys;
   return {
     home: group,
     slotOf: (key, database) => groups.slotOf(key, database),

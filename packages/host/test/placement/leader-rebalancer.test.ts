@@ -11,10 +11,12 @@ interface World {
   /** The node to which a replica of group 1 is moving from node c. */
   readonly movesTo?: string;
   readonly isSending?: boolean;
+  readonly nextKeyGroups?: string;
 }
 
 /** Returns the groups whose leadership is transferred. */
-function transferred({ isCordoned = false, isSending = false, movesTo }: World): number[] {
+function transferred(world: World): number[] {
+  const { isCordoned = false, isSending = false, movesTo, nextKeyGroups = '' } = world;
   const handed: number[] = [];
   const [a, b] = [{ nodeUid: 'a', cordoned: isCordoned }, { nodeUid: 'b' }];
   const peers = {
@@ -35,7 +37,11 @@ function transferred({ isCordoned = false, isSending = false, movesTo }: World):
     { group: 1, replicaId: 3, nodeUid: 'c', leaving: movesTo !== undefined },
     ...(movesTo === undefined ? [] : [{ group: 1, replicaId: 9, nodeUid: movesTo }]),
   ];
-  const meta = { groups: () => ({ count: 3, later: [] }), placement: () => placement };
+  const meta = {
+    groups: () => ({ count: 3, later: [] }),
+    placement: () => placement,
+    settings: () => ({ nextKeyGroups }),
+  };
   new LeaderRebalancer(parts as unknown as Parts).evaluate(meta as unknown as Meta);
   return handed;
 }
@@ -45,7 +51,10 @@ describe('a node that leads more groups than others', () => {
     expect([transferred({}), transferred({ movesTo: 'd' })]).toEqual([[1], [1]]);
   });
 
-  it.each([{ movesTo: 'b' }, { isSending: true }])('waits with %j, unless cordoned', (world) => {
-    expect([transferred(world), transferred({ ...world, isCordoned: true })]).toEqual([[], [1]]);
-  });
+  it.each([{ movesTo: 'b' }, { isSending: true }, { nextKeyGroups: 'a*' }])(
+    'waits with %j, unless cordoned',
+    (world) => {
+      expect([transferred(world), transferred({ ...world, isCordoned: true })]).toEqual([[], [1]]);
+    },
+  );
 });

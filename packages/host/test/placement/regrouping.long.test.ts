@@ -4,6 +4,7 @@ import { checkInvariants, shardsOf } from '@cashe/store';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
 import { largeGroupError } from '../../src/placement/group-fit.js';
+import { Regrouping } from '../../src/placement/regrouping.js';
 import { SlotMigration } from '../../src/placement/slot-migration.js';
 import { execute, multi, repliesOf } from '../support/command-client.js';
 import { CountingClient } from '../support/counting-client.js';
@@ -147,6 +148,17 @@ describe('while a key migration is stalled,', () => {
       await sim.time.run(10);
     }
     expect(replies).toEqual([[0, keys.length]]);
+  });
+
+  it('transactions reach the moved keys before the meta group has closed the move', async () => {
+    const { sim, connect, resume } = await stall();
+    jest.spyOn(Regrouping.prototype, 'step').mockReturnValue();
+    resume();
+    await sim.time.run(200);
+    const write = await connect(0);
+    for (const command of [`MSET ${moving} x other y`, `RENAME ${moving} other`]) {
+      expect(repliesOf(await write({ ...execute(command), key: COORDINATOR_KEY }))).toEqual(['OK']);
+    }
   });
 
   it('a shard does not count its keys while some are in transit', async () => {

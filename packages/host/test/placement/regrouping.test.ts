@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { Driver } from '../../../store/test/support/driver.js';
 import { beginRegrouping, Regrouping } from '../../src/placement/regrouping.js';
+import { SpanPace } from '../../src/transactions/span-pace.js';
 
 it('records a move only once its target serves the keys, by current reports', () => {
   const driver = new Driver({}, { groupId: 0, groupCount: 3 });
@@ -11,8 +12,10 @@ it('records a move only once its target serves the keys, by current reports', ()
     reports.set(group, { settingsRevision, isMovingSlots: false, revision: 0, handedOver });
   };
   const proposeControl = (control) => void driver.control(control);
-  const parts = { reported: (group: number) => reports.get(group) };
-  const regrouping = new Regrouping(parts, { store, isSettled: true, proposeControl });
+  let nowMs = 0;
+  const spans = { pace: new SpanPace() };
+  const parts = { clock: { nowMs: () => nowMs }, reported: (group: number) => reports.get(group) };
+  const regrouping = new Regrouping(parts, { store, spans, isSettled: true, proposeControl });
   const step = () => {
     regrouping.step();
     return store.slots.keys.moves;
@@ -29,5 +32,9 @@ it('records a move only once its target serves the keys, by current reports', ()
   for (const group of [1, 2]) report(group, id);
   expect(step().move).toBeUndefined();
   for (const group of [1, 2]) report(group, id);
+  // The transactions that the move has sent back get time for a few spans.
+  spans.pace.ended(200, nowMs);
+  expect(step().move).toBeUndefined();
+  nowMs += 800;
   expect(step().move).toMatchObject({ source: target, target: source });
 });

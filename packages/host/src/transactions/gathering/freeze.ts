@@ -3,7 +3,7 @@
  * its time and proposes nothing. Nothing is logged, so a freeze ends with its leader, or when the
  * coordinator falls silent. See docs/internals/transactions.md#gathered-spans.
  */
-import { compareSpans, packSlots, type Reply, type SpanId } from '@cashe/codec';
+import { compareSpans, type KeyGroups, packSlots, type Reply, type SpanId } from '@cashe/codec';
 import type { ReplicaContext } from '../../context/replica-context.js';
 import { clockEntry } from '../../writes/writes.js';
 import { decoded, type FetchCall } from '../messages.js';
@@ -66,6 +66,11 @@ export class Freeze implements LocalReplica {
     if (current?.state === undefined || compareSpans(id, current.id) !== 0) return undefined;
     const isIntact = current.state.index === this.#replica.store.appliedIndex;
     return isIntact && isIdle(this.#replica, this.#log) ? current.state : undefined;
+  }
+
+  groupsAfter(moveId: number): KeyGroups | undefined {
+    const { groups, isHandingOver, moves } = this.#replica.store.slots.keys;
+    return isHandingOver && moves.move?.id === moveId ? groups : undefined;
   }
 
   /** A follower would otherwise learn of the commit only with the next heartbeat. */
