@@ -14,6 +14,7 @@ export type MovingReplica = Pick<
   | 'proposeControl'
   | 'clusterClock'
   | 'commands'
+  | 'spans'
   | 'memory'
 >;
 

@@ -260,7 +260,9 @@ export class SlotMigration {
   #yields({ source, target }: Job): boolean {
     const busyAtMs = Math.max(source.commands.manyKeysAtMs, target.commands.manyKeysAtMs);
     const untilMs = Math.min(busyAtMs + MANY_KEYS_QUIET_MS, this.#movedAtMs + YIELD_MS_MAX);
-    return this.#parts.clock.nowMs() < untilMs;
+    const nowMs = this.#parts.clock.nowMs();
+    const restMs = Math.max(source.spans.pace.restMs(nowMs), target.spans.pace.restMs(nowMs));
+    return nowMs < Math.max(untilMs, this.#movedAtMs + restMs);
   }
 
   #sweep(replica: MovingReplica): boolean {

@@ -108,6 +108,7 @@ class World {
       proposeControl,
       clusterClock,
       commands: { manyKeysAtMs: -Infinity },
+      spans: { pace: { restMs: () => 0 } },
     };
     return replica as unknown as Moving;
   }

@@ -1,6 +1,8 @@
 import { slotOfKey, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { query, repliesOf } from '../support/command-client.js';
+import { start } from '../support/gathering-cluster.js';
+import { IN_1, IN_2, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { split, untilShards } from '../support/splits.js';
@@ -18,4 +20,17 @@ it('migrates slowly, but does not stop, beside commands with thousands of keys',
   }
   expect(node.replica.store.slots.count).toBe(1024 - 2 * 64);
   await untilShards(sim, 2);
+});
+
+it('rests between two ranges after a slow transaction across shards', async () => {
+  const { send, sim, stallOnceFrozen, until } = await start();
+  const sent = send(`COPY ${IN_1} ${IN_2}`);
+  sim.time.after(700, await stallOnceFrozen(1));
+  await until(() => sent.response !== undefined);
+  await split(sim, sim.nodes[0], 1, 2);
+  const { slots } = replicaOf(sim.nodes[1], 1).store;
+  await until(() => slots.count < 512);
+  await sim.time.run(1_000);
+  expect(slots.count).toBe(512 - 64);
+  await untilShards(sim, 3);
 });
