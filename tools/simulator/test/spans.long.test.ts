@@ -3,10 +3,17 @@ import { expect, it } from '@jest/globals';
 import { planOf } from '../src/run/run-plan.js';
 import { Simulation } from '../src/run/simulation.js';
 
+/** With `reset`, no jump of a wall clock excuses an early expiry. */
+const wrongClocks = {
+  faults: ['faultInSpan', 'wallJump'],
+  faultGapMs: 600,
+  ttlAfterRestart: 'reset',
+};
+
 it.each([
   [
     'three shards',
-    { shardCount: 3, splitGapMs: 0, mergeGapMs: 0 },
+    { shardCount: 3, splitGapMs: 0, mergeGapMs: 0, ...wrongClocks },
     ['cross-shard commits', 'gathered commits'],
   ],
   [

@@ -234,8 +234,8 @@ export class SpanClient {
     const script = ['EVAL', 'script 0', '1', listed, JSON.stringify([move])];
     const [sentMs, skewMs] = [time.nowMs, this.#wallSkewMs()];
     await this.#run(unitOf(this.#random.pick([move, script])));
-    // The coordinator cannot notice a skew that is shorter than its round trips.
-    const unnoticedMs = Math.min(Math.max(skewMs, this.#wallSkewMs()), time.nowMs - sentMs);
+    // The coordinator cannot notice a skew that is shorter than its round trips to both shards.
+    const unnoticedMs = Math.min(Math.max(skewMs, this.#wallSkewMs()), 2 * (time.nowMs - sentMs));
     groups.ttlCheck.inherited(target, SOURCE_TTL_MS - MOVE_ROUNDING_MS - unnoticedMs, calledMs);
   }
 
