@@ -31,7 +31,7 @@ export interface LocalShard {
 export interface LocalReplica {
   /** The shard's key groups, if it has already handed over or opened the keys of this move. */
   groupsAfter(moveId: number): KeyGroups | undefined;
-  /** Commits the frozen index. Returns true if the replica has that entry and has yet to apply it. */
+  /** Commits the frozen index. Returns true if the replica is about to apply that entry. */
   catchUp(state: FrozenState): boolean;
   /** Undefined unless the replica is in exactly that state. */
   shardAt(state: FrozenState): LocalShard | undefined;

@@ -8,7 +8,7 @@ import { admin } from './splits.js';
 
 export const coordinated = (unit) => ({ ...execute(unit), key: COORDINATOR_KEY });
 
-/** Without `readsReplicas`, the coordinator fetches everything, as if it had no replica of a shard. */
+/** Without `readsReplicas`, the coordinator fetches everything, as if it had no replicas. */
 export async function start({ readsReplicas = false, ...options } = {}) {
   const { sim, one, two } = await grouped({ hasLargeBlocks: true, ...options });
   for (const [group, node] of sim.nodes.entries()) {

@@ -1,5 +1,5 @@
 /**
- * The keys of all frozen shards: from this node's own replicas, or else as far as a span has fetched
+ * The keys of all frozen shards: from this node's replicas, or else as far as a span has fetched
  * them. What is missing is requested, and counts as absent until the next pass. See
  * docs/internals/transactions.md#gathered-spans.
  */

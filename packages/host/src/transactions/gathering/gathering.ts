@@ -229,7 +229,7 @@ export class Gathering {
     } else this.#fetch();
   }
 
-  /** Forgets what the other units have fetched or asked for, so that this one cannot fail for it. */
+  /** Forgets what other units have fetched or asked for, so that this one cannot fail for it. */
   #favour(unit: Unit): void {
     const others = this.#ports.isUrgent ? this.#evaluateWithout(unit) : undefined;
     if (others !== undefined && others.finished.length > 0) {
