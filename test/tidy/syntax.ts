@@ -105,11 +105,14 @@ export function consoleUses(source: Source): string[] {
   return collect(source, (node) => (isGlobal(node, 'console') ? 'console' : undefined));
 }
 
-const privateNodeApi =
-  /\b(_handle|_(read|writ)ableState|getOwnPropertySymbols|setFlagsFromString)\b|\.(_read|_writev?|_final|binding)\b|\.push = /;
+const privateNodeApis = [
+  /\b(_handle|_(read|writ)ableState|getOwnPropertySymbols|setFlagsFromString)\b/,
+  /\.(_read|_writev?|_final|binding)\b|\.push = /,
+];
 
 export function privateNodeUses({ file, lines }: Source): string[] {
-  return lines.flatMap((line, at) => (privateNodeApi.test(line) ? [`${file}:${at + 1}`] : []));
+  const isPrivate = (line: string): boolean => privateNodeApis.some((api) => api.test(line));
+  return lines.flatMap((line, at) => (isPrivate(line) ? [`${file}:${at + 1}`] : []));
 }
 
 const bannedSyntax: ReadonlyMap<string, string> = new Map([
