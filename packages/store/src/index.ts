@@ -1,4 +1,4 @@
-export { slotsPerNode } from './cluster/group-budget.js';
+export { slotsFor, slotsPerNode } from './cluster/group-budget.js';
 export { agreeOnKeyGroups, beginHistory, type ClusterStart } from './cluster/new-history.js';
 export { rangeMoves } from './cluster/range-moves.js';
 export {

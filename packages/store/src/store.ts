@@ -200,6 +200,7 @@ export class Store implements StateMachine {
     }
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
     this.ages.note(engine);
+    engine.checksTtls = header.formatVersion >= FeatureFormat.checkedTtls;
     const hasEffects = decoded.outcomes !== undefined || header.span?.kind === 'prepare';
     if (hasEffects && header.formatVersion >= FeatureFormat.ttlShare)
       engine.capacity.hasTtlShare = true;

@@ -16,6 +16,8 @@ const RESERVE_USED =
   'delete finished jobs, or raise cache.max_bytes.';
 const KEYS_TOO_LARGE =
   "OOM the keys would not fit their shard's memory together (cache.max_bytes, cache.capacity)";
+/** Above this part of a node, evictable keys of a unit across shards get only free memory. */
+const MOVED_PART_MAX = 1 / 8;
 /** A larger string is data, not the token of a lock. */
 const LOCK_BYTES_MAX = 1024;
 
@@ -189,7 +191,7 @@ export class MemoryRoom {
       bytes: this.#total.bytes + growth.netBytes,
       entries: this.#total.entries + growth.netEntries,
     };
-    if (this.#awaitsLoan(growth, total)) {
+    if (this.#awaitsLoan(growth, total, mayAbort)) {
       this.hasWithheld = true;
       return OUT_OF_MEMORY;
     }
@@ -198,10 +200,14 @@ export class MemoryRoom {
     return error;
   }
 
-  #awaitsLoan(growth: Growth, total: Usage): boolean {
+  #awaitsLoan(growth: Growth, total: Usage, isPart: boolean): boolean {
     if (this.#overlay.borrowableBytes === 0 || !growth.needsRoom) return false;
+    // A large key may come from another shard, which must not evict it to make room for the copy.
+    const { borrowableBytes, view } = this.#overlay;
+    const mayBeMoving =
+      isPart && growth.ownBytes > (view.chargeMax + borrowableBytes) * MOVED_PART_MAX;
     return this.#backlog.loans!.holdsRound(total, {
-      bytes: this.#addedBytes + growth.bytes + growth.ownBytes,
+      bytes: this.#addedBytes + growth.bytes + (mayBeMoving ? 0 : growth.ownBytes),
       entries: this.#addedEntries + growth.entries + growth.ownEntries,
     });
   }

@@ -30,6 +30,7 @@ import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budg
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import { largeGroupError, measuredShards } from '../placement/group-fit.js';
+import { planForLimits, type ReportedMemory } from '../placement/lowered-limits.js';
 import { beginRegrouping } from '../placement/regrouping.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
@@ -65,7 +66,7 @@ interface DesiredStateParts {
   readonly groupCount: number;
   readonly replicas: () => Iterable<Replica>;
   /** The latest report from a shard's leader. */
-  readonly reported: (group: number) => ReportedRevisions | undefined;
+  readonly reported: (group: number) => (ReportedRevisions & ReportedMemory) | undefined;
 }
 
 /**
@@ -284,13 +285,17 @@ export class DesiredState {
       done(rejection(Code.INVALID_ARGUMENT, error));
       return;
     }
+    const isRegrouping = settings.keyGroups !== before.keyGroups;
+    const plan = isRegrouping ? undefined : planForLimits(store, settings, this.#parts.reported);
+    // The meta group rejects a plan during a migration, and the caller retries.
+    if (plan !== undefined) changes.shardBudgets = plan;
     const change = (): void =>
       this.#control({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
         const changed = differences(before, settings);
         this.#parts.log.info('settings changed', { ...changed, by: caller.origin.principal });
         return this.#settingsResponse();
       });
-    if (settings.keyGroups === before.keyGroups || hasOneShard(store.groups())) change();
+    if (!isRegrouping || hasOneShard(store.groups())) change();
     else this.#regroup(settings.keyGroups, caller, done, change);
   }
 

@@ -79,11 +79,7 @@ export function divideMemory(
   grant((_, at) => (rivals[at]!.length === 0 ? kept[at]! : 0));
   grantInTurn(({ wantedSlots }) => wantedSlots);
   grant(({ pinnedSlots }) => pinnedSlots * (1 + STEP));
-  // A large write displaces the warm keys of all shards alike.
-  grant(
-    (one, at) =>
-      Math.min(kept[at]!, one.warmSlots) + Math.max(0, one.wantedSlots - one.pinnedSlots),
-  );
+  grant(({ warmSlots }, at) => Math.min(kept[at]!, warmSlots));
   grant((_, at) => kept[at]!);
   grantInTurn(({ waitingSlots = 0 }) => waitingSlots);
   grant((one, at) => kept[at]! + growthOf(one));
@@ -91,6 +87,13 @@ export function divideMemory(
   grant(({ least, share }) => Math.max(least, share * STEP));
   grant((one) => Math.max(one.share, 2 * needOf(one)));
   return budgets;
+}
+
+/** A shard that neither grows nor evicts. */
+export function fixedShard(used: number, share: number): BudgetShard {
+  const usedSlots = Math.ceil(used);
+  const idle = { budget: 0, coldAgeMs: 0, growthSlots: 0, least: 0, wantedSlots: 0 };
+  return { ...idle, pinnedSlots: usedSlots, share, usedSlots, warmSlots: usedSlots };
 }
 
 /** The memory that the shard could not give up. */

@@ -1,7 +1,7 @@
 /**
- * Moves free memory between shards while a migration suspends the planner. A leader raises its own
- * budget into what its nodes' other shards do not use, and they lower theirs when they see their
- * node overbooked. See docs/internals/sharding.md#during-a-migration.
+ * Moves free memory between shards while a migration or a failure suspends the planner. A leader
+ * raises its own budget into what its nodes' other shards do not use, and they lower theirs when
+ * they see their node overbooked. See docs/internals/sharding.md#during-a-migration.
  */
 import type { Reach } from '../replica/loan-wait.js';
 import type { MovingReplica } from './migration-job.js';
@@ -40,7 +40,8 @@ export class MigrationLoans {
     for (const group of new Set(this.#nodes.flat())) {
       const replica = replicaOf(group);
       const isCurrent = replica !== undefined && (group === 0 || replica.isSettled);
-      const slots = (): number => meta.groups().slots.filter((owner) => owner === group).length;
+      const slots = (): number =>
+        group === 0 ? 0 : meta.groups().slots.filter((owner) => owner === group).length;
       this.#holdings.set(
         group,
         isCurrent ? holdingOf(replica) : reportedHolding(reported(group), slots),

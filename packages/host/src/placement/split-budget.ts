@@ -9,9 +9,9 @@ import type { GroupsState, NodeRecord, StateMachine } from '@cashe/store';
 import { upgradeLoan } from '../compat/upgrade-loans.js';
 import { outdatedMember } from '../context/version-gate.js';
 import type { Replica } from '../replica/replica.js';
-import { divideMemory } from './budget-plan.js';
-import type { MigrationLoans } from './migration-loans.js';
-import { canPlan, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
+import { divideMemory, fixedShard } from './budget-plan.js';
+import { MigrationLoans } from './migration-loans.js';
+import { canPlan, hasSoftBudgets, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
 
 type Party = Pick<Replica, 'group' | 'store' | 'proposeControl' | 'memory'>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
@@ -34,7 +34,12 @@ interface Memory {
 /** Two budgets are rounded to whole slots, so they hold all data only if this much is free. */
 const FREE_SLOTS_MIN = 2;
 
+/** The planner gets this many periodic checks to correct an overbooked node. */
+const OVERBOOKED_CHECKS_MAX = 20;
+
 export class SplitBudget {
+  /** By shard, the consecutive checks that found one of its nodes overbooked. */
+  readonly #overbooked: Map<number, number> = new Map();
   #inFlight = 0;
   /** Undefined outside a migration, and while a member is too old for soft budgets. */
   #loans: MigrationLoans | undefined;
@@ -162,8 +167,10 @@ export class SplitBudget {
     if (slots.includes(grant.partner)) this.#propose(source, setBudget(grant.slots));
   }
 
-  /** See compat/upgrade-loans.ts. */
+  /** Moves memory while the planner has failed or, as in compat/upgrade-loans.ts, cannot run yet. */
   lend(shard: Party, meta: StateMachine, reported: Reports): void {
+    if (hasSoftBudgets(meta) && this.#loans === undefined)
+      this.#resizeUnplanned(shard, meta, reported);
     if (canPlan(meta)) return;
     const slots = upgradeLoan({ group: shard.group, budget: shard.store.slots.budget }, meta, {
       nodes: shardsByNode(meta),
@@ -171,6 +178,22 @@ export class SplitBudget {
       reported,
     });
     if (slots !== undefined && this.#inFlight === 0) this.#propose(shard, setBudget(slots));
+  }
+
+  #resizeUnplanned(shard: Party, meta: StateMachine, reported: Reports): void {
+    const { group, memory, store } = shard;
+    if (group === 0 || store.slots.count === 0) return;
+    const loans = new MigrationLoans(meta, reported, () => undefined);
+    if (loans.isPaired(group) || store.settingsRevision() !== meta.settingsRevision()) return;
+    const { budget } = store.slots;
+    const slots = loans.resize([group], budget, Math.max(store.slotsNeeded(), memory.waitingSlots));
+    const checks = slots < budget ? (this.#overbooked.get(group) ?? 0) + 1 : 0;
+    this.#overbooked.set(group, checks);
+    const isDue =
+      slots > budget
+        ? memory.isOverdue && memory.waitingSlots > budget
+        : checks > OVERBOOKED_CHECKS_MAX && this.#inFlight === 0;
+    if (isDue) this.#propose(shard, { ...setBudget(slots), isSoft: true });
   }
 
   #propose(replica: Party, control: SetBudget, done?: () => void): void {
@@ -197,11 +220,7 @@ export function finalBudget(pool: number, part: Demand, rest: Demand): number {
   // A pool of one slot cannot be divided, so each shard gets one.
   if (rest.slots === 0 || pool === 1) return pool;
   const bySlots = Math.round((pool * part.slots) / (part.slots + rest.slots));
-  const shards = [part, rest].map(({ used }, at) => {
-    const [share, usedSlots] = [at === 0 ? bySlots : pool - bySlots, Math.ceil(used)];
-    const idle = { budget: 0, coldAgeMs: 0, growthSlots: 0, least: 0, wantedSlots: 0 };
-    return { ...idle, pinnedSlots: usedSlots, share, usedSlots, warmSlots: usedSlots };
-  });
+  const shards = [fixedShard(part.used, bySlots), fixedShard(rest.used, pool - bySlots)];
   return within(pool, divideMemory(shards, [{ shards: [0, 1], slots: pool }])[0]!);
 }
 

@@ -23,6 +23,8 @@ export const FREE_PART_MIN: number = 1 / 16;
 const CERTAIN_PART = 63 / 64;
 /** How long writes wait for each increase of the budget. The shard that must shrink may be down. */
 const WAIT_MS_MAX = 2_000;
+/** After this part of a wait, the shard takes free memory without the planner. */
+const OVERDUE_MS = 1_500;
 /** After a wait has timed out, no new one starts for this long. */
 const GIVE_UP_MS = 30_000;
 /** How long a write counts as demand after it was rejected or postponed. */
@@ -48,6 +50,10 @@ export class LoanWait {
     this.#expire(store, nowMs);
     const wanted = nowMs - this.#requiredSinceMs < REPORT_DELAY_MS ? 0 : this.#required;
     return { wanted, waiting: Math.min(this.#useful, this.reach.free) };
+  }
+
+  isOverdue(nowMs: number): boolean {
+    return nowMs - (this.#waitingSinceMs ?? nowMs) >= OVERDUE_MS;
   }
 
   /**

@@ -10,6 +10,9 @@ import type { Writes } from '../writes/writes.js';
 import { LoanWait, noReach } from './loan-wait.js';
 
 const nothing: Usage = { bytes: 0, entries: 0 };
+/** A write is large if it adds this part of its shard's budget, and this part of a node. */
+const LARGE_BUDGET_PART = 1 / 4;
+const LARGE_NODE_PART = 1 / 32;
 
 export class WriteMemory {
   readonly wait: LoanWait = new LoanWait();
@@ -45,6 +48,10 @@ export class WriteMemory {
     return this.wait.demand(this.#replica.store, this.#clock.nowMs()).waiting;
   }
 
+  get isOverdue(): boolean {
+    return this.wait.isOverdue(this.#clock.nowMs());
+  }
+
   /** Whether the queued writes must wait. Called before each proposal. */
   holdsQueue(): boolean {
     if (!this.#canBorrow) return false;
@@ -56,7 +63,8 @@ export class WriteMemory {
       this.#inFlight,
       this.#writes.pendingUsage(store.settings().entryBytes + TTL_BYTES),
     );
-    const mayLack = this.borrowableBytes > 0 && store.slotsPinned(added) > store.slots.budget;
+    const upperBound = Math.max(store.slotsPinned(added), this.#fairBudget(added.bytes));
+    const mayLack = this.borrowableBytes > 0 && upperBound > store.slots.budget;
     return this.wait.holds(store, added, mayLack ? this.#requiredByOps() : 0, this.#clock.nowMs());
   }
 
@@ -64,9 +72,25 @@ export class WriteMemory {
   holdsRound(added: Usage, required: Usage): boolean {
     const { store } = this.#replica;
     const all = sum(this.#inFlight, added);
-    const holds = this.wait.holds(store, all, store.slotsPinned(required), this.#clock.nowMs());
+    const fair = this.#fairBudget(Math.min(required.bytes, added.bytes - this.#round.bytes));
+    const pinned = store.slotsPinned(required);
+    const holds = this.wait.holds(store, all, Math.max(pinned, fair), this.#clock.nowMs());
     if (!holds) this.#round = added;
     return holds;
+  }
+
+  /**
+   * The budget with which a large write displaces the same part of every shard of a full node,
+   * instead of emptying its own. Returns 0 for other writes.
+   */
+  #fairBudget(bytes: number): number {
+    const { store } = this.#replica;
+    const { evictable, perNode } = this.wait.reach;
+    const part = bytes / store.settings().bytesMax;
+    const slots = part * perNode;
+    if (part < LARGE_NODE_PART || slots < store.slots.budget * LARGE_BUDGET_PART) return 0;
+    const fair = slots + store.slotsNeeded() * Math.max(0, 1 - part);
+    return Math.min(fair, evictable, store.slotsNeeded({ bytes, entries: 0 }));
   }
 
   #addedByRounds(): Usage {
@@ -87,17 +111,20 @@ export class WriteMemory {
     const inFlight = [...this.#writes.inFlight()].flatMap(({ writes }) => writes);
     const batches = [...inFlight, ...this.#writes.queued].filter(({ isEvaluated }) => !isEvaluated);
     const largest = new Map<string, Usage>();
+    let fair = 0;
     for (const op of batches.flatMap(({ ops }) => ops)) {
       if (op === undefined || op.kind === 'delete') continue;
       const [key, added] = [binaryOf(op.bytes, op.keyStart, op.keyEnd), this.#addedBy(op)];
       if (added.bytes > (largest.get(key)?.bytes ?? 0)) largest.set(key, added);
+      if (store.slotsPinned(added) > this.wait.reach.evictable) continue;
+      fair = Math.max(fair, this.#fairBudget(op.valueEnd - op.valueStart - store.valueBytes(op)));
     }
     let required = nothing;
     for (const added of largest.values()) {
       const next = sum(required, added);
       if (store.slotsPinned(next) <= this.wait.reach.evictable) required = next;
     }
-    return required === nothing ? 0 : store.slotsPinned(required);
+    return required === nothing ? 0 : Math.max(fair, store.slotsPinned(required));
   }
 
   /** What must fit beside the keys that cannot be evicted. */

@@ -10,6 +10,7 @@ import {
   type DecodedOp,
   type DecodedOps,
   decodeOps,
+  FeatureFormat,
   groupOfSlot,
   isCommandWait,
   isCoordinated,
@@ -82,7 +83,10 @@ export function submitWrite(
   }
   const crc = context.crc32(batch.ops);
   const deadlineMs = context.nowMs + batch.remainingMs;
-  const decodedOps = { ops, rejections, format, weight, isEvaluated };
+  // `knownToAll` lowers the format again while a member is too old for it.
+  const checksTtls = !isEvaluated && replica.store.settings().eviction === 'volatile-lru';
+  const loggedFormat = checksTtls ? Math.max(format, FeatureFormat.checkedTtls) : format;
+  const decodedOps = { ops, rejections, format: loggedFormat, weight, isEvaluated };
   const served = replica.observed(ops, done);
   const write = { batch, origin, ...decodedOps, crc, deadlineMs, done: served, released };
   const deniedCount = replica.access.countDenied(origin, ops);

@@ -1,13 +1,14 @@
 // Memory follows the data across shards, and no node's shards ever have more than its limit.
 import { Code, FeatureFormat, FORMAT_VERSION, opFor, slotOfKey } from '@cashe/codec';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import { Budgets } from '../../src/placement/budgets.js';
 import { announce } from '../support/announce.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { leave, listed } from '../support/moves.js';
 import { ShardedClient } from '../support/sharded-client.js';
-import { groupsOf, split, untilShards } from '../support/splits.js';
+import { admin, groupsOf, split, untilShards } from '../support/splits.js';
 
 const BYTES_MAX = 2 * 1024 * 1024;
 const ITEM = 'x'.repeat(10_000);
@@ -185,10 +186,58 @@ it('lets a key group borrow while a member runs the previous release', async () 
   expect(peak()).toBeLessThanOrEqual(1);
 });
 
+it('rejects an op whose new TTL would evict its key under volatile-lru', async () => {
+  const { sim, client, lost } = await start({ eviction: 'volatile-lru' }, { groups: 1 });
+  const value = Buffer.from(ITEM);
+  for (const key of 'abc') await client.set(key, value);
+  await admin(sim, sim.nodes[0], { kind: 'changeSettings', changes: { entriesMax: 2 } });
+  const writer = new HostClient(sim);
+  await writer.open(sim.nodes[0]);
+  const ops = [opFor.touch('a', 60_000), opFor.set('b', Buffer.from('1'), 60_000)];
+  const { exceptions } = await writer.write(sim.nodes[0], ops);
+  expect(exceptions.map(({ code }) => code)).toEqual(ops.map(() => Code.RESOURCE_EXHAUSTED));
+  expect(await lost([...'abc'])).toBe(0);
+});
+
 describe('a cache under lru', () => {
   it('evicts nothing while other shards are empty', async () => {
     const { fill, lost } = await start({});
     expect(await lost(await fill('{a}', 0.7))).toBe(0);
+  });
+
+  it.each([{ bytesMax: BYTES_MAX / 2 }, { entriesMax: 60 }])(
+    'keeps uneven data that fits the lower limit %j',
+    async (changes) => {
+      const { sim, fill, lost } = await start({});
+      const keys = await fill('{a}', 0.2);
+      await sim.time.run(3_000);
+      expect(await admin(sim, sim.nodes[0], { kind: 'changeSettings', changes })).toMatchObject({
+        settings: changes,
+      });
+      expect(await lost(keys)).toBe(0);
+    },
+  );
+
+  it('gets the free memory of other shards while no plans are made', async () => {
+    const { sim, fill, lost } = await start({});
+    const planner = jest.spyOn(Budgets.prototype, 'next').mockReturnValue('wait');
+    try {
+      expect(await lost(await fill('{a}', 0.6))).toBe(0);
+      await sim.time.run(4_000);
+      expect(watchLimits(sim)()).toBeLessThan(1.01);
+    } finally {
+      planner.mockRestore();
+    }
+  });
+
+  it('keeps the recent keys of a full shard that gets a large value', async () => {
+    const { sim, client, fill, lost } = await start({});
+    await fill('page', 1.1);
+    await sim.time.run(3_000);
+    const recent = await fill('{a}', 0.08);
+    await client.run(`RPUSH {a}large ${Array(38).fill(ITEM).join(' ')}`);
+    await fill('{a}', 0.03);
+    expect(await lost([...recent, '{a}large'])).toBe(0);
   });
 
   it('evicts the old keys of other shards before fresh keys with one tag', async () => {

@@ -164,6 +164,14 @@ export class Capacity {
     return this.entries - this.pinnedEntries <= this.reserveEntries / 2;
   }
 
+  /** Whether `volatile-lru` keeps a key that took `pinnedBytes`, and takes `bytes` with its new TTL. */
+  keepsWithTtl(bytes: number, pinnedBytes: number): boolean {
+    const share = this.hasTtlShare ? 1 / 2 : 0;
+    const bytesLeft = this.current.bytesMax - this.pinnedBytes + pinnedBytes;
+    if (bytes > Math.max(bytesLeft, share * this.reserveBytes)) return false;
+    return this.pinnedEntries <= entriesMaxOf(this.current) || share * this.reserveEntries >= 1;
+  }
+
   /** By how much the consumers of queues may exceed `bytesMax`. */
   get reserveBytes(): number {
     if (this.evictsAnyKey) return 0;

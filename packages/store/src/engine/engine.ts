@@ -72,6 +72,8 @@ export class Engine {
    * The session whose batch is being applied. It becomes the holder of any lock the batch writes.
    */
   session: number = UNKNOWN_HOLDER;
+  /** Whether the entry being applied has `FeatureFormat.checkedTtls`. */
+  checksTtls = false;
   revision = 0;
   evictions = 0;
   expiries = 0;
@@ -332,7 +334,8 @@ export class Engine {
       const isAdmitted = capacity.evictsAnyKey
         ? write.lock || capacity.keeps(countedBytes, hasTtl)
         : capacity.admits(countedBytes, hasTtl, this.bytesOf(old), this.pinnedBytesOf(old));
-      if (!isAdmitted) return Code.RESOURCE_EXHAUSTED;
+      const isLost = hasTtl && !write.lock && !isDue && this.losesWithTtl(old, dataBytes);
+      if (!isAdmitted || isLost) return Code.RESOURCE_EXHAUSTED;
     }
     this.beginChange();
     if (isDue) {
@@ -430,6 +433,15 @@ export class Engine {
     if (record !== NONE) this.renew(record, undefined);
   }
 
+  /** Whether a record without a TTL would be evicted as soon as it had one and this size. */
+  losesWithTtl(record: number, dataBytes: number): boolean {
+    const { capacity } = this;
+    if (!this.checksTtls || !capacity.evictsOnlyTtls || record === NONE || this.hasTtl(record))
+      return false;
+    const bytes = recordBytes(capacity.settings, dataBytes, true);
+    return !capacity.keepsWithTtl(bytes, this.pinnedBytesOf(record));
+  }
+
   /** Marks the key as used and gives it a new TTL; 0 removes its TTL. */
   touch(key: KeySpan, ttlMs: number): Code {
     const record = this.find(key, this.nowMs);
@@ -437,7 +449,8 @@ export class Engine {
     // The overhead of a TTL could make the entry too large to fit in the cache at all.
     const isKept =
       ttlMs === 0 || this.locks.has(record) || this.capacity.keeps(this.dataBytesOf(record), true);
-    if (!isKept && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
+    const isLost = ttlMs > 0 && this.losesWithTtl(record, this.dataBytesOf(record));
+    if ((!isKept || isLost) && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
     this.renew(record, ttlMs);
     if (this.traces) this.traces[TRACES + (this.hashes.of(key) & (TRACES - 1))] = this.revision;

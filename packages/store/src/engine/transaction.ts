@@ -93,9 +93,22 @@ function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): StepRejection |
     if (sum === 'outOfBounds') return { index, code: Code.CONDITION_FAILED, why: outOfBounds };
     const write = op.kind === 'increment' ? countWrite(engine, op, sum) : op;
     if (op.kind !== 'touch') written.set(op.key, write.valueEnd - write.valueStart);
+    if (losesKey(engine, op.kind, write)) {
+      return { index, code: Code.RESOURCE_EXHAUSTED, why: noRoomIn(engine.capacity.settings) };
+    }
     changes.push({ index, ...sizesOf(engine, op.kind, write) });
   }
   return capacityRejection(engine, changes);
+}
+
+/** See `Engine.losesWithTtl`. */
+function losesKey(engine: Engine, kind: OpKind, write: Write): boolean {
+  const record = engine.checksTtls && kind !== 'delete' ? engine.find(write, engine.nowMs) : NONE;
+  if (record === NONE) return false;
+  if (kind === 'touch')
+    return write.ttlMs > 0 && engine.losesWithTtl(record, engine.dataBytesOf(record));
+  const dataBytes = write.keyEnd - write.keyStart + write.valueEnd - write.valueStart;
+  return engine.willExpire(record, write) && engine.losesWithTtl(record, dataBytes);
 }
 
 /**

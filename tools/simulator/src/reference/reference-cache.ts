@@ -89,6 +89,7 @@ export class ReferenceCache {
   evictions = 0;
   expiries = 0;
   hasTtlShare = false;
+  checksTtls = false;
   #settings: Settings;
   /** Total size of all keys and values. */
   #dataBytes = 0;
@@ -314,6 +315,8 @@ export class ReferenceCache {
    */
   atomically(ops: readonly Op[], done: (op: Op) => void): boolean {
     if (!this.#hasRoomFor(ops)) return false;
+    const sets = ops.filter(({ kind }) => kind === 'set');
+    if (sets.some((op) => this.#evictsItself(op.key, this.#written(op)))) return false;
     for (const { key, kind } of ops) if (kind === 'get') this.use(key);
     this.revision += 1;
     this.#isAtomic = true;
@@ -514,6 +517,7 @@ export class ReferenceCache {
     const { key } = op;
     const old = this.recordOf(key);
     const record = this.#written(op);
+    if (!this.#isAtomic && this.#evictsItself(key, record)) return Code.RESOURCE_EXHAUSTED;
     if (!this.#isAtomic && !this.#admits(this.#records.get(key), record)) {
       return Code.RESOURCE_EXHAUSTED;
     }
@@ -561,7 +565,8 @@ export class ReferenceCache {
     const { bytesMax, eviction } = this.settings;
     const bytes = this.#bytesOf({ ...record, tags: [] }) + this.#reserved().bytes;
     const isTooLarge = eviction === 'lru' && record.lockHolder === undefined && bytes > bytesMax;
-    if (isTooLarge && ttlMs > 0) return Code.RESOURCE_EXHAUSTED;
+    if ((isTooLarge && ttlMs > 0) || this.#evictsItself(key, record))
+      return Code.RESOURCE_EXHAUSTED;
     this.revision += 1;
     this.#records.delete(key);
     this.#records.set(key, record);
@@ -570,6 +575,19 @@ export class ReferenceCache {
     this.#onEffect({ kind: 'touch', key, revision: this.revision, record, before: old });
     this.#evict();
     return Code.OK;
+  }
+
+  /** Whether a key that gets its first TTL would be evicted for it. */
+  #evictsItself(key: string, record: ReferenceRecord): boolean {
+    const { bytesMax, entriesMax, eviction } = this.settings;
+    const old = this.recordOf(key);
+    if (!this.checksTtls || eviction !== 'volatile-lru') return false;
+    if (old?.ttlMs !== 0 || !this.#isEvictable(record)) return false;
+    const [staying, bytes] = [this.#staying([old]), this.#bytesOf({ ...record, tags: [] })];
+    const sparesBytes = this.hasTtlShare && bytes <= ttlShareOf(bytesMax, 256 * 1024);
+    const sparesEntry = this.hasTtlShare && ttlShareOf(entriesMax, 1024) >= 1;
+    if (staying.bytes + bytes > bytesMax && !sparesBytes) return true;
+    return entriesMax > 0 && staying.entries >= entriesMax && !sparesEntry;
   }
 
   #due(): string[] {

@@ -175,6 +175,7 @@ export class ReferenceStore {
     }
     cache.nowMs = Math.max(cache.nowMs, header.clusterTimeMs);
     const hasEffects = span?.kind === 'prepare' || header.evaluatedAfter !== undefined;
+    cache.checksTtls = header.formatVersion >= FeatureFormat.checkedTtls;
     cache.hasTtlShare ||= hasEffects && header.formatVersion >= FeatureFormat.ttlShare;
     if (span?.kind === 'prepare' && span.evaluatedAfter === firstIndex - 1) {
       this.#prepared = span;

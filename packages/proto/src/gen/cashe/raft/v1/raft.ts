@@ -443,7 +443,12 @@ export interface MemoryDemand {
   /** The time since any of the cold keys was used. */
   coldAgeMs: number;
   /** The budget with which waiting writes would evict nothing, or 0. It claims only free memory. */
-  waitingSlots?: number | undefined;
+  waitingSlots?:
+    | number
+    | undefined;
+  /** The shard's usage in the units of cache.max_bytes and cache.capacity. */
+  bytes?: number | undefined;
+  entries?: number | undefined;
 }
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
@@ -4024,7 +4029,16 @@ export const GroupState: MessageFns<GroupState> = {
 };
 
 function createBaseMemoryDemand(): MemoryDemand {
-  return { pinnedSlots: 0, wantedSlots: 0, warmSlots: 0, growthSlots: 0, coldAgeMs: 0, waitingSlots: undefined };
+  return {
+    pinnedSlots: 0,
+    wantedSlots: 0,
+    warmSlots: 0,
+    growthSlots: 0,
+    coldAgeMs: 0,
+    waitingSlots: undefined,
+    bytes: undefined,
+    entries: undefined,
+  };
 }
 
 export const MemoryDemand: MessageFns<MemoryDemand> = {
@@ -4046,6 +4060,12 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     }
     if (message.waitingSlots !== undefined) {
       writer.uint32(48).uint32(message.waitingSlots);
+    }
+    if (message.bytes !== undefined) {
+      writer.uint32(56).uint64(message.bytes);
+    }
+    if (message.entries !== undefined) {
+      writer.uint32(64).uint64(message.entries);
     }
     return writer;
   },
@@ -4111,6 +4131,22 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
             message.waitingSlots = reader.uint32();
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.entries = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4155,6 +4191,8 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
         : isSet(object.waiting_slots)
         ? globalThis.Number(object.waiting_slots)
         : undefined,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : undefined,
+      entries: isSet(object.entries) ? globalThis.Number(object.entries) : undefined,
     };
   },
 
@@ -4178,6 +4216,12 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     if (message.waitingSlots !== undefined) {
       obj.waitingSlots = Math.round(message.waitingSlots);
     }
+    if (message.bytes !== undefined) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    if (message.entries !== undefined) {
+      obj.entries = Math.round(message.entries);
+    }
     return obj;
   },
 
@@ -4192,6 +4236,8 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     message.growthSlots = object.growthSlots ?? 0;
     message.coldAgeMs = object.coldAgeMs ?? 0;
     message.waitingSlots = object.waitingSlots ?? undefined;
+    message.bytes = object.bytes ?? undefined;
+    message.entries = object.entries ?? undefined;
     return message;
   },
 };
