@@ -9,7 +9,7 @@ node:
   # --data-dir, CASHE_NODE_DATA_DIR: where the node keeps its log and snapshots, relative to the
   # working directory; each node needs its own. Default: ./data/<id>.
   # data_dir: ./data/raft0
-  # --zone, CASHE_NODE_ZONE: the node's failure domain, such as a data center or rack; a group's
+  # --zone, CASHE_NODE_ZONE: the node's failure domain, such as a data center or rack; a shard's
   # replicas and voters are spread across zones where possible; at most 64 printable characters.
   # Default: none.
   # zone: eu-west-1a
@@ -79,7 +79,7 @@ cluster:
   # --peer-route, CASHE_CLUSTER_PEER_ROUTES: reach a node at this address instead of its
   # advertised Raft address (NAT, proxies). Default: none.
   # peer_routes: { raft1: "127.0.0.1:4001" }
-  # --replication-factor, CASHE_CLUSTER_REPLICATION_FACTOR: target number of voters per group, 1
+  # --replication-factor, CASHE_CLUSTER_REPLICATION_FACTOR: target number of voters per shard, 1
   # to 9; rounded down to an odd number that the members can provide. More members allow a split;
   # replicated.
   replication_factor: 3

@@ -148,7 +148,7 @@ export class SettingRules {
     option: {
       flag: { name: '--replication-factor', argument: 'N' },
       help:
-        'target number of voters per group, 1 to 9; rounded down to an odd number that the ' +
+        'target number of voters per shard, 1 to 9; rounded down to an odd number that the ' +
         'members can provide. More members allow a split',
     },
   };

@@ -38,7 +38,7 @@ export class NodeSection {
     schema: zone.schema,
     flag: { name: '--zone', argument: 'ZONE' },
     help:
-      "the node's failure domain, such as a data center or rack; a group's replicas and voters " +
+      "the node's failure domain, such as a data center or rack; a shard's replicas and voters " +
       `are spread across zones where possible; ${zone.allowed}`,
     fallback: '',
     defaultText: 'none',
