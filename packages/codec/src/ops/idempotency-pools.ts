@@ -21,7 +21,7 @@ export const FINGERPRINT_BYTES = 8;
 const SMALL_RESULT_BYTES_MAX = 1024;
 
 /** The records of one write, and what the write itself does to the cache. */
-export interface RecordDemand {
+interface RecordDemand {
   readonly bytes: number;
   readonly resultBytes: number;
   /** Negative if the write adds data. */
@@ -29,7 +29,7 @@ export interface RecordDemand {
   readonly takesFromQueue: boolean;
 }
 
-export interface RecordRoom {
+interface RecordRoom {
   /** What the write's principal may still store in the pool. */
   bytesLeft(pool: RecordPool): number;
   /** What the cache can hold beside its queues, its pinned data and the keys of this write. */

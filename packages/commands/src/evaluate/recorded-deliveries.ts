@@ -33,7 +33,7 @@ export function withoutFields(reply: Bytes): Bytes {
   return ONLY_IDS + encodeReply(ids, 3);
 }
 
-/** Turns a recorded result into a reply. An entry that has been deleted gets null for its fields. */
+/** Turns a recorded result into a reply. A deleted entry gets null for its fields. */
 export function withFields(result: Bytes, unit: CommandUnit, evaluation: Evaluation): Bytes {
   if (!result.startsWith(ONLY_IDS)) return result;
   const read = (key: Bytes, id: Bytes): Reply => {

@@ -18,7 +18,7 @@ const UNCOMMITTED_MS = 5_000;
 const OVERLOAD_MIN = 0.02;
 /** The share of a limit at which a cache that cannot evict is reported as full. */
 const FULL_SHARE = 0.95;
-/** The share of their memory at which idempotency records are reported, and how often in the log. */
+/** The share of their memory at which idempotency records are reported, and the log interval. */
 const RECORDS_SHARE = 0.75;
 const RECORDS_LOG_MS = 600_000;
 const RECORDS_ADVICE = 'lower limits.idempotency_ttl_ms or raise cache.max_bytes';
