@@ -245,6 +245,11 @@ describe('express-session', () => {
     }
   });
 
+  it('sends no redirect if the save fails, but lets the application send an error', async () => {
+    await expect(fetch(`${a}/too-large`, { redirect: 'manual' })).rejects.toThrow('fetch failed');
+    expect(await (await fetch(`${a}/too-large?step=save`)).json()).toBe('TOO_LARGE');
+  });
+
   it.each([
     ['touch', 10],
     ['save', 10],

@@ -37,5 +37,10 @@ app.get('/redirect', ({ session }, response) => {
   session.visits = (session.visits ?? 0) + 1;
   response.redirect('/visit');
 });
+app.get('/too-large', ({ query, session }, response) => {
+  session.cart = 'x'.repeat(65 * 2 ** 20);
+  if (query.step === 'save') session.save((error) => response.status(503).json(error.code));
+  else response.redirect('/visit');
+});
 app.get('/resume', (_, response) => response.json(app.emit('resume')));
 app.listen(process.env.PORT, '127.0.0.1');

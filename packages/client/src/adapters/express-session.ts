@@ -22,6 +22,7 @@ interface ListsIds {
 interface Request {
   readonly stream?: Partial<Writable>;
   readonly socket?: Partial<Writable>;
+  readonly res?: { readonly headersSent: boolean; readonly writableEnded: boolean };
 }
 
 type Callback = (error: unknown, result?: unknown) => void;
@@ -86,15 +87,19 @@ export function createSessionStore<Store extends object>(
   function run(
     done: Callback | undefined,
     call: (cashe: Cashe) => Promise<unknown>,
-    onSettled?: () => void,
+    onSettled?: (hasFailed: boolean) => void,
   ): void {
-    connected
-      .then(call)
-      .finally(onSettled)
-      .then(
-        (result) => done && process.nextTick(done, null, result),
-        (error) => (done ? process.nextTick(done, error) : process.emitWarning(error)),
-      );
+    connected.then(call).then(
+      (result) => {
+        onSettled?.(false);
+        if (done) process.nextTick(done, null, result);
+      },
+      (error) => {
+        onSettled?.(true);
+        if (done) process.nextTick(done, error);
+        else process.emitWarning(error);
+      },
+    );
   }
 
   class CasheStore extends (Base as BaseStore) {
@@ -168,10 +173,17 @@ export function createSessionStore<Store extends object>(
 /**
  * express-session sends the headers while it saves, so a browser could follow a redirect and read
  * the old session. This buffers the output of the session's request until the result is called.
+ * If the save has failed, it is too late to change a buffered status, so the response is aborted.
  */
-function holdResponse(session: Session): () => void {
+function holdResponse(session: Session): (hasFailed: boolean) => void {
   const request = (session as { req?: Request } | undefined)?.req;
   const output = request?.stream ?? request?.socket;
   output?.cork?.();
-  return () => output?.uncork?.();
+  const response = request?.res;
+  const hadHeaders = response?.headersSent;
+  return (hasFailed) => {
+    const holdsHeaders = !hadHeaders && response?.headersSent && !response.writableEnded;
+    if (hasFailed && holdsHeaders) output?.destroy?.();
+    else output?.uncork?.();
+  };
 }
