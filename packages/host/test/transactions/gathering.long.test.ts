@@ -327,12 +327,12 @@ it('frees a frozen shard at once if the unit needs another that is down', async 
 });
 
 it('loses only one span to a shard whose leader was not ready', async () => {
-  const { client, sim, write } = await start();
-  await write(`RPUSH ${IN_1} x`);
+  const { client, sim } = await start();
+  const op = coordinated(`MSET ${IN_1} x ${IN_2} y`);
   const receive = jest.spyOn(replicaOf(sim.nodes[2], 2).spans, 'receive');
   receive.mockImplementationOnce((_call, _deadlineMs, respond) => respond(undefined));
-  const attempt = async () => repliesOf(await client.write(sim.nodes[0], [coordinated(MOVE)]));
-  expect([await attempt(), await attempt()]).toEqual([[], ['x']]);
+  const attempt = async () => repliesOf(await client.write(sim.nodes[0], [op]));
+  expect([await attempt(), await attempt()]).toEqual([[], ['OK']]);
 });
 
 describe('a unit on keys that the meta group still has', () => {
