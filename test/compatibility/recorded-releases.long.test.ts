@@ -52,7 +52,7 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
         if (name === 'moving') {
           await waitUntil('the key move ends', 100_000, async () => {
             const { settings } = await client.admin.getSettings({});
-            return settings?.keyGroups === 'job:*' || undefined;
+            return settings?.cache?.keyGroups === 'job:*' || undefined;
           });
         }
         for (const [prefix, first] of Object.entries(responses)) {
