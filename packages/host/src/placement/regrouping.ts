@@ -73,8 +73,10 @@ export class Regrouping {
     const done = slots.filter((slot) => slot < moves.frontier).length;
     const status =
       moves.stage === 'moving'
-        ? `the key groups are changing: ${done} of ${quantity(slots.length, 'move is', 'moves are')} done`
-        : `the key groups are changing back: ${done} of ${quantity(slots.length, 'move has', 'moves have')} to be undone`;
+        ? `the key groups are changing: ` +
+          `${done} of ${quantity(slots.length, 'move is', 'moves are')} done`
+        : `the key groups are changing back: ` +
+          `${done} of ${quantity(slots.length, 'move has', 'moves have')} to be undone`;
     if (moves.move === undefined || moves.move.isClosed) return [status];
     const { source, target } = moves.move;
     const mib = ((this.#parts.reported(target)?.importedBytes ?? 0) / 2 ** 20).toFixed(1);

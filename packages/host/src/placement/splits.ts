@@ -106,11 +106,13 @@ export class Splits {
     if (split.cancelId !== undefined) {
       const change = mergeTarget(this.#meta.store.groups()) === undefined ? 'split' : 'merge';
       return [
-        `the ${change} of group ${split.group} is cancelled: ${quantity(moved, 'slot has', 'slots have')} to return`,
+        `the ${change} of group ${split.group} is cancelled: ` +
+          `${quantity(moved, 'slot has', 'slots have')} to return`,
       ];
     }
     return [
-      `${describeMigration(this.#meta.store.groups())}: ${moved} of ${quantity(all, 'slot has', 'slots have')} moved`,
+      `${describeMigration(this.#meta.store.groups())}: ` +
+        `${moved} of ${quantity(all, 'slot has', 'slots have')} moved`,
     ];
   }
 

@@ -43,7 +43,8 @@ export function statusLine(state: FollowState, nowMs: number): StatusLine {
   if (state.isScanning) return outOfSync('copying all keys of a server again');
   const isQuiet = confirmedAtMs - writtenAtMs >= QUIET_MS && state.countedAtMs > writtenAtMs;
   if (!isQuiet) {
-    const text = `following: ${lag}, ${quantity(waitingKeys, 'key')} changed; stop the writers to switch`;
+    const keys = quantity(waitingKeys, 'key');
+    const text = `following: ${lag}, ${keys} changed; stop the writers to switch`;
     return { kind: 'following', text };
   }
   if (nowMs - confirmedAtMs > (state.isIndirect ? INDIRECTLY_CONFIRMED_MS : CONFIRMED_MS)) {

@@ -102,7 +102,8 @@ export class Verifier {
     }
     const { redis, cashe, compared } = this.#totals;
     report.notes.add(
-      `Redis has ${quantity(redis, 'key')} and Cashe ${cashe}; ${quantity(compared, 'value')} compared`,
+      `Redis has ${quantity(redis, 'key')} and Cashe ${cashe}; ` +
+        `${quantity(compared, 'value')} compared`,
     );
     const note = this.foreignNote();
     if (note !== undefined) report.notes.add(note);

@@ -67,8 +67,8 @@ describe('a client that resets its connection at the end of the TLS handshake', 
   }
 
   /**
-   * An HTTP/2 server that keeps reading sees the end of the input by itself. This stops its reads, as
-   * backpressure does, so that only the watch can notice the reset.
+   * An HTTP/2 server that keeps reading sees the end of the input by itself. This stops its reads,
+   * as backpressure does, so that only the watch can notice the reset.
    */
   function stopReadsAfterHandshake(): Promise<void> {
     const { emit } = TlsServer.prototype;

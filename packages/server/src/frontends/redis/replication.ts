@@ -76,7 +76,7 @@ export class Replication {
     }
   }
 
-  /** One poll runs at a time. It may predate a caller's write, so all callers share the next one. */
+  /** One poll runs at a time. It may predate a caller's write, so callers share the next one. */
   #poll(): Promise<Progress[]> {
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;

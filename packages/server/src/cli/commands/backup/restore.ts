@@ -51,7 +51,8 @@ export async function restore(
     const run = new Restore(kv, io, total, { keepsTtl: options.keepTtl, usesReserve });
     await forEachBatch(file, (batch) => run.write(batch)).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
-      const state = `stopped after ${run.written} of ${quantity(total, 'entry', 'entries')}; it is safe to run it again`;
+      const all = quantity(total, 'entry', 'entries');
+      const state = `stopped after ${run.written} of ${all}; it is safe to run it again`;
       throw new CommandError(error.exitCode, `${error.message}; the restore ${state}`);
     });
     await forEachBatch(file, (batch) => run.verify(batch)).catch((error: unknown) => {

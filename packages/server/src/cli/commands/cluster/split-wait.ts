@@ -58,5 +58,6 @@ function lineOf({ mergingInto, progress, splitting, waitsFor }: ListMembersRespo
   // A change of the key groups moves no slots.
   if (slotsToMove === 0 && waitsFor[0] !== undefined) return waitsFor[0];
   const change = mergingInto === undefined ? 'split' : 'merged';
-  return `group ${splitting} is being ${change}, ${slotsMoved} of ${quantity(slotsToMove, 'slot has', 'slots have')} moved`;
+  const all = quantity(slotsToMove, 'slot has', 'slots have');
+  return `group ${splitting} is being ${change}, ${slotsMoved} of ${all} moved`;
 }

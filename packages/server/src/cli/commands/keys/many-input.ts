@@ -82,7 +82,8 @@ export async function namingFailures<T>(
     if (failures.length === errors.length) throw error;
     list(failures, io);
     const rest = `the other ${errors.length - failures.length} were processed`;
-    const summary = `${code}: ${failures.length} of ${quantity(errors.length, 'key')} failed; ${rest}`;
+    const total = quantity(errors.length, 'key');
+    const summary = `${code}: ${failures.length} of ${total} failed; ${rest}`;
     throw new CommandError(error.exitCode, summary);
   }
 }
