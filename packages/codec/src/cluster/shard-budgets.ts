@@ -1,8 +1,9 @@
 /**
  * The text of `cluster.shard_budgets`, such as `17 soft 1=300-16 2=724`: the settings revision that
- * the plan was made at, and each shard's budget in slots. Under a soft plan, a shard keeps the memory
- * that it uses, except for the amount after the minus sign. A shard adopts a plan when the text
- * changes, so the revision makes a repeated plan count as new. See docs/internals/sharding.md#memory.
+ * the plan was made at, and each shard's budget in slots. Under a soft plan, a shard keeps the
+ * memory that it uses, except for the amount after the minus sign. A shard adopts a plan when the
+ * text changes, so the revision makes a repeated plan count as new. See
+ * docs/internals/sharding.md#memory.
  */
 import { CodecError } from '../errors.js';
 import { FeatureFormat } from '../log/feature-formats.js';

@@ -89,7 +89,9 @@ export const FeatureFormat = {
   softBudgets: 20,
   /** Under `volatile-lru`, keys with a TTL keep a small share of a full cache. */
   ttlShare: 20,
-  /** Under `volatile-lru`, an op is rejected if the TTL that it gives a key would evict that key. */
+  /**
+   * Under `volatile-lru`, an op is rejected if the TTL that it gives a key would evict that key.
+   */
   checkedTtls: 20,
   /** Migrating keys carry their age, by which their new shard restores its LRU order. */
   keyAges: 20,

@@ -1,7 +1,7 @@
 /**
- * The one place where commands ask for memory, because `apply` cannot reject them any more. A unit's
- * keys must fit together beside those that cannot be evicted. Consumers of queues may exceed the
- * limit by a reserve, because only they can free the memory. See
+ * The one place where commands ask for memory, because `apply` cannot reject them any more. A
+ * unit's keys must fit together beside those that cannot be evicted. Consumers of queues may exceed
+ * the limit by a reserve, because only they can free the memory. See
  * docs/internals/store.md#the-consumers-reserve.
  */
 import { type Bytes, EffectKind, FeatureFormat, type KeyView } from '@cashe/codec';
@@ -218,7 +218,9 @@ export class MemoryRoom {
     return ownEntries === 1 ? KEY_TOO_LARGE : KEYS_TOO_LARGE;
   }
 
-  /** Like `reserve`, for the policies under which keys that cannot be evicted may fill the cache. */
+  /**
+   * Like `reserve`, for the policies under which keys that cannot be evicted may fill the cache.
+   */
   #admit(growth: Growth, mayAbort: boolean): Bytes | undefined {
     const { view } = this.#overlay;
     const { hasTaken, isRestoring, mayTakeElsewhere } = this.#evaluation;

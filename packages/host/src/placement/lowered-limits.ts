@@ -10,7 +10,9 @@ import { hasSoftBudgets, type Meta, nodeBudget, shardsByNode } from './shard-mem
 
 export type ReportedMemory = Partial<Pick<GroupState, 'budgetSlots' | 'demand'>>;
 
-/** Returns `cluster.shard_budgets` for the new settings, or undefined if no plan would save keys. */
+/**
+ * Returns `cluster.shard_budgets` for the new settings, or undefined if no plan would save keys.
+ */
 export function planForLimits(
   meta: Meta,
   settings: Settings,

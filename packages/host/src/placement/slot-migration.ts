@@ -136,8 +136,8 @@ export class SlotMigration {
   }
 
   /**
-   * Called periodically. Adjusts the budgets that the planner cannot: during a migration or a rolling
-   * upgrade, and those that a finished split left behind. Also starts restoring LRU orders.
+   * Called periodically. Adjusts the budgets that the planner cannot: during a migration or a
+   * rolling upgrade, and those that a finished split left behind. Also starts restoring LRU orders.
    */
   tend(replicas: readonly MovingReplica[], reported: Reports): void {
     const meta = this.#parts.replicaOf(0)!.store;

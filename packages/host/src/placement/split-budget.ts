@@ -167,7 +167,9 @@ export class SplitBudget {
     if (slots.includes(grant.partner)) this.#propose(source, setBudget(grant.slots));
   }
 
-  /** Moves memory while the planner has failed or, as in compat/upgrade-loans.ts, cannot run yet. */
+  /**
+   * Moves memory while the planner has failed or, as in compat/upgrade-loans.ts, cannot run yet.
+   */
   lend(shard: Party, meta: StateMachine, reported: Reports): void {
     if (hasSoftBudgets(meta) && this.#loans === undefined)
       this.#resizeUnplanned(shard, meta, reported);

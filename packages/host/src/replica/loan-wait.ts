@@ -29,7 +29,9 @@ const OVERDUE_MS = 1_500;
 const GIVE_UP_MS = 30_000;
 /** How long a write counts as demand after it was rejected or postponed. */
 const WANT_MS = 1_000;
-/** Other shards get this long to report what they have freed, before they must evict for a write. */
+/**
+ * Other shards get this long to report what they have freed, before they must evict for a write.
+ */
 const REPORT_DELAY_MS = 200;
 
 export class LoanWait {

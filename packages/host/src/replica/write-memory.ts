@@ -103,8 +103,8 @@ export class WriteMemory {
   }
 
   /**
-   * The budget in which the unapplied ops of the key-value API fit, without those that cannot. Other
-   * shards may evict for it, so overwrites must not count as growth.
+   * The budget in which the unapplied ops of the key-value API fit, without those that cannot.
+   * Other shards may evict for it, so overwrites must not count as growth.
    */
   #requiredByOps(): number {
     const { store } = this.#replica;

@@ -1,6 +1,5 @@
 // After any kind of resharding, every shard still has its old keys before the recently used ones.
 import { expect, it } from '@jest/globals';
-import { NONE } from '../../../store/src/engine/records.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { ShardedClient } from '../support/sharded-client.js';
 import { admin, groupsOf, merge, split, untilShards } from '../support/splits.js';
@@ -9,9 +8,9 @@ const GENERATIONS = 4;
 const KEYS = 60;
 
 /** The generation of each key, least recently used first. */
-function generationsOf({ engine: { list, pages } }): number[] {
+function generationsOf({ engine: { entries, list, pages } }): number[] {
   const found = [];
-  for (let record = list.first(); record !== NONE; record = list.next(record)) {
+  for (let record = list.first(); found.length < entries; record = list.next(record)) {
     const { bytes, valueStart } = pages.peek(record);
     found.push(Number(String.fromCharCode(bytes[valueStart])));
   }

@@ -1,11 +1,12 @@
-// Seeded simulations of a cache that fills and empties while it is resharded. MEMORY_SEEDS=N runs more.
+// Seeded simulations of a cache that fills and empties while it is resharded.
+// MEMORY_SEEDS=N runs more.
 //
 // 1. A shard evicts or rejects a write only if one of its nodes is nearly full.
 // 2. A write never evicts itself.
 import { Code } from '@cashe/codec';
 import { shardsOf } from '@cashe/store';
 import { expect, it } from '@jest/globals';
-import { SeededRandom } from '../../../../tools/simulator/src/environment/random.js';
+import fc from 'fast-check';
 import { originOf } from '../../../server/test/support/origins.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { ShardedClient } from '../support/sharded-client.js';
@@ -18,6 +19,14 @@ const NEARLY_FULL = 7 / 8;
 const REPORT_MS = 1_000;
 const STEPS = 50;
 const text = (bytes: number): string => 'x'.repeat(bytes);
+
+function randomOf(seed: number) {
+  const numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 20 * STEPS });
+  return {
+    pick: (items) => items[numbers.pop() % items.length],
+    chance: (probability) => numbers.pop() % 100 < 100 * probability,
+  };
+}
 
 /** Checks the first invariant whenever time passes. */
 class EvictionCheck {
@@ -95,7 +104,7 @@ function writesOf(key: string, count: number, bytes: number): [string, string[],
 }
 
 /** Starts a change without waiting for it. The cluster may reject it. */
-function reshard(sim: HostCluster, random: SeededRandom): void {
+function reshard(sim: HostCluster, random): void {
   const groups = groupsOf(sim);
   const shards = shardsOf(groups);
   const { group } = random.pick(shards);
@@ -113,7 +122,7 @@ function reshard(sim: HostCluster, random: SeededRandom): void {
 const seeds = Array.from({ length: Number(process.env.MEMORY_SEEDS ?? 4) }, (_, at) => at + 1);
 
 it.each(seeds)('loses no key and rejects no write while there is room, seed %i', async (seed) => {
-  const random = new SeededRandom(seed);
+  const random = randomOf(seed);
   const eviction = ['noeviction', 'lru', 'volatile-lru', 'lru'][seed % 4];
   const sim = await HostCluster.start({
     nodes: seed % 3 === 0 ? 3 : 1,

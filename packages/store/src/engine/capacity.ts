@@ -164,7 +164,9 @@ export class Capacity {
     return this.entries - this.pinnedEntries <= this.reserveEntries / 2;
   }
 
-  /** Whether `volatile-lru` keeps a key that took `pinnedBytes`, and takes `bytes` with its new TTL. */
+  /**
+   * Whether `volatile-lru` keeps a key that took `pinnedBytes`, and takes `bytes` with its new TTL.
+   */
   keepsWithTtl(bytes: number, pinnedBytes: number): boolean {
     const share = this.hasTtlShare ? 1 / 2 : 0;
     const bytesLeft = this.current.bytesMax - this.pinnedBytes + pinnedBytes;
