@@ -23,6 +23,8 @@ const TIGHT_LATENCIES = 8;
 const SPREAD_MAX = 1.04;
 /** Calls with less time left than this may always share a batch. */
 const SPREAD_MS_MIN = 20;
+/** A lane that catches up sends this many times the calls that arrived since its last batches. */
+const CATCH_UP_FACTOR = 4;
 
 const overloaded: Failure = {
   code: 'DEADLINE_EXCEEDED',
@@ -36,6 +38,9 @@ export class LateCalls {
   /** Whether the node has served only a part of the latest batch. */
   #hasBacklog = false;
   #lastLatencyMs = 0;
+  #batchedAtMs = 0;
+  /** Commands whose deadlines are this close may share a batch, however tight those are. */
+  #catchUpMs = 0;
 
   constructor(context: LaneContext) {
     this.#context = context;
@@ -53,16 +58,33 @@ export class LateCalls {
     if (!isSettled) this.#meter.missed(1);
   }
 
+  /**
+   * Call this before making a batch of writes. A lane that can send only one per round trip, as for
+   * a hot key, needs large ones for its backlog to shrink. They do not help if the node is the
+   * bottleneck: if it still has work from this lane, or took much of the timeout for that.
+   */
+  batching(queue: CallQueue, hasOutstanding: boolean, nowMs: number): void {
+    if (nowMs === this.#batchedAtMs) return;
+    const catchUpMs = CATCH_UP_FACTOR * (nowMs - this.#batchedAtMs);
+    const isSlow = catchUpMs > queue.latestDeadlineMs - nowMs;
+    this.#catchUpMs = hasOutstanding || isSlow ? 0 : catchUpMs;
+    this.#batchedAtMs = nowMs;
+  }
+
   /** The rules for the queue's next batch, or undefined if its first call has plenty of time. */
   rulesFor(queue: CallQueue, nowMs: number): DeadlineRules | undefined {
     const leftMs = (queue.peek()?.caller.deadlineMs ?? Infinity) - nowMs;
     const isTight = leftMs < TIGHT_LATENCIES * this.#lastLatencyMs;
     if (!isTight && this.#meter.overload(nowMs) === 0) return undefined;
+    const catchUpMs = queue.peek()?.isEvaluated ? this.#catchUpMs : 0;
     return {
       cutoffMs: this.#cutoffMs(queue, nowMs),
       shed: this.shed,
       latestWith: (deadlineMs) =>
-        nowMs + Math.max(SPREAD_MS_MIN, SPREAD_MAX * (deadlineMs - nowMs)),
+        Math.max(
+          nowMs + Math.max(SPREAD_MS_MIN, SPREAD_MAX * (deadlineMs - nowMs)),
+          deadlineMs + catchUpMs,
+        ),
     };
   }
 

@@ -204,6 +204,7 @@ export class WriteLane implements TransmissionOwner {
     const calls = queue.length > 2 ? queue.front(LOOKAHEAD_CALLS) : [];
     const isMixed = alternates(calls);
     if (isMixed) queue.reorder(nextBatchFirst(calls, mustWait));
+    this.#late.batching(queue, this.#session?.outstanding.length !== 0, nowMs);
     const deadlines = this.#late.rulesFor(queue, nowMs);
     const bounds = { limits: limits(), bytesMax, position: Infinity, mustWait, deadlines };
     const sealed = batcher.seal(queue, bounds, () => random.bytes8());

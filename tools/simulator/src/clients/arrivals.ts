@@ -29,6 +29,8 @@ export interface Traffic {
   readonly timeoutsMs: readonly number[];
   /** How long a script keeps its node busy. */
   readonly scriptMs: number;
+  /** Default 2,000. */
+  readonly keyCount?: number;
 }
 
 export interface Arrival {
@@ -116,7 +118,7 @@ export class Arrivals {
   }
 
   #key(prefix: string): string {
-    return prefix + this.#random.below(KEY_COUNT);
+    return prefix + this.#random.below(this.#traffic.keyCount ?? KEY_COUNT);
   }
 
   #command(type: CallType, id: string): { readonly op: Op; readonly writes: string[] } {

@@ -77,6 +77,7 @@ function trafficOf(random: SeededRandom, { network, shardCount, syncMs }: Swarm)
     timeoutsMs: isNear ? random.pick([[1_000], [5_000], [1_000, 5_000]]) : [5_000],
     // On slow links, the round trips limit the capacity.
     scriptMs: isNear ? 4 : 1,
+    keyCount: random.pick([2_000, 20]),
   };
 }
 

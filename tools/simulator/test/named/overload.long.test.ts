@@ -100,19 +100,16 @@ it(
   TEST_MS,
 );
 
-it(
-  'commits transactions across distant shards again after an outage',
-  async () => {
+it.each([
+  ['transactions across distant shards', { types: ['mset'], ways: ['proxy'], perSecond: 30 }],
+  ['commands on a hot key', { types: ['script'], ways: ['sdk'], perSecond: 150, keyCount: 1 }],
+])(
+  'commits %s again after an outage',
+  async (_, traffic) => {
     const fixed = { shardCount: 2, network: links(40), syncMs: 0.5 };
     const simulation = new Simulation({ ...planOf(1), recovery: true, fixed }, undefined);
-    const traffic: Traffic = {
-      perSecond: 30,
-      types: ['mset'],
-      ways: ['proxy'],
-      timeoutsMs: [5_000],
-      scriptMs: 0,
-    };
-    await checkRecovery(simulation, traffic, 'stallLinks', 7_000);
+    const calls = { ...traffic, timeoutsMs: [5_000], scriptMs: 0 };
+    await checkRecovery(simulation, calls, 'stallLinks', 7_000);
   },
   TEST_MS,
 );
