@@ -29,3 +29,9 @@ export function isCancelled(context: CommandContext, key: Bytes, group: Bytes, i
   const pending = ConsumerGroup.open(new Stream(context, key), group)?.pending(parseId(id));
   return pending?.isCancelled === true;
 }
+
+/** Redis's format has no mark, so a missing entry counts as deleted if XDEL has reached its ID. */
+export function isCancelledOnRestore(stream: Stream, id: StreamId): boolean {
+  const mayBeDeleted = id <= stream.metadata().maxDeletedId && stream.get(id) === undefined;
+  return mayBeDeleted && stream.context.tryFormat(FeatureFormat.cancelledEntries);
+}

@@ -4,6 +4,7 @@ import { int64Of, integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { helpReply, KEY_AFTER_SUBCOMMAND, subcommandSyntaxError } from '../../subcommands.js';
+import { isCancelledOnRestore } from './cancellation.js';
 import { ConsumerGroup, NEVER_ACTIVE } from './groups.js';
 import { MAX_ID, MIN_ID, parseId } from './ids.js';
 import { Stream } from './stream.js';
@@ -208,6 +209,7 @@ export function restoreGroupItem(stream: Stream, item: readonly Bytes[]): void {
       group.putConsumer({ name: consumer, seenMs: deliveredMs, activeMs: deliveredMs });
     }
     const deliveries = int64Of(item[5]!);
-    group.assign({ id, consumer, deliveredMs, deliveries }, group.pending(id));
+    const isCancelled = isCancelledOnRestore(stream, id);
+    group.assign({ id, consumer, deliveredMs, deliveries, isCancelled }, group.pending(id));
   } else throw new CommandError(SYNTAX_ERROR);
 }
