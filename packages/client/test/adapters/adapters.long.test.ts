@@ -153,7 +153,7 @@ describe('the Next.js cache handler', () => {
     expect((await visit()).html).toBe('new');
   });
 
-  it('renders a page that the build did not find, also in an outage or after an error', async () => {
+  it('renders a page that the build lacked, in an outage or after an error too', async () => {
     const { visit } = instance();
     await (await visit('/draft')).fail();
     const visits = [

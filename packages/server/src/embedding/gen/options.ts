@@ -5,7 +5,7 @@ import type { EmbeddedValue } from '../option-source.js';
 /** The cluster-wide settings used at bootstrap, such as `capacity` and `maxBytes`. */
 export type EmbeddedSettings = {
   /**
-   * `cluster.replication_factor`: target number of voters per group, 1 to 9; rounded down to an
+   * `cluster.replication_factor`: target number of voters per shard, 1 to 9; rounded down to an
    * odd number that the members can provide. More members allow a split. Default: 3.
    */
   readonly replicationFactor?: EmbeddedValue<'cluster.replication_factor'>;

@@ -34,7 +34,7 @@ export interface OpenMessage {
   readonly tls: { readonly clientAuth: ClientAuth; readonly credentials: Credentials } | undefined;
 }
 
-export interface SocketMessage {
+interface SocketMessage {
   readonly kind: 'socket';
   readonly portId: number;
   readonly id: number;

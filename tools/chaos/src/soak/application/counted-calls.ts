@@ -1,4 +1,4 @@
-/** Counters, transactions and scripts. Each adds one to the field of its id, in one or two hashes. */
+/** Counters, transactions and scripts. Each increments the field of its id in one or two hashes. */
 import type { Cashe } from '@cashe/client';
 import {
   HashesIncrementRequest,
