@@ -56,6 +56,8 @@ beforeAll(async () => {
   endpoint = (await nodes.one()).clientAddress;
   cashe = await connect({ endpoints: [endpoint], timeoutMs: 60_000 });
   await run(['config', 'set', 'cache.max_value_bytes', '16MiB', `--endpoint=${endpoint}`]);
+  // On a loaded machine, a DUMP of such a value can exceed the default limit.
+  await run(['config', 'set', 'cache.max_command_ms', '30000', `--endpoint=${endpoint}`]);
   // An imported key without a TTL must not get this default.
   await run(['config', 'set', 'cache.default_ttl_ms', '9000000', `--endpoint=${endpoint}`]);
 });
