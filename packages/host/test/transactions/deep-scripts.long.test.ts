@@ -144,7 +144,8 @@ describe('a script that follows references', () => {
     await store(chain(1000));
     const longestMs = watchHolds();
     const error = expect.stringMatching(/^-ERR .* nothing has changed: add the key group/);
-    for (const reply of [error, undefined, error]) {
+    // It is postponed halfway, and skipped after each slow span.
+    for (const reply of [undefined, undefined, error, undefined]) {
       const sent = send(SCRIPT, MSET);
       await until(() => sent.response !== undefined);
       expect(repliesTo(sent)).toEqual([reply, '+OK\r\n']);

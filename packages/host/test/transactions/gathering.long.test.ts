@@ -232,7 +232,7 @@ describe('a command on the keys of two shards', () => {
       sim.time.after(30, () => receive(...call));
     });
     const chain = steps.map(() => `SORT ${IN_1} BY nosort GET {${IN_1}}* STORE ${IN_1}`);
-    expect(await run(multi(chain))).toMatch(/needs more than 100 ms to fetch its keys/);
+    expect(await run(multi(chain))).toMatch(/needs more than 200 ms to fetch its keys/);
     expect(await read(`LRANGE ${IN_1} 0 -1`)).toEqual(['0']);
   });
 

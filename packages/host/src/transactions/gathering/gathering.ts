@@ -34,8 +34,8 @@ const PLAIN_PASSES = 2;
 const SLOW_SHARE = 1 / 8;
 /** One round trip counts as at most this share. If it takes longer, a node has stalled. */
 const ROUND_TRIP_SHARE_MAX = 1 / 4;
-/** A unit is not postponed again once its spans have taken this multiple of that limit. */
-const POSTPONED_FACTOR = 2;
+/** A unit fails once its spans have taken this multiple of that limit. */
+const TOTAL_FACTOR = 2;
 const KEEP_ALIVE_MS: number = FREEZE_MS / 4;
 
 interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'localReplica'> {
@@ -195,7 +195,7 @@ export class Gathering {
     const nowMs = context.pauses.unpausedClockMs();
     this.#spentMs += Math.min(nowMs - this.#roundTripSinceMs, ROUND_TRIP_SHARE_MAX * msMax);
     this.#roundTripSinceMs = nowMs;
-    const isLate = this.#spentMs > msMax;
+    const isLate = this.#spentMs > TOTAL_FACTOR * msMax;
     const isLarge = fetches.bytes + fetches.wantedBytes > replica.commands.unitBytesMax;
     const unfinished = this.#unfinished;
     if (this.#favoured === undefined && (isLarge || this.#spentMs > COMMON_SHARE_MAX * msMax)) {
@@ -203,7 +203,7 @@ export class Gathering {
       return true;
     }
     if (unfinished === undefined || !(isLarge || isLate)) return false;
-    this.#fail(unfinished, isLate ? msMax : undefined);
+    this.#fail(unfinished, isLate ? TOTAL_FACTOR * msMax : undefined);
     return true;
   }
 
@@ -221,7 +221,7 @@ export class Gathering {
   #postpone(unfinished: Unfinished): void {
     const { context, postponed } = this.#ports;
     const { unit } = unfinished;
-    const msMax = POSTPONED_FACTOR * context.longRuns.limitMs;
+    const msMax = TOTAL_FACTOR * context.longRuns.limitMs;
     const spentMs = this.#spentMs + (postponed.progressOf(unit)?.spentMs ?? 0);
     if (spentMs > msMax) this.#fail(unfinished, msMax);
     else if (postponed.add(unit, { keys: [...this.#view.requested], spentMs })) {
@@ -255,7 +255,8 @@ export class Gathering {
     const [spentMs, keyCount] = [this.#spentMs, this.#view.requested.size];
     const pass = this.#evaluate(units, (unit) => unit === (favoured ?? unit), run);
     const { needsLongRun, unfinished } = pass;
-    const hasRunLong = this.#spentMs - spentMs > SLOW_SHARE * this.#ports.context.longRuns.limitMs;
+    const { limitMs } = this.#ports.context.longRuns;
+    const hasRunLong = this.#spentMs - spentMs > SLOW_SHARE * limitMs || this.#spentMs > limitMs;
     this.#unfinished = unfinished;
     if (unfinished === undefined) {
       this.#isAlone = false;
