@@ -16,10 +16,20 @@ const UNLIMITED = 2 ** 31 - 1;
  */
 const BURST: number = canLiftLimit ? 2_500 : 400;
 const PER_SECOND: number = canLiftLimit ? 33 : 10;
+/**
+ * Node.js may count a cancelled stream as open until it has parsed the rest of its input. At the
+ * limit on streams, it then rejects the calls that the client had queued. By default, 100 such
+ * rejections in a row fail the connection.
+ */
+const REJECTED_IN_A_ROW_MAX = 100_000;
 
 /** Call it before the server has a connection injector. */
 export function liftResetLimit(server: Server): void {
-  addHttp2Options(server, { streamResetBurst: UNLIMITED, streamResetRate: UNLIMITED });
+  addHttp2Options(server, {
+    streamResetBurst: UNLIMITED,
+    streamResetRate: UNLIMITED,
+    maxSessionRejectedStreams: REJECTED_IN_A_ROW_MAX,
+  });
 }
 
 /**

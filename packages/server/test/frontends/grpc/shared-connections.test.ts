@@ -4,7 +4,15 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } f
 import { framed } from '@cashe/client/core';
 import { afterEach, expect, it } from '@jest/globals';
 import { defaultTrafficLimits } from '../../../src/net/traffic-guard.js';
-import { Attacker } from '../../abuse/support/attacker.js';
+import {
+  Attacker,
+  callHeaders,
+  endHeaders,
+  endStream,
+  frame,
+  frameType,
+  uint32,
+} from '../../abuse/support/attacker.js';
 import { ApiFixture, until } from '../../support/api-fixture.js';
 
 const GET = '/cashe.v1.KV/Get';
@@ -67,6 +75,33 @@ it('finishes a waiting call while 1,500 others are cancelled', async () => {
   await until(() => fixture.dispatcher.openCount <= 1);
   fixture.calls.release();
   expect(await waiting).toBe('message');
+}, 60_000);
+
+it('finishes a waiting call when queued calls replace cancelled ones at the limit', async () => {
+  fixture = await ApiFixture.start({ callDeadlineMs: 60_000, callsPerConnectionMax: 100 });
+  fixture.calls.hold();
+  const client = await (await Attacker.connect(fixture.port)).greeted();
+  const get = (id: number): Buffer[] => [
+    frame(frameType.headers, endHeaders, id, callHeaders(GET)),
+    frame(frameType.data, endStream, id, request),
+  ];
+  const receives = async (type: number, id: number): Promise<boolean> => {
+    const hasArrived = () => client.frames.some((one) => one.type === type && one.stream === id);
+    await until(() => hasArrived() || client.isClosed);
+    return hasArrived();
+  };
+  const others = Array.from({ length: 199 }, (_, index) => 3 + 2 * index);
+  client.send(...get(1), ...others.flatMap(get));
+  await until(() => fixture.dispatcher.openCount === 200);
+  // One write, so that the node parses the cancellations and the new calls together.
+  client.send(
+    ...others.map((id) => frame(frameType.reset, 0, id, uint32(constants.NGHTTP2_CANCEL))),
+    ...others.flatMap((id) => get(id + 400)),
+    frame(frameType.ping, 0, 0, Buffer.alloc(8)),
+  );
+  expect(await receives(frameType.ping, 0)).toBe(true);
+  fixture.calls.release();
+  expect(await receives(frameType.data, 1)).toBe(true);
 }, 60_000);
 
 it('rejects subscriptions beyond the limit with the cause, and serves other calls', async () => {
