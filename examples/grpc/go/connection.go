@@ -53,7 +53,8 @@ func connect() *grpc.ClientConn {
 // repeat the key, so a write runs once.
 func withIdempotencyKey(ctx context.Context, method string, request, response any,
 	conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	// Above the longest WaitMs (60 s), and below the timeout of the service config (90 s).
+	ctx, cancel := context.WithTimeout(ctx, 70*time.Second)
 	defer cancel()
 	if given, _ := metadata.FromOutgoingContext(ctx); len(given.Get("idempotency-key")) == 0 {
 		ctx = metadata.AppendToOutgoingContext(ctx, "idempotency-key", randomID())

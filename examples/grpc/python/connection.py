@@ -5,6 +5,9 @@ from pathlib import Path
 
 import grpc
 
+# Above the longest wait_ms (60 s), and below the timeout of the service config (90 s).
+DEADLINE_SECONDS = 70
+
 
 class IdempotencyKeys(grpc.UnaryUnaryClientInterceptor):
     """Gives each call a deadline and, unless it has one, a key. gRPC's retries repeat the key, so a write runs once."""
@@ -13,7 +16,7 @@ class IdempotencyKeys(grpc.UnaryUnaryClientInterceptor):
         metadata = list(details.metadata or ())
         if "idempotency-key" not in dict(metadata):
             metadata.append(("idempotency-key", str(uuid.uuid4())))
-        return continuation(details._replace(metadata=metadata, timeout=details.timeout or 60), request)
+        return continuation(details._replace(metadata=metadata, timeout=details.timeout or DEADLINE_SECONDS), request)
 
 
 def connect() -> grpc.Channel:
