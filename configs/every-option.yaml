@@ -273,8 +273,8 @@ limits:
   # CASHE_LIMITS_SESSION_STREAMS_MAX: Session streams, one per SDK client and connection; more get
   # RESOURCE_EXHAUSTED.
   session_streams_max: 4096
-  # CASHE_LIMITS_WATCH_STREAMS_MAX: Watch, topology, health and reflection streams, per kind; more
-  # get RESOURCE_EXHAUSTED.
+  # CASHE_LIMITS_WATCH_STREAMS_MAX: Watch, topology and reflection streams, per kind; more get
+  # RESOURCE_EXHAUSTED. A connection's first health watch is always accepted.
   watch_streams_max: 1024
   # CASHE_LIMITS_PRINCIPALS_MAX: principals with concurrent unary or REST calls on this node; more
   # get RESOURCE_EXHAUSTED.

@@ -1100,7 +1100,7 @@ export interface ConfigureNodeRequest {
   sessionStreamsMax?: number | undefined;
   /**
    * Maximum open streams, counted separately for WatchTopology, health Watch and each version of
-   * reflection; 1 to 1,000,000.
+   * reflection; 1 to 1,000,000. The first health Watch of a connection is always accepted.
    */
   watchStreamsMax?: number | undefined;
   /**

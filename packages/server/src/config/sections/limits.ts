@@ -43,7 +43,8 @@ export class LimitsSection {
   );
   readonly 'limits.watch_streams_max': Defaulted<number> = count(
     defaultGrpcLimits.watchStreamsMax,
-    'Watch, topology, health and reflection streams, per kind; more get RESOURCE_EXHAUSTED',
+    'Watch, topology and reflection streams, per kind; more get RESOURCE_EXHAUSTED. ' +
+      "A connection's first health watch is always accepted",
   );
   readonly 'limits.principals_max': Defaulted<number> & Field<'ownSessionPrincipalsMax'> = {
     ...count(

@@ -865,7 +865,7 @@ export interface ConfigureNodeRequest {
     | undefined;
   /**
    * Maximum open streams, counted separately for WatchTopology, health Watch and each version of
-   * reflection; 1 to 1,000,000.
+   * reflection; 1 to 1,000,000. The first health Watch of a connection is always accepted.
    */
   watchStreamsMax?:
     | number

@@ -532,7 +532,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"logLevel","jsonName":"log_level","kind":"enum","type":"LogLevel","description":"`none` leaves the level unchanged."},
     {"name":"unaryCallsMax","jsonName":"unary_calls_max","kind":"uint32","isOptional":true,"description":"Maximum unary calls in flight; 1 to 1,000,000. Further calls are rejected with RESOURCE_EXHAUSTED."},
     {"name":"sessionStreamsMax","jsonName":"session_streams_max","kind":"uint32","isOptional":true,"description":"Maximum Session streams; 1 to 1,000,000. Further streams are rejected with RESOURCE_EXHAUSTED."},
-    {"name":"watchStreamsMax","jsonName":"watch_streams_max","kind":"uint32","isOptional":true,"description":"Maximum open streams, counted separately for WatchTopology, health Watch and each version of reflection; 1 to 1,000,000."},
+    {"name":"watchStreamsMax","jsonName":"watch_streams_max","kind":"uint32","isOptional":true,"description":"Maximum open streams, counted separately for WatchTopology, health Watch and each version of reflection; 1 to 1,000,000. The first health Watch of a connection is always accepted."},
     {"name":"totalBytesMax","jsonName":"total_bytes_max","kind":"uint64","isOptional":true,"description":"Maximum bytes of ops in flight over all streams; at least 16,777,216. Further batches are rejected with BUSY."},
     {"name":"principalsMax","jsonName":"principals_max","kind":"uint32","isOptional":true,"description":"Maximum number of distinct principals with unary gRPC or REST calls running on this node; 1 to 1,000,000. Calls of further principals are rejected with RESOURCE_EXHAUSTED."},
   ],
