@@ -41,6 +41,7 @@ export {
   type WatchQuery,
 } from './ops/watch.js';
 export { misspelledOption } from './text/misspelling.js';
+export { quantity } from './text/quantity.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodeText, lineAt, TextInputError } from './text/text-input.js';

@@ -1,5 +1,5 @@
 import type { Op, OpPayload, ReadResult } from '@cashe/codec';
-import { quantity } from '@cashe/codec';
+import { quantity } from '@cashe/codec/api';
 import { CasheError, type CasheOutcome } from '../core/error.js';
 import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
