@@ -124,6 +124,8 @@ function call<T>(
   const client = new ClusterClient(address, secured, {
     'grpc.enable_http_proxy': 0,
     'grpc.use_local_subchannel_pool': 1,
+    // Node.js 26 rejects an IP address as the TLS server name.
+    'grpc.ssl_target_name_override': 'localhost',
   });
   const response = new Promise<T>((resolve, reject) => {
     const options = { deadline: Date.now() + timeoutMs };

@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { get } from 'node:https';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import {
   buildSyncHook,
@@ -33,6 +34,8 @@ const portKinds = ['client', 'raft', 'redis', 'metrics'] as const;
 type PortKind = (typeof portKinds)[number];
 const stepMsMax = 300_000;
 const callMsMax = 10_000;
+/** Each poll costs a node a TLS handshake. */
+const pollMs = 1_000;
 const stopMsMax = 20_000;
 
 export interface Build {
@@ -206,6 +209,7 @@ export class SoakCluster {
     const credentials = clientCredentialsOf(this.#certs);
     const address = this.#address(0, 'client');
     await waitUntil(`a balanced cluster of ${size}`, stepMsMax, async () => {
+      await sleep(pollMs);
       const { members, replicas, waitsFor } = await listMembers(address, callMsMax, credentials);
       const shards = new Set(replicas.map(({ group }) => group).filter((group) => group > 0)).size;
       if (members.length === size && shards === size && waitsFor.length === 0) return true;
