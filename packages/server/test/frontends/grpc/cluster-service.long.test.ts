@@ -109,6 +109,7 @@ describe('Status', () => {
         hits: 10,
         misses: 11,
         arriving: { receivedBytes: 3, sizeBytes: 7 },
+        voterMatchIndexes: [18],
       },
     ]);
   });
