@@ -13,11 +13,11 @@ export {
 } from './ops/gen/values.js';
 export { type IncrementInput, stepError } from './ops/increment.js';
 export { tagsError } from './ops/key.js';
-export { lockQuotaErrors } from './ops/lock-quota.js';
 export {
   asLock,
   type LockFlagged,
   lockFlag,
+  lockQuotaErrors,
   type Op,
   opFor,
   opRule,
@@ -41,7 +41,6 @@ export {
   type WatchQuery,
 } from './ops/watch.js';
 export { misspelledOption } from './text/misspelling.js';
-export { quantity } from './text/quantity.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodeText, lineAt, TextInputError } from './text/text-input.js';

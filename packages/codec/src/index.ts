@@ -395,7 +395,6 @@ export {
   weightOfTags,
 } from './ops/key.js';
 export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
-export { lockQuotaErrors } from './ops/lock-quota.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {
   asLock,
@@ -406,6 +405,7 @@ export {
   LOCKS_FORMAT,
   type LockFlagged,
   lockFlag,
+  lockQuotaErrors,
   type Op,
   type OpField,
   type OpKind,

@@ -1,5 +1,4 @@
 import type { Op, OpPayload, ReadResult } from '@cashe/codec';
-import { quantity } from '@cashe/codec/api';
 import { CasheError, type CasheOutcome } from '../core/error.js';
 import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
@@ -153,6 +152,7 @@ function combine(errors: readonly (CasheError | undefined)[]): CasheError {
   const isUnknown = failed.some(({ outcome }) => outcome === 'unknown');
   const isSame = failed.every(({ outcome }) => outcome === first?.outcome);
   const outcome: CasheOutcome = isUnknown || !isSame ? 'unknown' : (first?.outcome ?? 'unknown');
-  const message = `${failed.length} of ${quantity(errors.length, 'key')} failed: ${first?.message}`;
+  const noun = errors.length === 1 ? 'key' : 'keys';
+  const message = `${failed.length} of ${errors.length} ${noun} failed: ${first?.message}`;
   return new CasheError(first?.code ?? 'ABORTED', message, { outcome, errors, cause: first });
 }

@@ -307,6 +307,16 @@ export function ofClear(op: Op): Op {
  */
 export const lockFlag: unique symbol = Symbol.for('cashe.lock');
 
+const QUOTA_ADVICE = 'release locks, or raise cache.capacity or cache.max_bytes';
+/**
+ * The rejections of a lock beyond its quota. They share the code RESOURCE_EXHAUSTED with a full
+ * cache, so these exact messages identify them on the wire, in all releases. Never reword them.
+ */
+export const lockQuotaErrors: Readonly<Record<'total' | 'share', string>> = {
+  total: `the lock quota is used up: ${QUOTA_ADVICE}`,
+  share: `this client's share of the lock quota is used up: ${QUOTA_ADVICE}`,
+};
+
 export interface LockFlagged {
   readonly [lockFlag]?: boolean;
 }
