@@ -91,7 +91,15 @@ export class UnaryCall {
       this.#hasSucceeded = true;
       sendResponse(stream, this.#method.definition.responseSerialize(response));
     } catch (error) {
-      this.#ports.dispatcher.contain(this.#method.verb, () => fail(stream, this.#statusOf(error)));
+      this.#fail(error);
+    }
+  }
+
+  #fail(cause: unknown): void {
+    try {
+      fail(this.#stream, this.#statusOf(cause));
+    } catch (error) {
+      this.#ports.log.error('an answer could not be sent', { error });
     }
   }
 
