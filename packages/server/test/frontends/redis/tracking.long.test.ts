@@ -81,7 +81,8 @@ describe.each(['follower', 'leader'])('through the %s', (role) => {
   it('invalidates a hash when a field expires, and publishes the events', async () => {
     const hash = key('fields');
     await other.call('CONFIG', 'SET', 'notify-keyspace-events', 'Kghx');
-    const events = await tracking(role);
+    const events = cluster.connect(await nodeThat(role));
+    opened.push(events);
     await events.call('SUBSCRIBE', `__keyspace@0__:${hash}`);
     await other.call('HSET', hash, 'first', 1, 'last', 2);
     for (const field of ['first', 'last']) {
