@@ -119,12 +119,14 @@ describe('a split under lru', () => {
   });
 
   it('divides a full cache by its data, rather than by its slots', async () => {
-    const { budgets, client, evictions, splitInto } = await start({ entriesMax: 4000 });
+    const { budgets, client, evictions, sim, splitInto } = await start({ entriesMax: 4000 });
     for (let first = 0; first < 5000; first += 500) {
       const keys = Array.from({ length: 500 }, (_, at) => `key${first + at}`);
       await client.run(`MSET ${keys.join(' 1 ')} 1`);
     }
     await splitInto(2);
+    // The split rounds each budget up to hold its data, and the next plan takes that back.
+    await sim.time.run(3000);
     expect(budgets()).toEqual([0, 529, 495]);
     // Each of the two budgets is rounded to whole slots, and a slot has room for four keys.
     expect(evictions()).toBeLessThanOrEqual(1000 + 2 * 4);
