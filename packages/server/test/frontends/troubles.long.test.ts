@@ -117,6 +117,19 @@ const troubles: Readonly<Record<string, () => Promise<void>>> = {
     });
   },
 
+  'more calls arrive than a shard can serve': async () => {
+    const args = ['EVAL', "for i = 1, 1e5 do end return redis.call('INCR', KEYS[1])", '1', 'n'];
+    const before = Number(await cashe.commands.execute(args));
+    const commands = cashe.commands.with({ timeoutMs: 500 });
+    const calls = Array.from({ length: 8_000 }, () => commands.execute(args));
+    const codes = (await Promise.allSettled(calls)).map(({ reason }) => reason?.code ?? 'OK');
+    const count = (code) => codes.filter((one) => one === code).length;
+    const applied = Number(await cashe.get('n')) - before;
+    expect(count('DEADLINE_EXCEEDED')).toBeGreaterThan(count('UNKNOWN_OUTCOME'));
+    expect(applied).toBeGreaterThanOrEqual(count('OK'));
+    expect(applied).toBeLessThanOrEqual(count('OK') + count('UNKNOWN_OUTCOME'));
+  },
+
   'a host name gets a new address': () => replaced(1),
   'every node gets a new address': () => replaced(3),
 
