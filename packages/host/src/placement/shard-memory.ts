@@ -47,10 +47,12 @@ export function shardsByNode(meta: Meta): number[][] {
   return [...nodes.values()];
 }
 
-/** Estimates how far the planner could raise the shard's budget. */
-export function reachOf(group: number, meta: Meta, reported: Reports): Reach {
+/** Estimates how far the planner could raise the budget of a shard with the settings `own`. */
+export function reachOf(group: number, own: Settings, meta: Meta, reported: Reports): Reach {
   if (group === 0 || meta.groups().split !== undefined) return noReach;
-  const perNode = nodeBudget(meta);
+  // A lower `cluster.slots_per_node` raises all limits. Until the shard has applied it, its budget
+  // counts in the old slots, and would seem to fill the node.
+  const perNode = Math.max(nodeBudget(meta), own.slotsPerNode);
   const least = leastBudget(meta.settings(), perNode);
   const nodes = shardsByNode(meta).filter((groups) => groups.includes(group));
   const leftBy = (keptBy: (report: ReportedGroup) => number | undefined): number => {

@@ -157,8 +157,9 @@ export class SlotMigration {
     const meta = replicaOf(0)!.store;
     const isMigrating = meta.groups().split !== undefined && hasSoftBudgets(meta);
     const loans = isMigrating ? new MigrationLoans(meta, reported, replicaOf) : undefined;
-    for (const { group, leads, memory } of replicas) {
-      if (leads) memory.wait.reach = loans?.reachOf(group) ?? reachOf(group, meta, reported);
+    for (const { group, leads, memory, store } of replicas) {
+      if (!leads) continue;
+      memory.wait.reach = loans?.reachOf(group) ?? reachOf(group, store.settings(), meta, reported);
     }
     this.#budget.observe(loans);
   }

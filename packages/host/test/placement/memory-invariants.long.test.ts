@@ -119,7 +119,9 @@ function reshard(sim: HostCluster, random): void {
   sim.nodes[0].calls.admin(call, originOf('admin/a'), 5_000, () => undefined);
 }
 
-const seeds = Array.from({ length: Number(process.env.MEMORY_SEEDS ?? 4) }, (_, at) => at + 1);
+const first = Array.from({ length: Number(process.env.MEMORY_SEEDS ?? 4) }, (_, at) => at + 1);
+// In 6, a shard's leadership moves. In 18, `cluster.slots_per_node` falls while a write waits.
+const seeds = [...new Set([...first, 6, 18])];
 
 it.each(seeds)('loses no key and rejects no write while there is room, seed %i', async (seed) => {
   const random = randomOf(seed);

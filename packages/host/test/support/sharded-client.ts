@@ -1,6 +1,14 @@
 /** Sends commands to the shard that owns their first key, following splits and leader changes. */
-import { Code, encodeCommandRequest, type Op, opFor, RoutingKeys, unitOf } from '@cashe/codec';
-import { execute, repliesOf } from './command-client.js';
+import {
+  Code,
+  encodeCommandRequest,
+  type Op,
+  opFor,
+  RoutingKeys,
+  type SessionCallResponse,
+  unitOf,
+} from '@cashe/codec';
+import { execute, query, repliesOf } from './command-client.js';
 import { HostClient } from './host-client.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
@@ -23,11 +31,19 @@ export class ShardedClient {
     return this.#send(opFor.set(key, value, ttlMs));
   }
 
+  /** Like `run`, but the command is a read, which adds no entry to the log. */
+  async read(command: string): Promise<unknown> {
+    const op = query(command);
+    const { group, node } = this.#ownerOf(op.key)!;
+    return repliesOf(await new HostClient(this.#sim, undefined, group).read(node, [op]))[0];
+  }
+
   async #send(op: Op): Promise<unknown> {
     for (;;) {
       await this.#sim.time.until(() => this.#ownerOf(op.key) !== undefined, 20_000, 'an owner');
       const { group, node } = this.#ownerOf(op.key)!;
       const client = await this.#clientOf(group, node);
+      if (client === undefined) continue;
       let response = await client.write(node, [op]);
       // The outcome may be unknown, so the retry has the same sequence number.
       while (response.code !== Code.OK) {
@@ -64,10 +80,15 @@ export class ShardedClient {
     return undefined;
   }
 
-  async #clientOf(group: number, node: SimNode): Promise<HostClient> {
+  /** Undefined if the node has stopped leading the shard before a session was open. */
+  async #clientOf(group: number, node: SimNode): Promise<HostClient | undefined> {
     const client = this.#clients.get(group) ?? new HostClient(this.#sim, undefined, group);
     this.#clients.set(group, client);
-    if (client.session === 0) await client.open(node);
+    if (client.session !== 0) return client;
+    const response = await client.wait<SessionCallResponse>((done) => client.sendOpen(node, done));
+    if (response.code === Code.NOT_LEADER) return void (await this.#sim.time.run(10));
+    if (response.code !== Code.OK) throw new Error(`no session: ${response.code}`);
+    client.session = response.session;
     return client;
   }
 }
