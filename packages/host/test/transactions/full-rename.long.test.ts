@@ -1,0 +1,34 @@
+// A key that is renamed across shards needs room in both, and is never evicted for its own copy.
+import { COORDINATOR_KEY } from '@cashe/codec';
+import { expect, it } from '@jest/globals';
+import { execute, repliesOf } from '../support/command-client.js';
+import { grouped, IN_1, IN_2 } from '../support/groups.js';
+import { HostClient } from '../support/host-client.js';
+import { ShardedClient } from '../support/sharded-client.js';
+
+const VALUE = 'x'.repeat(4_000);
+
+it.each([5, 20, 40])('keeps a list of %i values that is renamed in a full cache', async (count) => {
+  const settings = { bytesMax: 256 * 1024, valueBytesMax: 8192 };
+  const { sim } = await grouped({ nodes: 1, hasLargeBlocks: true, settings });
+  const [node] = sim.nodes;
+  await sim.time.run(3_000);
+  const client = new ShardedClient(sim);
+  for (let at = 0; at < 70; at++) await client.run(`SET key:${at} ${VALUE}`);
+  await sim.time.run(2_000);
+  expect(await client.run(`RPUSH ${IN_1}${` ${VALUE}`.repeat(count)}`)).toBe(count);
+
+  const coordinator = new HostClient(sim);
+  await coordinator.open(node);
+  const rename = { ...execute(`RENAME ${IN_1} ${IN_2}`), key: COORDINATOR_KEY };
+  let reply: unknown;
+  // A command that waits for memory has no reply, and is sent again.
+  for (let tries = 0; reply === undefined && tries < 100; tries++) {
+    [reply] = repliesOf(await coordinator.write(node, [rename]));
+    await sim.time.run(50);
+  }
+  await sim.time.run(2_000);
+  const lengths = [await client.run(`LLEN ${IN_1}`), await client.run(`LLEN ${IN_2}`)];
+  expect(reply).toMatch(/^(OK|OOM)/);
+  expect(lengths).toEqual(reply === 'OK' ? [0, count] : [count, 0]);
+});
