@@ -2,11 +2,11 @@
  * Works out how much memory a leader's unapplied writes need, and asks `LoanWait` for it. The size
  * of queued batches gives an estimate. Commands also report their exact growth once they have run.
  */
-import { binaryOf, type ControlOp, type DecodedOp } from '@cashe/codec';
+import { binaryOf, type DecodedOp } from '@cashe/codec';
 import { TTL_BYTES, type Usage } from '@cashe/store';
 import type { ReplicaView } from '../context/replica-context.js';
 import type { Clock } from '../ports.js';
-import type { Writes } from '../writes/writes.js';
+import { changesBudget, type Writes } from '../writes/writes.js';
 import { LoanWait, noReach } from './loan-wait.js';
 
 const nothing: Usage = { bytes: 0, entries: 0 };
@@ -137,10 +137,6 @@ export class WriteMemory {
     const bytes = op.keyEnd - op.keyStart + valueBytes + entryBytes + TTL_BYTES;
     return { bytes, entries: eviction === 'lru' ? 0 : 1 };
   }
-}
-
-function changesBudget({ kind }: ControlOp): boolean {
-  return kind === 'setBudget' || kind === 'changeSettings';
 }
 
 function sum(one: Usage, other: Usage): Usage {

@@ -341,7 +341,11 @@ export class Writes {
    */
   takeControls(stamp: (roomBytes: number) => EntryStamp): BuiltEntry[] {
     const controls = this.#controls.splice(0, Math.ceil(this.#config.entriesPerStepMax / 2));
-    return controls.map((control) => buildEntry([], control, stamp(0)));
+    return controls.map((queued) => {
+      // A shard without writes must log its reads before it evicts or migrates keys.
+      const hintBytes = changesBudget(queued.control) ? CONTROL_HINT_BYTES : 0;
+      return buildEntry([], queued, stamp(hintBytes));
+    });
   }
 
   /**
@@ -585,6 +589,12 @@ const UNAPPLIED = 'deadline passed before the entry was applied';
 const HEADER_BYTES = 64;
 const ENVELOPE_BYTES = 192;
 const REJECTED_OP_BYTES = 16;
+/** The room for recency hints in an entry that may change the shard's budget. */
+const CONTROL_HINT_BYTES: number = 128 * 1024;
+
+export function changesBudget({ kind }: ControlOp): boolean {
+  return kind === 'setBudget' || kind === 'changeSettings';
+}
 
 function sizeOf(write: QueuedWrite): number {
   return write.batch.ops.length + ENVELOPE_BYTES + write.rejections.length * REJECTED_OP_BYTES;

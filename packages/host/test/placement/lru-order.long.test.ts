@@ -86,3 +86,40 @@ it.each([
     if (found.length > 0) expect(ageMs).toBeGreaterThan(3_000);
   }
 });
+
+it('evicts the keys that were not read before a merge and a split', async () => {
+  const sim = await HostCluster.start({
+    nodes: 1,
+    groups: 4,
+    config: { splitAfterMs: Infinity },
+    settings: { bytesMax: 1024 * 1024, valueBytesMax: 8192 },
+  });
+  await sim.waitForLeader();
+  await sim.time.run(3_000);
+  const client = new ShardedClient(sim);
+  const fill = async (generation: number, count: number): Promise<string[]> => {
+    const keys = Array.from({ length: count }, (_, at) => `key:${generation}:${at}`);
+    for (const key of keys) await client.run(`SET ${key} ${String(generation).repeat(2500)}`);
+    await sim.time.run(100);
+    return keys;
+  };
+  const countHits = async (keys: string[]): Promise<number> => {
+    let hits = 0;
+    for (const key of keys) if ((await client.read(`GET ${key}`)) !== null) hits++;
+    return hits;
+  };
+  const hot = await fill(1, 125);
+  const cold = await fill(0, 125);
+  await sim.time.run(2_500);
+  await countHits(hot);
+  await sim.time.run(500);
+  await admin(sim, sim.nodes[0], { kind: 'mergeGroup', group: 2, into: 1 });
+  await untilShards(sim, 3);
+  await sim.time.run(1_000);
+  await split(sim, sim.nodes[0], 1, 2);
+  await untilShards(sim, 4);
+  await sim.time.run(500);
+  await fill(2, 200);
+  expect(await countHits(cold)).toBeLessThan(100);
+  expect(await countHits(hot)).toBe(125);
+});
