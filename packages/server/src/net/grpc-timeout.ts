@@ -2,7 +2,8 @@
 import type { IncomingHttpHeaders } from 'node:http2';
 import type { Metadata } from '@grpc/grpc-js';
 
-const timeoutPattern = /^([0-9]{1,8})([HMSmun])$/;
+/** As lenient as grpc-js, whose clients may rely on that. */
+const timeoutPattern = /([0-9]{1,8})\s*([HMSmun])/;
 const unitMs: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,

@@ -47,7 +47,7 @@ export class UnaryMethods {
     countStream(this.#server, stream);
     const timeoutMs = timeoutOf(headers);
     if (timeoutMs === undefined) {
-      rejectCall(stream, status.INTERNAL, 'grpc-timeout is malformed: use a form such as 500m');
+      rejectCall(stream, status.INTERNAL, 'Invalid grpc-timeout value: use a form such as 500m');
       return true;
     }
     const bytesMax = this.#bytesMaxOf(method.verb);
