@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http2';
 import type { Metadata } from '@grpc/grpc-js';
 
 /** As lenient as grpc-js, whose clients may rely on that. */
-const timeoutPattern = /([0-9]{1,8})\s*([HMSmun])/;
+const timeoutPattern = /([0-9]{1,16})\s*([HMSmun])/;
 const unitMs: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
