@@ -100,7 +100,7 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
     await beside(load, async () => {
       const { settings } = await other.admin.getSettings({});
       await other.admin.changeSettings({
-        changes: { keyGroups: `${settings.keyGroups}, ${prefix}*` },
+        changes: { keyGroups: `${settings.cache.keyGroups}, ${prefix}*` },
       });
     });
     await load();
