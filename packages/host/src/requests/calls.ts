@@ -227,6 +227,8 @@ export interface Calls {
   leaders(): readonly GroupLeader[];
   /** Whether this node recently reached the group's leader and a majority. Only a hint. */
   seemsAvailable(group: number): boolean;
+  /** Why the meta group has no leader, and the remedy, as far as this client may know. */
+  leaderlessReason(origin: Origin): string;
   /** Subscribes to changes of `topology()`. Returns an unsubscribe function. */
   onTopology(listener: () => void): () => void;
   /** Subscribes to changes of `serving()`. Returns an unsubscribe function. */

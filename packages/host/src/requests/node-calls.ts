@@ -180,6 +180,9 @@ export class NodeCalls implements Calls {
   leaders(): readonly GroupLeader[] {
     return this.#cluster?.leaders() ?? [];
   }
+  leaderlessReason(origin: Origin): string {
+    return this.#cluster?.leaderless.message(0, origin) ?? 'this node is not in a cluster';
+  }
   seemsAvailable(group: number): boolean {
     return this.#cluster?.leaderless.seemsAvailable(group) === true;
   }

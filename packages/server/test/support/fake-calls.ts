@@ -272,6 +272,10 @@ export class FakeCalls implements Calls {
     return this.#isServing;
   }
 
+  leaderlessReason(): string {
+    return 'no leader is known for group 0';
+  }
+
   seemsAvailable(): boolean {
     return true;
   }

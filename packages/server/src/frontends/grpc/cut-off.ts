@@ -18,7 +18,10 @@ export function shedCallsWhileCutOff(dispatcher: Dispatcher, electionMs: number)
   const isolationMsMax = Math.max(ISOLATION_MS_MIN, ELECTION_TIMEOUTS * electionMs);
   const timer = setInterval(() => {
     if (isolation.durationMs() < isolationMsMax) return;
-    dispatcher.shed(CALL_MS_MIN, 'this node has no contact with a leader; use another one');
+    dispatcher.shed(
+      CALL_MS_MIN,
+      (origin) => `use another node: ${dispatcher.calls.leaderlessReason(origin)}`,
+    );
   }, CHECK_MS).unref();
   return () => {
     clearInterval(timer);

@@ -287,12 +287,12 @@ export class Dispatcher {
   }
 
   /** Ends calls with UNAVAILABLE if they have run for `ageMs` and another node can repeat them. */
-  shed(ageMs: number, message: string): void {
+  shed(ageMs: number, messageFor: (origin: Origin) => string): void {
     const latestMs = realClock.nowMs() - ageMs;
     for (const { context, reject } of this.#open.all) {
       if (!context?.isRepeatable || context.startedMs > latestMs) continue;
       const outcome = context.hasWritten ? 'unknown' : 'notCommitted';
-      reject(new CallError({ code: 'UNAVAILABLE', outcome, message }));
+      reject(new CallError({ code: 'UNAVAILABLE', outcome, message: messageFor(context.origin) }));
       context.cancel();
     }
   }

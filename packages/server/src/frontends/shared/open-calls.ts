@@ -3,8 +3,10 @@
  * behind. Once one of them reaches V8's old generation, everything that passes through the later
  * tables is promoted too, which here meant every request and all that it references.
  */
+import type { Origin } from '@cashe/codec';
 
 interface SheddableCall {
+  readonly origin: Origin;
   readonly startedMs: number;
   readonly hasWritten: boolean;
   readonly isRepeatable: boolean;
