@@ -68,8 +68,9 @@ export class LoanWait {
     this.#noteBudget(budget, nowMs);
     this.#expire(store, nowMs);
     const fits = store.hasRoomFor(added);
-    // Other shards must not evict for a write that cannot fit anyway.
-    const isLacking = !fits && required > budget && required <= evictable + 1;
+    // Other shards must not evict for a write that cannot fit anyway. Nor may it wait, or the
+    // shards of a full node would pass their last free slots around, once for each such write.
+    const isLacking = !fits && required > budget && required <= evictable;
     if (isLacking && this.#required === 0) this.#requiredSinceMs = nowMs;
     if (isLacking) this.#required = Math.max(this.#required, required);
     const hasRoom = free - budget > perNode * FREE_PART_MIN;
