@@ -169,7 +169,7 @@ export class Dispatcher {
       ...options,
       output: this.output,
       shards: new NodeShards(options.calls),
-      bindings: new BindingGate(realScheduler),
+      bindings: new BindingGate(options.calls, realScheduler),
     };
     this.#quotas = new Quotas('unaryCalls', () => options.limits.unaryCallsMax);
   }

@@ -273,8 +273,7 @@ export class IdempotentCall {
   async #bind(shards: Shards): Promise<void> {
     if (this.#isBound) return;
     const anchor = bindingAnchor(this.#request!.id);
-    const shard = this.#node.shards.shardOf(this.#slotOf(anchor));
-    const reply = await this.#node.bindings.run(shard, this.#remainingMs, () =>
+    const reply = await this.#node.bindings.run(this.#slotOf(anchor), this.#remainingMs, () =>
       this.#send(PROBE, { step: 0, records: 'all', anchor }, shards),
     );
     const error = errorTextOf(reply ?? null);

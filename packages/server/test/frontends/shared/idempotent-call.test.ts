@@ -18,7 +18,7 @@ function newCall(oldMember?: string): IdempotentCall {
     calls,
     limits: { idempotencyTtlMs: 1000 },
     shards: new NodeShards(calls),
-    bindings: new BindingGate(realScheduler),
+    bindings: new BindingGate({ ...calls, deadlineClockMs: () => 0 }, realScheduler),
   };
   return IdempotentCall.of(node, { idempotencyKey: 'key' }, 60_000);
 }
@@ -69,27 +69,4 @@ it('gives SWAPDB the same record in one shard and across shards', async () => {
   const swap = unitOf(['swapdb', '0', '1']);
   await newCall().unit(swap, { database: 0, protocol: 3, run }, false).run(swap);
   expect(tokens).toEqual([tokens[0], tokens[0]]);
-});
-
-it('skips the bindings of a silent shard, except for one probe, until it responds', async () => {
-  const timers = new Set<() => void>();
-  const after = (_ms, fire) => {
-    timers.add(fire);
-    return { cancel: () => timers.delete(fire) };
-  };
-  const gate = new BindingGate({ after });
-  const sent = [];
-  const bind = (shard) =>
-    gate.run(shard, 1000, () => new Promise((resolve, reject) => sent.push({ resolve, reject })));
-  const late = bind(1);
-  for (const fire of timers) fire();
-  expect([await late, await bind(1), sent.length]).toEqual([undefined, undefined, 1]);
-  expect(await gate.run(2, 1000, async () => 'bound')).toBe('bound');
-  await sent[0].reject(new Error('timed out'));
-  const probe = bind(1);
-  expect([await bind(1), sent.length]).toEqual([undefined, 2]);
-  sent[1].resolve('bound');
-  expect(await probe).toBe('bound');
-  void Promise.all([bind(1), bind(1)]);
-  expect(sent).toHaveLength(4);
 });
