@@ -171,16 +171,6 @@ it.each([
   expect(other.json.details).toEqual({ reason: 'IDEMPOTENCY_KEY_REUSED' });
 });
 
-it('keeps results above 4 MiB', async () => {
-  for (const request of [command('GETDEL', 'large'), ['DELETE', 'keys/large?return_previous']]) {
-    await run('SET', 'large', 'x'.repeat(4_200_000));
-    const first = await send(`large ${request[0]}`, request);
-    expect(first.status).toBe(200);
-    expect(await send(`large ${request[0]}`, request)).toEqual(first);
-    expect(await run('EXISTS', 'large')).toBe(0);
-  }
-}, 120_000);
-
 it('takes a quoted key for the same key', async () => {
   for (const key of ['a"b', '"a\\"b"']) {
     expect((await send(key, command('INCR', 'quoted'))).json).toEqual({ reply: 1 });
@@ -216,4 +206,15 @@ it('keeps the results through a restart of all nodes', async () => {
   await Promise.all(cluster.nodes.map((node) => node.stop()));
   await Promise.all(cluster.nodes.map(cluster.restart));
   await expectRepeatsToChangeNothing();
+}, 120_000);
+
+// This comes last, so that no migration or restart has to copy its records.
+it('keeps results above 4 MiB', async () => {
+  for (const request of [command('GETDEL', 'large'), ['DELETE', 'keys/large?return_previous']]) {
+    await run('SET', 'large', 'x'.repeat(4_200_000));
+    const first = await send(`large ${request[0]}`, request);
+    expect(first.status).toBe(200);
+    expect(await send(`large ${request[0]}`, request)).toEqual(first);
+    expect(await run('EXISTS', 'large')).toBe(0);
+  }
 }, 120_000);
