@@ -8,6 +8,8 @@
 # Local clients reach cashe0 to cashe3 on 127.0.0.1, ports 3000 to 3003. CASHE_PORT0 and so on
 # override the ports; an empty value picks a free port. The Redis ports are free ones, which
 # "docker-compose port cashe0 6379" shows, unless REDIS_PORT0 and so on are set.
+# For Redis Cluster clients on the compose network, export CASHE_REDIS_CLUSTER_LISTEN=:7379 and
+# CASHE_CLUSTER_SLOT_HASH=redis before the first start.
 # Needs docker-compose 1.29 or newer.
 
 x-common: &common
@@ -23,6 +25,7 @@ x-common: &common
 x-node: &node
   <<: *common
   restart: unless-stopped
+  environment: [CASHE_REDIS_CLUSTER_LISTEN, CASHE_CLUSTER_SLOT_HASH]
   # Longer than node.drain_ms, the node's own limit for a graceful stop.
   stop_grace_period: 20s
   mem_limit: 1g

@@ -99,6 +99,10 @@ cluster:
   # connection's pipelined commands take effect in order: connection (all, as in Redis) or key
   # (those on the same key, which is faster); replicated.
   pipeline_order: connection
+  # --slot-hash, CASHE_CLUSTER_SLOT_HASH: the hash that places keys: murmur3, or redis, with which
+  # Redis Cluster clients find each key's leader and SDKs need 0.7.0; it can change only while
+  # there is one shard; replicated.
+  slot_hash: murmur3
 
 cache:
   # --capacity, CASHE_CACHE_CAPACITY: maximum number of entries on one node, so nodes beyond the
@@ -203,6 +207,12 @@ redis:
   # CASHE_REDIS_ADVERTISE: the Redis address that the SENTINEL and CLUSTER commands report.
   # Default: the host of the advertised client address, with the Redis port.
   # advertise: "127.0.0.1:6379"
+  # --redis-cluster-addr, CASHE_REDIS_CLUSTER_LISTEN: address to serve Redis Cluster clients on,
+  # with every shard leader as a primary; use it with --slot-hash redis. Default: no such port.
+  # cluster_listen: ":7379"
+  # CASHE_REDIS_CLUSTER_ADVERTISE: the address of that port in MOVED and in the replies to
+  # CLUSTER. Default: the host of the advertised Redis or client address, with that port.
+  # cluster_advertise: "127.0.0.1:7379"
   # CASHE_REDIS_CLIENT_AUTH: client certificates on the Redis port: none, request or require.
   # Default: as --client-auth.
   # client_auth: require

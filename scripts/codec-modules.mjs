@@ -66,6 +66,7 @@ const sessionBodies = {
         acceptsLargeMessages: omittedIfZero,
         knowsKeyGroups: omittedIfZero,
         runsAcrossShards: omittedIfZero,
+        knowsRedisHash: omittedIfZero,
       },
     },
     WriteBatch: {
@@ -78,7 +79,10 @@ const sessionBodies = {
     },
     OpenSession: { kind: 'open' },
     CloseSession: { kind: 'close' },
-    ServerHello: { kind: 'hello', fields: { limits: zeroIfAbsent, servesWaits: omittedIfZero } },
+    ServerHello: {
+      kind: 'hello',
+      fields: { limits: zeroIfAbsent, servesWaits: omittedIfZero, usesRedisHash: omittedIfZero },
+    },
     WriteResponse: {
       proto: 'WriteAnswer',
       kind: 'write',
@@ -173,7 +177,7 @@ const topology = {
   messages: {
     Topology: {
       proto: 'WatchTopologyResponse',
-      only: names('clusterId appliedIndex members leaders replicas slots keyGroups'),
+      only: names('clusterId appliedIndex members leaders replicas slots keyGroups usesRedisHash'),
     },
     Member: {
       only: names('nodeId nodeUid clientAddress role leaving zone cordoned'),

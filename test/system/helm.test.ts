@@ -19,6 +19,8 @@ const read = (path: string): string => readFileSync(join(repository, path), 'utf
 const run = promisify(execFile);
 const everyOption = [
   'redis.enabled=true',
+  'redis.clusterPort=true',
+  'config.cluster.slot_hash=redis',
   'networkPolicy.enabled=true',
   'backup.enabled=true',
   'backup.existingClaim=backups',

@@ -42,6 +42,9 @@ service:
 redis:
   # Serve the Redis protocol on port 6379.
   enabled: false
+  # Serve Redis Cluster clients on port 7379, with every shard leader as a primary. They must reach
+  # the pods. Also set config.cluster.slot_hash to redis when you install.
+  clusterPort: false
 
 tls:
   # Without TLS, every pod that reaches the ports can read, write and administer.

@@ -7,6 +7,7 @@ export {
   PipelineOrder,
   Reads,
   Role,
+  SlotHash,
   TtlAfterRestart,
   Verb,
 } from './admin/gen/messages.js';

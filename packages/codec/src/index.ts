@@ -39,7 +39,7 @@ export {
   maskedKey,
   type UsedKey,
 } from './cluster/key-families.js';
-export { KeyGroups, noKeyGroups } from './cluster/key-groups.js';
+export { KeyGroups, noKeyGroups, type SlotHash } from './cluster/key-groups.js';
 export {
   decodeKeyMoves,
   encodeKeyMoves,
@@ -200,7 +200,7 @@ export {
   LibraryTable,
   NO_LIBRARIES,
 } from './commands/libraries.js';
-export { REDIS_SLOT_COUNT, redisSlotOf } from './commands/redis-slot.js';
+export { REDIS_SLOT_COUNT, REDIS_SLOT_SHIFT, redisSlotOf } from './commands/redis-slot.js';
 export {
   decodeReply,
   encodeReply,

@@ -318,6 +318,7 @@ export interface ClientHello {
   readonly acceptsLargeMessages?: boolean;
   readonly knowsKeyGroups?: boolean;
   readonly runsAcrossShards?: boolean;
+  readonly knowsRedisHash?: boolean;
 }
 export interface WriteBatch {
   readonly kind: 'write';
@@ -383,6 +384,7 @@ export interface ServerHello {
   readonly slots: readonly number[];
   /** The long polls of blocked commands do not count against the flow-control window. */
   readonly servesWaits?: boolean;
+  readonly usesRedisHash?: boolean;
 }
 export interface WriteResponse {
   readonly kind: 'write';

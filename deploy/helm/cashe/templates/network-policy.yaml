@@ -21,7 +21,7 @@ spec:
             matchLabels: {{- include "cashe.releaseSelector" . | nindent 14 }}
     {{- /* A rule with an empty `from` would admit everyone, so it is left out. */}}
     {{- with .Values.networkPolicy.clients }}
-    - ports: [{ port: 3000 }, { port: 8080 }{{ if $.Values.redis.enabled }}, { port: 6379 }{{ end }}]
+    - ports: [{ port: 3000 }, { port: 8080 }{{ if $.Values.redis.enabled }}, { port: 6379 }{{ end }}{{ if $.Values.redis.clusterPort }}, { port: 7379 }{{ end }}]
       from: {{ toJson . }}
     {{- end }}
     {{- with .Values.networkPolicy.monitoring }}

@@ -20,6 +20,9 @@ spec:
     {{- if .Values.redis.enabled }}
     - { name: redis, port: 6379, targetPort: redis }
     {{- end }}
+    {{- if .Values.redis.clusterPort }}
+    - { name: redis-cluster, port: 7379, targetPort: redis-cluster }
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -88,6 +88,9 @@ spec:
             {{- if .Values.redis.enabled }}
             - --redisaddr=:6379
             {{- end }}
+            {{- if .Values.redis.clusterPort }}
+            - --redis-cluster-addr=:7379
+            {{- end }}
             - --advertise-addr={{ $host }}:3000
             - --advertise-raft-addr={{ $host }}:4000
             # After a scale-down, the volume holds a removed node. A scale-up reuses it.
@@ -116,6 +119,9 @@ spec:
             - { name: metrics, containerPort: 9464 }
             {{- if .Values.redis.enabled }}
             - { name: redis, containerPort: 6379 }
+            {{- end }}
+            {{- if .Values.redis.clusterPort }}
+            - { name: redis-cluster, containerPort: 7379 }
             {{- end }}
           {{- range $probe, $path := dict "startup" "/livez" "liveness" "/livez" "readiness" "/readyz" }}
           {{ $probe }}Probe:

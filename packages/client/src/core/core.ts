@@ -487,6 +487,10 @@ class ClientCore implements Core {
     this.#limits = hello.limits;
     const bytes = this.#links.ready.map((other) => other.hello?.bytesMax ?? Infinity);
     this.#batchBytesMax = Math.min(BATCH_BYTES_TARGET, hello.limits.batchBytesMax, ...bytes);
+    // Until the first topology arrived, nearly every call would be redirected.
+    if (hello.usesRedisHash && this.#topology === undefined) {
+      this.keyGroups.learn(this.keyGroups.latest.text, 'redis');
+    }
     this.#lanes.onHello(hello);
     this.#emit({ kind: 'connected', address: node.address, nodeId: hello.nodeId });
     this.#wakeAll();
@@ -519,8 +523,15 @@ class ClientCore implements Core {
     this.#emit({ kind: 'leader', group, term, nodeId });
   }
 
-  #onTopology({ keyGroups = '', leaders, members, replicas, slots }: Topology): void {
-    this.keyGroups.learn(keyGroups);
+  #onTopology({
+    keyGroups = '',
+    leaders,
+    members,
+    replicas,
+    slots,
+    usesRedisHash,
+  }: Topology): void {
+    this.keyGroups.learn(keyGroups, usesRedisHash ? 'redis' : 'murmur3');
     const topology = { members, leaders, replicas, slots: slotRanges(slots) };
     if (JSON.stringify(topology) === JSON.stringify(this.#topology)) return;
     this.#topology = topology;

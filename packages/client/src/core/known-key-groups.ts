@@ -3,7 +3,7 @@
  * round trips. Calls keep their order by slot, so new groups are adopted when none is pending. A
  * busy client has no such moment, so it makes one by briefly holding back new calls.
  */
-import { CodecError, KeyGroups, noKeyGroups } from '@cashe/codec';
+import { CodecError, KeyGroups, noKeyGroups, type SlotHash } from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
 import type { Ports, TimerHandle } from './ports.js';
 
@@ -80,8 +80,8 @@ export class KnownKeyGroups {
     });
   }
 
-  learn(text: string): void {
-    if (text === this.#text) return;
+  learn(text: string, hash: SlotHash = 'murmur3'): void {
+    if (text === this.#text && hash === this.latest.hash) return;
     this.#text = text;
     this.#holdAfterMs = HOLD_AFTER_MS;
     this.#holdAtMs = this.#ports.clock.nowMs() + HOLD_AFTER_MS;
@@ -91,5 +91,6 @@ export class KnownKeyGroups {
       // A newer release may have other kinds of patterns.
       if (!(error instanceof CodecError)) throw error;
     }
+    this.latest = this.latest.withHash(hash);
   }
 }

@@ -155,6 +155,7 @@ export class NodeLink {
       acceptsLargeMessages: true,
       knowsKeyGroups: true,
       runsAcrossShards: true,
+      knowsRedisHash: true,
     });
   }
 

@@ -45,6 +45,7 @@ export interface Topology extends Omit<ClusterTopology, 'slots'> {
   readonly slots: readonly number[];
   /** As in `cluster.key_groups`. */
   readonly keyGroups?: string | undefined;
+  readonly usesRedisHash?: boolean | undefined;
 }
 
 /** One Session stream to one node. */

@@ -4,7 +4,7 @@
  */
 import type { Bytes } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
-import { KeyGroups } from './key-groups.js';
+import { KeyGroups, REDIS_LAYOUT } from './key-groups.js';
 import { SLOT_COUNT } from './slot.js';
 import { unpackSlots } from './slot-map.js';
 
@@ -14,6 +14,8 @@ export interface RecordedChange {
   /** Values of `cluster.key_groups`. */
   readonly from: string;
   readonly to: string;
+  /** `cluster.slot_hash`, unless it has its default. */
+  readonly hash?: 'redis' | undefined;
   /** The packed slot map, which is constant meanwhile. A shard's own map may be outdated. */
   readonly slots: readonly number[];
 }
@@ -37,8 +39,8 @@ export class GroupChange {
     const map = unpackSlots(recorded.slots);
     this.recorded = recorded;
     this.firstId = recorded.firstId;
-    this.from = KeyGroups.parse(recorded.from);
-    this.to = KeyGroups.parse(recorded.to);
+    this.from = KeyGroups.parse(recorded.from).withHash(recorded.hash);
+    this.to = KeyGroups.parse(recorded.to).withHash(recorded.hash);
     this.#shards = [...new Set(map)];
     this.#places = map.map((group) => this.#shards.indexOf(group));
     this.slotsEnd = SLOT_COUNT + this.#shards.length ** 2;
@@ -104,27 +106,30 @@ function commonParts(rules: Rules, others: Rules): string {
 /** The old groups, except that the keys of transit slots below `frontier` have their new slots. */
 export class ChangingGroups extends KeyGroups {
   override readonly isEmpty = false;
+  override readonly isPlain = false;
   readonly #change: GroupChange;
   readonly #frontier: number;
 
   constructor(change: GroupChange, frontier: number) {
-    super(change.from.patterns);
+    super(change.from.patterns, change.from.hash);
     this.#change = change;
     this.#frontier = frontier;
   }
 
   /** The inverse of `layout`. Throws a CodecError. */
-  static ofLayout(layout: string): KeyGroups {
-    if (!layout.includes('\n')) return KeyGroups.parse(layout);
+  static ofLayout(text: string): KeyGroups {
+    const hash = text.startsWith(REDIS_LAYOUT) ? 'redis' : undefined;
+    const layout = hash ? text.slice(REDIS_LAYOUT.length) : text;
+    if (!layout.includes('\n')) return KeyGroups.parse(layout).withHash(hash);
     const [from = '', to = '', numbers = ''] = layout.split('\n');
     if (!/^\d+(,\d+)+$/.test(numbers)) throw new CodecError('malformed layout of key groups');
     const [frontier = 0, ...slots] = numbers.split(',').map(Number);
-    return new ChangingGroups(new GroupChange({ firstId: 0, from, to, slots }), frontier);
+    return new ChangingGroups(new GroupChange({ firstId: 0, from, to, slots, hash }), frontier);
   }
 
   override get layout(): string {
-    const { from, slots, to } = this.#change.recorded;
-    return `${from}\n${to}\n${this.#frontier},${slots.join()}`;
+    const { from, hash, slots, to } = this.#change.recorded;
+    return `${hash ? REDIS_LAYOUT : ''}${from}\n${to}\n${this.#frontier},${slots.join()}`;
   }
 
   override ruleOf(tag: Bytes, database: number): ReturnType<KeyGroups['ruleOf']> {

@@ -3,7 +3,8 @@
  * matched against the hashed part of a key, so keys with equal hash tags never separate. See
  * docs/internals/sharding.md#key-groups.
  */
-import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
+import { type Bytes, binaryOf, binaryOfText, bytesOfBinary } from '../commands/binary.js';
+import { REDIS_SLOT_SHIFT, redisSlotOf, redisSlotOfTagAt } from '../commands/redis-slot.js';
 import { CodecError } from '../errors.js';
 import {
   covers,
@@ -25,6 +26,9 @@ import {
   slotOfKeyAt,
 } from './slot.js';
 
+/** The values of `cluster.slot_hash`. */
+export type SlotHash = 'murmur3' | 'redis';
+
 interface KeyGroup {
   readonly patterns: readonly KeyPattern[];
   /** The hash of the first pattern's text, so that a group keeps its slot when it gains others. */
@@ -35,13 +39,19 @@ interface Rule extends KeyPattern {
   readonly group: KeyGroup;
 }
 
+/** Begins a `layout` with the hash of Redis. No pattern has a tab. */
+export const REDIS_LAYOUT = 'redis\t';
 const TEXT_LENGTH_MAX = 16_384;
 const PATTERNS_MAX = 512;
 const noRules: readonly Rule[] = [];
 
+/** The function from keys to slots: the groups, and the hash for all other keys. */
 export class KeyGroups {
   readonly groups: readonly KeyGroup[];
   readonly isEmpty: boolean;
+  readonly hash: SlotHash;
+  /** Whether every key has the slot that it would have as a routing key: that of `slotOfKey`. */
+  readonly isPlain: boolean;
   readonly text: string;
   readonly #byDatabase: (Rule | undefined)[] = [];
   /** Names and prefixes, by their first byte. */
@@ -49,11 +59,14 @@ export class KeyGroups {
   readonly #parts: Rule[] = [];
 
   /** Groups are united if a pattern of one covers a pattern of the other. */
-  constructor(listed: readonly (readonly KeyPattern[])[]) {
+  constructor(listed: readonly (readonly KeyPattern[])[], hash: SlotHash = 'murmur3') {
+    this.hash = hash;
     this.groups = united(listed).map((patterns) => {
-      return { patterns, slot: murmur3(bytesOfBinary(patterns[0]!.text), 0) % SLOT_COUNT };
+      const name = bytesOfBinary(patterns[0]!.text);
+      return { patterns, slot: this.#hashAt(name, 0, name.length) };
     });
     this.isEmpty = this.groups.length === 0;
+    this.isPlain = this.isEmpty && hash === 'murmur3';
     this.text = this.patterns.map(groupText).join(', ');
     for (const group of this.groups) {
       for (const { kind, text } of group.patterns) {
@@ -82,9 +95,13 @@ export class KeyGroups {
     return new KeyGroups(words.map((group) => group.map(parsePattern)));
   }
 
+  withHash(hash: SlotHash = 'murmur3'): KeyGroups {
+    return hash === this.hash ? this : new KeyGroups(this.patterns, hash);
+  }
+
   /** A text that determines the slot of every key, also while the groups change. */
   get layout(): string {
-    return this.text;
+    return this.hash === 'redis' ? REDIS_LAYOUT + this.text : this.text;
   }
 
   get patterns(): readonly (readonly KeyPattern[])[] {
@@ -111,29 +128,34 @@ export class KeyGroups {
 
   /** The slot of a command's key. */
   slotOf(key: Bytes, database: number): number {
-    if (this.isEmpty) return slotOfBinary(key);
-    return this.ruleOf(hashTag(key), database)?.group.slot ?? slotOfBinary(key);
+    if (this.isPlain) return slotOfBinary(key);
+    const rule = this.isEmpty ? undefined : this.ruleOf(hashTag(key), database);
+    if (rule !== undefined) return rule.group.slot;
+    const isRedis = this.hash === 'redis' && !isFixedAnchor(database);
+    return isRedis ? redisSlotOf(key) >> REDIS_SLOT_SHIFT : slotOfBinary(key);
   }
 
   /** The slot of an op's key. */
   slotOfText(key: string): number {
-    if (this.isEmpty) return slotOfKey(key);
+    if (this.isPlain) return slotOfKey(key);
+    if (this.hash === 'redis') return this.slotOf(binaryOfText(key), 0);
     return this.ruleOf(binaryOfText(hashTag(key)), 0)?.group.slot ?? slotOfKey(key);
   }
 
   /** The slot of a key in its stored form. */
   slotAt(bytes: Uint8Array, start: number, end: number): number {
-    if (this.isEmpty) return slotOfKeyAt(bytes, start, end);
+    if (this.isPlain) return slotOfKeyAt(bytes, start, end);
     const database = bytes[start] === EXTENDED_KEY_MARK ? bytes[start + 1]! : 0;
     if (database === IDEMPOTENCY_DATABASE) {
       return this.slotAt(bytes, start + IDEMPOTENCY_PREFIX_BYTES, end);
     }
+    if (isFixedAnchor(database)) return this.slotOf(binaryOf(bytes, start + 2, end), database);
     return this.#byDatabase[database]?.group.slot ?? slotOfKeyAt(bytes, start, end, this);
   }
 
-  /** The slot of the group of a key's hashed part, if it has one. */
-  slotOfTagAt(bytes: Uint8Array, start: number, end: number): number | undefined {
-    if (start === end) return undefined;
+  /** The slot of a key's hashed part. */
+  slotOfTagAt(bytes: Uint8Array, start: number, end: number): number {
+    if (start === end) return this.#hashAt(bytes, start, end);
     for (const { kind, text, group } of this.#byFirstByte[bytes[start]!]!) {
       const fits = kind === 'name' ? text.length === end - start : text.length <= end - start;
       if (fits && hasAt(bytes, start, text)) return group.slot;
@@ -144,11 +166,21 @@ export class KeyGroups {
         if (bytes[at] === first && hasAt(bytes, at, text)) return group.slot;
       }
     }
-    return undefined;
+    return this.#hashAt(bytes, start, end);
+  }
+
+  #hashAt(bytes: Uint8Array, start: number, end: number): number {
+    if (this.hash === 'redis') return redisSlotOfTagAt(bytes, start, end) >> REDIS_SLOT_SHIFT;
+    return murmur3(bytes, 0, start, end) & (SLOT_COUNT - 1);
   }
 }
 
 export const noKeyGroups: KeyGroups = new KeyGroups([]);
+
+/** See `fixedAnchor`. These keep their slots, so that a retry finds its record under any hash. */
+function isFixedAnchor(database: number): boolean {
+  return database > IDEMPOTENCY_DATABASE;
+}
 
 function hasAt(bytes: Uint8Array, start: number, text: Bytes): boolean {
   for (let at = 0; at < text.length; at++) {

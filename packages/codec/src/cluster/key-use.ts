@@ -133,5 +133,5 @@ function withFailure(failures: readonly string[], failure: string): readonly str
 export function joinKeyGroups(one: KeyGroups, other: KeyGroups): KeyGroups {
   if (other.isEmpty) return one;
   const { patterns } = new KeyGroups([...one.patterns, ...other.patterns]);
-  return new KeyGroups(patterns.map(withoutCovered));
+  return new KeyGroups(patterns.map(withoutCovered), one.hash);
 }

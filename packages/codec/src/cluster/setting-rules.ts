@@ -14,7 +14,7 @@ import {
   VALUE_BYTES_MAX_MIN,
 } from '../limits.js';
 import { FeatureFormat } from '../log/feature-formats.js';
-import { KeyGroups } from './key-groups.js';
+import { KeyGroups, type SlotHash } from './key-groups.js';
 import { decodeKeyMoves } from './key-moves.js';
 import { decodeKeyUse } from './key-use.js';
 import { KEYSPACE_EVENTS_MAX } from './keyspace-events.js';
@@ -514,6 +514,21 @@ export class SettingRules {
       isOwn: true,
       about: 'The key groups that are worth adding; set by the cluster.',
     };
+  readonly slotHash: ChoiceRule<SlotHash, 'cluster.slot_hash'> = {
+    key: 'cluster.slot_hash',
+    field: 100,
+    format: FeatureFormat.slotHash,
+    kind: 'choice',
+    initial: 'murmur3',
+    choices: ['murmur3', 'redis'],
+    about: 'The hash that places keys in slots; it can change only while there is one shard.',
+    option: {
+      flag: { name: '--slot-hash', argument: 'HASH' },
+      help:
+        'the hash that places keys: murmur3, or redis, with which Redis Cluster clients find ' +
+        "each key's leader and SDKs need 0.7.0; it can change only while there is one shard",
+    },
+  };
 }
 
 export const settingRules: SettingRules = new SettingRules();

@@ -1,7 +1,7 @@
 /**
  * Maps keys to hash slots and groups. This is public protocol and must be identical in every client
  * and node: slot = MurmurHash3 x86_32(UTF-8 of hashTag(key), seed 0) mod 1024, unless the key
- * is in a key group (key-groups.ts).
+ * is in a key group or the cluster uses the hash of Redis (key-groups.ts).
  */
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 

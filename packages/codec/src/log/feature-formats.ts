@@ -95,4 +95,6 @@ export const FeatureFormat = {
   checkedTtls: 20,
   /** Migrating keys carry their age, by which their new shard restores its LRU order. */
   keyAges: 20,
+  /** Keys can be placed by the slots of Redis Cluster. */
+  slotHash: 20,
 } as const;

@@ -71,7 +71,7 @@ describe('the settings table', () => {
   });
 
   it('rejects an unknown choice', () => {
-    const choices = { reads: 1, autoSplit: 1, ttlAfterRestart: 1, pipelineOrder: 1 };
+    const choices = { reads: 1, autoSplit: 1, ttlAfterRestart: 1, pipelineOrder: 1, slotHash: 1 };
     const numbers = { ...initialSettings, ...choices, eviction: 4 };
     expect(() => settingsFrom(numbers)).toThrow('eviction is 4, a choice that this release does');
     expect(settingsFrom({ ...numbers, eviction: 0 }).eviction).toBe('lru');

@@ -22,7 +22,7 @@ import {
   validateAccessPolicy,
   validateSettings,
 } from '@cashe/codec';
-import { encodeAccessPolicy, hasOneShard } from '@cashe/store';
+import { encodeAccessPolicy, hasOneShard, slotHashError } from '@cashe/store';
 import { UpgradeRegrouping } from '../compat/upgrade-regrouping.js';
 import { outdatedMember } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
@@ -280,6 +280,7 @@ export class DesiredState {
       : (validateSettings(settings) ??
         this.#parts.settingsError?.(changes) ??
         undoError(before, changes, given) ??
+        slotHashError(before, settings, store.groups()) ??
         this.#memoryBudgetError(before, settings));
     if (error !== undefined) {
       done(rejection(Code.INVALID_ARGUMENT, error));
@@ -324,7 +325,8 @@ export class DesiredState {
       return;
     }
     const shards = measuredShards(this.#parts.replicas());
-    const tooLarge = largeGroupError(store, shards, KeyGroups.parse(keyGroups));
+    const groups = KeyGroups.parse(keyGroups).withHash(store.settings().slotHash);
+    const tooLarge = largeGroupError(store, shards, groups);
     if (canMove && tooLarge !== undefined) done(rejection(Code.RESOURCE_EXHAUSTED, tooLarge));
     else runControl(this.#meta, canMove ? moving : checking, caller.deadlineMs, done, wait);
   }

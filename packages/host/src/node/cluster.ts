@@ -325,6 +325,7 @@ export class Cluster {
       replicas: this.#activePlaces(),
       slots: packSlots(meta.store.groups().slots),
       keyGroups: meta.store.settings().keyGroups || undefined,
+      usesRedisHash: meta.store.settings().slotHash === 'redis' || undefined,
     };
   }
 

@@ -40,6 +40,7 @@ export function beginRegrouping(meta: StateMachine, keyGroups: string): ControlO
     firstId: meta.appliedIndex + 1,
     from: meta.settings().keyGroups,
     to: keyGroups,
+    ...(meta.settings().slotHash === 'redis' && { hash: 'redis' as const }),
     slots: packSlots(meta.groups().slots),
   };
   return record(

@@ -112,7 +112,7 @@ export function planSplit(
       ...skewWarnings(sizes),
       ...holdWarnings(meta),
     ],
-    pipelines: pipelinesNote(meta),
+    pipelines: pipelinesNote(meta) + clusterClientsNote(meta),
   };
   return { kind: 'admin', result: 'splitPlan', plan };
 }
@@ -129,6 +129,14 @@ function pipelinesNote(meta: Meta): string {
     'writes slower than on one shard; if order per key is enough, as with Redis Cluster, ' +
     'run: cashe config set cluster.pipeline_order key'
   );
+}
+
+function clusterClientsNote(meta: Meta): string {
+  const offer =
+    "; Redis Cluster clients on --redis-cluster-addr send each key to its shard's leader";
+  if (meta.settings().slotHash === 'redis') return offer;
+  if (!hasOneShard(meta.groups())) return '';
+  return `${offer} only if you run this before the split: cashe config set cluster.slot_hash redis`;
 }
 
 function skewWarnings({ keyGroups, shards }: Pick<SplitPlan, 'keyGroups' | 'shards'>): string[] {

@@ -86,6 +86,10 @@ export interface NodeView {
   readonly raftAddress: string;
   /** Undefined if the node does not serve Redis clients. */
   readonly redisAddress?: string | undefined;
+  /** Undefined without `redis.cluster_listen`. */
+  readonly redisCluster?: { readonly address: string; readonly isScanning: boolean } | undefined;
+  /** The Session streams of SDKs that do not know the hash of Redis. */
+  readonly olderSdkStreams?: number;
   readonly formatVersionMax: number;
   /** What the node is waiting for. Empty while it is serving. */
   readonly waitingFor: string;
@@ -125,6 +129,7 @@ export interface HelloView {
 export interface TopologyView {
   /** As in `cluster.key_groups`; undefined if there are none. */
   readonly keyGroups?: string | undefined;
+  readonly usesRedisHash?: boolean | undefined;
   readonly clusterId: string;
   readonly appliedIndex: number;
   readonly groupCount: number;

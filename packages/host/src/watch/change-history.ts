@@ -225,7 +225,7 @@ export class ChangeHistory implements ChangeObserver {
       for (const one of moves.changes) if (one.firstId < oldestId) this.#forgetChange(one);
       return;
     }
-    if (before.text === groups.text) return;
+    if (before.text === groups.text && before.hash === groups.hash) return;
     for (const feed of this.feeds) {
       const last = feed.changes.findLastIndex(({ key }) => {
         const slot = groups.slotAt(key, 0, key.length);

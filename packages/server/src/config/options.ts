@@ -102,6 +102,8 @@ export interface RunningNode {
   readonly restAddress?: string | undefined;
   /** The advertised HOST:PORT for Redis clients, or undefined if the Redis port is off. */
   readonly redisAddress?: string | undefined;
+  /** The advertised HOST:PORT of `redis.cluster_listen`, or undefined if that port is off. */
+  readonly redisClusterAddress?: string | undefined;
   /** Resolves when the node first serves requests. */
   readonly ready: Promise<void>;
   /** Stops the node within `drainMs`, after leaving the cluster if `leaveOnExit`. Idempotent. */

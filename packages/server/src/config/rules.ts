@@ -95,6 +95,7 @@ export const addressKeys = [
   'http.metrics',
   'redis.listen',
   'redis.sentinel_listen',
+  'redis.cluster_listen',
 ] as const;
 const entryKeys = ['listen.client', 'listen.raft', 'http.rest'] as const;
 const entryFields = {

@@ -80,6 +80,9 @@ export class NodeRuntime implements RunningNode {
     return this.#node.http?.metricsAddress;
   }
 
+  get redisClusterAddress(): string | undefined {
+    return this.#node.redis?.cluster?.address;
+  }
   get redisAddress(): string | undefined {
     return this.#node.redis?.address;
   }

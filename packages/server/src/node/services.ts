@@ -255,12 +255,11 @@ export class NodeServices {
   }
 
   async bindRedis(tuning: NodeTuning['redis']): Promise<void> {
-    const { listen } = this.options.redis;
-    if (listen === undefined) return;
+    const { clusterListen, listen } = this.options.redis;
+    if (listen === undefined && clusterListen === undefined) return;
     const { openRedisPort } = await import('./wiring/redis.js');
     this.redis = await openRedisPort({
       options: this.options,
-      listen,
       clientAddress: this.addresses.clientAddress,
       log: this.log,
       dispatcher: this.#dispatcher,
@@ -300,6 +299,8 @@ export class NodeServices {
       clientAddress: this.addresses.clientAddress,
       raftAddress: this.addresses.raftAddress,
       redisAddress: this.redis?.address,
+      redisCluster: this.redis?.cluster?.status(),
+      olderSdkStreams: this.grpc.olderSdkStreams(),
       formatVersionMax: FORMAT_VERSION,
       waitingFor:
         this.state.cluster?.historyError ??

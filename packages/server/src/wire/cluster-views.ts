@@ -30,6 +30,9 @@ export function statusResponse({ node, limits, version }: StatusParts): StatusRe
     clientAddress: node.clientAddress,
     raftAddress: node.raftAddress,
     redisAddress: node.redisAddress ?? '',
+    redisClusterAddress: node.redisCluster?.address,
+    redisClusterScanning: node.redisCluster?.isScanning,
+    olderSdkStreams: node.olderSdkStreams || undefined,
     version,
     formatVersionMax: node.formatVersionMax,
     waitingFor: node.waitingFor,
@@ -65,6 +68,7 @@ export function topologyResponse(topology: TopologyView): WatchTopologyResponse 
     replicas: topology.replicas.map(placeMessage),
     slots: [...topology.slots],
     keyGroups: topology.keyGroups,
+    usesRedisHash: topology.usesRedisHash,
   };
 }
 

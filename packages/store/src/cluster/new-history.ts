@@ -48,7 +48,8 @@ export function agreeOnKeyGroups(machines: readonly StateMachine[]): void {
   const hasArrived = move !== undefined && target?.slots.state.handedOver === move.id;
   const frontier = hasArrived ? move.frontier : moves.frontier;
   const ended = { ...moves, frontier, count: moves.count + 1, move: undefined };
-  const groups = { keyGroups: rules.keyGroups, nextKeyGroups: change ? rules.nextKeyGroups : '' };
+  const { keyGroups, slotHash } = rules;
+  const groups = { keyGroups, slotHash, nextKeyGroups: change ? rules.nextKeyGroups : '' };
   for (const store of stores) {
     const adopt = (keyMoves: string): void => {
       const revision = store.settingsRevision() + 1;

@@ -43,6 +43,8 @@ export function regroupingRejection(
   if (control.kind !== 'changeSettings') return undefined;
   const after = changedSettings(before, control.changes);
   const { keyGroups, nextKeyGroups, shardBudgets } = after;
+  const hashError = slotHashError(before, after, groups);
+  if (hashError !== undefined) return { code: Code.ABORTED, message: hashError };
   const isPlan = shardBudgets !== before.shardBudgets && !isEmptyPlan(shardBudgets);
   if (isPlan && groups.split !== undefined) return dividing;
   if (after.keyMoves !== before.keyMoves) return stepRejection(before, after, groups);
@@ -52,6 +54,19 @@ export function regroupingRejection(
   if (pending !== '' && nextKeyGroups !== '') return changing;
   const wasChecked = (keyGroups || NO_KEY_GROUPS) === pending;
   return keyGroups === before.keyGroups || wasChecked || hasOneShard(groups) ? undefined : changing;
+}
+
+/** With several shards, another hash would strand nearly every key. */
+export function slotHashError(
+  before: Settings,
+  after: Settings,
+  groups: GroupsState,
+): string | undefined {
+  if (after.slotHash === before.slotHash || hasOneShard(groups)) return undefined;
+  return (
+    'cluster.slot_hash can change only while the cluster has one shard: ' +
+    `restore a backup into a new cluster that was started with --slot-hash ${after.slotHash}`
+  );
 }
 
 /** Rejects a step of `cluster.key_moves` that was planned for another state. */

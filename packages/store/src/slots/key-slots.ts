@@ -10,12 +10,12 @@ import {
   type Settings,
 } from '@cashe/codec';
 
-type KeyRules = Pick<Settings, 'keyGroups' | 'keyMoves' | 'nextKeyGroups'>;
+type KeyRules = Pick<Settings, 'keyGroups' | 'keyMoves' | 'nextKeyGroups' | 'slotHash'>;
 
 export class KeySlots {
   readonly rules: KeyRules;
   readonly groups: KeyGroups;
-  /** Whether every key has the slot of its hash, and no client can think otherwise. */
+  /** Whether every key has the slot of its default hash, and no client can think otherwise. */
   readonly arePlain: boolean;
   readonly moves: KeyMoves;
   /** The change of the key groups that is moving keys. */
@@ -37,20 +37,20 @@ export class KeySlots {
     this.isHandingOver = this.#frontier !== frontier;
     this.groups = change
       ? new ChangingGroups(change, this.#frontier)
-      : KeyGroups.parse(rules.keyGroups);
+      : KeyGroups.parse(rules.keyGroups).withHash(rules.slotHash);
     const isChecking = change === undefined && rules.nextKeyGroups !== '';
     this.#next = isChecking ? KeyGroups.parse(rules.nextKeyGroups) : undefined;
-    this.arePlain = this.groups.isEmpty && !isChecking && changes.length === 0;
+    this.arePlain = this.groups.isPlain && !isChecking && changes.length === 0;
   }
 
   get hasNext(): boolean {
     return this.#next !== undefined;
   }
 
-  follows({ keyGroups, keyMoves, nextKeyGroups }: KeyRules): boolean {
+  follows({ keyGroups, keyMoves, nextKeyGroups, slotHash }: KeyRules): boolean {
     const { rules } = this;
     const isSame = keyGroups === rules.keyGroups && nextKeyGroups === rules.nextKeyGroups;
-    return isSame && keyMoves === rules.keyMoves;
+    return isSame && keyMoves === rules.keyMoves && slotHash === rules.slotHash;
   }
 
   slotAt({ bytes, keyStart, keyEnd }: KeyPlace): number {

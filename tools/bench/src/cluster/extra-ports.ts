@@ -1,7 +1,7 @@
-/** Assigns a REST port, a Redis port or both to each initial member of a cluster. */
+/** Assigns REST or Redis ports to each initial member of a cluster. */
 import type { MemberRoute, MemberRoutes, NodePlace } from './cluster-process.js';
 
-type Flag = 'restaddr' | 'redisaddr';
+type Flag = 'restaddr' | 'redisaddr' | 'redis-cluster-addr';
 
 export class ExtraPorts implements MemberRoutes {
   /** The addresses of each node, in the order of the flags. */

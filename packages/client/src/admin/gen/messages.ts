@@ -95,6 +95,18 @@ export const PipelineOrder = {
 export type PipelineOrder = (typeof PipelineOrder)[keyof typeof PipelineOrder];
 export type PipelineOrderName = 'unspecified' | 'connection' | 'key';
 
+/** The hash that places keys in slots. */
+export const SlotHash = {
+  /** Not specified; same as SLOT_HASH_MURMUR3. */
+  UNSPECIFIED: 0,
+  /** MurmurHash3 modulo 1,024. */
+  MURMUR3: 1,
+  /** The key's slot in Redis Cluster, divided by 16. */
+  REDIS: 2,
+} as const;
+export type SlotHash = (typeof SlotHash)[keyof typeof SlotHash];
+export type SlotHashName = 'unspecified' | 'murmur3' | 'redis';
+
 /** The permission that a grant gives. */
 export const Verb = {
   /** Invalid. */
@@ -174,6 +186,12 @@ export type StatusResponse = {
   suggestedBytesMax?: number | undefined;
   /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
   health?: NodeHealth | undefined;
+  /** Address of the port with the true Redis Cluster map, host:port; absent if there is none. */
+  redisClusterAddress?: string | undefined;
+  /** Whether a client has continued a SCAN on that port within the last 10 s. */
+  redisClusterScanning?: boolean | undefined;
+  /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
+  olderSdkStreams?: number | undefined;
 } & ReturnType<({ ...copy }: Omittable<{
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
@@ -404,6 +422,10 @@ export interface CacheSettings {
   keyMoves?: string | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
   suggestedKeyGroups?: string | undefined;
+  /** The hash that places keys in slots; it can change only while there is one shard. */
+  slotHash?: SlotHash | undefined;
+  /** The name of `slotHash`. It is not enumerable, so copies and JSON lack it. */
+  readonly slotHashName?: SlotHashName | undefined;
 }
 
 /** StepProgress describes a step of starting a node, or of bringing a replica up to date. */
@@ -1077,6 +1099,10 @@ export interface SettingsChanges {
   keyMoves?: string | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
   suggestedKeyGroups?: string | undefined;
+  /** The hash that places keys in slots; it can change only while there is one shard. */
+  slotHash?: SlotHash | undefined;
+  /** The name of `slotHash`. It is not enumerable, so copies and JSON lack it. */
+  readonly slotHashName?: SlotHashName | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */
@@ -1269,6 +1295,8 @@ export interface WatchTopologyResponse {
   slots: number[];
   /** As in CacheSettings. */
   keyGroups?: string | undefined;
+  /** As in ServerHello. */
+  usesRedisHash?: boolean | undefined;
 }
 
 type Same<T> = T;

@@ -24,6 +24,9 @@ export const messageSchemas: MessageSchemas = {
     {"number":20,"name":"suggestedBytesMax","kind":"uint64","isOptional":true},
     {"number":25,"name":"steps","kind":"message","message":"StepProgress","isRepeated":true},
     {"number":30,"name":"health","kind":"message","message":"NodeHealth","isOptional":true},
+    {"number":40,"name":"redisClusterAddress","kind":"string","isOptional":true},
+    {"number":41,"name":"redisClusterScanning","kind":"bool","isOptional":true},
+    {"number":42,"name":"olderSdkStreams","kind":"uint32","isOptional":true},
   ],
   GroupStatus: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -108,6 +111,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
     {"number":85,"name":"keyMoves","kind":"string","isOptional":true},
     {"number":90,"name":"suggestedKeyGroups","kind":"string","isOptional":true},
+    {"number":100,"name":"slotHash","kind":"enum","names":{"0":"unspecified","1":"murmur3","2":"redis"},"isOptional":true},
   ],
   StepProgress: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -427,6 +431,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":84,"name":"shardBudgets","kind":"string","isOptional":true},
     {"number":85,"name":"keyMoves","kind":"string","isOptional":true},
     {"number":90,"name":"suggestedKeyGroups","kind":"string","isOptional":true},
+    {"number":100,"name":"slotHash","kind":"enum","names":{"0":"unspecified","1":"murmur3","2":"redis"},"isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},
@@ -511,6 +516,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":6,"name":"replicas","kind":"message","message":"ReplicaPlace","isRepeated":true},
     {"number":7,"name":"slots","kind":"uint32","isRepeated":true},
     {"number":8,"name":"keyGroups","kind":"string","isOptional":true},
+    {"number":9,"name":"usesRedisHash","kind":"bool","isOptional":true},
   ],
 };
 

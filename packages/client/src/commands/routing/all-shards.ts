@@ -7,6 +7,7 @@ import { runFunctionCommand } from './functions.js';
 import { scanShards } from './shard-scan.js';
 import {
   itemsOf,
+  nextCovered,
   partlyApplied,
   partlyAppliedReply,
   queryShard,
@@ -39,7 +40,7 @@ export async function runOnAllShards(
   };
   try {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
-      const replies = await visitShards(isWrite, query);
+      const replies = await visitShards(isWrite, shards, query);
       if (replies === undefined) continue;
       const reply = merged(name, replies);
       return hasWritten && errorTextOf(reply) !== undefined ? partlyAppliedReply(reply) : reply;
@@ -57,12 +58,14 @@ export async function runOnAllShards(
  */
 async function visitShards(
   isWrite: boolean,
+  shards: Shards,
   query: (slot: number) => Promise<ShardReply>,
 ): Promise<readonly Reply[] | undefined> {
   const visited = new Uint8Array(SLOT_COUNT);
   const replies: Reply[] = [];
   const epochs: number[] = [];
-  for (let slot = 0; slot >= 0; slot = visited.indexOf(0)) {
+  for (let slot = nextCovered(shards, 0); slot >= 0; slot = nextCovered(shards, slot + 1)) {
+    if (visited[slot] === 1) continue;
     const { keyEpoch, reply, runs } = await query(slot);
     if (errorTextOf(reply) !== undefined) return [reply];
     for (const { start, end } of runs) {

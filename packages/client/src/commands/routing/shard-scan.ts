@@ -9,7 +9,7 @@
  * packed cursor equals the shard's own cursor.
  */
 import { type CommandArgs, type Reply, SLOT_COUNT, unitOf } from '@cashe/codec';
-import { itemsOf, queryShard, type Shards, type SlotRun } from './shards.js';
+import { itemsOf, nextCovered, queryShard, type Shards, type SlotRun } from './shards.js';
 
 /** A shard's cursor is at most 2^32. */
 const SHARD_CURSORS = 2 ** 32 + 1;
@@ -47,7 +47,10 @@ async function scanRun(args: CommandArgs, shards: Shards): Promise<Reply> {
   if (cursor >= CURSORS) return shards.run(unitOf(args), 0);
   const own = cursor % SHARD_CURSORS;
   const place = (cursor - own) / SHARD_CURSORS;
-  const slot = Math.floor(place / FINGERPRINTS);
+  const given = Math.floor(place / FINGERPRINTS);
+  // A run that has begun is finished, even if it is no longer covered.
+  const slot = own === 0 ? nextCovered(shards, given) : given;
+  if (slot < 0) return ['0', []];
 
   const { keyEpoch, reply, shard, runs } = await queryShard(
     [name, String(own), ...options],
@@ -63,10 +66,10 @@ async function scanRun(args: CommandArgs, shards: Shards): Promise<Reply> {
   const again = [cursorOf(moves > 0 ? 0 : slot, atStart, 0), []];
   if (run === undefined) return again;
   const fingerprint = fingerprintOf(shard, run, moves);
-  const isChecked = own !== 0 || (slot > 0 && moves > 0);
+  const isChecked = own !== 0 || (given > 0 && moves > 0);
   if (isChecked && place % FINGERPRINTS !== (own === 0 ? atStart : fingerprint)) return again;
   if (next !== '0') return [cursorOf(slot, fingerprint, Number(next)), keys];
-  return [run.end === SLOT_COUNT ? '0' : cursorOf(run.end, atStart, 0), keys];
+  return [nextCovered(shards, run.end) < 0 ? '0' : cursorOf(run.end, atStart, 0), keys];
 }
 
 function fingerprintOf(shard: number, { start, end }: SlotRun, moves: number): number {

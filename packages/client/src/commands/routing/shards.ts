@@ -7,6 +7,7 @@ import {
   errorTextOf,
   isArrayReply,
   type Reply,
+  SLOT_COUNT,
   watchedKeyOf,
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
@@ -37,6 +38,8 @@ export interface Shards extends Routing {
   coordinate(unit: CommandUnit): Promise<Reply>;
   /** The highest revision of each shard that a read has seen. It is kept between calls. */
   readonly revisions: Map<number, number>;
+  /** If set, a command on all shards visits only the owners of the slots that have a 1 here. */
+  coveredSlots?: Uint8Array | undefined;
 }
 
 /** The keys that the unit watches or names. */
@@ -85,6 +88,11 @@ export async function queryShard(
   }
   const keyEpoch = runs.find(({ start, end }) => start === end)?.start ?? 0;
   return { reply, shard, runs, keyEpoch };
+}
+
+/** The first slot from `slot` on that a command on all shards covers, or -1. */
+export function nextCovered({ coveredSlots }: Shards, slot: number): number {
+  return coveredSlots?.indexOf(1, slot) ?? (slot < SLOT_COUNT ? slot : -1);
 }
 
 export function itemsOf(reply: Reply): readonly Reply[] {

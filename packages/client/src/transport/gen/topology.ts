@@ -12,6 +12,7 @@ export function decodeTopology(bytes: Uint8Array): Topology {
   const replicas$: ReplicaPlace[] = [];
   const slots$: number[] = [];
   let keyGroups$: string | undefined;
+  let usesRedisHash$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -35,6 +36,9 @@ export function decodeTopology(bytes: Uint8Array): Topology {
       case 66:
         keyGroups$ = reader.string();
         break;
+      case 72:
+        usesRedisHash$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -47,6 +51,7 @@ export function decodeTopology(bytes: Uint8Array): Topology {
     replicas: replicas$,
     slots: slots$,
     keyGroups: keyGroups$,
+    usesRedisHash: usesRedisHash$,
   };
 }
 
@@ -172,6 +177,7 @@ interface Topology {
   readonly replicas: ReplicaPlace[];
   readonly slots: number[];
   readonly keyGroups: string | undefined;
+  readonly usesRedisHash: boolean | undefined;
 }
 
 interface Member {

@@ -17,6 +17,7 @@ export function readClientHello(reader: WireReader): ClientHello {
   let acceptsLargeMessages$: boolean | undefined;
   let knowsKeyGroups$: boolean | undefined;
   let runsAcrossShards$: boolean | undefined;
+  let knowsRedisHash$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -40,6 +41,9 @@ export function readClientHello(reader: WireReader): ClientHello {
       case 96:
         runsAcrossShards$ = reader.bool();
         break;
+      case 104:
+        knowsRedisHash$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -54,6 +58,7 @@ export function readClientHello(reader: WireReader): ClientHello {
   if (acceptsLargeMessages$) message.acceptsLargeMessages = acceptsLargeMessages$;
   if (knowsKeyGroups$) message.knowsKeyGroups = knowsKeyGroups$;
   if (runsAcrossShards$) message.runsAcrossShards = runsAcrossShards$;
+  if (knowsRedisHash$) message.knowsRedisHash = knowsRedisHash$;
   return message;
 }
 
@@ -69,6 +74,9 @@ export function writeClientHello(writer: WireWriter, message: ClientHelloInput):
   }
   if (message.runsAcrossShards !== undefined) {
     writer.bool(12, message.runsAcrossShards);
+  }
+  if (message.knowsRedisHash !== undefined) {
+    writer.bool(13, message.knowsRedisHash);
   }
 }
 
@@ -307,6 +315,7 @@ export function readServerHello(reader: WireReader): ServerHello {
   let settingsHash$: number = 0;
   const slots$: number[] = [];
   let servesWaits$: boolean | undefined;
+  let usesRedisHash$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -342,6 +351,9 @@ export function readServerHello(reader: WireReader): ServerHello {
       case 168:
         servesWaits$ = reader.bool();
         break;
+      case 176:
+        usesRedisHash$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -361,6 +373,7 @@ export function readServerHello(reader: WireReader): ServerHello {
     slots: slots$,
   };
   if (servesWaits$) message.servesWaits = servesWaits$;
+  if (usesRedisHash$) message.usesRedisHash = usesRedisHash$;
   return message;
 }
 
@@ -380,6 +393,9 @@ export function writeServerHello(writer: WireWriter, message: ServerHelloInput):
   writer.packed(20, message.slots);
   if (message.servesWaits !== undefined) {
     writer.bool(21, message.servesWaits);
+  }
+  if (message.usesRedisHash !== undefined) {
+    writer.bool(22, message.usesRedisHash);
   }
 }
 
@@ -618,6 +634,7 @@ interface ClientHello {
   acceptsLargeMessages?: boolean;
   knowsKeyGroups?: boolean;
   runsAcrossShards?: boolean;
+  knowsRedisHash?: boolean;
 }
 
 interface ClientHelloInput {
@@ -627,6 +644,7 @@ interface ClientHelloInput {
   readonly acceptsLargeMessages?: boolean | undefined;
   readonly knowsKeyGroups?: boolean | undefined;
   readonly runsAcrossShards?: boolean | undefined;
+  readonly knowsRedisHash?: boolean | undefined;
 }
 
 interface WriteBatch {
@@ -763,6 +781,7 @@ interface ServerHello {
   readonly settingsHash: number;
   readonly slots: number[];
   servesWaits?: boolean;
+  usesRedisHash?: boolean;
 }
 
 interface Limits {
@@ -828,6 +847,7 @@ interface ServerHelloInput {
   readonly settingsHash: number;
   readonly slots: readonly number[];
   readonly servesWaits?: boolean | undefined;
+  readonly usesRedisHash?: boolean | undefined;
 }
 
 function writeLimits(writer: WireWriter, message: LimitsInput): void {

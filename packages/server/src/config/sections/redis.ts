@@ -27,6 +27,23 @@ export class RedisSection {
     example: '"127.0.0.1:6379"',
     embedded: 'advertiseRedis',
   };
+  readonly 'redis.cluster_listen': OptionSpec<HostPort> = {
+    schema: addresses.listen,
+    flag: { name: '--redis-cluster-addr', argument: 'HOST:PORT' },
+    help:
+      'address to serve Redis Cluster clients on, with every shard leader as a primary; ' +
+      'use it with --slot-hash redis',
+    defaultText: 'no such port',
+    example: '":7379"',
+    format: addressText,
+    embedded: 'redisCluster',
+  };
+  readonly 'redis.cluster_advertise': OptionSpec<string> = {
+    schema: addresses.advertised,
+    help: 'the address of that port in MOVED and in the replies to CLUSTER',
+    defaultText: 'the host of the advertised Redis or client address, with that port',
+    example: '"127.0.0.1:7379"',
+  };
   readonly 'redis.client_auth': OptionSpec<ClientAuth> = {
     schema: oneOf(['none', 'request', 'require']),
     help: 'client certificates on the Redis port: none, request or require',

@@ -34,6 +34,12 @@ export type EmbeddedSettings = {
    */
   readonly pipelineOrder?: EmbeddedValue<'cluster.pipeline_order'>;
   /**
+   * `cluster.slot_hash`: the hash that places keys: murmur3, or redis, with which Redis Cluster
+   * clients find each key's leader and SDKs need 0.7.0; it can change only while there is one
+   * shard. Default: murmur3.
+   */
+  readonly slotHash?: EmbeddedValue<'cluster.slot_hash'>;
+  /**
    * `cache.capacity`: maximum number of entries on one node, so nodes beyond the replication
    * factor add capacity; 0 or none: only max_bytes applies. Default: none.
    */
@@ -233,6 +239,11 @@ export interface DeclaredOptions {
    * the host of the advertised client address, with the Redis port.
    */
   readonly advertiseRedis?: EmbeddedValue<'redis.advertise'>;
+  /**
+   * `redis.cluster_listen`: address to serve Redis Cluster clients on, with every shard leader as
+   * a primary; use it with --slot-hash redis. Default: no such port.
+   */
+  readonly redisCluster?: EmbeddedValue<'redis.cluster_listen'>;
   /**
    * `redis.client_auth`: client certificates on the Redis port: none, request or require.
    * Default: as --client-auth.

@@ -68,6 +68,10 @@ export class SessionService {
     return this.#streams.size;
   }
 
+  get olderSdkCount(): number {
+    return [...this.#streams.keys()].filter(({ lacksRedisHash }) => lacksRedisHash).length;
+  }
+
   /** Returns false, leaving the stream untouched, unless it is a Session call. */
   serve(http2: RpcStream, headers: IncomingHttpHeaders): boolean {
     const connection = http2.session;

@@ -23,6 +23,8 @@ import {
   type Responder,
   type SubscriptionCounts,
 } from './client.js';
+import type { ClusterMap } from './cluster/cluster-map.js';
+import { Redirects } from './cluster/redirects.js';
 import { encodeError, tooLarge } from './error-replies.js';
 import { ProtocolError, RequestParser, TOO_LARGE } from './parser.js';
 import { PendingUnit } from './pending-unit.js';
@@ -65,6 +67,9 @@ export class Connection implements Client, PipelineOwner {
    * that a leader transfer does not make a client stop writing.
    */
   readonly primary: HostPort | undefined;
+  /** Both are set on the cluster port. */
+  readonly clusterMap: ClusterMap | undefined;
+  readonly redirects: Redirects | undefined;
   hasAskedInfo = false;
   caller: Authenticated;
   protocol: Protocol = 2;
@@ -114,7 +119,9 @@ export class Connection implements Client, PipelineOwner {
     this.socket = socket;
     this.peer = peer;
     this.port = port;
-    this.primary = port.followedPrimary?.();
+    this.clusterMap = port.clusterMapAt(socket.localPort);
+    this.redirects = this.clusterMap && new Redirects(this.clusterMap, this);
+    this.primary = this.clusterMap ? undefined : port.followedPrimary?.();
     this.routes = routes;
     this.caller = { ok: true, origin: peer, tokenSha256: undefined };
     this.pipeline = new Pipeline(this);
@@ -314,6 +321,7 @@ export class Connection implements Client, PipelineOwner {
     this.port.statistics.reads += 1;
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
+    if (this.redirects !== undefined && this.#parser.heldBytes === 0) this.redirects.startBurst();
     this.#parser.push(typeof chunk === 'string' ? chunk : chunk.toString('latin1'));
     this.#run(true);
   }
@@ -373,8 +381,10 @@ export class Connection implements Client, PipelineOwner {
       this.#reject(unknownCommand(args), args);
       return;
     }
-    const rejection = this.#rejection(route, args);
     const { local, command } = route;
+    const rejection =
+      this.#rejection(route, args) ??
+      this.redirects?.errorFor(command, args, this.#parser.heldBytes === 0);
     this.lastCommand = route.definition.name;
     if (this.transaction === undefined) this.tracking?.startCommand(this.lastCommand);
     if (rejection !== undefined) {

@@ -20,6 +20,9 @@ export interface RedisMember {
 interface PeerHealth {
   /** From its last response. Undefined if it has no Redis port or has never responded. */
   readonly member: RedisMember | undefined;
+  /** The same for its cluster port, and whether a client was scanning there. */
+  readonly clusterMember?: RedisMember | undefined;
+  readonly isScanning?: boolean | undefined;
   /** How many probes in a row found it silent or not serving. An announced pause is neither. */
   readonly failures: number;
   /** It responded to the last probe, even if it does not serve. */
@@ -37,8 +40,8 @@ const RESPONSE_MS = 500;
 /** How long a probe's result is reused, so that a burst of clients costs one round of calls. */
 const REUSE_MS = 250;
 /** How long a client waits for an election before it is sent to another node. */
-const ELECTION_MS = 2000;
-const ELECTION_POLL_MS = 25;
+export const ELECTION_MS = 2000;
+export const ELECTION_POLL_MS = 25;
 /** The most members that are listed. A client needs only a few. */
 const PEERS_MAX = 8;
 const UNKNOWN: PeerHealth = {
@@ -166,8 +169,11 @@ export class RedisMembers {
       const failures = this.#calls.isPaused(nodeId) ? 0 : last.failures + 1;
       return { ...last, failures, isReachable: false };
     }
+    const node = { nodeId, nodeUid: status.nodeUid, isSelf: false };
     return {
-      member: memberAt(status.redisAddress, { nodeId, nodeUid: status.nodeUid, isSelf: false }),
+      member: memberAt(status.redisAddress, node),
+      clusterMember: memberAt(status.redisClusterAddress ?? '', node),
+      isScanning: status.redisClusterScanning,
       failures: status.waitingFor === '' ? 0 : last.failures + 1,
       isReachable: true,
       startedMs: realClock.nowMs() - status.uptimeMs,
@@ -201,7 +207,7 @@ export class RedisMembers {
   }
 }
 
-function memberAt(
+export function memberAt(
   address: string,
   node: Omit<RedisMember, 'host' | 'port'>,
 ): RedisMember | undefined {

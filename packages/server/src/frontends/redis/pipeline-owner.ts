@@ -1,4 +1,5 @@
 import type { Bytes, Origin, Protocol } from '@cashe/codec';
+import type { ClusterMap } from './cluster/cluster-map.js';
 import type { PortState } from './port-state.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
 
@@ -11,6 +12,8 @@ export interface PipelineOwner {
   readonly protocol: Protocol;
   readonly name: Bytes;
   readonly tracking: ClientTracking | undefined;
+  /** Set on the cluster port. */
+  readonly clusterMap: ClusterMap | undefined;
   /** How many bytes of replies may be written now without asking `admit`. */
   readonly replyRoom: number;
   /** Whether a read's reply may be written. If not, the owner resumes once it may. */

@@ -66,6 +66,11 @@ export class Pipeline implements RequestListener {
     return this.#waves.length > 0;
   }
 
+  get #isOrderedPerKey(): boolean {
+    const { clusterMap, port } = this.#owner;
+    return clusterMap === undefined ? port.isOrderedPerKey : port.isSharded;
+  }
+
   add(unit: PendingUnit): void {
     this.#owner.tracking?.queued(unit);
     this.#units = pushed(this.#units, unit);
@@ -118,7 +123,7 @@ export class Pipeline implements RequestListener {
       return;
     }
     const owner = this.#owner;
-    const isPerKey = owner.port.isOrderedPerKey;
+    const isPerKey = this.#isOrderedPerKey;
     if (isPerKey) {
       this.#lanes ??= new Lanes(owner);
       const requests = this.#lanes.nextRequests(this.#units, this.#unitsMax, waves);
@@ -160,7 +165,7 @@ export class Pipeline implements RequestListener {
       if (to === 'shard' && next.needsDriver) this.#owner.port.scriptReach.crossed(next);
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
     }
-    if (to === 'shard' && this.usesScripts && this.#owner.port.isOrderedPerKey) {
+    if (to === 'shard' && this.usesScripts && this.#isOrderedPerKey) {
       for (const unit of units.slice(0, admitted.length)) {
         if (unit.isScripting) this.#owner.port.scriptReach.stayed(unit);
       }

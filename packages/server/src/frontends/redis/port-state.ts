@@ -19,6 +19,7 @@ import type { ChangedKeys } from '../shared/changed-keys/changed-keys.js';
 import type { CommandLog } from '../shared/command-log/command-log.js';
 import { NodeShards } from '../shared/commands/node-shards.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
+import type { ClusterMap } from './cluster/cluster-map.js';
 import { DeferredWrites } from './deferred-writes.js';
 import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
@@ -37,6 +38,7 @@ export interface PortStateOptions {
   readonly limits: RedisLimits;
   readonly isTls: boolean;
   readonly clusterMode: ClusterMode;
+  readonly clusterMap?: ClusterMap | undefined;
   /** The primary of which this node is to report itself a replica, if any. */
   readonly followedPrimary?: (() => HostPort | undefined) | undefined;
   readonly changedKeys: ChangedKeys;
@@ -90,12 +92,16 @@ export class PortState {
   readonly followedPrimary: PortStateOptions['followedPrimary'];
   /** The local port of `redis.sentinel_listen`, or 0. */
   sentinelPort = 0;
+  /** The local port of `redis.cluster_listen`, or 0. */
+  clusterPort = 0;
+  readonly #clusterMap: ClusterMap | undefined;
   readonly #checks: AccessChecks;
   #policy: AccessPolicy | undefined;
 
   constructor(options: PortStateOptions) {
     const { dispatcher, log, portLimits, limits, isTls, changedKeys } = options;
     this.clusterMode = options.clusterMode;
+    this.#clusterMap = options.clusterMap;
     this.isTls = isTls;
     this.followedPrimary = options.followedPrimary;
     this.dispatcher = dispatcher;
@@ -130,7 +136,15 @@ export class PortState {
   /** The mode that INFO and HELLO report, from which some clients choose their own. */
   modeAt(localPort: number | undefined): 'sentinel' | 'cluster' | 'standalone' {
     if (this.sentinelPort !== 0 && localPort === this.sentinelPort) return 'sentinel';
-    return this.clusterMode === 'on' ? 'cluster' : 'standalone';
+    return this.isClusterAt(localPort) ? 'cluster' : 'standalone';
+  }
+
+  isClusterAt(localPort: number | undefined): boolean {
+    return this.clusterMode === 'on' || this.clusterMapAt(localPort) !== undefined;
+  }
+
+  clusterMapAt(localPort: number | undefined): ClusterMap | undefined {
+    return localPort === this.clusterPort ? this.#clusterMap : undefined;
   }
 
   /** Call this when the topology or the access policy has changed. */

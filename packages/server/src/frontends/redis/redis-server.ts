@@ -32,6 +32,8 @@ interface RedisServerOptions
   readonly io: IoPool | undefined;
 }
 
+export type PortKind = 'plain' | 'sentinel' | 'cluster';
+
 /** How often the statistics are sampled and the connections are checked. */
 const SWEEP_MS = 1_000;
 const DRAIN_POLL_MS = 5;
@@ -101,7 +103,7 @@ export class RedisServer {
   }
 
   /** Listens at every address and returns the port. Rejects with AddressInUseError or BindError. */
-  async bind(addresses: readonly HostPort[], isSentinel = false): Promise<number> {
+  async bind(addresses: readonly HostPort[], kind: PortKind = 'plain'): Promise<number> {
     const { portLimits, dispatcher, log } = this.#port;
     const { connectionsMax } = portLimits;
     const onRefused = (address: string): void => {
@@ -117,7 +119,8 @@ export class RedisServer {
     const accept = this.#sockets instanceof RedisAcceptor ? this.#sockets.accept : this.#sockets;
     const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, accept);
     this.#listeners = [...this.#listeners, ...bound.sockets];
-    if (isSentinel) this.#port.sentinelPort = bound.port;
+    if (kind === 'sentinel') this.#port.sentinelPort = bound.port;
+    else if (kind === 'cluster') this.#port.clusterPort = bound.port;
     else this.#tcpPort = bound.port;
     return bound.port;
   }

@@ -137,6 +137,9 @@ export class RequestSender implements Caller, Request {
 
   async #drive(unit: PendingUnit): Promise<CommandResult> {
     const shards = this.#shardsFor(unit);
+    if (unit.isGlobal && !unit.isTransaction) {
+      shards.coveredSlots = this.#owner.clusterMap?.slotsCoveredBy(unit.commands[0]!);
+    }
     const reply = encodeReply(
       await (unit.crosses ? runAcrossShards : runUnit)(unit, shards),
       this.#owner.protocol,

@@ -13,7 +13,14 @@ type ByMessage<Value> = Readonly<Partial<Record<MessageName, Value>>>;
 
 /** The fields that responses leave out. */
 const omitted: ByMessage<readonly string[]> = {
-  StatusResponse: ['format_version_max', 'limits', 'redis_address'],
+  StatusResponse: [
+    'format_version_max',
+    'limits',
+    'redis_address',
+    'redis_cluster_address',
+    'redis_cluster_scanning',
+    'older_sdk_streams',
+  ],
   GroupStatus: ['applied_index', 'digest', 'first_index', 'arriving'],
   GroupLeader: ['group', 'pause_ms'],
   ListMembersResponse: ['slots', 'splitting', 'merging_into', 'slots_revision'],

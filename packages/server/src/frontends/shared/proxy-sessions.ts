@@ -257,7 +257,10 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
         silenceMs: limits.batchDeadlineMsMax * 2,
         silenceMaxMs: limits.batchDeadlineMsMax * 2,
       });
-      const follow = (): void => core.keyGroups.learn(calls.hello()?.keyGroups?.text ?? '');
+      const follow = (): void => {
+        const groups = calls.hello()?.keyGroups;
+        core.keyGroups.learn(groups?.text ?? '', groups?.hash);
+      };
       core.onClosing(calls.onTopology(follow));
       follow();
       return core;

@@ -87,7 +87,13 @@ interface WaitingRead {
 
 type State = 'awaitingHello' | 'open' | 'closed';
 
+const unknownHash =
+  "this cluster's cluster.slot_hash is redis, which this client does not know: " +
+  'upgrade @cashe/client to 0.7.0 or later';
+
 export class SessionStream {
+  /** The client's hello has shown that it cannot route by the hash of Redis. */
+  lacksRedisHash = false;
   readonly #options: SessionStreamOptions;
   readonly #helloTimer: TimerHandle;
   #batchCalls: Pick<Calls, 'read' | 'write'>;
@@ -133,9 +139,16 @@ export class SessionStream {
       else this.#onHello(request);
     } else if (this.#state === 'awaitingHello') {
       this.fail('INVALID_ARGUMENT', `the first message is ${request.kind}; it must be hello`);
+    } else if (request.kind !== 'close' && this.#cannotRoute) {
+      // If the stream ended instead, an SDK would keep reconnecting and report only timeouts.
+      this.#emit(rejected(request, Code.INVALID_ARGUMENT, unknownHash));
     } else if (request.kind !== 'read' || !this.#takesAsWait(request)) {
       this.#onBatch(request);
     }
+  }
+
+  get #cannotRoute(): boolean {
+    return this.lacksRedisHash && this.#options.calls.hello()?.keyGroups?.hash === 'redis';
   }
 
   #takesAsWait(batch: ReadBatch): boolean {
@@ -231,6 +244,7 @@ export class SessionStream {
     } else {
       scheduler.cancel(this.#helloTimer);
       this.#state = 'open';
+      this.lacksRedisHash = client.knowsRedisHash !== true;
       this.#acceptsLargeMessages = client.acceptsLargeMessages === true;
       if (client.knowsKeyGroups !== true) {
         // Both came with release 0.4.0.
@@ -263,6 +277,7 @@ export class SessionStream {
       settingsHash: hello.settingsHash,
       slots: hello.slots,
       ...(this.#waits && { servesWaits: true }),
+      ...(hello.keyGroups?.hash === 'redis' && { usesRedisHash: true }),
     });
     for (const leader of calls.leaders()) this.#emit(leader);
     if (this.#state !== 'open') return;

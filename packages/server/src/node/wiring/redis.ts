@@ -5,6 +5,7 @@ import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { NodeOptions } from '../../config/options.js';
 import { serveBackup } from '../../frontends/grpc/backup-stream.js';
 import { blockingCommands } from '../../frontends/redis/blocking.js';
+import { ClusterMap } from '../../frontends/redis/cluster/cluster-map.js';
 import type { NodeFacts } from '../../frontends/redis/commands/info/source.js';
 import { syncCommands } from '../../frontends/redis/commands/sync.js';
 import { FailoverEvents } from '../../frontends/redis/failover-events.js';
@@ -12,7 +13,7 @@ import type { RedisLimits } from '../../frontends/redis/limits.js';
 import { defaultRedisLimits, type PortLimits } from '../../frontends/redis/limits.js';
 import { RedisMembers } from '../../frontends/redis/members.js';
 import { pubsubCommands } from '../../frontends/redis/pubsub.js';
-import { RedisServer } from '../../frontends/redis/redis-server.js';
+import { type PortKind, RedisServer } from '../../frontends/redis/redis-server.js';
 import { settingParameters } from '../../frontends/redis/setting-parameters.js';
 import type { ChangedKeys } from '../../frontends/shared/changed-keys/changed-keys.js';
 import type { CommandLog } from '../../frontends/shared/command-log/command-log.js';
@@ -24,15 +25,15 @@ import type { PubSub } from '../../pubsub/pubsub.js';
 import type { Relay } from '../../wire/relay.js';
 
 export interface RedisPort {
-  /** The advertised address, as HOST:PORT. */
-  readonly address: string;
+  /** The advertised address, as HOST:PORT. Undefined if only the cluster port is open. */
+  readonly address: string | undefined;
+  readonly cluster: Pick<ClusterMap, 'address' | 'status'> | undefined;
   readonly server: Pick<RedisServer, 'connectionCount' | 'info' | 'infoText' | 'drain'>;
   close(): void;
 }
 
 interface RedisWiring {
   readonly options: Pick<NodeOptions, 'redis' | 'insecure' | 'dataDir'>;
-  readonly listen: HostPort;
   /** The advertised client address. */
   readonly clientAddress: string;
   readonly log: Logger;
@@ -49,9 +50,10 @@ interface RedisWiring {
 }
 
 export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
-  const { options, listen, log, dispatcher, material, portLimits } = wiring;
+  const { options, log, dispatcher, material, portLimits } = wiring;
   const { advertise, clientAuth, sentinelName, sentinelListen, clusterMode, followerRole } =
     options.redis;
+  const { clusterAdvertise, clusterListen, listen } = options.redis;
   const { pubsub } = wiring;
   const sentinelNames = sentinelName.split(',');
   let address = '';
@@ -59,6 +61,8 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
   const members = new RedisMembers(dispatcher.calls, wiring.relay, () => address, isIsolated);
   const { calls } = dispatcher;
   const events = new FailoverEvents({ calls, members, pubsub, log, names: sentinelNames });
+  const cluster =
+    clusterListen && new ClusterMap({ dispatcher, facts: wiring.facts, log, members });
   const server = new RedisServer({
     dispatcher,
     log,
@@ -70,6 +74,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     sentinelNames,
     onSentinelName: (name) => events.noteName(name),
     clusterMode,
+    clusterMap: cluster,
     followedPrimary: followerRole === 'replica' ? () => members.otherLeader : undefined,
     pubsub,
     changedKeys: wiring.changedKeys,
@@ -88,22 +93,27 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
   });
   const close = (): void => {
     events.close();
+    cluster?.close();
     server.close();
   };
   const isOpen = options.insecure || material !== undefined;
-  const plan = bindPlan(listen, isOpen, thisMachine());
-  try {
-    const port = await server.bind(plan.addresses);
+  const bind = async (kind: PortKind, at: HostPort, advertised?: string): Promise<string> => {
+    const plan = bindPlan(at, isOpen, thisMachine());
+    const port = await server.bind(plan.addresses, kind);
     const bound = plan.addresses[0]?.host ?? '';
-    const derived = isUnspecified(bound)
-      ? wiring.clientAddress.replace(/\d+$/, `${port}`)
-      : formatAddress(bound, port);
-    address = advertise ?? derived;
-    log.info('Redis listening', { address, scope: plan.reason, tls: material !== undefined });
-    if (sentinelListen !== undefined) {
-      await server.bind(bindPlan(sentinelListen, isOpen, thisMachine()).addresses, true);
-    }
-    return { address, server, close };
+    const host =
+      advertise ?? (isUnspecified(bound) ? wiring.clientAddress : formatAddress(bound, port));
+    const own = advertised ?? host.replace(/\d+$/, `${port}`);
+    const fields = { address: own, scope: plan.reason, tls: material !== undefined };
+    if (kind === 'plain') log.info('Redis listening', fields);
+    if (kind === 'cluster') log.info('Redis Cluster listening', fields);
+    return own;
+  };
+  try {
+    if (listen) address = await bind('plain', listen, advertise);
+    if (sentinelListen) await bind('sentinel', sentinelListen);
+    if (cluster) cluster.address = await bind('cluster', clusterListen, clusterAdvertise);
+    return { address: address || undefined, cluster, server, close };
   } catch (error) {
     close();
     throw error;

@@ -227,7 +227,19 @@ export type StatusResponse = {
     | number
     | undefined;
   /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
-  health?: NodeHealth | undefined;
+  health?:
+    | NodeHealth
+    | undefined;
+  /** Address of the port with the true Redis Cluster map, host:port; absent if there is none. */
+  redisClusterAddress?:
+    | string
+    | undefined;
+  /** Whether a client has continued a SCAN on that port within the last 10 s. */
+  redisClusterScanning?:
+    | boolean
+    | undefined;
+  /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
+  olderSdkStreams?: number | undefined;
 } & ReturnType<({ ...copy }: Omittable<{
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
@@ -776,7 +788,11 @@ export interface WatchTopologyResponse {
    */
   slots: number[];
   /** As in CacheSettings. */
-  keyGroups?: string | undefined;
+  keyGroups?:
+    | string
+    | undefined;
+  /** As in ServerHello. */
+  usesRedisHash?: boolean | undefined;
 }
 
 export interface GetAccessRequest {
@@ -1183,6 +1199,9 @@ function createBaseStatusResponse(): StatusResponse {
     suggestedBytesMax: undefined,
     steps: [],
     health: undefined,
+    redisClusterAddress: undefined,
+    redisClusterScanning: undefined,
+    olderSdkStreams: undefined,
   };
 }
 
@@ -1238,6 +1257,15 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.health !== undefined) {
       NodeHealth.encode(message.health, writer.uint32(242).fork()).join();
+    }
+    if (message.redisClusterAddress !== undefined) {
+      writer.uint32(322).string(message.redisClusterAddress);
+    }
+    if (message.redisClusterScanning !== undefined) {
+      writer.uint32(328).bool(message.redisClusterScanning);
+    }
+    if (message.olderSdkStreams !== undefined) {
+      writer.uint32(336).uint32(message.olderSdkStreams);
     }
     return writer;
   },
@@ -1391,6 +1419,30 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.health = NodeHealth.decode(reader, reader.uint32());
             continue;
           }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.redisClusterAddress = reader.string();
+            continue;
+          }
+          case 41: {
+            if (tag !== 328) {
+              break;
+            }
+
+            message.redisClusterScanning = reader.bool();
+            continue;
+          }
+          case 42: {
+            if (tag !== 336) {
+              break;
+            }
+
+            message.olderSdkStreams = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1468,6 +1520,21 @@ export const StatusResponse: MessageFns<StatusResponse> = {
         ? object.steps.map((e: any) => StepProgress.fromJSON(e))
         : [],
       health: isSet(object.health) ? NodeHealth.fromJSON(object.health) : undefined,
+      redisClusterAddress: isSet(object.redisClusterAddress)
+        ? globalThis.String(object.redisClusterAddress)
+        : isSet(object.redis_cluster_address)
+        ? globalThis.String(object.redis_cluster_address)
+        : undefined,
+      redisClusterScanning: isSet(object.redisClusterScanning)
+        ? globalThis.Boolean(object.redisClusterScanning)
+        : isSet(object.redis_cluster_scanning)
+        ? globalThis.Boolean(object.redis_cluster_scanning)
+        : undefined,
+      olderSdkStreams: isSet(object.olderSdkStreams)
+        ? globalThis.Number(object.olderSdkStreams)
+        : isSet(object.older_sdk_streams)
+        ? globalThis.Number(object.older_sdk_streams)
+        : undefined,
     };
   },
 
@@ -1524,6 +1591,15 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.health !== undefined) {
       obj.health = NodeHealth.toJSON(message.health);
     }
+    if (message.redisClusterAddress !== undefined) {
+      obj.redisClusterAddress = message.redisClusterAddress;
+    }
+    if (message.redisClusterScanning !== undefined) {
+      obj.redisClusterScanning = message.redisClusterScanning;
+    }
+    if (message.olderSdkStreams !== undefined) {
+      obj.olderSdkStreams = Math.round(message.olderSdkStreams);
+    }
     return obj;
   },
 
@@ -1555,6 +1631,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     message.health = (object.health !== undefined && object.health !== null)
       ? NodeHealth.fromPartial(object.health)
       : undefined;
+    message.redisClusterAddress = object.redisClusterAddress ?? undefined;
+    message.redisClusterScanning = object.redisClusterScanning ?? undefined;
+    message.olderSdkStreams = object.olderSdkStreams ?? undefined;
     return message;
   },
 };
@@ -6515,6 +6594,7 @@ function createBaseWatchTopologyResponse(): WatchTopologyResponse {
     replicas: [],
     slots: [],
     keyGroups: undefined,
+    usesRedisHash: undefined,
   };
 }
 
@@ -6547,6 +6627,9 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     }
     if (message.keyGroups !== undefined) {
       writer.uint32(66).string(message.keyGroups);
+    }
+    if (message.usesRedisHash !== undefined) {
+      writer.uint32(72).bool(message.usesRedisHash);
     }
     return writer;
   },
@@ -6638,6 +6721,14 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
             message.keyGroups = reader.string();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.usesRedisHash = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6678,6 +6769,11 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
         : isSet(object.key_groups)
         ? globalThis.String(object.key_groups)
         : undefined,
+      usesRedisHash: isSet(object.usesRedisHash)
+        ? globalThis.Boolean(object.usesRedisHash)
+        : isSet(object.uses_redis_hash)
+        ? globalThis.Boolean(object.uses_redis_hash)
+        : undefined,
     };
   },
 
@@ -6707,6 +6803,9 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     if (message.keyGroups !== undefined) {
       obj.keyGroups = message.keyGroups;
     }
+    if (message.usesRedisHash !== undefined) {
+      obj.usesRedisHash = message.usesRedisHash;
+    }
     return obj;
   },
 
@@ -6723,6 +6822,7 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     message.replicas = object.replicas?.map((e) => ReplicaPlace.fromPartial(e)) || [];
     message.slots = object.slots?.map((e) => e) || [];
     message.keyGroups = object.keyGroups ?? undefined;
+    message.usesRedisHash = object.usesRedisHash ?? undefined;
     return message;
   },
 };

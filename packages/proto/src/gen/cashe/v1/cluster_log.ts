@@ -261,6 +261,53 @@ export function pipelineOrderToJSON(object: PipelineOrder): string {
   }
 }
 
+/** The hash that places keys in slots. */
+export const SlotHash = {
+  /** UNSPECIFIED - Not specified; same as SLOT_HASH_MURMUR3. */
+  UNSPECIFIED: 0,
+  /** MURMUR3 - MurmurHash3 modulo 1,024. */
+  MURMUR3: 1,
+  /** REDIS - The key's slot in Redis Cluster, divided by 16. */
+  REDIS: 2,
+} as const;
+
+export type SlotHash = typeof SlotHash[keyof typeof SlotHash];
+
+export namespace SlotHash {
+  export type UNSPECIFIED = typeof SlotHash.UNSPECIFIED;
+  export type MURMUR3 = typeof SlotHash.MURMUR3;
+  export type REDIS = typeof SlotHash.REDIS;
+}
+
+export function slotHashFromJSON(object: any): SlotHash {
+  switch (object) {
+    case 0:
+    case "SLOT_HASH_UNSPECIFIED":
+      return SlotHash.UNSPECIFIED;
+    case 1:
+    case "SLOT_HASH_MURMUR3":
+      return SlotHash.MURMUR3;
+    case 2:
+    case "SLOT_HASH_REDIS":
+      return SlotHash.REDIS;
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum SlotHash");
+  }
+}
+
+export function slotHashToJSON(object: SlotHash): string {
+  switch (object) {
+    case SlotHash.UNSPECIFIED:
+      return "SLOT_HASH_UNSPECIFIED";
+    case SlotHash.MURMUR3:
+      return "SLOT_HASH_MURMUR3";
+    case SlotHash.REDIS:
+      return "SLOT_HASH_REDIS";
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum SlotHash");
+  }
+}
+
 /** The permission that a grant gives. */
 export const Verb = {
   /** UNSPECIFIED - Invalid. */
@@ -420,7 +467,11 @@ export interface CacheSettings {
     | string
     | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
-  suggestedKeyGroups?: string | undefined;
+  suggestedKeyGroups?:
+    | string
+    | undefined;
+  /** The hash that places keys in slots; it can change only while there is one shard. */
+  slotHash?: SlotHash | undefined;
 }
 
 /** AccessGrant is a permission on all keys with a given prefix. */
@@ -608,7 +659,11 @@ export interface SettingsChanges {
     | string
     | undefined;
   /** The key groups that are worth adding, in the form of key_groups. Only the cluster sets it. */
-  suggestedKeyGroups?: string | undefined;
+  suggestedKeyGroups?:
+    | string
+    | undefined;
+  /** The hash that places keys in slots; it can change only while there is one shard. */
+  slotHash?: SlotHash | undefined;
 }
 
 function createBaseCacheSettings(): CacheSettings {
@@ -638,6 +693,7 @@ function createBaseCacheSettings(): CacheSettings {
     shardBudgets: undefined,
     keyMoves: undefined,
     suggestedKeyGroups: undefined,
+    slotHash: undefined,
   };
 }
 
@@ -717,6 +773,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.suggestedKeyGroups !== undefined) {
       writer.uint32(722).string(message.suggestedKeyGroups);
+    }
+    if (message.slotHash !== undefined) {
+      writer.uint32(800).int32(message.slotHash);
     }
     return writer;
   },
@@ -934,6 +993,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.suggestedKeyGroups = reader.string();
             continue;
           }
+          case 100: {
+            if (tag !== 800) {
+              break;
+            }
+
+            message.slotHash = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1065,6 +1132,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.suggested_key_groups)
         ? globalThis.String(object.suggested_key_groups)
         : undefined,
+      slotHash: isSet(object.slotHash)
+        ? slotHashFromJSON(object.slotHash)
+        : isSet(object.slot_hash)
+        ? slotHashFromJSON(object.slot_hash)
+        : undefined,
     };
   },
 
@@ -1145,6 +1217,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.suggestedKeyGroups !== undefined) {
       obj.suggestedKeyGroups = message.suggestedKeyGroups;
     }
+    if (message.slotHash !== undefined) {
+      obj.slotHash = slotHashToJSON(message.slotHash);
+    }
     return obj;
   },
 
@@ -1178,6 +1253,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.shardBudgets = object.shardBudgets ?? undefined;
     message.keyMoves = object.keyMoves ?? undefined;
     message.suggestedKeyGroups = object.suggestedKeyGroups ?? undefined;
+    message.slotHash = object.slotHash ?? undefined;
     return message;
   },
 };
@@ -1657,6 +1733,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     shardBudgets: undefined,
     keyMoves: undefined,
     suggestedKeyGroups: undefined,
+    slotHash: undefined,
   };
 }
 
@@ -1751,6 +1828,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.suggestedKeyGroups !== undefined) {
       writer.uint32(722).string(message.suggestedKeyGroups);
+    }
+    if (message.slotHash !== undefined) {
+      writer.uint32(800).int32(message.slotHash);
     }
     return writer;
   },
@@ -2008,6 +2088,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.suggestedKeyGroups = reader.string();
             continue;
           }
+          case 100: {
+            if (tag !== 800) {
+              break;
+            }
+
+            message.slotHash = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2164,6 +2252,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.suggested_key_groups)
         ? globalThis.String(object.suggested_key_groups)
         : undefined,
+      slotHash: isSet(object.slotHash)
+        ? slotHashFromJSON(object.slotHash)
+        : isSet(object.slot_hash)
+        ? slotHashFromJSON(object.slot_hash)
+        : undefined,
     };
   },
 
@@ -2259,6 +2352,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.suggestedKeyGroups !== undefined) {
       obj.suggestedKeyGroups = message.suggestedKeyGroups;
     }
+    if (message.slotHash !== undefined) {
+      obj.slotHash = slotHashToJSON(message.slotHash);
+    }
     return obj;
   },
 
@@ -2297,6 +2393,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.shardBudgets = object.shardBudgets ?? undefined;
     message.keyMoves = object.keyMoves ?? undefined;
     message.suggestedKeyGroups = object.suggestedKeyGroups ?? undefined;
+    message.slotHash = object.slotHash ?? undefined;
     return message;
   },
 };

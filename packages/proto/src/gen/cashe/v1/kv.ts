@@ -1583,7 +1583,14 @@ export interface ClientHello {
    * The client sends a script or command to the coordinator if it needs several shards. Otherwise
    * the first split applies every key group that the cluster has learned.
    */
-  runsAcrossShards?: boolean | undefined;
+  runsAcrossShards?:
+    | boolean
+    | undefined;
+  /**
+   * The client follows uses_redis_hash. Otherwise a cluster with that hash rejects its batches with
+   * CODE_INVALID_ARGUMENT.
+   */
+  knowsRedisHash?: boolean | undefined;
 }
 
 /** ServerHello identifies the node and sets the stream's limits. */
@@ -1620,7 +1627,11 @@ export interface ServerHello {
    * A read batch that holds a CommandWait does not count against batches_max and bytes_max, and its
    * waiter is removed when the client ends the stream.
    */
-  servesWaits?: boolean | undefined;
+  servesWaits?:
+    | boolean
+    | undefined;
+  /** Whether `cluster.slot_hash` is `redis`. WatchTopology reports later changes. */
+  usesRedisHash?: boolean | undefined;
 }
 
 /**
@@ -10826,6 +10837,7 @@ function createBaseClientHello(): ClientHello {
     acceptsLargeMessages: undefined,
     knowsKeyGroups: undefined,
     runsAcrossShards: undefined,
+    knowsRedisHash: undefined,
   };
 }
 
@@ -10852,6 +10864,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     }
     if (message.runsAcrossShards !== undefined) {
       writer.uint32(96).bool(message.runsAcrossShards);
+    }
+    if (message.knowsRedisHash !== undefined) {
+      writer.uint32(104).bool(message.knowsRedisHash);
     }
     return writer;
   },
@@ -10927,6 +10942,14 @@ export const ClientHello: MessageFns<ClientHello> = {
             message.runsAcrossShards = reader.bool();
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.knowsRedisHash = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -10971,6 +10994,11 @@ export const ClientHello: MessageFns<ClientHello> = {
         : isSet(object.runs_across_shards)
         ? globalThis.Boolean(object.runs_across_shards)
         : undefined,
+      knowsRedisHash: isSet(object.knowsRedisHash)
+        ? globalThis.Boolean(object.knowsRedisHash)
+        : isSet(object.knows_redis_hash)
+        ? globalThis.Boolean(object.knows_redis_hash)
+        : undefined,
     };
   },
 
@@ -10994,6 +11022,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     if (message.runsAcrossShards !== undefined) {
       obj.runsAcrossShards = message.runsAcrossShards;
     }
+    if (message.knowsRedisHash !== undefined) {
+      obj.knowsRedisHash = message.knowsRedisHash;
+    }
     return obj;
   },
 
@@ -11008,6 +11039,7 @@ export const ClientHello: MessageFns<ClientHello> = {
     message.acceptsLargeMessages = object.acceptsLargeMessages ?? undefined;
     message.knowsKeyGroups = object.knowsKeyGroups ?? undefined;
     message.runsAcrossShards = object.runsAcrossShards ?? undefined;
+    message.knowsRedisHash = object.knowsRedisHash ?? undefined;
     return message;
   },
 };
@@ -11025,6 +11057,7 @@ function createBaseServerHello(): ServerHello {
     settingsHash: 0,
     slots: [],
     servesWaits: undefined,
+    usesRedisHash: undefined,
   };
 }
 
@@ -11066,6 +11099,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     }
     if (message.servesWaits !== undefined) {
       writer.uint32(168).bool(message.servesWaits);
+    }
+    if (message.usesRedisHash !== undefined) {
+      writer.uint32(176).bool(message.usesRedisHash);
     }
     return writer;
   },
@@ -11181,6 +11217,14 @@ export const ServerHello: MessageFns<ServerHello> = {
             message.servesWaits = reader.bool();
             continue;
           }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.usesRedisHash = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11244,6 +11288,11 @@ export const ServerHello: MessageFns<ServerHello> = {
         : isSet(object.serves_waits)
         ? globalThis.Boolean(object.serves_waits)
         : undefined,
+      usesRedisHash: isSet(object.usesRedisHash)
+        ? globalThis.Boolean(object.usesRedisHash)
+        : isSet(object.uses_redis_hash)
+        ? globalThis.Boolean(object.uses_redis_hash)
+        : undefined,
     };
   },
 
@@ -11282,6 +11331,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     if (message.servesWaits !== undefined) {
       obj.servesWaits = message.servesWaits;
     }
+    if (message.usesRedisHash !== undefined) {
+      obj.usesRedisHash = message.usesRedisHash;
+    }
     return obj;
   },
 
@@ -11303,6 +11355,7 @@ export const ServerHello: MessageFns<ServerHello> = {
     message.settingsHash = object.settingsHash ?? 0;
     message.slots = object.slots?.map((e) => e) || [];
     message.servesWaits = object.servesWaits ?? undefined;
+    message.usesRedisHash = object.usesRedisHash ?? undefined;
     return message;
   },
 };

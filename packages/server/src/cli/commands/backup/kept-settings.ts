@@ -9,7 +9,7 @@ import {
   settingRules,
   settingValue,
 } from '@cashe/codec';
-import type { CacheSettings } from '@cashe/proto';
+import { type CacheSettings, SlotHash } from '@cashe/proto';
 import { CommandError } from '../../program/exit-codes.js';
 
 const names = ['eviction', 'bytesMax', 'entriesMax', 'defaultTtlMs', 'ttlAfterRestart'] as const;
@@ -22,7 +22,9 @@ export function isAsLarge(saved: CacheSettings, current: CacheSettings): boolean
 
 /** Leaves out a setting that one of the two releases, or this one, does not know. */
 export function settingDifferences(saved: CacheSettings, current: CacheSettings): string[] {
-  return names.flatMap((name) => {
+  // Restoring a backup is how a sharded cluster gets the hash of Redis, so only its loss is noted.
+  const compared = saved.slotHash === SlotHash.REDIS ? [...names, 'slotHash' as const] : names;
+  return compared.flatMap((name) => {
     const [before, now] = [saved[name], current[name]].map((number) =>
       number === undefined ? undefined : settingValue(name, number),
     );

@@ -49,10 +49,14 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
       const { revision } = await withNode(open, options, async (api) => {
         const changes = settable.changes(value);
         await requireKnown(api, key, changes);
+        if (changes.slotHash === 'redis' && !options.force) await requireNoOlderSdks(api);
         if (changes.keyGroups !== undefined) return regroup(api, changes.keyGroups, io);
         return api.changeSettings(changes);
       });
       await io.write(`${shown} on all nodes (settings at revision ${revision})\n`);
+      if (settable.changes(value).slotHash === 'redis') {
+        await io.write('SDKs before 0.7.0 can no longer connect\n');
+      }
       return exitCodes.ok;
     },
   };
@@ -93,6 +97,20 @@ async function requireKnown(api: ClusterApi, key: string, changes: SettingsChang
   if (formatVersionMax >= format) return;
   const message = `config: node ${nodeId} runs a release that does not know ${key}`;
   throw new CommandError(exitCodes.refused, `${message}: upgrade it first`);
+}
+
+/** A member that does not respond serves no SDK either. */
+async function requireNoOlderSdks(api: ClusterApi): Promise<void> {
+  const { members } = await api.status();
+  const queries = members.map(({ nodeId }) => api.status(nodeId).catch(() => undefined));
+  const ids = (await Promise.all(queries)).flatMap((one) =>
+    one?.olderSdkStreams ? one.nodeId : [],
+  );
+  if (ids.length === 0) return;
+  const message =
+    `config: SDKs before 0.7.0 are connected to ${ids.join(', ')}, and would stop working ` +
+    'with cluster.slot_hash redis: upgrade them first, or pass --force';
+  throw new CommandError(exitCodes.refused, message);
 }
 
 async function linesOf(api: ClusterApi, selected: readonly Settable[]): Promise<readonly Line[]> {

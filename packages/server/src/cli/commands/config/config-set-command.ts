@@ -7,17 +7,18 @@ import {
   withCallOptions,
 } from '../../connection/call-options.js';
 
+interface SetFlags {
+  readonly add?: boolean;
+  readonly force?: boolean;
+}
+
 export interface ConfigSetActions {
   /** Prints all settings if the key is undefined. */
   getConfig(
     key: string | undefined,
     options: CallOptions & { readonly json: boolean },
   ): Promise<number>;
-  setConfig(
-    key: string,
-    value: string,
-    options: CallOptions & { readonly add?: boolean },
-  ): Promise<number>;
+  setConfig(key: string, value: string, options: CallOptions & SetFlags): Promise<number>;
 }
 
 export function addConfigSetCommands(
@@ -40,7 +41,8 @@ export function addConfigSetCommands(
     .argument('<key>')
     .argument('<value>', 'in the same format as in a configuration file')
     .option('--add', 'add the value to cluster.key_groups, and keep the present groups')
-    .action((key: string, value: string, options: CallOptions & { readonly add?: boolean }) =>
+    .option('--force', 'set cluster.slot_hash even if that shuts out connected SDKs')
+    .action((key: string, value: string, options: CallOptions & SetFlags) =>
       finish(actions.setConfig(key, value, callOptions(options))),
     );
 }

@@ -1,8 +1,7 @@
 /**
- * Redis Cluster, emulated. Every node serves every key, so MOVED is never needed, and the map only
- * guides clients to a live node. It shows one primary with all slots, because clients run commands
- * such as SCAN once per primary. The other nodes appear as its replicas, so that clients know whom
- * to ask after a failure.
+ * The commands of Redis Cluster. The cluster port reports the true map. The ordinary port shows one
+ * primary with all slots, because its SCAN covers all keys and clients run that once per primary.
+ * The other nodes appear as its replicas, so that clients know whom to ask after a failure.
  */
 import {
   type Bytes,
@@ -15,19 +14,12 @@ import {
 } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import { whenSettled } from '../client.js';
+import type { Layout, Primary } from '../cluster/layout.js';
 import type { Connection } from '../connection.js';
 import type { RedisMember, RedisMembers } from '../members.js';
 import { textReply } from './clients.js';
 import { runIdOf } from './info/source.js';
 import { type PortCommand, quoted, type Subcommand, withSubcommands } from './subcommands.js';
-
-interface Layout {
-  readonly primary: RedisMember;
-  readonly replicas: readonly RedisMember[];
-  /** Grows with every change of the primary. */
-  readonly epoch: number;
-  readonly isTls: boolean;
-}
 
 const DISABLED = 'ERR This instance has cluster support disabled';
 /** redis-py 4.3 removes the code, and tries its next seed only if the rest has such a word too. */
@@ -43,51 +35,56 @@ const SELF_DETECTING = /^(rueidis|valkey$|valkey-go|SE\.Redis)/;
 export function clusterCommands(
   members: Pick<RedisMembers, 'live' | 'primary'>,
 ): readonly PortCommand[] {
-  const check = ({ libraryName, port: { clusterMode } }: Connection): void => {
-    if (clusterMode === 'on') return;
+  const check = ({ clusterMap, libraryName, port: { clusterMode } }: Connection): void => {
+    if (clusterMode === 'on' || clusterMap !== undefined) return;
     if (clusterMode === 'off' || SELF_DETECTING.test(libraryName)) throw new CommandError(DISABLED);
   };
-  const layoutFor = async ({ port }: Connection): Promise<Layout | undefined> => {
-    const [primary, live] = await Promise.all([members.primary(), members.live()]);
-    if (primary === undefined) return undefined;
+  const layoutFor = async ({ clusterMap, port }: Connection): Promise<Layout | undefined> => {
+    if (clusterMap !== undefined) return clusterMap.layout();
+    const [node, live] = await Promise.all([members.primary(), members.live()]);
+    if (node === undefined) return undefined;
     const epoch = port.dispatcher.calls.leaders().find(({ group }) => group === 0)?.term ?? 0;
-    const replicas = live.filter(({ nodeId }) => nodeId !== primary.nodeId);
-    return { primary, replicas, epoch, isTls: port.isTls };
+    const replicas = live.filter(({ nodeId }) => nodeId !== node.nodeId);
+    return { primaries: [{ node, replicas, ranges: [[0, REDIS_SLOT_COUNT - 1]] }], epoch };
   };
-  const query = (arity: number, reply: (layout: Layout, id: Bytes) => Reply): Subcommand => ({
+  const query = (
+    arity: number,
+    reply: (layout: Layout, client: Connection, id: Bytes) => Reply,
+  ): Subcommand => ({
     arity,
     run: (client, args) =>
-      whenSettled(layoutFor(client).then((one) => (one ? reply(one, args[2] ?? '') : DOWN))),
+      whenSettled(
+        layoutFor(client).then((one) => (one ? reply(one, client, args[2] ?? '') : DOWN)),
+      ),
   });
   const cluster = withSubcommands('cluster', {
     info: { arity: 2, run: (client) => whenSettled(layoutFor(client).then(info)) },
     slots: query(2, slots),
     shards: query(2, shards),
-    nodes: query(2, (layout) =>
-      textReply(
-        nodesOf(layout)
-          .map((node) => `${line(layout, node)}\n`)
-          .join(''),
-      ),
-    ),
+    nodes: query(2, nodes),
     replicas: query(3, replicasOf),
     slaves: query(3, replicasOf),
     myid: { arity: 2, run: ({ port }) => runIdOf(port.dispatcher.calls.status().nodeUid) },
     myshardid: {
       arity: 2,
-      run: ({ port }) => runIdOf(port.dispatcher.calls.hello()?.clusterId ?? ''),
+      run: (client, args) =>
+        client.clusterMap
+          ? query(2, ownShardId).run(client, args)
+          : runIdOf(client.port.dispatcher.calls.hello()?.clusterId ?? ''),
     },
     keyslot: { arity: 3, run: (_client, args) => redisSlotOf(args[2]!) },
   });
-  const accepted = (name: string): PortCommand => ({
+  const accepted = (name: string, summary: string): PortCommand => ({
     name,
     group: 'connection',
-    summary: 'Has no effect, because every node serves every key, and no read is stale.',
+    summary,
     syntax: '',
     arity: 1,
     inTransaction: 'queue',
     run: (client) => {
       check(client);
+      if (client.redirects && name !== 'asking')
+        client.redirects.servesAllReads = name === 'readonly';
       return OK_REPLY;
     },
   });
@@ -95,19 +92,21 @@ export function clusterCommands(
     {
       ...cluster,
       group: 'server',
-      summary: 'Describes the nodes as a Redis Cluster with one primary.',
+      summary: 'Describes the nodes as a Redis Cluster.',
       inTransaction: 'queue',
       run: (client, args) => {
         check(client);
         return cluster.run(client, args);
       },
     },
-    ...['readonly', 'readwrite', 'asking'].map(accepted),
+    accepted('readonly', 'Stops the cluster port from redirecting reads. No read is stale.'),
+    accepted('readwrite', 'Undoes `READONLY`.'),
+    accepted('asking', 'Has no effect, because no node replies `ASK`.'),
   ];
 }
 
-function nodesOf({ primary, replicas }: Layout): readonly RedisMember[] {
-  return [primary, ...replicas];
+function nodesOf({ node, replicas }: Primary): readonly RedisMember[] {
+  return [node, ...replicas];
 }
 
 function info(layout: Layout | undefined): Reply {
@@ -117,8 +116,8 @@ function info(layout: Layout | undefined): Reply {
     slots_ok: layout === undefined ? 0 : REDIS_SLOT_COUNT,
     slots_pfail: 0,
     slots_fail: layout === undefined ? REDIS_SLOT_COUNT : 0,
-    known_nodes: 1 + (layout?.replicas.length ?? 0),
-    size: 1,
+    known_nodes: layout?.primaries.flatMap(nodesOf).length ?? 1,
+    size: layout?.primaries.length ?? 1,
     current_epoch: layout?.epoch ?? 0,
     my_epoch: layout?.epoch ?? 0,
   };
@@ -133,38 +132,54 @@ function slots(layout: Layout): Reply {
     runIdOf(nodeUid),
     mapReply([]),
   ];
-  return [[0, REDIS_SLOT_COUNT - 1, ...nodesOf(layout).map(describe)]];
+  return layout.primaries
+    .flatMap((one) => one.ranges.map((range) => [...range, ...nodesOf(one).map(describe)] as const))
+    .sort(([a], [b]) => a - b);
 }
 
-function shards(layout: Layout): Reply {
-  const describe = (node: RedisMember): Reply => {
+function shards(layout: Layout, { port }: Connection): Reply {
+  const describe = (node: RedisMember, at: number): Reply => {
     const fields = {
       id: runIdOf(node.nodeUid),
       port: node.port,
-      ...(layout.isTls && { 'tls-port': node.port }),
+      ...(port.isTls && { 'tls-port': node.port }),
       ip: node.host,
       endpoint: node.host,
-      role: node === layout.primary ? 'master' : 'replica',
+      role: at === 0 ? 'master' : 'replica',
       'replication-offset': 0,
       health: 'online',
     };
     return mapReply(Object.entries(fields).flat());
   };
-  return [mapReply(['slots', [0, REDIS_SLOT_COUNT - 1], 'nodes', nodesOf(layout).map(describe)])];
+  return layout.primaries.map((one) =>
+    mapReply(['slots', one.ranges.flat(), 'nodes', nodesOf(one).map(describe)]),
+  );
+}
+
+function nodes({ epoch, primaries }: Layout): Reply {
+  const lines = primaries.flatMap((one) => nodesOf(one).map((node) => line(one, node, epoch)));
+  return textReply(`${lines.join('\n')}\n`);
 }
 
 /** A line of CLUSTER NODES. There is no cluster bus, so its port and its ping times are 0. */
-function line({ primary, epoch }: Layout, node: RedisMember): Bytes {
+function line(primary: Primary, node: RedisMember, epoch: number): Bytes {
   const self = node.isSelf ? 'myself,' : '';
   const head = `${runIdOf(node.nodeUid)} ${node.host}:${node.port}@0 ${self}`;
-  return node === primary
-    ? `${head}master - 0 0 ${epoch} connected 0-${REDIS_SLOT_COUNT - 1}`
-    : `${head}slave ${runIdOf(primary.nodeUid)} 0 0 ${epoch} connected`;
+  const ranges = primary.ranges.map((range) => range.join('-')).join(' ');
+  return node === primary.node
+    ? `${head}master - 0 0 ${epoch} connected ${ranges}`
+    : `${head}slave ${runIdOf(primary.node.nodeUid)} 0 0 ${epoch} connected`;
 }
 
-function replicasOf(layout: Layout, id: Bytes): Reply {
-  const node = nodesOf(layout).find(({ nodeUid }) => runIdOf(nodeUid) === id);
-  if (node === undefined) return errorReply(`ERR Unknown node ${quoted(id)}`);
-  if (node !== layout.primary) return errorReply('ERR The specified node is not a master');
-  return layout.replicas.map((replica) => line(layout, replica));
+function replicasOf({ epoch, primaries }: Layout, _client: Connection, id: Bytes): Reply {
+  const isNamed = ({ nodeUid }: RedisMember): boolean => runIdOf(nodeUid) === id;
+  const primary = primaries.find((one) => nodesOf(one).some(isNamed));
+  if (primary === undefined) return errorReply(`ERR Unknown node ${quoted(id)}`);
+  if (!isNamed(primary.node)) return errorReply('ERR The specified node is not a master');
+  return primary.replicas.map((replica) => line(primary, replica, epoch));
+}
+
+function ownShardId({ primaries }: Layout): Reply {
+  const own = primaries.find((one) => nodesOf(one).some(({ isSelf }) => isSelf))!;
+  return runIdOf(own.node.nodeUid);
 }

@@ -12,6 +12,7 @@ import { CommandError, globMatches, wrongArity } from '@cashe/commands';
 import { errorText } from '../../../system/errors.js';
 import { failureOf } from '../../shared/failure.js';
 import { type Client, whenSettled } from '../client.js';
+import type { Connection } from '../connection.js';
 import { failureText } from '../error-replies.js';
 import type { PortState } from '../port-state.js';
 import { PERCENTILES } from '../statistics.js';
@@ -30,7 +31,10 @@ export interface ConfigParameter {
 const PATTERNS_MAX = 256;
 const PATTERN_BYTES_MAX = 128;
 
-function fixedParameters(port: PortState): readonly ConfigParameter[] {
+function fixedParameters(
+  port: PortState,
+  localPort: number | undefined,
+): readonly ConfigParameter[] {
   const { limits, portLimits } = port;
   return [
     { name: 'maxclients', get: () => `${portLimits.connectionsMax}` },
@@ -44,25 +48,28 @@ function fixedParameters(port: PortState): readonly ConfigParameter[] {
     { name: 'appendonly', get: () => 'yes' },
     { name: 'appendfsync', get: () => 'always' },
     { name: 'save', get: () => '' },
-    { name: 'cluster-enabled', get: () => (port.clusterMode === 'on' ? 'yes' : 'no') },
+    { name: 'cluster-enabled', get: () => (port.isClusterAt(localPort) ? 'yes' : 'no') },
   ];
 }
 
 export function configCommand(port: PortState, more: readonly ConfigParameter[]): PortCommand {
-  const parameters = (): readonly ConfigParameter[] => [...more, ...fixedParameters(port)];
+  const parameters = ({ socket }: Connection): readonly ConfigParameter[] => [
+    ...more,
+    ...fixedParameters(port, socket.localPort),
+  ];
   const settable = more.flatMap(({ name, set }) => (set === undefined ? [] : [`\`${name}\``]));
   return {
     group: 'server',
     inTransaction: 'queue',
     summary: `Reads parameters, and sets ${settable.join(' and ')}.`,
     ...withSubcommands('config', {
-      get: { arity: -3, run: (_client, args) => get(parameters(), args.slice(2)) },
+      get: { arity: -3, run: (client, args) => get(parameters(client), args.slice(2)) },
       set: {
         arity: -4,
         run: (client, args) => {
           if (args.length % 2 !== 0) throw new CommandError(wrongArity('config|set'));
           return whenSettled(
-            set(client, parameters(), args.slice(2)).then(
+            set(client, parameters(client), args.slice(2)).then(
               () => OK_REPLY,
               (error: unknown) => errorReply(rejectionText(error)),
             ),

@@ -115,6 +115,7 @@ export const sessionCommands: readonly PortCommand[] = [
       client.replyMode = 'on';
       client.transaction = undefined;
       client.watches = undefined;
+      if (client.redirects) client.redirects.servesAllReads = false;
       return statusReply('RESET');
     },
   },

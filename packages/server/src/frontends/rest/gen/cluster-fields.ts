@@ -72,7 +72,7 @@ export interface Messages {
   ConfigureNodeResponse: proto.ConfigureNodeResponse;
 }
 
-type EnumName = 'Role' | 'MemberRole' | 'Eviction' | 'Reads' | 'AutoSplit' | 'TtlAfterRestart' | 'PipelineOrder' | 'Verb' | 'LogLevel';
+type EnumName = 'Role' | 'MemberRole' | 'Eviction' | 'Reads' | 'AutoSplit' | 'TtlAfterRestart' | 'PipelineOrder' | 'SlotHash' | 'Verb' | 'LogLevel';
 
 export type Field = {
   readonly name: string;
@@ -94,6 +94,7 @@ export const enumValues: Readonly<Record<EnumName, Readonly<Record<string, numbe
   AutoSplit: {"none":0,"auto":1,"on":2,"off":3},
   TtlAfterRestart: {"none":0,"reset":1,"continue":2},
   PipelineOrder: {"none":0,"connection":1,"key":2},
+  SlotHash: {"none":0,"murmur3":1,"redis":2},
   Verb: {"none":0,"read":1,"write":2,"admin":3},
   LogLevel: {"none":0,"error":1,"warn":2,"info":3,"debug":4},
 };
@@ -120,6 +121,9 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"suggestedBytesMax","jsonName":"suggested_bytes_max","kind":"uint64","isOptional":true,"description":"Set if cache.bytes_max was sized by a release that needed more spare memory: the limit that this node can hold once all members are upgraded."},
     {"name":"steps","jsonName":"steps","kind":"message","type":"StepProgress","isRepeated":true,"description":"What the node is doing to start or to catch up; at most one step per group."},
     {"name":"health","jsonName":"health","kind":"message","type":"NodeHealth","isOptional":true,"description":"What is wrong with the node; absent if nothing is, or if its release is before 0.6.0."},
+    {"name":"redisClusterAddress","jsonName":"redis_cluster_address","kind":"string","isOptional":true,"description":"Address of the port with the true Redis Cluster map, host:port; absent if there is none."},
+    {"name":"redisClusterScanning","jsonName":"redis_cluster_scanning","kind":"bool","isOptional":true,"description":"Whether a client has continued a SCAN on that port within the last 10 s."},
+    {"name":"olderSdkStreams","jsonName":"older_sdk_streams","kind":"uint32","isOptional":true,"description":"The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does."},
   ],
   GroupStatus: [
     {"name":"group","jsonName":"group","kind":"uint32"},
@@ -204,6 +208,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
     {"name":"keyMoves","jsonName":"key_moves","kind":"string","isOptional":true,"description":"The progress of a change of the key groups, in an internal format. Only the cluster sets it."},
     {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding, in the form of key_groups. Only the cluster sets it."},
+    {"name":"slotHash","jsonName":"slot_hash","kind":"enum","type":"SlotHash","isOptional":true,"description":"The hash that places keys in slots; it can change only while there is one shard."},
   ],
   StepProgress: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The group that the step is for; 0 also for a step of the whole node."},
@@ -523,6 +528,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"shardBudgets","jsonName":"shard_budgets","kind":"string","isOptional":true,"description":"The latest plan of the shards' memory, in an internal format. Only the cluster sets it."},
     {"name":"keyMoves","jsonName":"key_moves","kind":"string","isOptional":true,"description":"The progress of a change of the key groups, in an internal format. Only the cluster sets it."},
     {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding, in the form of key_groups. Only the cluster sets it."},
+    {"name":"slotHash","jsonName":"slot_hash","kind":"enum","type":"SlotHash","isOptional":true,"description":"The hash that places keys in slots; it can change only while there is one shard."},
   ],
   ChangeSettingsResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64"},

@@ -61,7 +61,7 @@ export class NodeShards {
 
   /** The key of an op that must reach the owner of a command's key. */
   routingKeyOf(key: Bytes | undefined, database: number): string {
-    if (key !== undefined && this.#keyGroups.isEmpty) return this.#routingKeys.ofKey(key);
+    if (key !== undefined && this.#keyGroups.isPlain) return this.#routingKeys.ofKey(key);
     return this.#routingKeys.ofSlot(this.slotOf(key, database));
   }
 

@@ -37,7 +37,7 @@ export const infoSections: Readonly<Record<string, (source: InfoSource) => Secti
       ]),
     ),
   Latencystats: latencyStats,
-  Cluster: ({ port }) => ({ cluster_enabled: port.clusterMode === 'on' ? 1 : 0 }),
+  Cluster: ({ port, tcpPort }) => ({ cluster_enabled: port.isClusterAt(tcpPort) ? 1 : 0 }),
   Health: health,
   Keyspace: keyspace,
 };

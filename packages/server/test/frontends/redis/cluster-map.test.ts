@@ -1,0 +1,142 @@
+import { initialSlots, noKeyGroups, redisSlotOf } from '@cashe/codec';
+import { commandNamed } from '@cashe/commands';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { ClusterMap } from '../../../src/frontends/redis/cluster/cluster-map.js';
+import { Redirects } from '../../../src/frontends/redis/cluster/redirects.js';
+import { realClock } from '../../../src/system/real-time.js';
+
+beforeEach(() => {
+  jest.useFakeTimers();
+  jest.spyOn(realClock, 'nowMs').mockImplementation(() => Date.now());
+});
+afterEach(() => {
+  jest.restoreAllMocks();
+  jest.useRealTimers();
+});
+const pass = (ms: number) => jest.advanceTimersByTimeAsync(ms);
+
+/** Nodes a, b and c with four shards. Each letter of `leaderIds` is the leader of one shard. */
+async function cluster(leaderIds: string, withPort = 'abc') {
+  const maps: Record<string, ClusterMap> = {};
+  const listeners = [];
+  const down = new Set<string>();
+  const subscribe = (listener) => listeners.push(listener);
+  const lastKnown = (nodeId) => ({
+    clusterMember: maps[nodeId] && { nodeId, host: nodeId, port: 1, isSelf: false },
+    isScanning: maps[nodeId]?.status().isScanning,
+    failures: 0,
+  });
+  const probe = async (nodeId) => lastKnown(nodeId);
+  let leaders = leaderIds;
+  for (const own of withPort) {
+    const calls = {
+      hello: () => ({ nodeId: own, keyGroups: noKeyGroups.withHash('redis') }),
+      leaders: () => [...`a${leaders}`].map((nodeId, group) => ({ group, nodeId, term: 1 })),
+      slotHistory: () => ({ groups: { slots: initialSlots(5) } }),
+      seemsAvailable: () => true,
+      serving: () => true,
+      onLeader: subscribe,
+      onTopology: subscribe,
+    };
+    const peers = () =>
+      [...'abc'.replace(own, '')].map((nodeId) => ({ nodeId, connected: !down.has(nodeId) }));
+    const dispatcher = { calls, contain: (_, run) => run() };
+    maps[own] = new ClusterMap({
+      dispatcher,
+      facts: { peers },
+      members: { lastKnown, probe, recent: probe },
+    });
+    maps[own].address = `${own}:1`;
+  }
+  await pass(2_000);
+  const byShard = (slots, text) => [0, 256, 512, 768].map((slot) => text(slots?.[slot])).join('');
+  return {
+    maps,
+    down,
+    lead: (ids: string) => {
+      leaders = ids;
+      for (const listener of listeners) listener();
+    },
+    targets: (id) => byShard(maps[id].targets(), (node) => node?.nodeId ?? '-'),
+    covered: (id, ...args) => byShard(maps[id].slotsCoveredBy(args), (bit = 1) => bit),
+  };
+}
+
+it('lists the leaders as primaries, and other nodes as replicas', async () => {
+  const { maps } = await cluster('aaba');
+  expect((await maps.b.layout()).primaries).toMatchObject([
+    {
+      node: { nodeId: 'a' },
+      replicas: [{ nodeId: 'c' }],
+      ranges: [
+        [0, 8191],
+        [12288, 16383],
+      ],
+    },
+    { node: { nodeId: 'b' }, replicas: [], ranges: [[8192, 12287]] },
+  ]);
+});
+
+it('redirects neither to a new leader nor to an unreachable one', async () => {
+  const { down, lead, targets } = await cluster('abcc');
+  expect(targets('a')).toBe('-bcc');
+  lead('abcb');
+  expect(targets('a')).toBe('-bc-');
+  down.add('c');
+  await pass(600);
+  expect(targets('a')).toBe('-b-b');
+});
+
+it('lets one primary stand in for a leader without the port', async () => {
+  const { covered, targets } = await cluster('abca', 'bc');
+  expect([covered('b', 'KEYS'), covered('c', 'KEYS')]).toEqual(['1101', '0010']);
+  expect(targets('c')).toBe('-b--');
+});
+
+it('covers a lost shard for a while, and in scans until those of all nodes have ended', async () => {
+  const { covered, lead } = await cluster('abcc');
+  lead('abca');
+  await pass(9_000);
+  expect(covered('c', 'FLUSHDB')).toBe('0011');
+  for (let page = 0; page < 5; page++) {
+    covered('b', 'SCAN', '17');
+    await pass(8_000);
+  }
+  expect([covered('c', 'DBSIZE'), covered('c', 'SCAN', '0')]).toEqual(['0010', '0011']);
+  await pass(4_000);
+  expect(covered('c', 'SCAN', '0')).toBe('0010');
+});
+
+it('covers all shards on a replica, and for scripts', async () => {
+  const { covered } = await cluster('aabb');
+  expect([covered('c', 'FLUSHALL'), covered('a', 'SCRIPT', 'FLUSH')]).toEqual(['1111', '1111']);
+});
+
+it('redirects a whole pipeline by one map, unless its client could not follow', async () => {
+  const { lead, maps } = await cluster('bbbb');
+  const burst = (state = {}) => {
+    const redirects = new Redirects(maps.a, {
+      database: 0,
+      replyMode: 'on',
+      libraryName: '',
+      ...state,
+    });
+    redirects.startBurst();
+    return (name, isLast = true) => redirects.errorFor(commandNamed(name), [name, 'k'], isLast);
+  };
+  const moved = `MOVED ${redisSlotOf('k')} b:1`;
+  for (const state of [{ database: 1 }, { replyMode: 'off' }, { watches: {} }]) {
+    expect(burst(state)('incr')).toBeUndefined();
+  }
+  expect([burst()('watch'), burst()('watch', false)]).toEqual([moved, undefined]);
+  const [alone, pipelined] = [0, 1].map(() => burst({ libraryName: 'ioredis' }));
+  expect([alone('incr'), pipelined('incr', false), pipelined('incr')]).toEqual([
+    moved,
+    undefined,
+    undefined,
+  ]);
+  const send = burst();
+  expect(send('incr', false)).toBe(moved);
+  lead('aaaa');
+  expect([send('incr'), burst()('incr')]).toEqual([moved, undefined]);
+});
