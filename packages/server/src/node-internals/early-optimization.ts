@@ -6,12 +6,13 @@
  */
 import { setFlagsFromString } from 'node:v8';
 
-/** By major version of Node.js, because the flag differs between V8 versions. */
+/**
+ * By major version of Node.js. Later ones run a cheaper compiler, Maglev, just as early. Skipping it
+ * would spend half of a restarted node's CPU time on compiling, for minutes.
+ */
 export const earlyFlags: ReadonlyMap<string, string> = new Map([
   ['20', '--interrupt-budget=7000'],
   ['22', '--invocation-count-for-turbofan=300'],
-  ['24', '--invocation-count-for-turbofan=300'],
-  ['26', '--invocation-count-for-turbofan=300'],
 ]);
 
 /** Affects only functions that are compiled after this call. */
