@@ -565,8 +565,12 @@ class ClientCore implements Core {
   }
 
   #expireUnrouted(call: OpCall): void {
-    const reason = this.#lastFailure;
-    const message = `no node responded before the deadline${reason ? ` (${reason.message})` : ''}`;
+    const isConnected = this.#links.ready.length > 0;
+    const reason = isConnected ? undefined : this.#lastFailure;
+    const cause = isConnected
+      ? 'the call waited for earlier calls or a moving key'
+      : reason?.message;
+    const message = `no node responded before the deadline${cause ? ` (${cause})` : ''}`;
     const code = reason?.code === 'CLUSTER_MISMATCH' ? reason.code : 'DEADLINE_EXCEEDED';
     this.#ledger.failed(call, { code, message, outcome: 'notCommitted' });
   }

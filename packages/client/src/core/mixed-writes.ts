@@ -3,6 +3,7 @@
  * a commit. So if a queue alternates between them, calls of one kind overtake the calls on other
  * keys. See docs/internals/requests.md#order-of-calls.
  */
+import type { NumberedBatch } from './batch.js';
 import { KeyUses } from './key-uses.js';
 import type { OpCall } from './op-call.js';
 
@@ -10,6 +11,24 @@ import type { OpCall } from './op-call.js';
 export const LOOKAHEAD_CALLS = 4096;
 /** Fewer changes of kind cost little, so those calls keep their whole order. */
 const CHANGES_MIN = 2;
+/** More changes from key-value writes to commands would only queue up at the leader. */
+const RETURNS_IN_FLIGHT_MAX = 2;
+
+/**
+ * Whether a command should wait for a response before it follows these batches. Calls that are sent
+ * one by one as they arrive never meet in the queue, where they could be sorted by kind.
+ */
+export function alternatesTooOften(outstanding: readonly NumberedBatch[]): boolean {
+  let returns = 0;
+  let followsPlain = false;
+  for (const { calls, state } of outstanding) {
+    if (state !== 'live') continue;
+    const { isEvaluated } = calls[0]!;
+    if (isEvaluated && followsPlain) returns += 1;
+    followsPlain = !isEvaluated;
+  }
+  return followsPlain && returns >= RETURNS_IN_FLIGHT_MAX;
+}
 
 export function alternates(calls: readonly OpCall[]): boolean {
   let changes = 0;

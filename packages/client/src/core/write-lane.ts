@@ -10,7 +10,7 @@ import {
   remainingMs,
 } from './lane-context.js';
 import { LateCalls } from './late-calls.js';
-import { alternates, LOOKAHEAD_CALLS, nextBatchFirst } from './mixed-writes.js';
+import { alternates, alternatesTooOften, LOOKAHEAD_CALLS, nextBatchFirst } from './mixed-writes.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep } from './retry.js';
@@ -185,6 +185,7 @@ export class WriteLane implements TransmissionOwner {
       const estimate = batch?.ops.length ?? (first?.bytes ?? 0) + 8;
       if (!this.#hasRoom(link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
+        if (first?.isEvaluated && alternatesTooOften(session.outstanding)) return;
         batch = this.#seal(Math.min(bytesMax, link.roomBytes), nowMs);
         if (batch === undefined) return;
         this.unconfirmed.add(batch);

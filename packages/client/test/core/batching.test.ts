@@ -37,6 +37,23 @@ describe('the batcher', () => {
     expect(read).toMatchObject({ session: 7, afterSequence: 1 });
   });
 
+  it('merges commands and key-value writes that alternate faster than they commit', () => {
+    node.hello = { ...node.hello, limits: { ...testLimits, batchOpsMax: 64, sessionWindow: 64 } };
+    openOnly(node);
+    harness.start([node.address]);
+    for (let at = 0; at < 20; at++) {
+      harness.set(`plain${at}`, '1');
+      harness.time.settle();
+      harness.submit(opFor.execute(`command${at}`, new Uint8Array(1)));
+      harness.time.settle();
+    }
+    const sizes = () => node.of('write').map(({ ops }) => decodedOps(ops, 'write').length);
+    expect(sizes()).toEqual([1, 1, 1, 1, 1]);
+    respondToWrite(node, node.of('write')[0]);
+    harness.time.settle();
+    expect(sizes().slice(5)).toEqual([17, 18]);
+  });
+
   it('sends reads immediately if no write precedes them', () => {
     harness.start([node.address]);
     harness.get('x');
