@@ -115,6 +115,7 @@ export class SessionStream {
   #isEnding = false;
   /** Set if the node will end the stream once the in-flight batches complete. */
   #ending: Ending | undefined;
+  #retireTimer: TimerHandle | undefined;
   #unsubscribe: (() => void) | undefined;
 
   constructor(options: SessionStreamOptions) {
@@ -170,8 +171,15 @@ export class SessionStream {
     this.#endAfterResponses({ code: 'UNAVAILABLE', message: stopping });
   }
 
-  /** Like `drain`, for a connection that has reached its maximum age. */
+  /**
+   * Like `drain`, for a connection that has reached its maximum age. The client cannot reach this
+   * node's shards meanwhile, so a slow batch is not awaited: the client resends it.
+   */
   retire(): void {
+    if (this.#state === 'closed') return;
+    this.#retireTimer ??= this.#options.scheduler.schedule(retireMsMax, () => {
+      this.fail('UNAVAILABLE', tooOld);
+    });
     this.#endAfterResponses({ code: 'UNAVAILABLE', message: tooOld });
   }
 
@@ -217,6 +225,7 @@ export class SessionStream {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     this.#options.scheduler.cancel(this.#helloTimer);
+    if (this.#retireTimer !== undefined) this.#options.scheduler.cancel(this.#retireTimer);
     this.#unsubscribe?.();
     for (const { batch } of this.#waitingReads) this.#release(bytesOf(batch));
     this.#waitingReads = [];
@@ -476,6 +485,7 @@ const tooOld = 'this connection has reached its maximum age: reconnect';
 const resized = 'the size limits have changed: reconnect';
 const fullOutput = 'too many responses are unread: retry';
 const waitedTooLong = "the deadline passed behind the stream's earlier reads";
+const retireMsMax = 250;
 const versionsShownMax = 8;
 
 /** The bytes that a batch counts against the flow-control window. */

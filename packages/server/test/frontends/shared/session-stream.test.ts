@@ -86,6 +86,17 @@ function write(transmission: number): SessionRequest {
   return { kind: 'write', transmission, sequence: transmission, ops, ...rest };
 }
 
+it('a stream at its maximum age ends although a batch is stuck', () => {
+  const { calls, scheduler, sink, stream } = start();
+  stream.receive(clientHello);
+  calls.hold();
+  stream.receive(write(1));
+  stream.retire();
+  expect(sink.ends).toEqual([]);
+  for (const run of scheduler.timers) run();
+  expect(sink.ends).toMatchObject([{ code: 'UNAVAILABLE', outcome: 'unknown' }]);
+});
+
 describe('reads', () => {
   it('are served a few at a time while their response size is unknown', async () => {
     const { calls, stream, sink } = start({ readsInFlightMax: 2 });
