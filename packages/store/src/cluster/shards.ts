@@ -7,15 +7,21 @@ type SlotRange = Pick<SlotPart, 'first' | 'end'>;
 
 /** The groups that own slots, in slot order. Each owns one range. */
 export function shardsOf({ slots }: Pick<GroupsState, 'slots'>): SlotPart[] {
-  return Array.from(new Set(slots), (group) => {
-    return { group, first: slots.indexOf(group), end: slots.lastIndexOf(group) + 1 };
-  });
+  const shards: SlotPart[] = [];
+  for (let first = 0; first < slots.length; ) {
+    const group = slots[first]!;
+    const end = slots.lastIndexOf(group) + 1;
+    shards.push({ group, first, end });
+    first = end;
+  }
+  return shards;
 }
 
 /** The shards that a merge has emptied, and that no split is reusing. */
 export function retiredGroups({ count, moves, slots, split }: GroupsState): number[] {
   if (moves === undefined) return [];
-  const active = new Set([0, ...slots, ...(split?.parts ?? []).map(({ group }) => group)]);
+  const parts = [...shardsOf({ slots }), ...(split?.parts ?? [])];
+  const active = new Set([0, ...parts.map(({ group }) => group)]);
   return Array.from({ length: count }, (_, group) => group).filter((group) => !active.has(group));
 }
 

@@ -48,7 +48,7 @@ export function relayHandler(
     try {
       // The relaying node vouches for the client's identity, so it must be a current member. A
       // valid node certificate is not enough.
-      const { members } = calls.status();
+      const { members } = calls.topology();
       if (!members.some((member) => member.nodeId === nodeId && member.nodeUid === nodeUid)) {
         const message = `NOT_A_MEMBER: ${nodeId} with this data directory is not a known member`;
         throw new CallError({ code: 'UNAVAILABLE', outcome: 'notCommitted', message });

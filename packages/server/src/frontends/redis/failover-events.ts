@@ -13,7 +13,7 @@ import type { RedisMember, RedisMembers } from './members.js';
 /** A node is down after this many failed probes in a row: 2 s after a crash, 4 s after a hang. */
 const FAILURES_MAX = 4;
 const PROBE_MS = 500;
-/** Without subscribers, probes only serve to forget the nodes that are down. */
+/** For leaders. Also without subscribers, when probes only serve to forget nodes that are down. */
 const IDLE_PROBE_MS = 5000;
 /** A peer that started this much earlier may have led before this node could see it. */
 const ELDER_MS = 10_000;
@@ -23,7 +23,7 @@ const SWITCH = '+switch-master';
 const DOWN = '+odown';
 
 interface FailoverEventsOptions {
-  readonly calls: Pick<Calls, 'onLeader' | 'serving' | 'status'>;
+  readonly calls: Pick<Calls, 'leaders' | 'onLeader' | 'serving' | 'status'>;
   readonly members: RedisMembers;
   readonly pubsub: Pick<PubSub, 'hasLocalSubscribers' | 'publishLocally'>;
   readonly log: Logger;
@@ -86,17 +86,26 @@ export class FailoverEvents {
     const { calls, pubsub } = this.#options;
     if (this.#isChecking || !calls.serving()) return;
     const isWatched = pubsub.hasLocalSubscribers(SWITCH) || pubsub.hasLocalSubscribers(DOWN);
-    if (!isWatched && realClock.nowMs() - this.#checkedMs < IDLE_PROBE_MS) return;
-    this.#checkedMs = realClock.nowMs();
+    const areAllDue = realClock.nowMs() - this.#checkedMs >= IDLE_PROBE_MS;
+    if (areAllDue) this.#checkedMs = realClock.nowMs();
+    else if (!isWatched) return;
     this.#isChecking = true;
     this.#run(async () => {
       try {
         if (!this.#hasMetPeers) await this.#meetPeers();
-        await Promise.all([...this.#named].map((nodeId) => this.#check(nodeId)));
+        const due = [...this.#named].filter((nodeId) => areAllDue || this.#isInDoubt(nodeId));
+        await Promise.all(due.map((nodeId) => this.#check(nodeId)));
       } finally {
         this.#isChecking = false;
       }
     });
+  }
+
+  /** Probes are costly, and a node that fails soon loses its leaderships. */
+  #isInDoubt(nodeId: string): boolean {
+    const { calls, members } = this.#options;
+    const leads = calls.leaders().some((leader) => leader.nodeId === nodeId);
+    return !leads || members.lastKnown(nodeId).failures > 0;
   }
 
   async #meetPeers(): Promise<void> {

@@ -18,7 +18,7 @@ afterEach(() => {
 /** This node is `self`. Its peers `a` and `b` listen on the ports 1 and 2, and `a` leads. */
 async function start({ peerUptimeMs = 0 } = {}) {
   const peers = { a: { port: 1, state: 'up' }, b: { port: 2, state: 'up' } };
-  const node = { leaderId: '', isServing: true, isIsolated: false };
+  const node = { leaderId: '', isServing: true, isIsolated: false, probes: 0 };
   const switches: string[] = [];
   const startedMs = Date.now();
   let onLeader = (_leader: object) => undefined;
@@ -28,6 +28,7 @@ async function start({ peerUptimeMs = 0 } = {}) {
   const calls = {
     status: () => ({ nodeId: 'self', nodeUid: '', members: members(), uptimeMs: uptimeMs() }),
     topology: () => ({ members: members(), leaders: [{ group: 0, nodeId: node.leaderId }] }),
+    leaders: () => [{ group: 0, nodeId: node.leaderId }],
     serving: () => node.isServing,
     isPaused: (nodeId) => peers[nodeId].state === 'paused',
     onLeader: (listener) => {
@@ -37,6 +38,7 @@ async function start({ peerUptimeMs = 0 } = {}) {
   };
   const relay = (nodeId, _call, _origin, sink) => {
     const { port, state } = peers[nodeId];
+    node.probes += 1;
     if (state === 'hung' || state === 'paused') return;
     const waitingFor = state === 'cut off' ? 'a leader' : '';
     const value = { redisAddress: `h:${port}`, waitingFor, uptimeMs: uptimeMs() + peerUptimeMs };
@@ -84,6 +86,13 @@ it('a leader transfer is announced only when the former leader stops serving lat
   peers.a.state = 'crashed';
   await pass(5000);
   expect(switches).toEqual(['main h 1 h 9']);
+});
+
+it('a leader is probed rarely, although clients listen for its failure', async () => {
+  const { node } = await start();
+  node.probes = 0;
+  await pass(30_000);
+  expect(node.probes).toBe(6);
 });
 
 it('an announced pause is no failure, and delays no client', async () => {
