@@ -61,6 +61,8 @@ const RETRY_MS = 20;
  * adds enough.
  */
 const REST_MARGIN_MS_MAX = 50;
+/** A longer rest would cost the transactions that have waited for the span their deadlines. */
+const REST_MS_MAX = 1_000;
 
 interface Run {
   readonly span: Span;
@@ -460,7 +462,7 @@ export class Coordinator implements SpanRole {
       // slow script, the waiting transactions are close to their deadlines.
       const hasFailed = [...span.parts.keys()].some((group) => this.#unreachable.has(group));
       const isUnusual = hasFailed || this.#wasSlow;
-      const usualMs = isUnusual ? Math.min(durationMs, TIMEOUT_MS_MIN) : durationMs;
+      const usualMs = Math.min(durationMs, isUnusual ? TIMEOUT_MS_MIN : REST_MS_MAX);
       this.#restUntilMs = nowMs + usualMs + Math.min(usualMs / 2, REST_MARGIN_MS_MAX);
     }
     this.#run = undefined;

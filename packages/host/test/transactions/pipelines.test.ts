@@ -20,6 +20,20 @@ it('commits only the start of a pipeline if a shard skips a unit, and that once'
   expect(repliesOf(await one.read(await leaderOf(sim, 1), [query(`GET ${IN_1}`)]))).toEqual(['2']);
 });
 
+it.each([
+  ['divided', `MSET ${IN_1} x ${IN_2} x`],
+  ['gathered', `RENAME ${IN_1} ${IN_2}`],
+])('leaves a large read out of a %s span', async (_, write) => {
+  const { sim, one } = await grouped({ hasLargeBlocks: true });
+  const large = `{${IN_1}}large`;
+  await one.write(await leaderOf(sim, 1), [execute(`SET ${IN_1} x`, `SETRANGE ${large} 70000 x`)]);
+  const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
+  await client.open(await leaderOf(sim, 0));
+  const commands = [write, `GET ${IN_2}`, `GET ${large}`, `DEL ${large}`];
+  const ops = [{ ...execute(...commands), key: COORDINATOR_KEY }];
+  expect(repliesOf(await client.write(await leaderOf(sim, 0), ops))).toEqual(['OK', 'x']);
+});
+
 it("changes a key's version with each write to it, even if the next undoes it", async () => {
   const { read, write } = await startCommands();
   const versions = await read('cashe.versions k');

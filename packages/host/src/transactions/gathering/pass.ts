@@ -23,7 +23,9 @@ import {
   type Authorizer,
   type Evaluator,
   groupAdvice,
+  isReadOnlyUnit,
   LimitError,
+  LOGGED_READ_BYTES_MAX,
   NeedsLongRun,
   type Publication,
   STEPS_MAX,
@@ -247,6 +249,10 @@ export class Pass {
       Infinity,
       guarded,
     );
+    // Every node logs the replies while the shards are held. A pipeline can send a read again.
+    if (source.request.units.length > 1 && isReadOnlyUnit(unit)) {
+      budget.replyBytesLeft = LOGGED_READ_BYTES_MAX;
+    }
     const savepoint = evaluator.savepoint();
     this.#current = current;
     this.#predictor = this.#ports.predicts && mayWait ? new ReplyPredictor() : undefined;
