@@ -43,7 +43,7 @@ export interface HostConfig extends CoreConfig {
   readonly readOpsPerStepMax: number;
   /** Value bytes in one read response. Ops beyond the limit get RETRY. */
   readonly readAnswerBytesMax: number;
-  /** How long a read batch waits for its session's earlier writes before it gets RETRY. */
+  /** How long a read batch waits for its session's earlier writes to arrive; then it gets RETRY. */
   readonly readWaitMs: number;
   /**
    * If a recent commit took less than this, commands wait for the round in flight instead of

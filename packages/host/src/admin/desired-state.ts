@@ -58,8 +58,6 @@ interface DesiredStateParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly tlsOn: boolean;
-  /** How long the entry that updates a shard's policy or settings may wait to be proposed. */
-  readonly membershipMs: number;
   readonly settingsError?: SettingsRule | undefined;
   readonly ownMemoryBudget: Room;
   readonly otherMemoryBudgets: () => readonly Room[];
@@ -84,6 +82,8 @@ type WaitForGroups = (wait: {
   readonly missing: () => string;
 }) => void;
 
+/** A shard's update is repeated after this long. Sooner would add to the load of a slow shard. */
+const UPDATE_MS_MAX = 5_000;
 /** Callers retry ABORTED, which would start the change again. */
 const CANCELLED = rejection(Code.INVALID_ARGUMENT, 'the change of the key groups was cancelled');
 const UNREPORTED: ReportedRevisions = { accessRevision: 0, settingsRevision: 0, revision: 0 };
@@ -135,7 +135,7 @@ export class DesiredState {
     const control = this.#missing(replica);
     if (control === undefined) return;
     const { kind } = control;
-    const deadlineMs = this.#parts.clock.nowMs() + this.#parts.membershipMs;
+    const deadlineMs = this.#parts.clock.nowMs() + UPDATE_MS_MAX;
     // Plans of budgets are routine.
     const isPlan =
       replica.store.settings().shardBudgets !== this.#meta.store.settings().shardBudgets;

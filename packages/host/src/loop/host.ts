@@ -442,11 +442,15 @@ export class Host {
     const ticks = this.#ports.config.slowSyncMs / this.#ports.config.tickMs;
     for (const replica of this.replicas.values()) {
       if (!replica.leads) continue;
-      if (replica.raft.status().transferTarget !== 0) continue;
-      const to = replica.raft
-        .ablePeers()
-        .find((peer) => !peer.learner && peer.matchIndex > 0 && peer.appendSilentTicks < ticks);
+      const { lastIndex, transferTarget } = replica.raft.status();
+      if (transferTarget !== 0) continue;
+      const voters = replica.raft.ablePeers().filter((one) => !one.learner && one.matchIndex > 0);
+      const to = voters.find((peer) => peer.appendSilentTicks < ticks);
       if (to !== undefined) replica.raft.transferLeadership(to.replicaId);
+      // The followers of an idle group need an entry to show that their disks work.
+      else if (this.#cannotLead && voters.some((peer) => peer.matchIndex === lastIndex)) {
+        replica.logTime();
+      }
     }
   }
 }

@@ -38,6 +38,8 @@ export interface ReadView extends QueryView {
   readonly budget: ReadBudget;
   /** Counts a hit or miss of a get or getMany. */
   looked(found: boolean): void;
+  /** Whether this leader is about to apply that write batch. */
+  hasWrite(session: number, sequence: number): boolean;
 }
 
 export interface PendingRead {

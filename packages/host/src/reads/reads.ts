@@ -40,6 +40,7 @@ export class BatchRead implements PendingRead {
   readonly #scans: number;
   /** When the wait for the session's writes began; 0 until it did. */
   #sinceMs = 0;
+  #waits = 1;
   /** When its scans stop waiting for the ordered key index; 0 until they began to. */
   #indexedByMs = 0;
   #long: LongRead | undefined;
@@ -90,14 +91,19 @@ export class BatchRead implements PendingRead {
     this.#read.done(rejectedRead(this.#read.batch, code, message));
   }
 
-  #awaitSession({ config, nowMs }: ReadView): Attempt {
+  #awaitSession({ config, hasWrite, nowMs }: ReadView): Attempt {
     this.#sinceMs ||= nowMs;
-    if (nowMs - this.#sinceMs < config.readWaitMs) return 'waiting';
+    if (nowMs - this.#sinceMs < this.#waits * config.readWaitMs) return 'waiting';
+    // A retry would only add to the load of a leader whose commits are already slow.
+    const { afterSequence, session } = this.#read.batch;
+    if (++this.#waits <= SESSION_WAITS_MAX && hasWrite(session, afterSequence)) return 'waiting';
     this.fail(Code.RETRY, 'earlier writes of the session have not arrived');
     return 'served';
   }
 }
 
+/** The reads of a stalled shard must not fill the stream that they share with other shards. */
+const SESSION_WAITS_MAX = 10;
 /** A scan page takes 1-2 ms, so a batch of 1,024 scans would block the event loop. */
 const SCANS_PER_BATCH_MAX = 4;
 /** After this long, a scan of a shard whose index is incomplete gets an empty page and a cursor. */

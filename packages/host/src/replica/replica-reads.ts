@@ -43,6 +43,7 @@ interface ReadsPorts {
   readonly hints: RecencyHints;
   /** Proposes an entry that advances the log's cluster time, unless one is in flight. */
   logTime(): void;
+  readonly hasWrite: ReadView['hasWrite'];
 }
 
 export class ReplicaReads {
@@ -257,6 +258,7 @@ export class ReplicaReads {
       shared: this.#evaluator,
       budget: this.#queue.budget,
       looked: this.#looked,
+      hasWrite: this.#ports.hasWrite,
     };
   }
 

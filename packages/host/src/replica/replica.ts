@@ -188,7 +188,8 @@ export class Replica implements ReplicaView {
     this.commands = new ReplicaCommands(this, options.context);
     this.reads = new ReplicaReads(this, options.context, {
       hints: this.#leaderStamp.hints,
-      logTime: () => this.#maybeClock(true),
+      logTime: () => this.logTime(),
+      hasWrite: (session, sequence) => this.#writes.has(session, sequence),
     });
     this.#rounds = new RoundStarts(this, context, this.#writes);
     this.longWrites = new LongWrites(this, options.context, this.#writes);
@@ -611,6 +612,11 @@ export class Replica implements ReplicaView {
       this.#held = built;
     }
     return 0;
+  }
+
+  /** Proposes an entry that advances cluster time, unless one is in flight. */
+  logTime(): void {
+    this.#maybeClock(true);
   }
 
   /** Proposes an entry that only advances cluster time, if one is due. */

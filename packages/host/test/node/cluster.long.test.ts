@@ -140,6 +140,16 @@ describe('linearizable reads', () => {
     const there = await client.read(leader, ['a'], { afterSequence: 1 });
     expect(there.code).toBe(Code.OK);
   });
+
+  it.each([
+    ['outwait a slow commit', 200, Code.OK],
+    ['do not pile up behind a stalled one', 900, Code.RETRY],
+  ])('%s', async (_, syncMs, code) => {
+    const { sim, client, leader } = await ready();
+    for (const node of sim.nodes) node.syncMs = syncMs;
+    client.send(leader, [set('a', '1')], () => undefined);
+    expect((await client.read(leader, ['a'], { afterSequence: 1 })).code).toBe(code);
+  });
 });
 
 describe('a TTL', () => {
