@@ -178,7 +178,7 @@ export class TestNodes {
     for (let id = 1; id <= count; id++) nodes.push(await this.start(id, options));
     for (const node of nodes) node.transport.setPeers(othersOf(node, nodes));
     await until(
-      () => nodes.every((node) => node.handler.connected.length === count - 1),
+      () => nodes.every((node) => new Set(node.handler.connected).size === count - 1),
       'all nodes to connect',
     );
     return nodes;
