@@ -226,7 +226,12 @@ export class SoakCluster {
     const grants = ['read', 'write'].map((verb) => ({ verb, prefix: '' }));
     return {
       node: { memory_bytes: '4GiB' },
-      cluster: { genesis, groups: initialNodes.length, key_groups: 'bull:*' },
+      cluster: {
+        genesis,
+        groups: initialNodes.length,
+        key_groups: 'bull:*',
+        pipeline_order: 'key',
+      },
       cache: { eviction: 'volatile-lru' },
       tls: tlsFilesOf(this.#certs, '<id>'),
       access: {

@@ -121,6 +121,7 @@ export class SoakRun {
       const period = await application.call('endPeriod');
       const result = { ...period, event, startMs, endMs: endMs ?? Date.now() };
       this.#results.push(result);
+      writeJson(this.#options.dir, 'events.json', this.#results);
       say(describeEvent(result));
       if (!this.#options.isCi) this.#violations.push(...violationsOf(result));
     }

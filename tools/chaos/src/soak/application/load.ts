@@ -15,8 +15,8 @@ export interface Call {
 const callMsMax = 25_000;
 const inFlightMax = 100_000;
 const tickMs = 5;
-/** A prime, with which the calls of one kind are spread between the others. */
-const stride = 7_919;
+/** The golden ratio, whose multiples spread the calls of one kind evenly between the others. */
+const stride = (1 + Math.sqrt(5)) / 2;
 
 export class Load {
   #mix: readonly Call[] = [];
@@ -25,6 +25,7 @@ export class Load {
   #serial = 0;
   #timer: NodeJS.Timeout | undefined;
   #latencies = new Latencies();
+  readonly #latenciesByCall: Map<Call, Latencies> = new Map();
   #failures: Map<string, Failures> = new Map();
   #lastFailureMs = 0;
 
@@ -81,6 +82,11 @@ export class Load {
   endPeriod(): Period {
     const latencies = this.#latencies;
     const failures = [...this.#failures.values()];
+    const byCall = [...this.#latenciesByCall].map(([{ client, name }, own]) => [
+      `${client} ${name}`,
+      [own.percentileMs(50), own.maxMs].map(Math.round),
+    ]);
+    this.#latenciesByCall.clear();
     this.#latencies = new Latencies();
     this.#failures = new Map();
     return {
@@ -88,13 +94,14 @@ export class Load {
       failures,
       p50Ms: latencies.percentileMs(50),
       p99Ms: latencies.percentileMs(99),
+      byCall: Object.fromEntries(byCall.sort()),
     };
   }
 
   /** Resolves with whether the call succeeded. */
   async #runNext(dueMs: number): Promise<boolean> {
     this.#serial += 1;
-    const call = this.#mix[(this.#serial * stride) % this.#mix.length] as Call;
+    const call = this.#mix[Math.floor(((this.#serial * stride) % 1) * this.#mix.length)] as Call;
     const flight = { call, dueMs };
     this.#inFlight.add(flight);
     try {
@@ -105,15 +112,22 @@ export class Load {
       if (this.#inFlight.has(flight)) this.noteFailure(call, error);
       return false;
     } finally {
-      if (this.#inFlight.delete(flight)) this.#latencies.note(Date.now() - dueMs);
+      if (this.#inFlight.delete(flight)) this.#noteLatency(call, Date.now() - dueMs);
     }
+  }
+
+  #noteLatency(call: Call, ms: number): void {
+    const own = this.#latenciesByCall.get(call) ?? new Latencies();
+    this.#latenciesByCall.set(call, own);
+    own.note(ms);
+    this.#latencies.note(ms);
   }
 
   #giveUpBefore(limitMs: number): void {
     for (const flight of this.#inFlight) {
       if (flight.dueMs >= limitMs) return;
       this.#inFlight.delete(flight);
-      this.#latencies.note(callMsMax);
+      this.#noteLatency(flight.call, callMsMax);
       this.noteFailure(flight.call, `no response within ${callMsMax} ms`);
     }
   }

@@ -28,6 +28,8 @@ export interface Period {
   /** From when a call was due until it succeeded or failed. */
   readonly p50Ms: number;
   readonly p99Ms: number;
+  /** The median and the maximum of each kind of call. */
+  readonly byCall: Readonly<Record<string, readonly [p50Ms: number, maxMs: number]>>;
 }
 
 export interface Progress {
