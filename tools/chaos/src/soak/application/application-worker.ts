@@ -12,6 +12,8 @@ import { type JobQueue, jobQueues } from './queues.js';
 import { RedisClient } from './redis-client.js';
 
 const capacityConcurrency = 256;
+/** New processes are slower until their code is optimized. */
+const warmUpMs = 60_000;
 const capacityMs = 20_000;
 /** BullMQ takes up to a minute to find a job whose delivery was lost. */
 const drainMsMax = 180_000;
@@ -40,7 +42,7 @@ class Application implements ApplicationCalls {
   }
 
   async measureCapacity(): Promise<number> {
-    await this.#load.saturate(capacityConcurrency, capacityMs); // Warms up all processes.
+    await this.#load.saturate(capacityConcurrency, warmUpMs);
     return this.#load.saturate(capacityConcurrency, capacityMs);
   }
 
