@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 
-const { filesOf, suiteOf } = require('./suites.cjs');
+const { filesOf, suiteOf, withHeavy } = require('./suites.cjs');
 
 const root = join(__dirname, '../..');
 
@@ -19,6 +19,13 @@ it.each([
 
 it('rejects a misspelled suite, whose tests would silently not run', () => {
   expect(() => filesOf('long,sytem', [])).toThrow('no test suite "sytem"');
+});
+
+it('runs each file either with the heavy ones or before them', () => {
+  const files = ['test/system/install.test.ts', 'test/compatibility/stored-data.long.test.ts'];
+  expect([withHeavy('only', files), withHeavy('none', files)]).toEqual(files.map((one) => [one]));
+  expect(withHeavy(undefined, files)).toEqual(files);
+  expect(() => withHeavy('0', files)).toThrow('only or none');
 });
 
 it('keeps quick tests of every package and frontend', () => {
