@@ -7,8 +7,8 @@
 import { setFlagsFromString } from 'node:v8';
 
 /**
- * By major version of Node.js. Later ones run a cheaper compiler, Maglev, just as early. Skipping it
- * would spend half of a restarted node's CPU time on compiling, for minutes.
+ * By major version of Node.js. Later ones run a cheaper compiler, Maglev, just as early. Skipping
+ * it would spend half of a restarted node's CPU time on compiling, for minutes.
  */
 export const earlyFlags: ReadonlyMap<string, string> = new Map([
   ['20', '--interrupt-budget=7000'],
