@@ -2,7 +2,7 @@
 import { constants, type Http2Server, type ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { errorCode } from '../system/errors.js';
-import { renewBeforeResetLimit } from './cancellations.js';
+import { renewAtStreamLimit, renewBeforeResetLimit } from './cancellations.js';
 import { remoteOf } from './connection-origins.js';
 import type { ConnectionLimits } from './limits.js';
 import type { Rejection } from './rejections.js';
@@ -52,10 +52,6 @@ export class ConnectionGuard {
       socket = accepted;
     });
     server.on('session', (session) => this.#onSession(session, socket));
-    renewBeforeResetLimit(server, (session) => {
-      this.#report(session, 'cancellations', 'open calls go on, and new ones must reconnect');
-      setTimeout(() => session.close(), CROSSING_MS).unref();
-    });
   }
 
   /**
@@ -81,6 +77,12 @@ export class ConnectionGuard {
   #onSession(session: ServerHttp2Session, socket: Socket | undefined): void {
     const { limits, hasAge } = this.#options;
     if (socket !== undefined) this.#watchSocket(session, socket);
+    const onRenewed = (): void => {
+      this.#report(session, 'cancellations', 'open calls go on, and new ones must reconnect');
+      setTimeout(() => session.close(), CROSSING_MS).unref();
+    };
+    renewBeforeResetLimit(session, onRenewed);
+    renewAtStreamLimit(session, onRenewed);
     const first = setTimeout(() => {
       // The session may be destroyed without having emitted 'close' yet.
       if (session.destroyed) return;

@@ -77,32 +77,44 @@ it('finishes a waiting call while 1,500 others are cancelled', async () => {
   expect(await waiting).toBe('message');
 }, 60_000);
 
-it('finishes a waiting call when queued calls replace cancelled ones at the limit', async () => {
-  fixture = await ApiFixture.start({ callDeadlineMs: 60_000, callsPerConnectionMax: 100 });
-  fixture.calls.hold();
-  const client = await (await Attacker.connect(fixture.port)).greeted();
-  const get = (id: number): Buffer[] => [
-    frame(frameType.headers, endHeaders, id, callHeaders(GET)),
-    frame(frameType.data, endStream, id, request),
-  ];
-  const receives = async (type: number, id: number): Promise<boolean> => {
-    const hasArrived = () => client.frames.some((one) => one.type === type && one.stream === id);
-    await until(() => hasArrived() || client.isClosed);
-    return hasArrived();
-  };
-  const others = Array.from({ length: 199 }, (_, index) => 3 + 2 * index);
-  client.send(...get(1), ...others.flatMap(get));
-  await until(() => fixture.dispatcher.openCount === 200);
-  // One write, so that the node parses the cancellations and the new calls together.
-  client.send(
-    ...others.map((id) => frame(frameType.reset, 0, id, uint32(constants.NGHTTP2_CANCEL))),
-    ...others.flatMap((id) => get(id + 400)),
-    frame(frameType.ping, 0, 0, Buffer.alloc(8)),
-  );
-  expect(await receives(frameType.ping, 0)).toBe(true);
-  fixture.calls.release();
-  expect(await receives(frameType.data, 1)).toBe(true);
-}, 60_000);
+it.each([199, 150])(
+  'fails no call near the limit when %i are replaced',
+  async (count) => {
+    fixture = await ApiFixture.start({ callDeadlineMs: 60_000, callsPerConnectionMax: 100 });
+    fixture.calls.hold();
+    const client = await (await Attacker.connect(fixture.port)).greeted();
+    const get = (id: number): Buffer[] => [
+      frame(frameType.headers, endHeaders, id, callHeaders(GET)),
+      frame(frameType.data, endStream, id, request),
+    ];
+    const receives = async (type: number, id: number): Promise<boolean> => {
+      const hasArrived = () => client.frames.some((one) => one.type === type && one.stream === id);
+      await until(() => hasArrived() || client.isClosed);
+      return hasArrived();
+    };
+    const others = Array.from({ length: count }, (_, index) => 3 + 2 * index);
+    client.send(...get(1), ...others.flatMap(get));
+    await until(() => fixture.dispatcher.openCount === 1 + count);
+    // One write, so that the node parses the cancellations and the new calls together.
+    client.send(
+      ...others.map((id) => frame(frameType.reset, 0, id, uint32(constants.NGHTTP2_CANCEL))),
+      ...others.flatMap((id) => get(id + 400)),
+      frame(frameType.ping, 0, 0, Buffer.alloc(8)),
+    );
+    expect(await receives(frameType.ping, 0)).toBe(true);
+    fixture.calls.release();
+    expect(await receives(frameType.data, 1)).toBe(true);
+    // Clients resend the calls after a GOAWAY's last stream, unless those were reset first.
+    const end = client.frames.find(
+      ({ type }) => type === frameType.goaway || type === frameType.reset,
+    );
+    expect(end?.type).not.toBe(frameType.reset);
+    const lastId = end?.body.readUInt32BE(0) ?? Infinity;
+    const accepted = others.map((id) => id + 400).filter((id) => id <= lastId);
+    for (const id of accepted) expect(await receives(frameType.data, id)).toBe(true);
+  },
+  60_000,
+);
 
 it('rejects subscriptions beyond the limit with the cause, and serves other calls', async () => {
   fixture = await ApiFixture.start({ callsPerConnectionMax: 3 });
