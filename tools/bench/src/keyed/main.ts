@@ -9,6 +9,7 @@ import { parseCommand, runCommand, wholeNumber } from '../common/command-line.js
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
 import { mainThreadMicros } from '../common/thread-time.js';
+import { profile } from '../rounds/profile.js';
 import { median, ratiosOf } from '../rounds/ratios.js';
 
 const usage = `usage: npm run bench -- keyed [options]
@@ -19,7 +20,8 @@ an idempotency key. The connections are spread over the nodes, and the cases alt
   --shards N        default 3
   --connections N   with one call in flight each; default 50
   --calls N         per case and round; default 5000
-  --rounds N        default 5, after one that warms up`;
+  --rounds N        default 5, after one that warms up
+  --profile DIR     after the rounds, profiles one node under keyed calls`;
 
 const KEY_COUNT = 1000;
 const value = Buffer.alloc(64);
@@ -58,6 +60,7 @@ async function run(args: readonly string[]): Promise<number> {
     connections: { type: 'string', default: '50' },
     calls: { type: 'string', default: '5000' },
     rounds: { type: 'string', default: '5' },
+    profile: { type: 'string' },
     help: { type: 'boolean', default: false },
   } as const;
   const { values } = parseCommand({ args: [...args], options });
@@ -93,6 +96,14 @@ async function run(args: readonly string[]): Promise<number> {
       }
       const ratio = ratiosOf(keyed, plain).median.toFixed(2);
       rows.push([`\`${method}\``, grouped(median(plain)), grouped(median(keyed)), ratio]);
+      if (values.profile === undefined) continue;
+      const trial = {
+        caseName: method,
+        system: 'keyed',
+        servers: cluster,
+        run: () => measure(method, true),
+      };
+      process.stdout.write(`${await profile(trial, 0, values.profile)}\n\n`);
     }
   } finally {
     for (const session of sessions) session.destroy();

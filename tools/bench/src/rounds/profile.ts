@@ -9,8 +9,10 @@ import type { Trial } from './trial.js';
 const profileSecondsMin = 3;
 const summaryRows = 20;
 
+type Profiled = Omit<Trial, 'run'> & { run(seconds: number): Promise<unknown> };
+
 /** Writes the profiles to `dir` and returns their summaries. Skips third-party servers. */
-export async function profile(trial: Trial, runSeconds: number, dir: string): Promise<string[]> {
+export async function profile(trial: Profiled, runSeconds: number, dir: string): Promise<string[]> {
   if (!('leader' in trial.servers)) return [];
   const seconds = Math.max(runSeconds, profileSecondsMin);
   await trial.prepare?.(seconds);
