@@ -55,6 +55,6 @@ it('moves a sharded cluster to that hash by backup and restore', async () => {
   await to.run('restore', file);
   expect(await Promise.all(keys.map((key) => to.cashe.get(key)))).toEqual(keys);
   expect(await Promise.all(keys.map((key) => to.cashe.commands.lpop(`${key}:list`)))).toEqual(keys);
-  await to.cashe.clear({ prefix: '' });
+  await to.cashe.clear({ all: true });
   expect(await to.cashe.commands.dbsize()).toBe(0);
 });
