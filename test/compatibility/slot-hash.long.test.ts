@@ -24,7 +24,7 @@ async function start(args: string[], sdk = { connect }) {
   return { cashe, dir, endpoints, run };
 }
 
-it('warns of an SDK that does not know the hash of Redis, and then tells it to upgrade', async () => {
+it('warns of an SDK that does not know the hash of Redis, then rejects its calls', async () => {
   const sdk = sdkOf(builtRelease('0.6.0'));
   const { cashe, endpoints, run } = await start([], sdk);
   const change = ['config', 'set', 'cluster.slot_hash', 'redis'];

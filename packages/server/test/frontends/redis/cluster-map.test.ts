@@ -93,7 +93,7 @@ it('lets one primary stand in for a leader without the port', async () => {
   expect(targets('c')).toBe('-b--');
 });
 
-it('covers a lost shard for a while, and in scans until those of all nodes have ended', async () => {
+it('covers a lost shard for a while, and in scans until all scans have ended', async () => {
   const { covered, lead } = await cluster('abcc');
   lead('abca');
   await pass(9_000);
