@@ -7,7 +7,7 @@ const { default: Sequencer } = require('@jest/test-sequencer');
 const kinds = [
   [/\/(start|tidy|raft-citations|gen|mutants)\.test\./, 0],
   [
-    /\/(chaos|rolling-upgrade|key-groups-failover|grow-and-shrink|redis-(workloads|scaling|failover))\./,
+    /\/(chaos|rolling-upgrade|key-groups-failover|grow-and-shrink|redis-(workloads|scaling|failover|cluster))\./,
     0.75,
   ],
   [
