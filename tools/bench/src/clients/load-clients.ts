@@ -6,7 +6,7 @@ import { clientCredentialsOf, tlsFilesOf } from '../common/certificates.js';
 import { sdkOf } from '../common/checkout.js';
 import type { ClientKind, ConnectOptions } from '../load/load-messages.js';
 import { EtcdClient } from './etcd-client.js';
-import { connectRedis, connectReplicatedRedis } from './redis-client.js';
+import { connectRedis, connectRedisCluster, connectReplicatedRedis } from './redis-client.js';
 import { unaryCall } from './unary-call.js';
 
 export interface LoadClient {
@@ -42,6 +42,8 @@ export async function openClient(
     case 'redis':
     case 'redis-pipelined':
       return connectRedis(endpoint, kind === 'redis-pipelined');
+    case 'redis-cluster':
+      return connectRedisCluster(endpoint);
     case 'redis-replicated':
       return connectReplicatedRedis(endpoint);
     case 'etcd':

@@ -1,5 +1,5 @@
 /** A Redis client for comparisons. Loads ioredis lazily, because it is only a dev dependency. */
-import type { Redis } from 'ioredis';
+import type { Cluster, Redis } from 'ioredis';
 
 interface RedisClient {
   set(key: string, value: Uint8Array): Promise<unknown>;
@@ -47,6 +47,14 @@ export async function connectRedis(endpoint: string, isPipelined: boolean): Prom
   return clientOf(await openRedis(endpoint, isPipelined));
 }
 
+export async function connectRedisCluster(seed: string): Promise<RedisClient> {
+  const Client = await loadIoredis();
+  const options = { lazyConnect: true, enableAutoPipelining: true, slotsRefreshTimeout: 10_000 };
+  const cluster = new Client.Cluster([hostAndPort(seed)], options);
+  await cluster.connect();
+  return clientOf(cluster);
+}
+
 /**
  * A client whose sets resolve once the primary and one replica have synced them. WAITAOF is sent
  * after the reply to SET, because pipelining the two gives Redis a lower throughput.
@@ -63,7 +71,7 @@ export async function connectReplicatedRedis(endpoint: string): Promise<RedisCli
   };
 }
 
-function clientOf(redis: Redis): RedisClient {
+function clientOf(redis: Redis | Cluster): RedisClient {
   return {
     // ioredis needs a Buffer, so wrap the bytes without copying.
     set: (key, value) => redis.set(key, Buffer.from(value.buffer, value.byteOffset, value.length)),

@@ -5,7 +5,7 @@ export const rivals = ['redis', 'redis-pipelined', 'redis-replicated', 'etcd'] a
 export type Rival = (typeof rivals)[number];
 
 /** `sdk` and `grpc` are two clients of one Cashe cluster. `baseline` is another build's SDK. */
-export type Subject = Exclude<ClientKind, 'rest'> | 'baseline';
+export type Subject = Exclude<ClientKind, 'rest' | 'redis-cluster'> | 'baseline';
 
 /** Display names. */
 export const subjectTitles: Readonly<Record<Subject, string>> = {

@@ -12,10 +12,11 @@ import { allThreadsMicros, mainThreadMicros } from '../common/thread-time.js';
 import { LoadProcess } from '../load/load-process.js';
 import { redisBenchmarks } from '../port/redis-benchmark.js';
 import type { Work } from '../rounds/trial.js';
+import { connectionsPerNode, keyCount, runClusterClient, valueBytes } from './cluster-client.js';
 
 export interface Workload {
-  /** `RESP` is redis-benchmark. */
-  readonly client: 'RESP' | 'ioredis' | 'SDK';
+  /** `RESP` is redis-benchmark on all nodes, and `cluster` is the same on the cluster port. */
+  readonly client: 'RESP' | 'cluster' | 'ioredis' | 'ioredis-cluster' | 'SDK';
   readonly op: 'set' | 'get';
   /** Each RESP connection has one request in flight, rather than a pipeline. */
   readonly isSingle?: true;
@@ -29,12 +30,12 @@ export interface Measured {
   readonly microsPerOp: readonly number[];
 }
 
-export const valueBytes = 64;
-const keyCount = 10_000;
-const connectionsPerNode = 16;
 const callTimeoutMs = 30_000;
 /** Cold nodes that share their cores may need longer than the default deadline. */
-const config = { limits: { call_deadline_ms: callTimeoutMs } };
+const config = {
+  limits: { call_deadline_ms: callTimeoutMs },
+  redis: { cluster_listen: '127.0.0.1:0' },
+};
 /** The rate that the first run of redis-benchmark is sized for. */
 const firstOpsPerSecond = 2_000;
 /** The main threads' share of the nodes' CPU time. It is about a half while the JIT is busy. */
@@ -137,11 +138,20 @@ export class LoadedCluster {
     const { client, op } = workload;
     if (client === 'RESP') return () => this.#runResp(workload, seconds);
     const nodes = this.cluster.nodes.length;
+    const { redisClusterAddress: seed = '' } = await this.cluster.status(0);
+    if (client === 'cluster') {
+      const load = { op, nodes, callersPerNode: this.#callersPerNode };
+      return () =>
+        this.#runFor(`cluster ${op}`, seconds, nodes * load.callersPerNode, (count) =>
+          runClusterClient(seed, load, count),
+        );
+    }
     const load = this.#loads.get(client) ?? { process: new LoadProcess([]), nodes: 0 };
     this.#loads.set(client, load);
     if (load.nodes !== nodes) {
       load.nodes = nodes;
       if (client === 'SDK') await load.process.connect(this.cluster.endpoints);
+      else if (client === 'ioredis-cluster') await load.process.connect([seed], 'redis-cluster');
       else await load.process.connect(this.#redisEndpoints, 'redis', { isPerEndpoint: true });
       await load.process.fill(valueBytes);
     }
@@ -149,15 +159,26 @@ export class LoadedCluster {
     return () => load.process.run({ op, callers, valueBytes, seconds });
   }
 
-  async #runResp({ isSingle, op }: Workload, seconds: number): Promise<Work> {
+  #runResp({ isSingle, op }: Workload, seconds: number): Promise<Work> {
     const pipeline = isSingle ? 1 : Math.ceil(this.#callersPerNode / connectionsPerNode);
     const command = [op, 'key:__rand_int__', ...(op === 'set' ? ['x'.repeat(valueBytes)] : [])];
     const load = { command, range: keyCount, connections: connectionsPerNode, pipeline };
     const name = `${op} ${pipeline} ${this.#order}`;
+    const endpoints = this.#redisEndpoints;
+    const callers = pipeline * connectionsPerNode * endpoints.length;
+    return this.#runFor(name, seconds, callers, (count) => redisBenchmarks(endpoints, load, count));
+  }
+
+  async #runFor(
+    name: string,
+    seconds: number,
+    callers: number,
+    run: (count: number) => Promise<Work>,
+  ): Promise<Work> {
     // Every connection sends at least a few pipelines.
-    const countMin = 4 * pipeline * connectionsPerNode * this.#redisEndpoints.length;
-    const count = Math.max(countMin, (this.#rates.get(name) ?? firstOpsPerSecond) * seconds);
-    const work = await redisBenchmarks(this.#redisEndpoints, load, count);
+    const work = await run(
+      Math.max(4 * callers, (this.#rates.get(name) ?? firstOpsPerSecond) * seconds),
+    );
     this.#rates.set(name, work.ops / work.seconds);
     return work;
   }

@@ -23,24 +23,29 @@ import {
 } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
+import { redisVersion } from '../compare/rival-server.js';
 import { median } from '../rounds/ratios.js';
+import { valueBytes } from './cluster-client.js';
 import {
   busiestMicros,
   LoadedCluster,
   type Measured,
   type Order,
-  valueBytes,
   type Workload,
 } from './loaded-cluster.js';
+import { redisClusterCosts } from './redis-cluster.js';
 
 const usage = `usage: npm run bench -- growth [options]
 
-Grows a cluster from three nodes, and measures the busiest one at each size: with the SDK, and with
-Redis pipelines for both values of cluster.pipeline_order. Needs Linux and redis-benchmark.
+Grows a cluster from three nodes, and measures the busiest one at each size. Needs Linux,
+redis-benchmark and redis-server.
 
+  --cases LIST     default all: cluster (pipelines to each primary of the cluster port), ioredis
+                   (its cluster client), sdk, key and connection (pipelines to any node, in that
+                   cluster.pipeline_order), and redis (the first case on a Redis Cluster)
   --nodes LIST     sizes, ascending from 3 (default 3,6,9)
   --groups N       initial number of shards; they split as the cluster grows (default 1)
-  --callers N      concurrent requests per node (default 256)
+  --callers N      concurrent requests per node (default 2048)
   --warm-up N      the longest wait for the JIT, in seconds per case and node (default 12)
   --rounds N       default 3
   --seconds N      the duration of a case in each round (default 1.5)
@@ -54,6 +59,8 @@ const idleMs = 1_000;
 const fillStep = 2_000;
 
 interface Options {
+  readonly cases: readonly Case[];
+  readonly comparesRedis: boolean;
   readonly sizes: readonly number[];
   readonly groups: number;
   readonly callersPerNode: number;
@@ -71,17 +78,31 @@ interface Case extends Workload {
 /** The busiest node's CPU time per op, with and without its idle use. */
 type Cost = readonly [gross: number, net: number];
 
-const cases: readonly Case[] = (['set', 'get'] as const).flatMap((op) => [
-  { name: 'SDK', client: 'SDK', op, order: 'key' },
-  { name: 'Pipelines, order per key', client: 'RESP', op, order: 'key' },
-  { name: 'Pipelines, default order', client: 'RESP', op, order: 'connection' },
-]);
+const clients = {
+  cluster: { name: 'To each primary', client: 'cluster', order: 'key' },
+  ioredis: { name: 'ioredis Cluster', client: 'ioredis-cluster', order: 'key' },
+  sdk: { name: 'SDK', client: 'SDK', order: 'key' },
+  key: { name: 'Any node, order per key', client: 'RESP', order: 'key' },
+  connection: { name: 'Any node, default order', client: 'RESP', order: 'connection' },
+} as const;
+const ops = ['set', 'get'] as const;
 
 async function run(args: readonly string[]): Promise<number> {
   const options = parseOptions(args);
   say(options === undefined ? usage : machineText(describeMachine(tmpdir())));
   if (options === undefined) return 0;
-  const flags = [`--groups=${options.groups}`, `--max-bytes=${maxBytes}`, '--auto-split=on'];
+  if (options.cases.length > 0) await growCashe(options);
+  if (options.comparesRedis) await compareRedis(options);
+  return 0;
+}
+
+async function growCashe(options: Options): Promise<void> {
+  const flags = [
+    `--groups=${options.groups}`,
+    `--max-bytes=${maxBytes}`,
+    '--auto-split=on',
+    '--slot-hash=redis',
+  ];
   const loaded = await LoadedCluster.start(options.callersPerNode, flags);
   try {
     const costs: Cost[][] = [];
@@ -95,17 +116,27 @@ async function run(args: readonly string[]): Promise<number> {
       say(`${size} nodes: shard count ${shards}${held ? `, ${grouped(held)} entries held` : ''}`);
     }
     say(`\nThe busiest node's µs per op, and the ratio to the first size:`);
-    say(tableOf(options, costs, 0));
+    say(
+      tableOf(
+        options,
+        costs.map((all) => all.map(([gross]) => gross)),
+      ),
+    );
     say('\nThe same without its idle CPU use:');
-    say(tableOf(options, costs, 1));
+    say(
+      tableOf(
+        options,
+        costs.map((all) => all.map(([, net]) => net)),
+      ),
+    );
   } finally {
     await loaded.stop();
   }
-  return 0;
 }
 
 /** Returns the cost of each case at the cluster's present size. */
 async function measure(loaded: LoadedCluster, options: Options): Promise<Cost[]> {
+  const { cases } = options;
   const results = cases.map((): Measured[] => []);
   const warmUpSeconds = options.warmUpSecondsPerNode * loaded.cluster.nodes.length;
   for (let round = -1; round < options.rounds; round++) {
@@ -116,16 +147,33 @@ async function measure(loaded: LoadedCluster, options: Options): Promise<Cost[]>
     }
   }
   const idle = await idleMicrosPerSecond(loaded);
+  say(`an idle node uses at most ${(Math.max(...idle) / 10_000).toFixed(1)}% of a core`);
   const netMicros = ({ microsPerOp, opsPerSecond }: Measured): number =>
     Math.max(...microsPerOp.map((micros, at) => micros - idle[at]! / opsPerSecond));
+  for (const [at, { name, op }] of cases.entries()) {
+    const rounds = results[at]!.map((one) => busiestMicros(one).toFixed(2));
+    say(`${name}, ${op}: ${rounds.join(', ')} µs per op`);
+  }
   return results.map((all) => [median(all.map(busiestMicros)), median(all.map(netMicros))]);
 }
 
-function tableOf({ sizes }: Options, costs: readonly Cost[][], kind: 0 | 1): string {
+async function compareRedis({ callersPerNode, rounds, sizes }: Options): Promise<void> {
+  const costs: number[][] = [];
+  for (const size of sizes) costs.push(await redisClusterCosts(size, callersPerNode, rounds));
+  const cases = ops.map((op) => ({ ...clients.cluster, op }));
+  say(`\nRedis Cluster ${redisVersion()} with two replicas per primary:`);
+  say(tableOf({ cases, sizes }, costs));
+}
+
+/** `costs` is indexed by size, and then by case. */
+function tableOf(
+  { cases, sizes }: Pick<Options, 'cases' | 'sizes'>,
+  costs: readonly number[][],
+): string {
   const rows = cases.map(({ name, op }, at) => {
-    const micros = costs.map((ofSize) => ofSize[at]![kind]);
+    const micros = costs.map((ofSize) => ofSize[at]!);
     const ratio = (one: number): string => ` (${(one / micros[0]!).toFixed(2)})`;
-    return [name, op, ...micros.map((one, size) => one.toFixed(1) + (size > 0 ? ratio(one) : ''))];
+    return [name, op, ...micros.map((one, size) => one.toFixed(2) + (size > 0 ? ratio(one) : ''))];
   });
   return markdownTable([['Client', 'Op', ...sizes.map((size) => `${size} nodes`)], ...rows]);
 }
@@ -166,10 +214,11 @@ function parseOptions(args: readonly string[]): Options | undefined {
   const { values } = parseCommand({
     args: [...args],
     options: {
+      cases: { ...text, default: 'cluster,ioredis,sdk,key,connection,redis' },
       nodes: { ...text, default: '3,6,9' },
       groups: { ...text, default: '1' },
       'warm-up': { ...text, default: '12' },
-      callers: { ...text, default: '256' },
+      callers: { ...text, default: '2048' },
       rounds: { ...text, default: '3' },
       seconds: { ...text, default: '1.5' },
       capacity: { type: 'boolean', default: false },
@@ -181,7 +230,13 @@ function parseOptions(args: readonly string[]): Options | undefined {
   if (sizes.some((size, at) => size <= (sizes[at - 1] ?? 0))) {
     throw new UsageError('--nodes must be in ascending order');
   }
+  const names = values.cases.split(',');
+  const unknown = names.find((name) => name !== 'redis' && !Object.hasOwn(clients, name));
+  if (unknown !== undefined) throw new UsageError(`--cases has no case ${unknown}`);
+  const chosen = Object.entries(clients).filter(([name]) => names.includes(name));
   return {
+    cases: chosen.flatMap(([, client]) => ops.map((op) => ({ ...client, op }))),
+    comparesRedis: names.includes('redis'),
     sizes,
     groups: wholeNumber('groups', values.groups, 1, 12),
     warmUpSecondsPerNode: wholeNumber('warm-up', values['warm-up'], 0, 60),

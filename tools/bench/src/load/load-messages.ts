@@ -15,6 +15,7 @@ export type ClientKind =
   | 'rest'
   | 'redis'
   | 'redis-pipelined'
+  | 'redis-cluster'
   | 'redis-replicated'
   | 'etcd';
 

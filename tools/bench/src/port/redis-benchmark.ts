@@ -42,7 +42,11 @@ export async function redisBenchmarks(
   count: number,
 ): Promise<Work> {
   const share = Math.ceil(count / endpoints.length);
-  const runs = await Promise.all(endpoints.map((one) => redisBenchmark(one, load, share)));
+  return totalOf(await Promise.all(endpoints.map((one) => redisBenchmark(one, load, share))));
+}
+
+/** The work of concurrent runs. */
+export function totalOf(runs: readonly Work[]): Work {
   return {
     ops: runs.reduce((sum, { ops }) => sum + ops, 0),
     seconds: Math.max(...runs.map(({ seconds }) => seconds)),
