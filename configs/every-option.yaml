@@ -69,9 +69,9 @@ cluster:
   # one-node cluster.
   # join_addr: "127.0.0.1:3001"
   # --groups, CASHE_CLUSTER_GROUPS: initial number of shards, each a Raft group with its own
-  # leader; use more than one when one node cannot handle all writes or hold all keys. Read only
-  # at bootstrap, and must be the same on all initial members. A growing cluster splits its shards
-  # automatically.
+  # leader; more than one pays only with more nodes than the replication factor, and spreads the
+  # load only of the SDK and of clients on --redis-cluster-addr. Read only at bootstrap, and must
+  # be the same on all initial members. A growing cluster splits its shards automatically.
   groups: 1
   # --wait-for-join, CASHE_CLUSTER_WAIT_FOR_JOIN: wait until a member adds this node, instead of
   # bootstrapping or joining.

@@ -85,8 +85,9 @@ export class ClusterSection {
     schema: integer(1, groupsMax),
     flag: { name: '--groups', argument: 'N' },
     help:
-      'initial number of shards, each a Raft group with its own leader; use more than one when ' +
-      'one node cannot handle all writes or hold all keys. Read only at bootstrap, and must be ' +
+      'initial number of shards, each a Raft group with its own leader; more than one pays ' +
+      'only with more nodes than the replication factor, and spreads the load only of the SDK ' +
+      'and of clients on --redis-cluster-addr. Read only at bootstrap, and must be ' +
       'the same on all initial members. A growing cluster splits its shards automatically',
     fallback: 1,
     field: 'keyGroups',
