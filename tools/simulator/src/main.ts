@@ -58,7 +58,7 @@ async function replay({ plan, trace, minimiseRuns }: ReplayCommand): Promise<num
 }
 
 async function searchSeeds(command: SearchCommand): Promise<number> {
-  const { jobs, keepGoing, shardCount, recovery, minimiseRuns } = command;
+  const { jobs, keepGoing, shardCount, recovery, memory, minimiseRuns } = command;
   const threads = Array.from({ length: jobs === 1 ? 0 : jobs }, () => new ThreadRunner());
   const inThreads = threads.map(
     (thread): Runner =>
@@ -78,7 +78,15 @@ async function searchSeeds(command: SearchCommand): Promise<number> {
     say(progress.line(printedMs));
   };
   const nextSeed = seedsFor(command);
-  const failed = await search({ runners, nextSeed, keepGoing, shardCount, recovery, onReport });
+  const failed = await search({
+    runners,
+    nextSeed,
+    keepGoing,
+    shardCount,
+    recovery,
+    memory,
+    onReport,
+  });
   say(`${progress.line(performance.now())}; ${failed.length} failed`);
   const [first] = failed;
   const [runner = runHere] = runners;

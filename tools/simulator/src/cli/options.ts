@@ -11,6 +11,7 @@ export const usage = `usage: sim --seed N [--trace] [--minimise] [--skip-faults 
        sim mutants [--help]                             check that deliberate bugs are detected
    --groups N   use N shards instead of the number the seed chooses
    --recovery   check the recovery from a fault while calls arrive at a fixed rate
+   --memory     check evictions and expiry in a cache that is filled and resharded
        --minimise-runs R   runs spent shrinking a failure (default 80; 0 disables)`;
 
 /** Seeds are 32-bit integers. */
@@ -36,6 +37,7 @@ export interface SearchCommand {
   readonly jobs: number;
   readonly keepGoing: boolean;
   readonly recovery: boolean;
+  readonly memory: boolean;
   /** Number of shards. If undefined, each seed chooses its own. */
   readonly shardCount: number | undefined;
   readonly minimiseRuns: number;
@@ -66,6 +68,7 @@ const OPTIONS = {
   'safety-ms': { type: 'string' },
   steady: { type: 'boolean' },
   recovery: { type: 'boolean' },
+  memory: { type: 'boolean' },
   groups: { type: 'string' },
   from: { type: 'string' },
   jobs: { type: 'string' },
@@ -76,7 +79,14 @@ type Name = keyof typeof OPTIONS;
 type Values = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'];
 
 /** The options shared by `--seeds` and `--minutes`. */
-const SEARCH: readonly Name[] = ['jobs', 'keep-going', 'minimise-runs', 'groups', 'recovery'];
+const SEARCH: readonly Name[] = [
+  'jobs',
+  'keep-going',
+  'minimise-runs',
+  'groups',
+  'recovery',
+  'memory',
+];
 /** The options that each mode accepts. Any other option is a usage error. */
 const TAKES: Readonly<Record<string, readonly Name[]>> = {
   seed: [
@@ -89,6 +99,7 @@ const TAKES: Readonly<Record<string, readonly Name[]>> = {
     'safety-ms',
     'steady',
     'recovery',
+    'memory',
     'groups',
   ] as Name[],
   seeds: SEARCH,
@@ -138,6 +149,7 @@ function replayOf(values: Values): ReplayCommand {
     callersPerClient: whole(values, 'callers', 1, 1_000),
     safetyMs: whole(values, 'safety-ms', 1, 3_600_000),
     recovery: values.recovery === true,
+    memory: values.memory === true,
     steady: values.steady === true,
     shardCount: groupsOf(values),
   };
@@ -155,6 +167,7 @@ function searchOf(values: Values): SearchCommand {
     minutes: whole(values, 'minutes', 1, MINUTES_MAX) ?? MINUTES_MAX,
     jobs: whole(values, 'jobs', 1, JOBS_MAX) ?? 1,
     recovery: values.recovery === true,
+    memory: values.memory === true,
     keepGoing: values['keep-going'] === true,
     shardCount: groupsOf(values),
     minimiseRuns: minimiseRunsOf(values),

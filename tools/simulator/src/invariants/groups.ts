@@ -8,7 +8,7 @@ import type { History } from '../checker/history.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { CommandLedger } from '../reference/command-ledger.js';
-import { type Executed, Ledger } from '../reference/ledger.js';
+import { type Diversion, type Executed, Ledger } from '../reference/ledger.js';
 import { slotsUnder } from '../reference/reference-key-groups.js';
 import { SlotsBetween } from '../reference/reference-slots.js';
 import type { ReferenceGenesis } from '../reference/reference-store.js';
@@ -41,6 +41,7 @@ export class Groups {
   readonly #removals: Removals;
   readonly #history: History;
   readonly #sets: Map<string, Executed> = new Map();
+  readonly diversion: Diversion = {};
   readonly ttlCheck: TtlCheck = new TtlCheck();
   readonly overall: { readonly timeline: Timeline; index: number } = {
     timeline: new Timeline(),
@@ -80,6 +81,7 @@ export class Groups {
     while (this.#all.length <= group) {
       const next = { ...this.#genesis, group: this.#all.length };
       const shared = {
+        diversion: this.diversion,
         history: this.#history,
         removals: this.#removals,
         sets: this.#sets,

@@ -36,8 +36,14 @@ export interface Executed {
   readonly before: ReferenceRecord | undefined;
 }
 
+/** While `listener` is set, it gets all changes of keys instead of the usual clients' models. */
+export interface Diversion {
+  listener?: (effect: Effect, group: number) => void;
+}
+
 /** State shared by the ledgers of all groups. */
 interface Shared {
+  readonly diversion: Diversion;
   readonly history: History;
   readonly removals: Removals;
   readonly sets: Map<string, Executed>;
@@ -116,7 +122,7 @@ export class Ledger {
   #nowMs = 0;
 
   constructor(genesis: ReferenceGenesis, shared: Shared) {
-    const { history, removals, sets, commands, spans, ttlCheck } = shared;
+    const { diversion, history, removals, sets, commands, spans, ttlCheck } = shared;
     this.ttlCheck = ttlCheck;
     this.#spans = spans;
     this.#overall = shared.overall;
@@ -126,7 +132,8 @@ export class Ledger {
     this.#history = history;
     this.#removals = removals;
     this.#reference = new ReferenceStore(genesis, {
-      onEffect: (effect) => this.#onEffect(effect),
+      onEffect: (effect) =>
+        diversion.listener ? diversion.listener(effect, this.group) : this.#onEffect(effect),
       onExecuted: (envelope, tag) => {
         const other = this.#tags.get(tag);
         const { session, sequence } = envelope;
@@ -136,7 +143,9 @@ export class Ledger {
         this.#principal = envelope.principal;
       },
       onEvaluated: (op) =>
-        spans.hasResult(op.result) ? op.applyEffects() : commands.evaluated(this.group, op),
+        diversion.listener || spans.hasResult(op.result)
+          ? op.applyEffects()
+          : commands.evaluated(this.group, op),
       onArrived: (key) => {
         this.#arrived.add(key);
         ttlCheck.moved(key);

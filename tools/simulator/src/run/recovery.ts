@@ -14,12 +14,12 @@ import type { RunStats } from './run-stats.js';
 import type { Swarm } from './swarm.js';
 import type { World } from './world.js';
 
-interface Result {
+export interface Result {
   readonly stats: RunStats;
   readonly digest: string;
 }
 
-interface Simulation extends World {
+export interface Simulation extends World {
   pass(ms: number): Promise<void>;
   until(done: () => boolean, withinMs: number, what: string): Promise<void>;
   verify(records: readonly CallRecord[]): Promise<void>;

@@ -4,6 +4,7 @@
 
 import { steadyLoad } from '../cli/steady-load.js';
 import type { SeededRandom } from '../environment/random.js';
+import { memorySwarm } from './memory.js';
 import { recoverySwarm } from './recovery.js';
 import { type Swarm, swarmOf } from './swarm.js';
 import { withSharding } from './swarm-sharding.js';
@@ -27,6 +28,8 @@ export interface RunPlan {
   readonly steady: boolean;
   /** Check the recovery from one fault under a fixed arrival rate; see recovery.ts. */
   readonly recovery: boolean;
+  /** Check evictions and expiry in a cache that is filled and resharded; see memory.ts. */
+  readonly memory: boolean;
 }
 
 export function planOf(seed: number): RunPlan {
@@ -40,11 +43,13 @@ export function planOf(seed: number): RunPlan {
     fixed: {},
     steady: false,
     recovery: false,
+    memory: false,
   };
 }
 
 function drawnSwarm(random: SeededRandom, plan: RunPlan): Swarm {
   const drawn = swarmOf(random);
+  if (plan.memory) return memorySwarm(random, steadyLoad(drawn));
   if (plan.recovery) return recoverySwarm(random, steadyLoad(drawn));
   return plan.steady ? steadyLoad(drawn) : withSharding(random, drawn);
 }
@@ -66,6 +71,7 @@ export function plannedSwarm(random: SeededRandom, plan: RunPlan): Swarm {
 export function replayOptions(plan: RunPlan): string {
   const words = [`--seed ${plan.seed}`];
   if (plan.recovery) words.push('--recovery');
+  if (plan.memory) words.push('--memory');
   if (plan.steady) words.push('--steady');
   if (plan.shardCount !== undefined) words.push(`--groups ${plan.shardCount}`);
   if (plan.skipFaults.size > 0) words.push(`--skip-faults ${formatRanges(plan.skipFaults)}`);

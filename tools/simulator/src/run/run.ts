@@ -1,4 +1,5 @@
 import { SimulationFailure } from './failure.js';
+import { runMemory } from './memory.js';
 import { runRecovery } from './recovery.js';
 import { planOf, type RunPlan } from './run-plan.js';
 import { describeSharding, type RunStats } from './run-stats.js';
@@ -26,7 +27,8 @@ export async function runPlan(plan: RunPlan, tracer?: Tracer): Promise<SeedResul
   const simulation = new Simulation(plan, tracer);
   const { swarm } = simulation;
   try {
-    const result = await (plan.recovery ? runRecovery(simulation) : simulation.run());
+    const special = plan.memory ? runMemory : plan.recovery ? runRecovery : undefined;
+    const result = await (special?.(simulation) ?? simulation.run());
     return { kind: 'passed', seed, swarm, result };
   } catch (error) {
     const failure =

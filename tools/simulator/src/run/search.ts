@@ -9,18 +9,27 @@ interface SearchOptions {
   readonly keepGoing: boolean;
   readonly shardCount: number | undefined;
   readonly recovery?: boolean;
+  readonly memory?: boolean;
   readonly onReport: (report: RunReport) => void;
 }
 
 /** Returns the failed runs in order of completion. */
 export async function search(options: SearchOptions): Promise<readonly RunReport[]> {
-  const { runners, nextSeed, keepGoing, shardCount, recovery = false, onReport } = options;
+  const {
+    runners,
+    nextSeed,
+    keepGoing,
+    shardCount,
+    recovery = false,
+    memory = false,
+    onReport,
+  } = options;
   const failed: RunReport[] = [];
   const work = async (run: Runner): Promise<void> => {
     while (keepGoing || failed.length === 0) {
       const seed = nextSeed();
       if (seed === undefined) return;
-      const report = await run({ ...planOf(seed), shardCount, recovery });
+      const report = await run({ ...planOf(seed), shardCount, recovery, memory });
       onReport(report);
       if (report.failure !== undefined) failed.push(report);
     }

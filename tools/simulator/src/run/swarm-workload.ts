@@ -10,6 +10,7 @@ export interface WorkloadSwarm {
   /** Maximum number of keys, or 0 for no limit. */
   readonly entriesMax: number;
   readonly bytesMax: number;
+  readonly valueBytesMax?: number;
   readonly eviction: Settings['eviction'];
   /**
    * The read modes (quorum or lease) that the simulated operator switches between. The cluster
@@ -121,7 +122,7 @@ export function settingsOf(swarm: WorkloadSwarm, replicationFactor: number): Set
   const [reads = 'quorum'] = swarm.reads;
   return {
     ...initialSettings,
-    valueBytesMax: 1024 * 1024,
+    valueBytesMax: swarm.valueBytesMax ?? 1024 * 1024,
     commandMsMax: COMMAND_MS_MAX,
     entriesMax,
     bytesMax,
