@@ -7,6 +7,8 @@ import type { OpCall } from './op-call.js';
  * `waitingBytes` are sums over the unsettled calls that are not in a batch yet.
  */
 export class CallLedger {
+  /** Each is called with every write that has been applied. */
+  readonly writeListeners: Set<(call: OpCall) => void> = new Set();
   /** Number of unsettled calls. */
   openOps = 0;
   waitingOps = 0;
@@ -45,6 +47,8 @@ export class CallLedger {
   ): void {
     if (!this.#settle(call, 'committed')) return;
     call.circuit?.responded();
+    if (isApplied && this.writeListeners.size > 0)
+      for (const listener of this.writeListeners) listener(call);
     call.caller.onWritten(call.index, revision, found, isApplied, payload);
   }
 

@@ -62,6 +62,12 @@ class ClearCall implements Caller {
   #removed = 0;
   #next: Uint8Array | undefined;
   #hasRemovals = false;
+  /** The keys that this client has set after calling the clear, but perhaps before the listing. */
+  readonly #spared = new Set<string>();
+  readonly #spare = ({ op, position }: OpCall): void => {
+    if (this.#call.isSettled) this.#ledger.writeListeners.delete(this.#spare);
+    else if (op.kind === 'set' && position > this.#call.position) this.#spared.add(op.key);
+  };
 
   constructor(call: OpCall, ledger: CallLedger, groups: Groups) {
     const { deadlineMs, trace } = call.caller;
@@ -74,6 +80,7 @@ class ClearCall implements Caller {
     // This call is never queued itself: it queues one op per shard. So stop counting it against the
     // client's limits on queued ops and bytes, as if it had been put into a batch.
     ledger.sealed(call);
+    ledger.writeListeners.add(this.#spare);
   }
 
   /** Requests a page of keys from every shard, or from group 0 if no node has connected yet. */
@@ -109,6 +116,7 @@ class ClearCall implements Caller {
       this.send();
       return;
     }
+    this.#ledger.writeListeners.delete(this.#spare);
     const began = this.#range.before.length > 0 ? this.#range : begun(pages, owners);
     const { before, keyLayout = '', slots } = began;
     // The next page starts at the lowest cursor of any group. Keys that other groups listed beyond
@@ -124,7 +132,7 @@ class ClearCall implements Caller {
     for (const { group, key: bytes, revision: ifRevision } of listed) {
       const key = textOf(bytes);
       const owner = hasMoved ? had[keyGroups.slotOfText(key)]! : group;
-      if (ifRevision >= (before[owner] ?? 0)) continue;
+      if (ifRevision >= (before[owner] ?? 0) || this.#spared.has(key)) continue;
       this.#hasRemovals = true;
       this.#submit(provided(ofClear(opFor.delete(key)), { ifRevision }), 0);
     }
@@ -138,6 +146,7 @@ class ClearCall implements Caller {
 
   /** Fails the clear. If any deletes were already submitted, the outcome is unknown. */
   onFailed(_index: number, { code, message, outcome }: CasheError): void {
+    this.#ledger.writeListeners.delete(this.#spare);
     const known = this.#hasRemovals ? 'unknown' : outcome;
     const note = known === outcome ? '' : '; the clear may have removed some keys before that';
     this.#ledger.failed(this.#call, { code, message: message + note, outcome: known });
