@@ -27,14 +27,19 @@ beforeAll(() => {
 });
 afterAll(() => project.remove());
 
-it('needs no shell, and leaves the type check to the next build', async () => {
-  expect(await project.run(...scripts.start.split(' '), '--help')).toContain('--base-port');
+it('needs no POSIX shell, and leaves the type check to the next build', async () => {
+  // For cmd, `set` takes everything up to the next operator as a value.
+  const command = scripts.start.replace(/^set \w+=[^&|<>^%]*&& /, '');
+  expect(await project.run(...command.split(' '), '--help')).toContain('--base-port');
   expect(existsSync(project.path('packages/server/dist/wrong.js'))).toBe(true);
   await expect(project.run('npm', 'run', 'typecheck')).rejects.toThrow('TS2322');
 });
 
 // bash replaces itself with a single command, and Debian's sh does not.
-it.each(['sh', 'bash'])('stops the nodes when npm gets SIGTERM, with %s', async (shell) => {
+it.each([
+  ['SIGINT', 'sh'],
+  ['SIGTERM', 'bash'],
+])('stops the nodes when npm gets %s, with %s', async (signal, shell) => {
   const [port] = await freePorts(1);
   const flags = ['--nodes=1', `--base-port=${port}`, `--data-dir=${shell}`];
   const options = { cwd: project.directory, env: project.env };
@@ -43,8 +48,7 @@ it.each(['sh', 'bash'])('stops the nodes when npm gets SIGTERM, with %s', async 
   npm.stdout.on('data', (text) => (output += text));
   const printed = (text) => waitUntil(text, 100_000, async () => output.match(text) ?? undefined);
   await printed('Ctrl-C stops it');
-  npm.kill('SIGTERM');
-  // The launcher holds the output open until it exits.
-  await Promise.all([printed('stopping'), once(npm, 'close')]);
+  npm.kill(signal);
+  await Promise.all([printed('stopping'), once(npm, 'exit')]);
   expect(readFileSync(project.path(`${shell}/raft0.log`), 'utf8')).toContain('stopped');
 });
