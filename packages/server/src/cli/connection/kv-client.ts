@@ -41,7 +41,9 @@ async function explained<T>(call: Promise<T>): Promise<T> {
   } catch (error) {
     if (!(error instanceof CasheError)) throw error;
     const exitCode = exitCodeOf(error.code, error.outcome === 'unknown');
-    throw new CommandError(exitCode, withTlsHint(error.message), { cause: error });
+    // A command's error can quote a key, or be any text of a script.
+    const message = error.replyCode === undefined ? withTlsHint(error.message) : error.message;
+    throw new CommandError(exitCode, message, { cause: error });
   }
 }
 

@@ -36,7 +36,7 @@ export async function exec(
     else if (typeof reply === 'string') await printValue(bytesOfBinary(reply), io);
     else if (error === undefined) await io.write(`${replyLines(reply).join('\n')}\n`);
     if (error !== undefined) {
-      throw new CommandError(exitCodes.refused, explained(partsOfError(error).message));
+      throw new CommandError(exitCodes.refused, explained(unit, partsOfError(error).message));
     }
     if (unit.isTransaction && isArrayReply(reply) && reply.some(errorTextOf)) {
       const message = 'a command of the transaction failed; the others have run';
@@ -57,10 +57,10 @@ const portCommands: readonly (readonly [names: RegExp, alternative: string])[] =
   [/^command$/i, 'cashe --help'],
 ];
 
-function explained(message: string): string {
-  const name = /^ERR unknown command '(\w+)'/.exec(message)?.[1] ?? '';
+function explained({ commands }: CommandUnit, message: string): string {
+  const name = commands[0]?.[0] ?? '';
   const alternative = portCommands.find(([names]) => names.test(name))?.[1];
-  if (alternative === undefined) return message;
+  if (alternative === undefined || !message.startsWith('ERR unknown command')) return message;
   const port = 'works only on the Redis port (--redisaddr)';
   return `${name.toUpperCase()} ${port}: use redis-cli, or ${alternative}`;
 }

@@ -291,7 +291,8 @@ const readers: ReadonlyMap<string, string> = new Map([
 
 /** Rethrows the error, for a collection with its type and the command that reads it. */
 async function explainWrongType(error: unknown, kv: KvApi, key: string): Promise<never> {
-  if (!(error instanceof CommandError && error.message.includes('WRONGTYPE'))) throw error;
+  if (!(error instanceof CommandError)) throw error;
+  if (!error.message.startsWith('INVALID_ARGUMENT: WRONGTYPE ')) throw error;
   const type = await kv.call((cashe, left) => cashe.commands.execute(['TYPE', key], left));
   const reader = readers.get(String(type));
   if (reader === undefined) throw error;
