@@ -18,28 +18,19 @@ import { decodeOneof, encodeOneof } from '../wire/oneof.js';
 import { utf8Bytes } from '../wire/utf8.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import { WireWriter } from '../wire/wire-writer.js';
-import {
-  REQUEST_BASE_BYTES_MAX,
-  readResponseBytesMax,
-  writeResponseBytesMax,
-} from './body-sizes.js';
+import { REQUEST_BASE_BYTES_MAX } from './body-sizes.js';
 import {
   readCloseSession,
   readOpenSession,
   readReadBatch,
-  readReadResponse,
-  readSessionCallResponse,
   readWriteBatch,
-  readWriteResponse,
   writeCloseSession,
   writeOpenSession,
   writeReadBatch,
-  writeReadResponse,
-  writeSessionCallResponse,
   writeWriteBatch,
-  writeWriteResponse,
 } from './gen/bodies.js';
 import { hintBytesMax, readHint, writeHints } from './read-keys.js';
+import { encodeSessionResponse, readCallResponse } from './session-messages.js';
 
 /** The client behind a request, as reported by the node that the client connected to. */
 export interface Origin {
@@ -125,14 +116,10 @@ export function encodeForwardResponse(message: ForwardResponse): Uint8Array {
   switch (message.kind) {
     case 'hello':
       return encodeOpaque(1, message.hello);
-    case 'write':
-      return encodeOneof(2, writeResponseBytesMax(message), message, writeWriteResponse);
-    case 'read':
-      return encodeOneof(3, readResponseBytesMax(message), message, writeReadResponse);
-    case 'session':
-      return encodeOneof(4, REQUEST_BASE_BYTES_MAX, message, writeSessionCallResponse);
     case 'admin':
       return encodeOpaque(5, message.admin);
+    default:
+      return encodeSessionResponse(message);
   }
 }
 
@@ -231,15 +218,9 @@ function readResponseBody(reader: WireReader, tag: number): ForwardResponse | un
   switch (tag) {
     case 0x0a:
       return { kind: 'hello', hello: reader.view() };
-    case 0x12:
-      return readWriteResponse(reader);
-    case 0x1a:
-      return readReadResponse(reader);
-    case 0x22:
-      return readSessionCallResponse(reader);
     case 0x2a:
       return { kind: 'admin', admin: reader.view() };
     default:
-      return undefined;
+      return readCallResponse(reader, tag);
   }
 }

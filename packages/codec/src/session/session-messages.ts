@@ -96,17 +96,22 @@ function readRequestBody(reader: WireReader, tag: number): SessionRequest | unde
 }
 
 function readResponseBody(reader: WireReader, tag: number): SessionResponse | undefined {
+  if (tag === 0x0a) return readServerHello(reader);
+  return tag === 0x2a ? readGroupLeader(reader) : readCallResponse(reader, tag);
+}
+
+/** The Forward stream has these responses in the same fields. */
+export function readCallResponse(
+  reader: WireReader,
+  tag: number,
+): Exclude<SessionResponse, { kind: 'hello' | 'leader' }> | undefined {
   switch (tag) {
-    case 0x0a:
-      return readServerHello(reader);
     case 0x12:
       return readWriteResponse(reader);
     case 0x1a:
       return readReadResponse(reader);
     case 0x22:
       return readSessionCallResponse(reader);
-    case 0x2a:
-      return readGroupLeader(reader);
     default:
       return undefined;
   }
