@@ -101,7 +101,13 @@ export {
   settingValue,
   validateSettings,
 } from './cluster/settings.js';
-export { decodeShardBudgets, encodeShardBudgets, isEmptyPlan } from './cluster/shard-budgets.js';
+export {
+  budgetBytesMin,
+  decodeShardBudgets,
+  emptyPlan,
+  encodeShardBudgets,
+  isEmptyPlan,
+} from './cluster/shard-budgets.js';
 export {
   EXTENDED_KEY_MARK,
   groupOfKey,

@@ -186,9 +186,8 @@ export interface MemoryDemand {
   readonly growthSlots: number;
   /** The time since any of the cold keys was used. */
   readonly coldAgeMs: number;
-  /** The shard's usage, from which its slots under other limits follow. */
-  readonly bytes?: number | undefined;
-  readonly entries?: number | undefined;
+  /** The `cluster.slots_per_node` that the report counts in. */
+  readonly slotsPerNode?: number | undefined;
 }
 
 /** Identifies a replica across the cluster. Replica ids are unique only within a group. */

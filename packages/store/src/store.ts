@@ -15,6 +15,7 @@ import {
   type AccessPolicy,
   allowsAutoSplit,
   binaryOf,
+  budgetBytesMin,
   COMMANDS_FORMAT,
   Code,
   type ControlOp,
@@ -502,6 +503,10 @@ export class Store implements StateMachine {
     return { ageMs, warmSlots: this.slotsNeeded({ bytes: -bytes, entries: -entries }) };
   }
 
+  slotsPerNode(): number {
+    return slotsPerNode(this.settings(), this.genesis.groupCount);
+  }
+
   private slotsOf(bytes: number, entries: number): number {
     return slotsFor(this.settings(), this.genesis.groupCount, { bytes, entries });
   }
@@ -636,7 +641,7 @@ export class Store implements StateMachine {
     if (control.kind === 'moveSlots') return this.moveSlots(control, index);
     if (control.kind === 'moveKeys') return this.moveKeys(control);
     if (control.kind === 'setBudget') {
-      this.slots.setBudget(control, control.isSoft ? this.keptSlots(this.slots.budget, 0) : 0);
+      this.slots.setBudget(control, control.isSoft ? this.keptSlots(0) : 0);
       this.share();
       return controlDone;
     }
@@ -665,7 +670,7 @@ export class Store implements StateMachine {
     const before = this.settings();
     const response = this.settingsTable.apply(control, this.genesis.groupId);
     const { engine, slots } = this;
-    if (this.settings().shardBudgets !== before.shardBudgets) this.adoptPlan(before);
+    if (this.settings().shardBudgets !== before.shardBudgets) this.adoptPlan();
     this.followKeyGroups();
     engine.fieldTtls.resume();
     // Revisions are fencing tokens, so they must keep rising for a key that now belongs here.
@@ -674,23 +679,29 @@ export class Store implements StateMachine {
     return response;
   }
 
-  private adoptPlan(before: Settings): void {
-    const { groupCount, groupId } = this.genesis;
+  private adoptPlan(): void {
+    const { groupId } = this.genesis;
     const { budget, count } = this.slots;
     const { budgets, evictions } = decodeShardBudgets(this.settings().shardBudgets);
-    const held =
-      (budget * slotsPerNode(this.settings(), groupCount)) / slotsPerNode(before, groupCount);
-    const kept = evictions ? this.keptSlots(held, evictions.get(groupId) ?? 0) : 0;
+    const kept = evictions ? this.keptSlots(evictions.get(groupId) ?? 0) : 0;
     if (!budgets.has(groupId) && kept <= budget) return;
     const slots = budgets.get(groupId) ?? budget;
     const { partner = 0, pool = 0 } = budgets.has(groupId) ? {} : (this.slots.state.grant ?? {});
     this.slots.setBudget({ slots: slots === count ? 0 : slots, partner, pool }, kept);
   }
 
-  /** The part of its former budget that the shard keeps when it is ordered to evict so much. */
-  private keptSlots(formerSlots: number, evictedSlots: number): number {
+  /** The budget for the data within the limits so far, less what the shard is ordered to evict. */
+  private keptSlots(evictedSlots: number): number {
     if (this.slots.count === 0) return 0;
-    return Math.ceil(Math.min(formerSlots, this.slotsNeeded() - evictedSlots));
+    const { bytes, entries, settings: limits } = this.engine.capacity;
+    // The smallest limits need no budget.
+    const within = this.slotsNeeded({
+      bytes:
+        bytes > budgetBytesMin(this.settings()) ? Math.min(0, limits.bytesMax - bytes) : -bytes,
+      entries: entries > 1 ? Math.min(0, (limits.entriesMax || entries) - entries) : -entries,
+    });
+    const kept = Math.min(within, this.slotsNeeded() - evictedSlots, this.slotsPerNode());
+    return Math.ceil(kept - 1e-9);
   }
 
   private followKeyGroups(): void {

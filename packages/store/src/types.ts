@@ -337,6 +337,8 @@ export interface StateMachine {
   slotsNeeded(added?: Usage): number;
   /** Like `slotsNeeded`, for the data that eviction cannot free to make room for `added`. */
   slotsPinned(added?: Usage): number;
+  /** The budget that equals one node's cache limits, by this group's settings. */
+  slotsPerNode(): number;
   /**
    * Estimates the time since the keys that eviction takes next were last used, and the memory of
    * all other keys.

@@ -6,7 +6,9 @@
  * docs/internals/sharding.md#memory.
  */
 import { CodecError } from '../errors.js';
+import { shardBytesMin } from '../limits.js';
 import { FeatureFormat } from '../log/feature-formats.js';
+import type { Settings } from './settings.js';
 
 /** Slots by group. */
 type Amounts = ReadonlyMap<number, number>;
@@ -18,6 +20,8 @@ interface BudgetPlan {
 }
 
 const SOFT = 'soft';
+const DIVIDED_VALUES_MIN = 3;
+const KEPT_PART = 1 / 128;
 
 export function encodeShardBudgets(revision: number, { budgets, evictions }: BudgetPlan): string {
   const items = [...budgets].map(([group, slots]) => {
@@ -41,9 +45,26 @@ export function decodeShardBudgets(text: string): BudgetPlan {
   return { budgets, evictions };
 }
 
-/** Whether the plan is soft and lists no shard, so that it cannot disturb a migration. */
+/** A soft plan that lists no shard. Each keeps its data, although the same entry lowers its limits. */
+export function emptyPlan(revision: number): string {
+  return `${revision} ${SOFT}`;
+}
+
 export function isEmptyPlan(text: string): boolean {
   return text.endsWith(SOFT);
+}
+
+/**
+ * The bytes that a shard may use, whatever its budget: room for one value. Under soft plans a write
+ * can wait for that room instead, unless the cache is too small to be worth dividing.
+ */
+export function budgetBytesMin(
+  settings: Settings,
+  isSoft: boolean = settings.shardBudgets.includes(SOFT),
+): number {
+  const bytes = Math.min(settings.bytesMax, shardBytesMin(settings.valueBytesMax));
+  const isDivided = isSoft && settings.bytesMax >= DIVIDED_VALUES_MIN * bytes;
+  return isDivided ? Math.min(bytes, Math.floor(settings.bytesMax * KEPT_PART)) : bytes;
 }
 
 export function formatOfShardBudgets(text: string): number {

@@ -12,13 +12,16 @@ import {
   changedSettings,
   changesWithin,
   decodeKeyMoves,
+  emptyPlan,
   FORMAT_VERSION,
   internalSettings,
+  isEmptyPlan,
   KeyGroups,
   NO_KEY_GROUPS,
   permissionsOf,
   type Settings,
   type SettingsChanges,
+  SLOT_COUNT,
   validateAccessPolicy,
   validateSettings,
 } from '@cashe/codec';
@@ -30,8 +33,8 @@ import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budg
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import { largeGroupError, measuredShards } from '../placement/group-fit.js';
-import { planForLimits, type ReportedMemory } from '../placement/lowered-limits.js';
 import { beginRegrouping } from '../placement/regrouping.js';
+import { assigned, hasSoftBudgets, type Reports } from '../placement/shard-memory.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
@@ -64,7 +67,7 @@ interface DesiredStateParts {
   readonly groupCount: number;
   readonly replicas: () => Iterable<Replica>;
   /** The latest report from a shard's leader. */
-  readonly reported: (group: number) => (ReportedRevisions & ReportedMemory) | undefined;
+  readonly reported: Reports;
 }
 
 /**
@@ -187,6 +190,9 @@ export class DesiredState {
   #isBehind(group: number): boolean {
     const { store } = this.#meta;
     const { accessRevision, settingsRevision } = this.#parts.reported(group) ?? UNREPORTED;
+    // A lower limit takes effect with the plan that follows the empty one.
+    const awaitsPlan = isEmptyPlan(store.settings().shardBudgets) && !store.groups().split;
+    if (awaitsPlan && assigned(store, this.#parts.reported) > SLOT_COUNT) return true;
     return accessRevision < store.accessRevision() || settingsRevision < store.settingsRevision();
   }
 
@@ -287,9 +293,11 @@ export class DesiredState {
       return;
     }
     const isRegrouping = settings.keyGroups !== before.keyGroups;
-    const plan = isRegrouping ? undefined : planForLimits(store, settings, this.#parts.reported);
-    // The meta group rejects a plan during a migration, and the caller retries.
-    if (plan !== undefined) changes.shardBudgets = plan;
+    const hasFewerKeys = (settings.entriesMax || Infinity) < (before.entriesMax || Infinity);
+    const isLower = hasFewerKeys || settings.bytesMax < before.bytesMax;
+    // The shards keep their data, and the next plan evicts what does not fit their nodes.
+    if (isLower && !hasOneShard(store.groups()) && hasSoftBudgets(store))
+      changes.shardBudgets = emptyPlan(store.settingsRevision());
     const change = (): void =>
       this.#control({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
         const changed = differences(before, settings);

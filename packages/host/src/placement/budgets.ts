@@ -5,6 +5,7 @@
  */
 import {
   decodeShardBudgets,
+  emptyPlan,
   encodeShardBudgets,
   type SettingsChanges,
   SLOT_COUNT,
@@ -13,9 +14,10 @@ import { shardsOf } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import { type BudgetShard, heldBy, planBudgets } from './budget-plan.js';
 import {
+  assigned,
   canPlan,
   hasSoftBudgets,
-  leastBudget,
+  leastPart,
   type Meta,
   nodeBudget,
   type Reports,
@@ -89,6 +91,12 @@ export class Budgets {
       shards?.every(({ revision }) => revision === meta.settingsRevision()) === true;
     if (shards !== undefined && !isCurrent && this.areChanging) return 'wait';
     const now = nodeBudget(meta);
+    const isLeaving = meta.nodes().some(({ leaving }) => leaving);
+    // Shards have taken or kept memory by themselves. Placement must not act on such budgets.
+    if (isCurrent && !isLate && assigned(meta, reported) > SLOT_COUNT) {
+      const plan = this.#plan(meta, shards, isLeaving ? now : perNodeForData(meta, shards));
+      if (plan) return plan;
+    }
     if (perNode === undefined || perNode <= now) {
       const plan = shards && !isLate && this.#plan(meta, shards, now);
       if (plan) return plan;
@@ -104,17 +112,12 @@ export class Budgets {
     );
     const used = reports.map(({ usedSlots }) => usedSlots);
     const couldFit = used.reduce((sum, slots) => sum + slots, 0) * perNode <= SLOT_COUNT * now;
-    const keepsAll = overfull.length === 0 || (split !== undefined && couldFit);
+    const keepsAll = overfull.length === 0 || (split !== undefined && (couldFit || !isLeaving));
     if (keepsAll && hasSoftBudgets(meta) && used.some((slots) => slots > 1)) {
       // An empty plan lets each shard keep what it uses, which may be more than it has reported.
-      const empty = { budgets: new Map(), evictions: new Map() };
-      return {
-        slotsPerNode: perNode,
-        shardBudgets: encodeShardBudgets(meta.settingsRevision(), empty),
-      };
+      return { slotsPerNode: perNode, shardBudgets: emptyPlan(meta.settingsRevision()) };
     }
     if (overfull.length === 0) return 'go';
-    const isLeaving = meta.nodes().some(({ leaving }) => leaving);
     if (!isCurrent && canPlan(meta) && !isLate && (isLeaving || split === undefined)) return 'wait';
     const plan = isCurrent ? this.#plan(meta, shards, perNode) : undefined;
     const planned = decodeShardBudgets(plan?.shardBudgets ?? '').budgets;
@@ -130,7 +133,7 @@ export class Budgets {
   #observe(meta: Meta): KnownShard[] | undefined {
     if (!canPlan(meta) || meta.groups().split !== undefined) return void this.forget();
     const perNode = nodeBudget(meta);
-    const least = leastBudget(meta.settings(), perNode);
+    const least = Math.ceil(leastPart(meta) * perNode);
     const shards = shardsOf(meta.groups()).map(({ end, first, group }) => {
       const report = this.#parts.reported(group);
       const share = end - first;
@@ -203,7 +206,7 @@ export class Budgets {
     }));
     const factor = perNode / nodeBudget(meta);
     const shards = live.map((one) => scaled(one, factor));
-    const unchanged = factor > 1 ? shards.map(({ budget }) => budget) : undefined;
+    const unchanged = factor !== 1 ? shards.map(({ budget }) => budget) : undefined;
     const next = planBudgets(shards, nodes, leftOf(SLOT_COUNT, known)) ?? unchanged;
     if (next === undefined) return undefined;
     const evictions = hasSoftBudgets(meta) ? new Map<number, number>() : undefined;
@@ -226,9 +229,23 @@ export class Budgets {
   }
 }
 
-function assigned(meta: Meta, reported: Reports): number {
-  const reports = shardsOf(meta.groups()).flatMap(({ group }) => reported(group) ?? []);
-  return reports.reduce((sum, { budgetSlots, slots }) => sum + (budgetSlots || slots), 0);
+/** The `cluster.slots_per_node` at which all data that fits its nodes also fits the 1,024 slots. */
+function perNodeForData(meta: Meta, shards: readonly KnownShard[]): number {
+  const now = nodeBudget(meta);
+  const storedIn = (groups: readonly number[]): number =>
+    shards
+      .filter(({ group }) => groups.includes(group))
+      .reduce((sum, { budget, usedSlots }) => sum + Math.min(budget, usedSlots), 0);
+  const nodes = shardsByNode(meta);
+  let stored = 0;
+  for (const { group } of shards) {
+    const loads = nodes.filter((node) => node.includes(group)).map(storedIn);
+    stored += (storedIn([group]) * now) / Math.max(now, ...loads);
+  }
+  const rounding = shards.length;
+  return stored > SLOT_COUNT + rounding
+    ? Math.floor((now * (SLOT_COUNT - rounding)) / stored)
+    : now;
 }
 
 /** Counts the same memory in slots that are smaller by `factor`. */

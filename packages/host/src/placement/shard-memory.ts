@@ -2,10 +2,8 @@
  * Computes the shards' memory budgets and usage, in slots, from the meta group's state and the
  * shards' reports.
  */
-import { FeatureFormat, type Settings, SLOT_COUNT, shardBytesMin } from '@cashe/codec';
-import { isResharded, type StateMachine, slotsPerNode } from '@cashe/store';
-import { keptAfterLoans } from '../compat/upgrade-loans.js';
-import { noReach, type Reach } from '../replica/loan-wait.js';
+import { budgetBytesMin, FeatureFormat, SLOT_COUNT } from '@cashe/codec';
+import { isResharded, type StateMachine, shardsOf, slotsPerNode } from '@cashe/store';
 import type { ReportedGroup } from './group-heartbeats.js';
 
 export type Meta = Pick<
@@ -34,9 +32,17 @@ export function nodeBudget(meta: Meta): number {
   return slotsPerNode(meta.settings(), count - later.length);
 }
 
-/** The budget below which a shard's limit on bytes falls no further. */
-export function leastBudget({ bytesMax, valueBytesMax }: Settings, perNode: number): number {
-  return Math.ceil(perNode * Math.min(1, shardBytesMin(valueBytesMax) / bytesMax));
+/** The part of a node that the store lets a shard use, whatever its planned budget. */
+export function leastPart(meta: Meta): number {
+  const { bytesMax, entriesMax } = meta.settings();
+  const bytes = budgetBytesMin(meta.settings(), hasSoftBudgets(meta));
+  return Math.max(bytes / bytesMax, entriesMax > 0 ? 1 / entriesMax : 0);
+}
+
+/** The sum of all reported budgets. */
+export function assigned(meta: Pick<Meta, 'groups'>, reported: Reports): number {
+  const reports = shardsOf(meta.groups()).flatMap(({ group }) => reported(group) ?? []);
+  return reports.reduce((sum, { budgetSlots, slots }) => sum + (budgetSlots || slots), 0);
 }
 
 /** The shards of each node that has any, including replicas that are arriving or leaving. */
@@ -47,39 +53,8 @@ export function shardsByNode(meta: Meta): number[][] {
   return [...nodes.values()];
 }
 
-/** Estimates how far the planner could raise the budget of a shard with the settings `own`. */
-export function reachOf(group: number, own: Settings, meta: Meta, reported: Reports): Reach {
-  if (group === 0 || meta.groups().split !== undefined) return noReach;
-  // A lower `cluster.slots_per_node` raises all limits. Until the shard has applied it, its budget
-  // counts in the old slots, and would seem to fill the node.
-  const perNode = Math.max(nodeBudget(meta), own.slotsPerNode);
-  const least = leastBudget(meta.settings(), perNode);
-  const nodes = shardsByNode(meta).filter((groups) => groups.includes(group));
-  const leftBy = (keptBy: (report: ReportedGroup) => number | undefined): number => {
-    const kept = (other: number): number => {
-      const report = reported(other);
-      if (report === undefined) return least;
-      const budget = report.budgetSlots || report.slots;
-      return Math.max(Math.min(least, budget), keptBy(report) ?? budget);
-    };
-    const loads = nodes.map((groups) =>
-      groups.reduce((sum, one) => sum + (one === group ? 0 : kept(one)), 0),
-    );
-    return perNode - Math.max(0, ...loads);
-  };
-  if (!canPlan(meta)) {
-    const lent = leftBy(keptAfterLoans);
-    return meta.settings().keyGroups === '' ? noReach : { free: 0, evictable: lent, perNode };
-  }
-  return {
-    free: leftBy(({ usedSlots }) => usedSlots),
-    evictable: leftBy(({ demand }) => demand?.pinnedSlots),
-    perNode,
-  };
-}
-
 /** A new `cluster.slots_per_node` rounds each budget, and the sum of those on a node. */
-const ROUNDING_SLOTS = 2;
+export const ROUNDING_SLOTS = 2;
 
 /** A full shard that cannot evict would otherwise block replica moves for ever. */
 export function fitsButForRounding(

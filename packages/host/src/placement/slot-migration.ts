@@ -18,11 +18,11 @@ import {
 } from '@cashe/codec';
 import type { KeyWalk, NodeRecord, StateMachine } from '@cashe/store';
 import { LruReorder } from './lru-reorder.js';
+import { MemoryView } from './memory-view.js';
 import { type Job, type MovingReplica, nextJob } from './migration-job.js';
-import { MigrationLoans } from './migration-loans.js';
 import { MoveSize, type MoveSizePorts } from './move-size.js';
 import { hostsOf } from './replica-hosts.js';
-import { hasSoftBudgets, type Reports, reachOf } from './shard-memory.js';
+import { hasSoftBudgets, type Reports } from './shard-memory.js';
 import { SplitBudget } from './split-budget.js';
 
 interface MigrationParts extends MoveSizePorts {
@@ -143,8 +143,8 @@ export class SlotMigration {
     const meta = this.#parts.replicaOf(0)!.store;
     const leaders = replicas.filter(({ isSettled }) => isSettled);
     this.updateReach(replicas, reported);
-    this.#budget.resize(leaders);
     for (const replica of leaders) {
+      this.#budget.resize(replica, meta.groups().split !== undefined);
       this.#budget.release(replica, meta.groups());
       this.#budget.lend(replica, meta, reported);
     }
@@ -155,13 +155,11 @@ export class SlotMigration {
   updateReach(replicas: Iterable<MovingReplica>, reported: Reports): void {
     const { replicaOf } = this.#parts;
     const meta = replicaOf(0)!.store;
-    const isMigrating = meta.groups().split !== undefined && hasSoftBudgets(meta);
-    const loans = isMigrating ? new MigrationLoans(meta, reported, replicaOf) : undefined;
+    const view = new MemoryView(meta, reported, replicaOf);
     for (const { group, leads, memory, store } of replicas) {
-      if (!leads) continue;
-      memory.wait.reach = loans?.reachOf(group) ?? reachOf(group, store.settings(), meta, reported);
+      if (leads) memory.wait.reach = view.reachOf(group, store.slotsPerNode());
     }
-    this.#budget.observe(loans);
+    this.#budget.observe(hasSoftBudgets(meta) ? view : undefined);
   }
 
   /** Cleans up after any earlier attempt, then starts migrating the next range. */

@@ -10,8 +10,8 @@ import { upgradeLoan } from '../compat/upgrade-loans.js';
 import { outdatedMember } from '../context/version-gate.js';
 import type { Replica } from '../replica/replica.js';
 import { divideMemory, fixedShard } from './budget-plan.js';
-import { MigrationLoans } from './migration-loans.js';
-import { canPlan, hasSoftBudgets, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
+import type { MemoryView } from './memory-view.js';
+import { canPlan, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
 
 type Party = Pick<Replica, 'group' | 'store' | 'proposeControl' | 'memory'>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
@@ -41,26 +41,34 @@ export class SplitBudget {
   /** By shard, the consecutive checks that found one of its nodes overbooked. */
   readonly #overbooked: Map<number, number> = new Map();
   #inFlight = 0;
-  /** Undefined outside a migration, and while a member is too old for soft budgets. */
-  #loans: MigrationLoans | undefined;
+  /** Undefined while a member is too old for soft budgets. */
+  #view: MemoryView | undefined;
   /** The pair releases memory once for each view of the nodes' memory. */
   #hasResized = false;
 
-  observe(loans: MigrationLoans | undefined): void {
-    this.#loans = loans;
+  observe(view: MemoryView | undefined): void {
+    this.#view = view;
     this.#hasResized = false;
   }
 
-  /** Borrows or releases memory for those of the shards that have no partner. */
-  resize(shards: readonly Party[]): void {
-    const loans = this.#loans;
-    if (loans === undefined || this.#inFlight > 0) return;
-    for (const shard of shards) {
-      const { budget, count } = shard.store.slots;
-      if (count === 0 || loans.isPaired(shard.group)) continue;
-      const slots = loans.resize([shard.group], budget, this.#memoryOf(shard).need);
-      if (slots !== budget) this.#propose(shard, { ...setBudget(slots), isSoft: true });
-    }
+  /**
+   * Lets a shard take free memory, or give up unused memory of an overbooked node. It first leaves
+   * time for the planner or for `rebalance`, if one of them is in charge of it.
+   */
+  resize(shard: Party, isMigrating: boolean): void {
+    const { group, memory, store } = shard;
+    const { budget, count, state } = store.slots;
+    if (this.#view === undefined || count === 0 || memory.isResizing) return;
+    if (group === 0 && !isMigrating) return;
+    const { isWaiting, need } = this.#memoryOf(shard);
+    const slots = this.#view.resize([group], budget, need, store.slotsPerNode());
+    const isPaired = this.#view.isPaired(group);
+    const checks = slots < budget && !isPaired ? (this.#overbooked.get(group) ?? 0) + 1 : 0;
+    this.#overbooked.set(group, checks);
+    const isOverdue = (isWaiting && memory.isOverdue) || checks > OVERBOOKED_CHECKS_MAX;
+    if (slots === budget || !(isOverdue || (isMigrating && !isPaired))) return;
+    const { partner, pool } = state.grant ?? {};
+    this.#propose(shard, { ...setBudget(slots, partner, pool), isSoft: true });
   }
 
   /**
@@ -100,8 +108,7 @@ export class SplitBudget {
     // Until the source has deleted the keys that have moved, both shards need room for them.
     const held = hasStrays ? Math.max(grant.pool, grant.slots + granted) : grant.pool;
     const need = from.need + to.need;
-    const total =
-      hasStrays && !isWaiting ? held : this.#resized([source.group, target.group], held, need);
+    const total = hasStrays && !isWaiting ? held : this.#resized(source, target, held, need);
     const pool = Math.max(1, grant.pool + total - held);
     const wanted = within(total, Math.round(fairPart(total, to, from)));
     const rest = Math.max(1, total - wanted);
@@ -114,23 +121,24 @@ export class SplitBudget {
     this.#propose(target, { ...setBudget(wanted), isSoft });
   }
 
-  #resized(groups: readonly number[], total: number, need: number): number {
+  #resized(source: Party, target: Party, total: number, need: number): number {
     const mayRelease = need + FREE_SLOTS_MIN <= total;
-    if (this.#loans === undefined || (mayRelease && this.#hasResized)) return total;
+    if (this.#view === undefined || (mayRelease && this.#hasResized)) return total;
     this.#hasResized = true;
-    return this.#loans.resize(groups, total, need + FREE_SLOTS_MIN);
+    const groups = [source.group, target.group];
+    return this.#view.resize(groups, total, need + FREE_SLOTS_MIN, source.store.slotsPerNode());
   }
 
   #memoryOf({ memory, store }: Party): Memory {
     const { budget } = store.slots;
     const used = store.slotsNeeded();
-    const waiting = this.#loans === undefined ? 0 : memory.waitingSlots;
+    const waiting = this.#view === undefined ? 0 : memory.waitingSlots;
     return { budget, used, need: Math.max(used, waiting), isWaiting: waiting > budget };
   }
 
   /** Budgets evict only if they are meant to, because the data already exceeds one of them. */
   #isSoft(...freeSlots: readonly number[]): true | undefined {
-    return this.#loans !== undefined && freeSlots.every((free) => free >= 0) ? true : undefined;
+    return this.#view !== undefined && freeSlots.every((free) => free >= 0) ? true : undefined;
   }
 
   /**
@@ -167,12 +175,8 @@ export class SplitBudget {
     if (slots.includes(grant.partner)) this.#propose(source, setBudget(grant.slots));
   }
 
-  /**
-   * Moves memory while the planner has failed or, as in compat/upgrade-loans.ts, cannot run yet.
-   */
+  /** Moves memory while a member is too old for plans; see compat/upgrade-loans.ts. */
   lend(shard: Party, meta: StateMachine, reported: Reports): void {
-    if (hasSoftBudgets(meta) && this.#loans === undefined)
-      this.#resizeUnplanned(shard, meta, reported);
     if (canPlan(meta)) return;
     const slots = upgradeLoan({ group: shard.group, budget: shard.store.slots.budget }, meta, {
       nodes: shardsByNode(meta),
@@ -180,22 +184,6 @@ export class SplitBudget {
       reported,
     });
     if (slots !== undefined && this.#inFlight === 0) this.#propose(shard, setBudget(slots));
-  }
-
-  #resizeUnplanned(shard: Party, meta: StateMachine, reported: Reports): void {
-    const { group, memory, store } = shard;
-    if (group === 0 || store.slots.count === 0) return;
-    const loans = new MigrationLoans(meta, reported, () => undefined);
-    if (loans.isPaired(group) || store.settingsRevision() !== meta.settingsRevision()) return;
-    const { budget } = store.slots;
-    const slots = loans.resize([group], budget, Math.max(store.slotsNeeded(), memory.waitingSlots));
-    const checks = slots < budget ? (this.#overbooked.get(group) ?? 0) + 1 : 0;
-    this.#overbooked.set(group, checks);
-    const isDue =
-      slots > budget
-        ? memory.isOverdue && memory.waitingSlots > budget
-        : checks > OVERBOOKED_CHECKS_MAX && this.#inFlight === 0;
-    if (isDue) this.#propose(shard, { ...setBudget(slots), isSoft: true });
   }
 
   #propose(replica: Party, control: SetBudget, done?: () => void): void {

@@ -50,10 +50,8 @@ export class DemandMeter {
     const { waiting, wanted } = this.#loanWait.demand(store, nowMs);
     const { ageMs, warmSlots } = store.coldKeys(clusterClock.stamp(nowMs));
     this.#reported = { used: store.slotsNeeded(), waiting };
-    const { bytes, entries } = store.stats();
     return {
-      bytes: Math.ceil(bytes),
-      entries,
+      slotsPerNode: store.slotsPerNode(),
       pinnedSlots: whole(store.slotsPinned()),
       wantedSlots: whole(wanted),
       waitingSlots: whole(waiting),

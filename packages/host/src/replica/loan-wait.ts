@@ -39,17 +39,19 @@ export class LoanWait {
   /** The budget without which recent writes cannot be stored, or 0. */
   #required = 0;
   #requiredSinceMs = 0;
+  /** The budget that they did not fit. */
+  #lacking = 0;
   /** The budget with which recent writes would evict nothing, or 0. */
   #useful = 0;
   #wantedUntilMs = 0;
-  #budget = 0;
   /** The highest budget during the present wait. */
   #highest = 0;
+  #budget = 0;
   #waitingSinceMs: number | undefined;
 
   /** The budgets for which other shards should evict, and give up their free memory. */
   demand(store: StoreView, nowMs: number): { readonly wanted: number; readonly waiting: number } {
-    this.#expire(store, nowMs);
+    this.#update(store, nowMs);
     const wanted = nowMs - this.#requiredSinceMs < REPORT_DELAY_MS ? 0 : this.#required;
     return { wanted, waiting: Math.min(this.#useful, this.reach.free) };
   }
@@ -65,13 +67,12 @@ export class LoanWait {
   holds(store: StoreView, added: Usage, required: number, nowMs: number): boolean {
     const { budget } = store.slots;
     const { evictable, free, perNode } = this.reach;
-    this.#noteBudget(budget, nowMs);
-    this.#expire(store, nowMs);
+    this.#update(store, nowMs);
     const fits = store.hasRoomFor(added);
     // Other shards must not evict for a write that cannot fit anyway. Nor may it wait, or the
     // shards of a full node would pass their last free slots around, once for each such write.
     const isLacking = !fits && required > budget && required <= evictable;
-    if (isLacking && this.#required === 0) this.#requiredSinceMs = nowMs;
+    if (isLacking && this.#required === 0) [this.#requiredSinceMs, this.#lacking] = [nowMs, budget];
     if (isLacking) this.#required = Math.max(this.#required, required);
     const hasRoom = free - budget > perNode * FREE_PART_MIN;
     const useful = (hasRoom && !fits) || isLacking ? store.slotsNeeded(added) : 0;
@@ -87,23 +88,24 @@ export class LoanWait {
     return isShort && isTimely;
   }
 
-  /** The claim on free memory outlasts its grant, so that the writes have time to use it. */
-  #expire({ slots }: StoreView, nowMs: number): void {
-    const isGranted = this.#useful <= slots.budget && nowMs > this.#wantedUntilMs - WANT_MS / 2;
-    if (isGranted) this.#useful = 0;
-    if (nowMs > this.#wantedUntilMs) this.#required = this.#useful = 0;
-    if (this.#required <= slots.budget) this.#required = 0;
-  }
-
-  /**
-   * Only a new high extends a wait, because shards that compete for too little memory can pass it
-   * back and forth without end. After a timeout, any change allows another wait.
-   */
-  #noteBudget(budget: number, nowMs: number): void {
+  #update(store: StoreView, nowMs: number): void {
+    const { budget } = store.slots;
     const isWaiting = nowMs - (this.#waitingSinceMs ?? Number.NEGATIVE_INFINITY) < WAIT_MS_MAX;
-    const restarts = isWaiting ? budget > this.#highest : budget !== this.#budget;
+    // Only a new high extends a wait, because shards that compete for too little memory can pass it
+    // back and forth without end. After a timeout, any change allows another wait.
+    const isGranted = isWaiting && budget > this.#highest;
+    // The claim outlasts its grant, so that a postponed write has time to come back.
+    if (isGranted) this.#wantedUntilMs = nowMs + WANT_MS;
+    const hasLapsed = nowMs > this.#wantedUntilMs;
+    const restarts = isWaiting ? isGranted || hasLapsed : budget !== this.#budget;
     if (restarts) this.#waitingSinceMs = undefined;
     this.#highest = isWaiting ? Math.max(this.#highest, budget) : budget;
     this.#budget = budget;
+    if (hasLapsed) this.#useful = 0;
+    // An unused grant outlasts the waits of other shards. If the parts of a transaction do not fit
+    // together, one of them must time out, rather than take the memory of another.
+    const isSpent =
+      store.slotsNeeded() > this.#lacking || nowMs > this.#wantedUntilMs + WAIT_MS_MAX;
+    if (this.#required <= budget ? isSpent : hasLapsed) this.#required = 0;
   }
 }

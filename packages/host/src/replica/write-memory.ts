@@ -7,7 +7,7 @@ import { TTL_BYTES, type Usage } from '@cashe/store';
 import type { ReplicaView } from '../context/replica-context.js';
 import type { Clock } from '../ports.js';
 import { changesBudget, type Writes } from '../writes/writes.js';
-import { LoanWait, noReach } from './loan-wait.js';
+import { FREE_PART_MIN, LoanWait, noReach } from './loan-wait.js';
 
 const nothing: Usage = { bytes: 0, entries: 0 };
 /** A write is large if it adds this part of its shard's budget, and this part of a node. */
@@ -52,11 +52,15 @@ export class WriteMemory {
     return this.wait.isOverdue(this.#clock.nowMs());
   }
 
+  get isResizing(): boolean {
+    return this.#writes.hasControl(changesBudget);
+  }
+
   /** Whether the queued writes must wait. Called before each proposal. */
   holdsQueue(): boolean {
     if (!this.#canBorrow) return false;
     // Writes that were checked against one budget must not be applied under a lower one.
-    if (this.#writes.hasControl(changesBudget)) return true;
+    if (this.isResizing) return true;
     const { store } = this.#replica;
     this.#inFlight = this.#addedByRounds();
     const added = sum(
@@ -74,7 +78,10 @@ export class WriteMemory {
     const all = sum(this.#inFlight, added);
     const fair = this.#fairBudget(Math.min(required.bytes, added.bytes - this.#round.bytes));
     const pinned = store.slotsPinned(required);
-    const holds = this.wait.holds(store, all, Math.max(pinned, fair), this.#clock.nowMs());
+    // Unlike an estimate, this growth has a firm claim on the memory of a node that has room.
+    const { free, perNode } = this.wait.reach;
+    const exact = Math.min(store.slotsNeeded(added), free - perNode * FREE_PART_MIN);
+    const holds = this.wait.holds(store, all, Math.max(pinned, fair, exact), this.#clock.nowMs());
     if (!holds) this.#round = added;
     return holds;
   }

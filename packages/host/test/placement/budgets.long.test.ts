@@ -92,6 +92,21 @@ describe('data that cannot be evicted', () => {
     expect(peak()).toBeLessThanOrEqual(1);
   });
 
+  it('fills a node although one value may take a sixteenth of it', async () => {
+    const { fill } = await start({ ...settings, valueBytesMax: BYTES_MAX / 16 });
+    const filled = partOf(await fill('{a}', 1.1));
+    expect(filled).toBeGreaterThan(0.94);
+    expect(filled + partOf(await fill('page', 0.2))).toBeLessThanOrEqual(1);
+  });
+
+  it('stays within cache.capacity although every shard may hold one key', async () => {
+    const { client, fill } = await start({ ...settings, entriesMax: 128 });
+    let stored = (await fill('{a}', 1, { rest: '1' })).length;
+    for (const key of 'bcdefgh') stored += Number((await client.run(`SETNX ${key} 1`)) === 1);
+    expect(stored).toBeGreaterThan(120);
+    expect(stored).toBeLessThanOrEqual(128);
+  });
+
   it('waits for memory if a short command adds much', async () => {
     const { client } = await start(settings);
     await client.run(`RPUSH {a}list ${Array(3).fill(ITEM).join(' ')}`);
@@ -217,6 +232,15 @@ describe('a cache under lru', () => {
       expect(await lost(keys)).toBe(0);
     },
   );
+
+  it('evicts only what exceeds a lower limit from uneven data', async () => {
+    const { sim, fill, lost } = await start({});
+    const keys = await fill('{a}', 0.6, { rest: '1' });
+    await admin(sim, sim.nodes[0], { kind: 'changeSettings', changes: { entriesMax: 100 } });
+    const kept = keys.length - (await lost(keys));
+    expect(kept).toBeGreaterThan(90);
+    expect(kept).toBeLessThanOrEqual(100);
+  });
 
   it('gets the free memory of other shards while no plans are made', async () => {
     const { sim, fill, lost } = await start({});

@@ -2,7 +2,7 @@
  * The one source of what /readyz, INFO, `cashe status` and the console say about a node's health:
  * its failed readiness checks, and the faults that leave it ready.
  */
-import { type Settings, shardBytesMin, unpackSlots } from '@cashe/codec';
+import { budgetBytesMin, type Settings, unpackSlots } from '@cashe/codec';
 import type { Calls, GroupView, HealthView, Logger, NodeView } from '@cashe/host';
 import { readinessChecks } from './metrics/health.js';
 import type { NodeSources } from './metrics/sources.js';
@@ -136,13 +136,13 @@ export class NodeHealth {
   }
 }
 
-/** The node's limit, less the room for one value that each shard but the largest keeps free. */
-function usableBytes({ bytesMax, valueBytesMax }: Settings, groups: readonly GroupView[]): number {
-  const bytesMin = shardBytesMin(valueBytesMax);
+/** The node's limit, less the room that each shard but the largest keeps free. */
+function usableBytes(settings: Settings, groups: readonly GroupView[]): number {
+  const bytesMin = budgetBytesMin(settings, Boolean(settings.shardBudgets));
   const sizes = groups.flatMap(({ slots, stats }) => (slots > 0 ? stats.bytes : []));
   const others = sizes.sort((a, b) => b - a).slice(1);
   const kept = others.reduce((sum, bytes) => sum + Math.max(0, bytesMin - bytes), 0);
-  return kept === 0 ? bytesMax : Math.max(bytesMax - kept, Math.min(bytesMax, bytesMin));
+  return Math.max(settings.bytesMax - kept, bytesMin);
 }
 
 function lacksRoomForRecords({ stats }: GroupView): boolean {

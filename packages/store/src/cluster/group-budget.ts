@@ -1,14 +1,14 @@
 /**
  * Divides the cache and session limits among shards. The configured limits apply per node, so each
  * shard's fraction is chosen to fit on the node that hosts the most shards or slots. The division
- * never shrinks a shard's budget below `shardBytesMin`.
+ * never shrinks a shard's budget below `budgetBytesMin`.
  */
 import {
+  budgetBytesMin,
   keyGroupCount,
   type Settings,
   SLOT_COUNT,
   settingRules,
-  shardBytesMin,
 } from '@cashe/codec';
 import type { SlotState, Usage } from '../slots/types.js';
 
@@ -61,14 +61,14 @@ export function slotsPerNode(settings: Settings, groupCount: number): number {
 }
 
 function partOf(settings: Settings, share: (total: number) => number): Settings {
-  const { entriesMax, bytesMax, sessionBytesMax, valueBytesMax } = settings;
+  const { entriesMax, bytesMax, sessionBytesMax } = settings;
   const part = (total: number, leastMax: number): number => {
     return Math.max(Math.min(total, leastMax), share(total));
   };
   return {
     ...settings,
     entriesMax: part(entriesMax, 1),
-    bytesMax: part(bytesMax, shardBytesMin(valueBytesMax)),
+    bytesMax: part(bytesMax, budgetBytesMin(settings)),
     sessionBytesMax: part(sessionBytesMax, settingRules.sessionBytesMax.requestMin ?? 0),
   };
 }

@@ -305,10 +305,7 @@ export class ReferenceStore {
     if (control?.kind === 'moveSlots') return this.#moveSlots(control, index);
     if (control?.kind === 'moveKeys') return this.#importing(() => this.#moveKeys(control));
     if (control?.kind === 'setBudget')
-      return this.#setBudget(
-        control.slots,
-        control.isSoft ? Math.min(this.#budget, this.#usedSlots()) : 0,
-      );
+      return this.#setBudget(control.slots, control.isSoft ? this.#keptSlots(0) : 0);
     if (control?.kind !== 'closeSession') return undefined;
     return this.#sessions.close(control.session, control.principal);
   }
@@ -328,7 +325,7 @@ export class ReferenceStore {
     if (isNew) this.#settings = changedSettings(before, changes);
     if (group !== 0 && isNew) this.settingsRevision = revision;
     if (group === 0 && !isSame(before, this.#settings)) this.settingsRevision += 1;
-    if (this.#settings.shardBudgets !== before.shardBudgets) this.#adoptPlan(before);
+    if (this.#settings.shardBudgets !== before.shardBudgets) this.#adoptPlan();
     this.slots.regroup(this.#settings, this.#cache.records);
     if (this.slots.count() > 0) {
       this.#cache.revision = Math.max(this.#cache.revision, this.#settings.revisionMin);
@@ -358,23 +355,31 @@ export class ReferenceStore {
     return this.#granted || this.slots.count();
   }
 
-  /** The memory in use, without the import in progress. */
-  #usedSlots(): number {
+  /** The memory in use, without the import in progress and what exceeds the limits so far. */
+  #keptSlots(evicted: number): number {
     if (this.slots.count() === 0) return 0;
     const { bytesMax, entriesMax } = this.#settings;
-    const bytes = this.#cache.bytes - this.#imported.bytes;
-    const entries = this.#cache.entries - this.#imported.entries;
-    const part = Math.max(bytes / bytesMax, entries / (entriesMax || Number.POSITIVE_INFINITY));
-    return part * this.#slotsPerNode(this.#settings);
+    const perNode = this.#slotsPerNode(this.#settings);
+    const slotsOf = (bytes: number, entries: number): number =>
+      perNode *
+      Math.max(
+        (bytes - this.#imported.bytes) / bytesMax,
+        (entries - this.#imported.entries) / (entriesMax || Infinity),
+      );
+    const { bytes, entries, settings: limits } = this.#cache;
+    const within = slotsOf(
+      bytes > leastBytesOf(this.#settings) ? Math.min(bytes, limits.bytesMax) : 0,
+      entries > 1 ? Math.min(entries, limits.entriesMax || Infinity) : 0,
+    );
+    return Math.min(perNode, within, slotsOf(bytes, entries) - evicted) - 1e-9;
   }
 
   /** A soft plan takes no more of the memory in use than it says. */
-  #adoptPlan(before: Settings): void {
+  #adoptPlan(): void {
     const words = this.#settings.shardBudgets.split(' ');
     const own = words.find((one) => one.startsWith(`${this.#genesis.group}=`));
     const [, slots = this.#budget, evicted = 0] = own?.split(/[=-]/).map(Number) ?? [];
-    const former = (this.#budget * this.#slotsPerNode(this.#settings)) / this.#slotsPerNode(before);
-    const kept = words.includes('soft') ? Math.min(former, this.#usedSlots() - evicted) : 0;
+    const kept = words.includes('soft') ? this.#keptSlots(evicted) : 0;
     if (own !== undefined || kept > slots)
       this.#setBudget(slots === this.slots.count() ? 0 : slots, kept);
   }
@@ -588,13 +593,18 @@ function shareOf(settings: Settings, groupCount: number): Settings {
   return partOf(settings, 1, parts);
 }
 
+function leastBytesOf({ bytesMax, shardBudgets, valueBytesMax }: Settings): number {
+  const oneValue = shardBytesMin(valueBytesMax);
+  const isDivided = shardBudgets.includes('soft') && bytesMax >= 3 * oneValue;
+  return Math.min(oneValue, isDivided ? Math.floor(bytesMax / 128) : bytesMax);
+}
+
 function partOf(settings: Settings, share: number, parts: number): Settings {
-  const { entriesMax, bytesMax, valueBytesMax } = settings;
-  const leastBytes = Math.min(bytesMax, shardBytesMin(valueBytesMax));
+  const { entriesMax, bytesMax } = settings;
   return {
     ...settings,
     entriesMax: entriesMax === 0 ? 0 : Math.max(1, Math.floor((entriesMax * share) / parts)),
-    bytesMax: Math.max(leastBytes, Math.floor((bytesMax * share) / parts)),
+    bytesMax: Math.max(leastBytesOf(settings), Math.floor((bytesMax * share) / parts)),
   };
 }
 

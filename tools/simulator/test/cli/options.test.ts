@@ -38,6 +38,7 @@ describe('the command line', () => {
       safetyMs: 150,
       steady: true,
       recovery: true,
+      memory: false,
       shardCount: 3,
     };
     const options = replayOptions(plan);

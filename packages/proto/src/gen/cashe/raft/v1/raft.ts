@@ -446,9 +446,8 @@ export interface MemoryDemand {
   waitingSlots?:
     | number
     | undefined;
-  /** The shard's usage in the units of cache.max_bytes and cache.capacity. */
-  bytes?: number | undefined;
-  entries?: number | undefined;
+  /** The cluster.slots_per_node that the report counts in. */
+  slotsPerNode?: number | undefined;
 }
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
@@ -4036,8 +4035,7 @@ function createBaseMemoryDemand(): MemoryDemand {
     growthSlots: 0,
     coldAgeMs: 0,
     waitingSlots: undefined,
-    bytes: undefined,
-    entries: undefined,
+    slotsPerNode: undefined,
   };
 }
 
@@ -4061,11 +4059,8 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     if (message.waitingSlots !== undefined) {
       writer.uint32(48).uint32(message.waitingSlots);
     }
-    if (message.bytes !== undefined) {
-      writer.uint32(56).uint64(message.bytes);
-    }
-    if (message.entries !== undefined) {
-      writer.uint32(64).uint64(message.entries);
+    if (message.slotsPerNode !== undefined) {
+      writer.uint32(56).uint32(message.slotsPerNode);
     }
     return writer;
   },
@@ -4136,15 +4131,7 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
               break;
             }
 
-            message.bytes = longToNumber(reader.uint64());
-            continue;
-          }
-          case 8: {
-            if (tag !== 64) {
-              break;
-            }
-
-            message.entries = longToNumber(reader.uint64());
+            message.slotsPerNode = reader.uint32();
             continue;
           }
         }
@@ -4191,8 +4178,11 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
         : isSet(object.waiting_slots)
         ? globalThis.Number(object.waiting_slots)
         : undefined,
-      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : undefined,
-      entries: isSet(object.entries) ? globalThis.Number(object.entries) : undefined,
+      slotsPerNode: isSet(object.slotsPerNode)
+        ? globalThis.Number(object.slotsPerNode)
+        : isSet(object.slots_per_node)
+        ? globalThis.Number(object.slots_per_node)
+        : undefined,
     };
   },
 
@@ -4216,11 +4206,8 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     if (message.waitingSlots !== undefined) {
       obj.waitingSlots = Math.round(message.waitingSlots);
     }
-    if (message.bytes !== undefined) {
-      obj.bytes = Math.round(message.bytes);
-    }
-    if (message.entries !== undefined) {
-      obj.entries = Math.round(message.entries);
+    if (message.slotsPerNode !== undefined) {
+      obj.slotsPerNode = Math.round(message.slotsPerNode);
     }
     return obj;
   },
@@ -4236,8 +4223,7 @@ export const MemoryDemand: MessageFns<MemoryDemand> = {
     message.growthSlots = object.growthSlots ?? 0;
     message.coldAgeMs = object.coldAgeMs ?? 0;
     message.waitingSlots = object.waitingSlots ?? undefined;
-    message.bytes = object.bytes ?? undefined;
-    message.entries = object.entries ?? undefined;
+    message.slotsPerNode = object.slotsPerNode ?? undefined;
     return message;
   },
 };
