@@ -20,6 +20,8 @@ export interface BudgetShard extends MemoryDemand {
 interface Limit {
   readonly shards: readonly number[];
   readonly slots: number;
+  /** Further memory of the node, which silent shards hold but do not use. */
+  readonly unusedSlots?: number;
 }
 
 /** A shard gives up its cold keys only for keys that are younger by this factor. */
@@ -110,7 +112,9 @@ function rivalsOnFullNodes(
   nodes: readonly Limit[],
 ): BudgetShard[][] {
   const loads = shards.map((one) => Math.max(floorOf(one), one.usedSlots, one.wantedSlots));
-  const full = nodes.filter((node) => sumOf(loads, node) >= node.slots * (1 - FREE_PART_MIN));
+  const full = nodes.filter(
+    (node) => sumOf(loads, node) >= (node.slots + (node.unusedSlots ?? 0)) * (1 - FREE_PART_MIN),
+  );
   return shards.map((_, at) => {
     const own = full.filter((node) => node.shards.includes(at));
     return own.flatMap((node) => node.shards.map((rival) => shards[rival]!));

@@ -197,13 +197,16 @@ export class Budgets {
       }
       return Math.max(left, Math.min(slots, budgeted));
     };
-    const nodes = shardsByNode(meta).map((groups) => ({
-      shards: [...live.keys()].filter((at) => groups.includes(live[at]!.group)),
-      slots: leftOf(
-        perNode,
-        known.filter(({ group }) => groups.includes(group)),
-      ),
-    }));
+    const nodes = shardsByNode(meta).map((groups) => {
+      const isHosted = ({ group }: KnownShard): boolean => groups.includes(group);
+      return {
+        shards: [...live.keys()].filter((at) => isHosted(live[at]!)),
+        slots: leftOf(perNode, known.filter(isHosted)),
+        unusedSlots: silent
+          .filter(isHosted)
+          .reduce((sum, one) => sum + heldBy(one) - one.usedSlots, 0),
+      };
+    });
     const factor = perNode / nodeBudget(meta);
     const shards = live.map((one) => scaled(one, factor));
     const unchanged = factor !== 1 ? shards.map(({ budget }) => budget) : undefined;
