@@ -14,6 +14,7 @@ export class DemandMeter {
   #steps: { readonly atMs: number; readonly slots: number }[] = [];
   #last = { atMs: 0, used: 0, evictions: 0, limits: {} };
   #reported = { used: 0, waiting: 0 };
+  #slotCount = 0;
   #handedOver: number | undefined;
 
   constructor(replica: ReplicaView, loanWait: LoanWait) {
@@ -32,7 +33,10 @@ export class DemandMeter {
     this.#last = { atMs: nowMs, used, evictions, limits };
     this.#steps = this.#steps.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
     // The growth so far may have been that of regrouped keys which have left.
-    if (store.slots.state.handedOver !== this.#handedOver) this.#steps = [];
+    const isRegrouped = store.slots.state.handedOver !== this.#handedOver;
+    if (isRegrouped) this.#steps = [];
+    if (isRegrouped || store.slots.count < this.#slotCount) this.#loanWait.forget();
+    this.#slotCount = store.slots.count;
     this.#handedOver = store.slots.state.handedOver;
     if (limits === last.limits && nowMs - last.atMs < WINDOW_MS) {
       const evicted = ((evictions - last.evictions) * used) / Math.max(1, entries);

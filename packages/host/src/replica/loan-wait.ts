@@ -53,7 +53,12 @@ export class LoanWait {
   demand(store: StoreView, nowMs: number): { readonly wanted: number; readonly waiting: number } {
     this.#update(store, nowMs);
     const wanted = nowMs - this.#requiredSinceMs < REPORT_DELAY_MS ? 0 : this.#required;
-    return { wanted, waiting: Math.min(this.#useful, this.reach.free) };
+    return { wanted, waiting: Math.min(Math.max(this.#useful, this.#required), this.reach.free) };
+  }
+
+  /** Called when keys have changed shards. Their writes must not claim memory in both. */
+  forget(): void {
+    this.#required = this.#useful = 0;
   }
 
   isOverdue(nowMs: number): boolean {
