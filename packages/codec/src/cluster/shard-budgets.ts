@@ -8,7 +8,6 @@
 import { CodecError } from '../errors.js';
 import { shardBytesMin } from '../limits.js';
 import { FeatureFormat } from '../log/feature-formats.js';
-import type { Settings } from './settings.js';
 
 /** Slots by group. */
 type Amounts = ReadonlyMap<number, number>;
@@ -45,7 +44,7 @@ export function decodeShardBudgets(text: string): BudgetPlan {
   return { budgets, evictions };
 }
 
-/** A soft plan that lists no shard. Each keeps its data, although the same entry lowers its limits. */
+/** A soft plan that lists no shard. Each keeps its data, even if the entry lowers its limits. */
 export function emptyPlan(revision: number): string {
   return `${revision} ${SOFT}`;
 }
@@ -59,7 +58,7 @@ export function isEmptyPlan(text: string): boolean {
  * can wait for that room instead, unless the cache is too small to be worth dividing.
  */
 export function budgetBytesMin(
-  settings: Settings,
+  settings: Readonly<{ bytesMax: number; shardBudgets: string; valueBytesMax: number }>,
   isSoft: boolean = settings.shardBudgets.includes(SOFT),
 ): number {
   const bytes = Math.min(settings.bytesMax, shardBytesMin(settings.valueBytesMax));

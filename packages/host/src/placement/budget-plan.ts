@@ -79,6 +79,7 @@ export function divideMemory(
   grant(floorOf);
   grant(({ pinnedSlots }) => pinnedSlots);
   grant((_, at) => (rivals[at]!.length === 0 ? kept[at]! : 0));
+  grant(({ budget, waitingSlots = 0 }) => (waitingSlots <= budget ? waitingSlots : 0));
   grantInTurn(({ wantedSlots }) => wantedSlots);
   grant(({ pinnedSlots }) => pinnedSlots * (1 + STEP));
   grant(({ warmSlots }, at) => Math.min(kept[at]!, warmSlots));

@@ -52,7 +52,9 @@ export class LoanWait {
   /** The budgets for which other shards should evict, and give up their free memory. */
   demand(store: StoreView, nowMs: number): { readonly wanted: number; readonly waiting: number } {
     this.#update(store, nowMs);
-    const wanted = nowMs - this.#requiredSinceMs < REPORT_DELAY_MS ? 0 : this.#required;
+    // No shard evicts for a write that may have been abandoned.
+    const isLive = nowMs <= this.#wantedUntilMs;
+    const wanted = isLive && nowMs - this.#requiredSinceMs >= REPORT_DELAY_MS ? this.#required : 0;
     return { wanted, waiting: Math.min(Math.max(this.#useful, this.#required), this.reach.free) };
   }
 
