@@ -142,7 +142,7 @@ function usableBytes(settings: Settings, groups: readonly GroupView[]): number {
   const sizes = groups.flatMap(({ slots, stats }) => (slots > 0 ? stats.bytes : []));
   const others = sizes.sort((a, b) => b - a).slice(1);
   const kept = others.reduce((sum, bytes) => sum + Math.max(0, bytesMin - bytes), 0);
-  return Math.max(settings.bytesMax - kept, bytesMin);
+  return kept === 0 ? settings.bytesMax : Math.max(settings.bytesMax - kept, bytesMin);
 }
 
 function lacksRoomForRecords({ stats }: GroupView): boolean {
