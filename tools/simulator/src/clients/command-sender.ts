@@ -80,8 +80,8 @@ export class CommandSender {
     };
     const request = { database, protocol: 2, units, scripts, suppliesScripts: true } as const;
     this.openCalls += 1;
-    // Key groups do not apply to a routing key.
-    const isPlain = this.#world.swarm.keyGroups === '';
+    // Neither key groups nor the slot hash apply to a routing key.
+    const isPlain = this.#world.swarm.keyGroups === '' && !this.#world.swarm.redisHash;
     const hello = this.#world.nodes.find(({ replica }) => replica?.leads)?.calls?.hello();
     const slot = hello?.keyGroups?.slotOfText(tag) ?? groups.initialSlotOf(tag);
     const key = isPlain ? `{${tag}}` : this.#routingKeys.ofSlot(slot);

@@ -58,7 +58,7 @@ export class Groups {
     this.#history = history;
     this.initialCount = genesis.groupCount;
     this.#initialSlots = initialSlots(genesis.groupCount);
-    this.initialSlotOf = slotsUnder(genesis.settings.keyGroups);
+    this.initialSlotOf = slotsUnder(genesis.settings.keyGroups, genesis.settings.slotHash);
     this.meta = this.watch(0);
     this.watch(genesis.groupCount - 1);
   }

@@ -129,6 +129,10 @@ export class OperatorNemesis {
       ['o1* of-transactions', ''],
     ];
     const keyGroups = choices.flatMap((some) => random.pick(some) || []).join(', ');
+    // The change fails if a split has begun before it.
+    if (swarm.redisHash === 'online' && (!groups.isSplit || random.chance(0.2))) {
+      return { kind: 'changeSettings', changes: { keyGroups, slotHash: 'redis' } };
+    }
     return { kind: 'changeSettings', changes: { keyGroups } };
   }
 

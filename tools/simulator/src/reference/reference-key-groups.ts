@@ -3,20 +3,23 @@ import {
   hashTag,
   type KeyMoves,
   keyOfStored,
+  redisSlotOf,
   SLOT_COUNT,
+  type SlotHash,
   slotOfKey,
   unpackSlots,
 } from '@cashe/codec';
 
 /** Returns the function from a stored key to its slot under this value of `cluster.key_groups`. */
-export function slotsUnder(keyGroups: string): (stored: string) => number {
+export function slotsUnder(keyGroups: string, hash?: SlotHash): (stored: string) => number {
   const groups = (keyGroups === '' ? [] : keyGroups.split(', ')).map((group) => ({
     pattern: new RegExp(`^(${group.replaceAll('*', '.*').replaceAll(' ', '|')})$`),
     name: group.replaceAll('*', '').split(' ')[0],
   }));
   return (stored) => {
     const key = keyOfStored(stored);
-    return slotOfKey(groups.find(({ pattern }) => pattern.test(hashTag(key)))?.name ?? key);
+    const hashed = groups.find(({ pattern }) => pattern.test(hashTag(key)))?.name ?? key;
+    return hash === 'redis' ? Math.floor(redisSlotOf(hashed) / 16) : slotOfKey(hashed);
   };
 }
 
@@ -32,11 +35,11 @@ export class ReferenceChange {
   readonly #shards: readonly number[];
   readonly #slotsOf: readonly ((key: string) => number)[];
 
-  constructor({ firstId, from, slots, to }: KeyMoves['changes'][number]) {
+  constructor({ firstId, from, hash, slots, to }: KeyMoves['changes'][number]) {
     this.firstId = firstId;
     this.map = unpackSlots(slots);
     this.#shards = slots.filter((_, at) => at % 2 === 1);
-    this.#slotsOf = [from, to].map(slotsUnder);
+    this.#slotsOf = [from, to].map((groups) => slotsUnder(groups, hash));
   }
 
   transitSlotOf(key: string): number | undefined {

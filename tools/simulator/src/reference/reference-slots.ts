@@ -93,14 +93,18 @@ export class ReferenceSlots {
   }
 
   /** Adopts the key groups, which must leave the group all the records that it serves. */
-  regroup({ keyGroups, keyMoves, nextKeyGroups }: Settings, records: Records = new Map()): void {
+  regroup(
+    { keyGroups, keyMoves, nextKeyGroups, slotHash }: Settings,
+    records: Records = new Map(),
+  ): void {
     const served = [...records.keys()].filter((key) => this.has(key));
-    this.#groupedSlotOf = slotsUnder(keyGroups);
+    this.#groupedSlotOf = slotsUnder(keyGroups, slotHash);
     this.#moves = decodeKeyMoves(keyMoves);
     const change = this.#moves.stage === 'over' ? undefined : this.#moves.changes.at(-1);
     if (change?.firstId !== this.#change?.firstId)
       this.#change = change && new ReferenceChange(change);
-    if (this.#hasPeers && keyGroups + keyMoves + nextKeyGroups !== '') this.hasInitialSlots = false;
+    const arePlain = keyGroups + keyMoves + nextKeyGroups === '' && slotHash !== 'redis';
+    if (this.#hasPeers && !arePlain) this.hasInitialSlots = false;
     const stranded = served.find((key) => !this.has(key));
     if (stranded !== undefined) fail(`new key groups strand ${stranded} in group ${this.#group}`);
   }

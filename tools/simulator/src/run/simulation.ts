@@ -36,6 +36,7 @@ import { namesOf, RunClients } from './run-clients.js';
 import { plannedSwarm, type RunPlan } from './run-plan.js';
 import type { RunStats } from './run-stats.js';
 import type { Swarm } from './swarm.js';
+import { withSlotHash } from './swarm-sharding.js';
 import { type Delays, INSTANT } from './swarm-timing.js';
 import { settingsOf } from './swarm-workload.js';
 import type { World } from './world.js';
@@ -128,7 +129,7 @@ export class Simulation implements World {
     this.#tracer = tracer;
     this.random = new SeededRandom(plan.seed);
     this.#skipFaults = plan.skipFaults;
-    this.swarm = plannedSwarm(this.random.fork(), plan);
+    this.swarm = withSlotHash(plan.seed, plannedSwarm(this.random.fork(), plan));
     this.delays = this.swarm.delays;
     this.network = new Network(this.time, this.random.fork(), this.swarm.network);
     const { nodeCount } = this.swarm;
@@ -136,8 +137,9 @@ export class Simulation implements World {
     this.founders = this.nodes.map(({ nodeId, clientAddress, raftAddress }) => {
       return { id: nodeId, client: clientAddress, raft: raftAddress };
     });
-    const { keyGroups, replicationFactor } = this.swarm;
-    const initial = { ...settingsOf(this.swarm, replicationFactor), keyGroups };
+    const { keyGroups, redisHash, replicationFactor } = this.swarm;
+    const slotHash = redisHash === 'at bootstrap' ? 'redis' : 'murmur3';
+    const initial = { ...settingsOf(this.swarm, replicationFactor), keyGroups, slotHash } as const;
     // A transaction over several slots would hold the automatic splits of a single shard.
     this.settings = this.swarm.spanClients > 0 ? { ...initial, autoSplit: 'on' } : initial;
     const { settings, access } = this;

@@ -31,6 +31,16 @@ export function withSharding(random: SeededRandom, drawn: Swarm): Swarm {
   };
 }
 
+/** Lower seeds keep the default hash, because tests and mutants name them. */
+const REDIS_HASH_SEED_MIN = 1_000_000;
+
+/** Gives every second seed the hash of Redis. It draws no random value. */
+export function withSlotHash(seed: number, swarm: Swarm): Swarm {
+  if (seed < REDIS_HASH_SEED_MIN || seed % 2 === 0) return swarm;
+  const isOnline = swarm.shardCount === 1 && swarm.regroupGapMs > 0;
+  return { ...swarm, redisHash: isOnline ? 'online' : 'at bootstrap', rogueCount: 0 };
+}
+
 /** Makes transactions most of the load, and leaves the cluster time to recover between faults. */
 function withBusySpans(random: SeededRandom, swarm: Swarm): Swarm {
   const aimed = Array<FaultKind>(Math.ceil(swarm.faults.length / 2)).fill('faultInSpan');

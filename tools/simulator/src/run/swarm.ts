@@ -82,6 +82,8 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly cancelGapMs?: number;
   /** The initial `cluster.key_groups`, and the mean time between changes of it, or 0 for none. */
   readonly keyGroups: string;
+  /** When the cluster takes the hash of Redis, if it does. */
+  readonly redisHash?: 'at bootstrap' | 'online';
   readonly regroupGapMs: number;
   /** How many of the watchers watch a single key. */
   readonly keyWatcherCount: number;
