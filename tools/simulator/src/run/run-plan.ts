@@ -7,7 +7,7 @@ import type { SeededRandom } from '../environment/random.js';
 import { memorySwarm } from './memory.js';
 import { recoverySwarm } from './recovery.js';
 import { type Swarm, swarmOf } from './swarm.js';
-import { withSharding } from './swarm-sharding.js';
+import { withSharding, withSlotHash } from './swarm-sharding.js';
 
 export interface RunPlan {
   readonly seed: number;
@@ -51,7 +51,7 @@ function drawnSwarm(random: SeededRandom, plan: RunPlan): Swarm {
   const drawn = swarmOf(random);
   if (plan.memory) return memorySwarm(random, steadyLoad(drawn));
   if (plan.recovery) return recoverySwarm(random, steadyLoad(drawn));
-  return plan.steady ? steadyLoad(drawn) : withSharding(random, drawn);
+  return plan.steady ? steadyLoad(drawn) : withSlotHash(plan.seed, withSharding(random, drawn));
 }
 
 /** Generates a configuration, and applies the plan's overrides to it. */

@@ -36,7 +36,6 @@ import { namesOf, RunClients } from './run-clients.js';
 import { plannedSwarm, type RunPlan } from './run-plan.js';
 import type { RunStats } from './run-stats.js';
 import type { Swarm } from './swarm.js';
-import { withSlotHash } from './swarm-sharding.js';
 import { type Delays, INSTANT } from './swarm-timing.js';
 import { settingsOf } from './swarm-workload.js';
 import type { World } from './world.js';
@@ -129,7 +128,7 @@ export class Simulation implements World {
     this.#tracer = tracer;
     this.random = new SeededRandom(plan.seed);
     this.#skipFaults = plan.skipFaults;
-    this.swarm = withSlotHash(plan.seed, plannedSwarm(this.random.fork(), plan));
+    this.swarm = plannedSwarm(this.random.fork(), plan);
     this.delays = this.swarm.delays;
     this.network = new Network(this.time, this.random.fork(), this.swarm.network);
     const { nodeCount } = this.swarm;
