@@ -1,9 +1,9 @@
 // Scripts, commands on several keys and blocking commands, on three shards without key groups.
 import { type Cashe, connect } from '@cashe/client';
-import { groupOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { tokenSha256 } from '../../../src/frontends/shared/tokens.js';
-import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+import { groupOfKey, startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes, RespClient } from '../../support/redis-nodes.js';
 
 const KEYS = Array.from({ length: 30 }, (_, at) => `key${at}`);
 const [A, B, C] = [1, 2, 3].map((group) => KEYS.find((key) => groupOfKey(key, 4) === group));
@@ -29,7 +29,7 @@ let cashe: Cashe;
 
 beforeAll(async () => {
   const limits = { call_deadline_ms: 60_000 };
-  cluster = await startRedisNodes(
+  cluster = await startWithEitherHash(
     1,
     { access, metrics: '127.0.0.1:0' },
     { cluster: { groups: 3 }, limits },

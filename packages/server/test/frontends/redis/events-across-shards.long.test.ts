@@ -1,6 +1,7 @@
 // Client-side caching and keyspace events, with key groups and transactions across shards.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
+import { startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes } from '../../support/redis-nodes.js';
 
 const KEYS = ['job:', 'page:'].flatMap((prefix) => [0, 1, 2, 3, 4].map((at) => prefix + at));
 const MSET = ['MSET', ...KEYS.flatMap((key) => [key, 1])];
@@ -10,7 +11,11 @@ let cluster: RedisNodes;
 beforeAll(async () => {
   const limits = { call_deadline_ms: 60_000 };
   // With more nodes the leaders would be rebalanced, which invalidates all keys.
-  cluster = await startRedisNodes(1, {}, { cluster: { groups: 3, key_groups: 'job:*' }, limits });
+  cluster = await startWithEitherHash(
+    1,
+    {},
+    { cluster: { groups: 3, key_groups: 'job:*' }, limits },
+  );
 });
 afterAll(() => cluster?.stop());
 

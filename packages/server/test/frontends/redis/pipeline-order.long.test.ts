@@ -4,7 +4,8 @@ import { waitUntil } from '@cashe/bench';
 import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client/admin';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+import { startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes, RespClient } from '../../support/redis-nodes.js';
 
 const WAIT_MS = 60_000;
 const SEED = Number(process.env.TEST_SEED);
@@ -17,7 +18,11 @@ const groups: string[] = [];
 
 beforeAll(async () => {
   const tuning = { api: { callDeadlineMs: WAIT_MS } };
-  cluster = await startRedisNodes(3, { pipelineOrder: 'key', tuning }, { cluster: { groups: 3 } });
+  cluster = await startWithEitherHash(
+    3,
+    { pipelineOrder: 'key', tuning },
+    { cluster: { groups: 3 } },
+  );
   const endpoints = cluster.nodes.slice(0, 2).map(({ clientAddress }) => clientAddress);
   admin = await connectAdmin({ endpoints, timeoutMs: WAIT_MS });
 });

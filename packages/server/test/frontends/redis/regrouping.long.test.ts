@@ -2,11 +2,11 @@
 
 import { promisify } from 'node:util';
 import { type Cashe, connect } from '@cashe/client';
-import { groupOfKey } from '@cashe/codec';
 import { KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+import { groupOfKey, startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes, RespClient } from '../../support/redis-nodes.js';
 
 const names = (prefix: string, length: number) =>
   Array.from({ length }, (_, at) => `${prefix}${at}`);
@@ -37,7 +37,7 @@ async function whileRegrouping(...steps: ((turn: number) => Promise<unknown>)[])
 }
 
 beforeAll(async () => {
-  cluster = await startRedisNodes(1, { tuning: { api: { callDeadlineMs: 60_000 } } });
+  cluster = await startWithEitherHash(1, { tuning: { api: { callDeadlineMs: 60_000 } } });
   cashe = await connect({ endpoints: [cluster.nodes[0]!.clientAddress], timeoutMs: 60_000 });
   client = cluster.connect();
   await cashe.admin.splitGroup({ group: 0, into: 3 });

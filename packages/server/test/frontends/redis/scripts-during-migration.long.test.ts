@@ -1,7 +1,7 @@
 // Scripts on any keys, and commands on the same keys, while the only shard splits and merges again.
 import { connect } from '@cashe/client';
 import { expect, it } from '@jest/globals';
-import { startRedisNodes } from '../../support/redis-nodes.js';
+import { startWithEitherHash } from '../../support/either-hash.js';
 
 const ACCOUNTS = Array.from({ length: 16 }, (_, at) => `account${at}`);
 /** Moves one unit to an undeclared account, and returns the sum of all accounts. */
@@ -13,7 +13,7 @@ const TRANSFER = `redis.call('HINCRBY', KEYS[1], 'balance', -1)
   return sum`;
 
 it('loses and repeats nothing, and keeps a client blocked on keys that part', async () => {
-  const cluster = await startRedisNodes(1, {}, { limits: { call_deadline_ms: 60_000 } });
+  const cluster = await startWithEitherHash(1, {}, { limits: { call_deadline_ms: 60_000 } });
   await using _ = { [Symbol.asyncDispose]: cluster.stop };
   await using cashe = await connect({ endpoints: [cluster.nodes[0].clientAddress] });
   const redis = cluster.connect();

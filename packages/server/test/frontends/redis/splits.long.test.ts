@@ -2,7 +2,8 @@
 import { type Cashe, connect } from '@cashe/client';
 import { type AdminConnection, connectAdmin } from '@cashe/client/admin';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+import { startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes, RespClient } from '../../support/redis-nodes.js';
 
 const KEYS = Array.from({ length: 8 }, (_, at) => `k${at}`);
 const QUEUE_LENGTH = 500;
@@ -11,7 +12,7 @@ let cashe: Cashe;
 let admin: AdminConnection;
 
 beforeAll(async () => {
-  cluster = await startRedisNodes(3, { tuning: { api: { callDeadlineMs: 60_000 } } });
+  cluster = await startWithEitherHash(3, { tuning: { api: { callDeadlineMs: 60_000 } } });
   const endpoints = cluster.nodes.map(({ clientAddress }) => clientAddress);
   cashe = await connect({ endpoints, timeoutMs: 60_000 });
   admin = await connectAdmin({ endpoints, timeoutMs: 60_000 });

@@ -4,7 +4,8 @@ import { type Cashe, connect } from '@cashe/client';
 import { Evaluator } from '@cashe/commands';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { controlMoves } from '../../../../host/test/support/move-sizes.js';
-import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+import { startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes, RespClient } from '../../support/redis-nodes.js';
 
 const WAIT_MS = 60_000;
 const KEYS = Array.from({ length: 1000 }, (_, at) => `key${at}`);
@@ -18,7 +19,7 @@ let movesLeft = 0;
 
 beforeAll(async () => {
   controlMoves(() => (movesLeft-- > 0 ? 101 : 0));
-  cluster = await startRedisNodes(1, {}, { limits: { call_deadline_ms: WAIT_MS } });
+  cluster = await startWithEitherHash(1, {}, { limits: { call_deadline_ms: WAIT_MS } });
   cashe = await connect({ endpoints: [cluster.nodes[0].clientAddress], timeoutMs: WAIT_MS });
   port = cluster.connect();
 });

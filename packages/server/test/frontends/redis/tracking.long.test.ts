@@ -3,7 +3,8 @@ import { waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { type AdminConnection, connectAdmin } from '@cashe/client/admin';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+import { startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes, RespClient } from '../../support/redis-nodes.js';
 
 let cluster: RedisNodes;
 let cashe: Cashe;
@@ -12,7 +13,7 @@ let other: RespClient;
 const opened: RespClient[] = [];
 
 beforeAll(async () => {
-  cluster = await startRedisNodes(3, { tuning: { api: { callDeadlineMs: 60_000 } } });
+  cluster = await startWithEitherHash(3, { tuning: { api: { callDeadlineMs: 60_000 } } });
   const endpoints = cluster.nodes.map(({ clientAddress }) => clientAddress);
   cashe = await connect({ endpoints, timeoutMs: 60_000 });
   admin = await connectAdmin({ endpoints, timeoutMs: 60_000 });

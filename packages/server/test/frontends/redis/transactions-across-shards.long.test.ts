@@ -1,10 +1,10 @@
 // One node with three shards must reply as one with a single shard does.
 import { connect } from '@cashe/client';
-import { groupOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { tokenSha256 } from '../../../src/frontends/shared/tokens.js';
-import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
+import { groupOfKey, startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes } from '../../support/redis-nodes.js';
 
 const KEYS = Array.from({ length: 12 }, (_, at) => `key${at}`);
 const [A, B] = [1, 2].map((group) => KEYS.find((key) => groupOfKey(key, 4) === group));
@@ -26,8 +26,8 @@ let sharded: RedisNodes;
 let whole: RedisNodes;
 
 beforeAll(async () => {
-  sharded = await startRedisNodes(1, { access }, { cache, cluster: { groups: 3 }, limits });
-  whole = await startRedisNodes(1, {}, { limits });
+  sharded = await startWithEitherHash(1, { access }, { cache, cluster: { groups: 3 }, limits });
+  whole = await startWithEitherHash(1, {}, { limits });
 });
 afterAll(() => Promise.all([sharded?.stop(), whole?.stop()]));
 

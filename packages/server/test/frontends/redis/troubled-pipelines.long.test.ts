@@ -1,9 +1,9 @@
 // Pipelines across shards, in a full cache and beside groups that are down.
 import { changeSettings, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
-import { groupOfKey } from '@cashe/codec';
 import { afterEach, expect, it } from '@jest/globals';
-import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
+import { groupOfKey, startWithEitherHash } from '../../support/either-hash.js';
+import type { RedisNodes } from '../../support/redis-nodes.js';
 
 const WAIT_MS = 60_000;
 const KEYS = Array.from({ length: 1500 }, (_, at) => `key${at}`);
@@ -15,7 +15,7 @@ let cluster: RedisNodes;
 afterEach(() => cluster.stop());
 
 async function startSmall(eviction: string) {
-  cluster = await startRedisNodes(
+  cluster = await startWithEitherHash(
     1,
     { capacity: 150, eviction },
     { cluster: { groups: 3 }, limits },
@@ -54,7 +54,7 @@ it.each([
   ['another shard', false],
   ['the meta group', true],
 ])('runs while %s is down', async (_, isMeta) => {
-  cluster = await startRedisNodes(3, {}, { cluster: { groups: 3 }, limits });
+  cluster = await startWithEitherHash(3, {}, { cluster: { groups: 3 }, limits });
   await using cashe = await connect({ endpoints: cluster.nodes.map((one) => one.clientAddress) });
   await changeSettings(cluster.nodes[0].clientAddress, { replicationFactor: 1 }, WAIT_MS);
   const hosts = await waitUntil('each node has one shard', WAIT_MS, async () => {
