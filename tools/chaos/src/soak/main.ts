@@ -34,6 +34,7 @@ nodes' resources must level off. Needs Linux, openssl, cc and the git history.
   --events LIST    some of ${eventNames.slice(0, 7).join(', ')},
                    ${eventNames.slice(7).join(', ')}
   --ci             one round of short events, which checks only results and eventual recovery
+  --cluster-port   send ioredis's single commands to the Redis Cluster port; has no upgrade
   --release NAME   test the server and SDK of an earlier release, such as 0.6.0
   --libraries DIR  an npm project with bullmq and ioredis (default test/system/redis-libraries)
   --dir DIR        where to write data and logs (default data/chaos)`;
@@ -59,6 +60,7 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
       rate: { type: 'string' },
       events: { type: 'string', default: eventNames.join() },
       ci: { type: 'boolean', default: false },
+      'cluster-port': { type: 'boolean', default: false },
       release: { type: 'string' },
       libraries: { type: 'string', default: librariesDir },
       dir: { type: 'string', default: 'data/chaos' },
@@ -66,7 +68,7 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
     },
   });
   if (values.help) return undefined;
-  const { ci: isCi, release, libraries } = values;
+  const { ci: isCi, 'cluster-port': hasClusterPort, release, libraries } = values;
   const names = listOf('events', values.events, eventNames);
   const events = repeatedEvents.filter(({ name }) => names.includes(name));
   if (events.length === 0) throw new UsageError('--events needs an event besides upgrade');
@@ -74,12 +76,14 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
     throw new UsageError(`BullMQ is missing; run npm ci --prefix ${libraries}`);
   }
   const rate = values.rate ?? (isCi ? ciRate : undefined);
+  const upgrades = release === undefined && !hasClusterPort && names.includes(upgrade.name);
   return {
     dir: resolve(values.dir, `${new Date().toISOString().replace(/[:.]/g, '-')}-soak`),
     minutes: wholeNumber('minutes', values.minutes ?? (isCi ? '0' : '60'), 0, 1_440),
     rate: rate === undefined ? undefined : wholeNumber('rate', rate, 10, 100_000),
     checkout: release === undefined ? undefined : builtRelease(release),
-    previous: release === undefined && names.includes(upgrade.name) ? builtRelease() : undefined,
+    hasClusterPort,
+    previous: upgrades ? builtRelease() : undefined,
     libraries: resolve(libraries),
     events,
     isCi,

@@ -30,7 +30,7 @@ export const joiningNodes: readonly number[] = [3, 4];
 export const proxiedNode = 2;
 
 const allNodes = [...initialNodes, ...joiningNodes];
-const portKinds = ['client', 'raft', 'redis', 'metrics'] as const;
+const portKinds = ['client', 'raft', 'redis', 'cluster', 'metrics'] as const;
 type PortKind = (typeof portKinds)[number];
 const stepMsMax = 300_000;
 const callMsMax = 10_000;
@@ -43,6 +43,8 @@ export interface Build {
   readonly checkout: string | undefined;
   /** Replaces the default of an hour, which a run would not reach. */
   readonly connectionAgeMs?: number;
+  /** Opens the Redis Cluster port, and places keys by Redis's slots. */
+  readonly hasClusterPort?: boolean;
 }
 
 const idOf = (node: number): string => `n${node}`;
@@ -95,6 +97,7 @@ export class SoakCluster {
     return {
       endpoints: initialNodes.map((node) => this.#address(node, 'client')),
       redisPorts: initialNodes.map((node) => this.#port(node, 'redis')),
+      clusterPorts: initialNodes.map((node) => this.#port(node, 'cluster')),
       certs: this.#certs,
     };
   }
@@ -115,7 +118,7 @@ export class SoakCluster {
     await this.waitUntilReady(node);
   }
 
-  async spawn(node: number, { checkout, connectionAgeMs }: Build): Promise<void> {
+  async spawn(node: number, { checkout, connectionAgeMs, hasClusterPort }: Build): Promise<void> {
     const id = idOf(node);
     const dataDir = join(this.dir, id);
     const { command, runtime } = await serverOf(checkout);
@@ -133,6 +136,9 @@ export class SoakCluster {
         `--raftaddr=${this.#address(node, 'raft')}`,
         `--redisaddr=${this.#address(node, 'redis')}`,
         `--metricsaddr=${this.#address(node, 'metrics')}`,
+        ...(hasClusterPort
+          ? ['--slot-hash=redis', `--redis-cluster-addr=${this.#address(node, 'cluster')}`]
+          : []),
         ...this.#peerRoutes(node),
       ],
       // A forced GC before each measurement keeps garbage from looking like a leak.

@@ -15,6 +15,7 @@ export interface SoakOptions {
   /** The built release to upgrade from, or undefined for no upgrade. */
   readonly previous: string | undefined;
   readonly libraries: string;
+  readonly hasClusterPort: boolean;
   /** These repeat until `minutes` have passed, and each runs at least once. */
   readonly events: readonly SoakEvent[];
   readonly minutes: number;
@@ -45,11 +46,11 @@ export class SoakRun {
 
   /** Returns the violations. */
   async run(): Promise<readonly string[]> {
-    const { dir, checkout, previous } = this.#options;
+    const { dir, checkout, hasClusterPort, previous } = this.#options;
     const { faultMs } = this.#times;
     const rate = this.#options.rate ?? Math.round((await this.#measureCapacity()) / 3);
     say(`rate: ${grouped(rate)} calls per second`);
-    const build = { checkout, connectionAgeMs };
+    const build = { checkout, connectionAgeMs, hasClusterPort };
     const firstBuild = previous === undefined ? build : { checkout: previous };
     await this.#withApplication(dir, firstBuild, async (cluster, application) => {
       try {
@@ -66,8 +67,9 @@ export class SoakRun {
 
   /** Uses a cluster of its own, because the soak's begins on the previous release. */
   async #measureCapacity(): Promise<number> {
-    const { dir, checkout } = this.#options;
-    const capacity = await this.#withApplication(join(dir, 'capacity'), { checkout }, (_, app) =>
+    const { dir, checkout, hasClusterPort } = this.#options;
+    const build = { checkout, hasClusterPort };
+    const capacity = await this.#withApplication(join(dir, 'capacity'), build, (_, app) =>
       app.call('measureCapacity'),
     );
     say(`capacity: ${grouped(capacity)} calls per second`);
@@ -79,9 +81,10 @@ export class SoakRun {
     build: Build,
     work: (cluster: SoakCluster, application: ApplicationProcess) => Promise<T>,
   ): Promise<T> {
-    const { checkout, libraries } = this.#options;
+    const { checkout, hasClusterPort, libraries } = this.#options;
+    const clients = { checkout, hasClusterPort, libraries };
     return SoakCluster.run(dir, build, (cluster) =>
-      ApplicationProcess.run({ ...cluster.target, checkout, libraries }, (application) =>
+      ApplicationProcess.run({ ...cluster.target, ...clients }, (application) =>
         work(cluster, application),
       ),
     );

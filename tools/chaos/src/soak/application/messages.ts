@@ -3,12 +3,14 @@
 export interface Target {
   readonly endpoints: readonly string[];
   readonly redisPorts: readonly number[];
+  readonly clusterPorts: readonly number[];
   readonly certs: string;
 }
 
 export interface ApplicationOptions extends Target {
   readonly checkout: string | undefined;
   readonly libraries: string;
+  readonly hasClusterPort: boolean;
 }
 
 export type ClientName = 'SDK' | 'ioredis' | 'gRPC';

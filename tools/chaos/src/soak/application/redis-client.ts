@@ -1,4 +1,4 @@
-/** ioredis with all nodes as sentinels, as docs/redis.md advises. */
+/** ioredis with all nodes as sentinels, or as a cluster client, as docs/redis.md advises. */
 import type { EventEmitter } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -15,13 +15,24 @@ interface Redis extends EventEmitter {
   multi(commands: readonly Command[]): { exec(): Promise<[Error | null, unknown][]> };
 }
 
+interface IoRedis {
+  readonly Redis: new (options: object) => Redis;
+  readonly Cluster: new (nodes: readonly object[], options: object) => Redis;
+}
+
+const slotsRefreshInterval = 5_000;
+
 export function loadLibrary<T>({ libraries }: ApplicationOptions, name: string): T {
   return createRequire(join(libraries, 'package.json'))(name);
 }
 
-export function redisOptionsOf({ redisPorts, certs }: ApplicationOptions): object {
+function tlsOf(certs: string): object {
   const { ca, cert, key } = tlsFilesOf(certs, 'client');
-  const tls = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
+  return { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
+}
+
+export function redisOptionsOf({ redisPorts, certs }: ApplicationOptions): object {
+  const tls = tlsOf(certs);
   return {
     name: 'mymaster',
     sentinels: redisPorts.map((port) => ({ host: '127.0.0.1', port })),
@@ -35,19 +46,31 @@ export function redisOptionsOf({ redisPorts, certs }: ApplicationOptions): objec
 
 export class RedisClient implements Outcomes {
   readonly #redis: Redis;
+  /** Not for transactions, which it rejects if their keys have several slots. */
+  readonly #cluster: Redis | undefined;
   #closes = 0;
 
   constructor(options: ApplicationOptions) {
-    const ioredis = loadLibrary<{ Redis: new (options: object) => Redis }>(options, 'ioredis');
+    const ioredis = loadLibrary<IoRedis>(options, 'ioredis');
     this.#redis = new ioredis.Redis(redisOptionsOf(options));
-    this.#redis.on('error', () => undefined); // It reconnects, or else fails its commands.
-    this.#redis.on('close', () => {
+    this.#watch(this.#redis);
+    if (!options.hasClusterPort) return;
+    const nodes = options.clusterPorts.map((port) => ({ host: '127.0.0.1', port }));
+    const redisOptions = { tls: tlsOf(options.certs) };
+    this.#cluster = new ioredis.Cluster(nodes, { redisOptions, slotsRefreshInterval });
+    this.#watch(this.#cluster);
+    this.#cluster.on('+node', (node: Redis) => this.#watch(node));
+  }
+
+  #watch(connection: Redis): void {
+    connection.on('error', () => undefined); // It reconnects, or else fails its commands.
+    connection.on('close', () => {
       this.#closes += 1;
     });
   }
 
   call(...command: Command): Promise<unknown> {
-    return this.#redis.call(...command);
+    return (this.#cluster ?? this.#redis).call(...command);
   }
 
   async multi(commands: readonly Command[]): Promise<void> {
