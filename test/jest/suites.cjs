@@ -78,6 +78,7 @@ const heavy = {
     'install',
     'keyv',
     'production',
+    'redis-cluster',
     'redis-differential/collections',
     'redis-differential/scale',
     'redis-differential/shards',
