@@ -207,6 +207,7 @@ function controlOf(step: Step, session: number): ControlOp | undefined {
 function ledgerOf(given: Settings, group: number = 0): Ledger {
   const groups = { group, groupCount: group + 1, between: new SlotsBetween() };
   const shared = {
+    diversion: {},
     history: new History(),
     removals: new Removals(1),
     sets: new Map(),
