@@ -76,11 +76,14 @@ export class WriteMemory {
   holdsRound(added: Usage, required: Usage): boolean {
     const { store } = this.#replica;
     const all = sum(this.#inFlight, added);
-    const fair = this.#fairBudget(Math.min(required.bytes, added.bytes - this.#round.bytes));
+    const growthBytes = added.bytes - this.#round.bytes;
+    const fair = this.#fairBudget(Math.min(required.bytes, growthBytes));
     const pinned = store.slotsPinned(required);
-    // Unlike an estimate, this growth has a firm claim on the memory of a node that has room.
+    // Unlike an estimate, this growth has a firm claim on the memory of a node that has room. A key
+    // that may be moving has none: if that room is outdated, its source would be evicted.
     const { free, perNode } = this.wait.reach;
-    const exact = Math.min(store.slotsNeeded(added), free - perNode * FREE_PART_MIN);
+    const roomy = free - perNode * FREE_PART_MIN;
+    const exact = required.bytes < growthBytes ? 0 : Math.min(store.slotsNeeded(added), roomy);
     const holds = this.wait.holds(store, all, Math.max(pinned, fair, exact), this.#clock.nowMs());
     if (!holds) this.#round = added;
     return holds;
