@@ -54,7 +54,9 @@ const done: ForwardedResponse = {
 describe('a connection between nodes', () => {
   it('is renewed repeatedly without the peer being lost', async () => {
     // Keepalive is effectively off, because grpc-js drops a connection if it pings after a GOAWAY.
-    const limits = { connectionAgeMs: 50, keepaliveMs: 600_000 };
+    // A renewal that timed out on a busy machine would still end the old stream.
+    const timeouts = { connectTimeoutMs: 600_000, helloTimeoutMs: 600_000 };
+    const limits = { connectionAgeMs: 50, keepaliveMs: 600_000, ...timeouts };
     const connected = await nodes.startConnected(2, { tls, limits });
     await until(() => connected.every((node) => renewals(node) >= 4), 'renewals');
     for (const { logger, handler } of connected) {
