@@ -80,8 +80,9 @@ export class CallQueue {
 
   /** Merges calls into the queue in submission order. */
   insert(calls: readonly OpCall[]): void {
-    const all = [...this.takeAll(), ...calls].sort(byPosition);
-    for (const call of all) this.push(call);
+    const lastPosition = this.#calls.at(-1)?.position ?? 0;
+    const passed = calls.some(({ position }) => position < lastPosition) ? this.takeAll() : [];
+    for (const call of [...passed, ...calls].sort(byPosition)) this.push(call);
   }
 
   remove(calls: ReadonlySet<OpCall>): void {

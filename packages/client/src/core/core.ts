@@ -345,8 +345,7 @@ class ClientCore implements Core {
     this.#scheduleFlush();
   }
 
-  #accept(caller: Caller, op: Op, index: number): OpCall {
-    const { place } = caller;
+  #accept(caller: Caller, op: Op, index: number, place = caller.place): OpCall {
     const position = place === undefined ? ++this.#lastPosition : Math.floor(place.position);
     const call = new OpCall(caller, op, index, position, this.keyGroups.current);
     this.#ledger.accept(call);
@@ -359,7 +358,11 @@ class ClientCore implements Core {
     queryGroups(call, this.#ledger, {
       routes: () => this.#lanes.routes,
       keyGroups: this.keyGroups,
-      send: (caller, op, group) => this.#lanes.push(this.#accept(caller, op, group)),
+      send: (caller, op, group) => {
+        // A repeat keeps the call's place, or it would also wait for all the writes since.
+        const place = op.kind === call.op.kind ? call : undefined;
+        this.#lanes.push(this.#accept(caller, op, group, place));
+      },
       checkOwners: (covered, then) => {
         const owners = this.#lanes.routes?.ownersIn(covered);
         this.#lanes.spread.check(call, owners !== undefined, (mustRepeat) =>

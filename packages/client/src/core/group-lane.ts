@@ -23,12 +23,13 @@ export class GroupLane {
   }
 
   push(call: OpCall): void {
-    if (call.isWrite) this.writes.push(call);
+    if (call.isForAll) this.insert([call]);
+    else if (call.isWrite) this.writes.push(call);
     else if (call.caller.isStale) this.#staleReads.push(call);
     else this.reads.push(call);
   }
 
-  /** Adds calls that another group redirected, keeping submission order. */
+  /** Adds calls that may be redirected or repeated ones, keeping submission order. */
   insert(calls: readonly OpCall[]): void {
     this.writes.insert(calls.filter(({ isWrite }) => isWrite));
     const reads = calls.filter(({ isWrite }) => !isWrite);

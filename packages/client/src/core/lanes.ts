@@ -146,6 +146,7 @@ export class Lanes {
   }
 
   #requeue(released: readonly OpCall[], wereMoved: boolean): void {
+    this.spread.released(released.filter(({ isForAll, moves }) => isForAll && moves === 0));
     const byLane = new Map<GroupLane, OpCall[]>();
     for (const call of released) {
       const named = wereMoved ? this.#namedGroup(call, released) : undefined;

@@ -36,6 +36,14 @@ export class SpreadCalls {
     }
   }
 
+  /** Records that held requests are sent now. They follow the writes that have come back so far. */
+  released(requests: readonly OpCall[]): void {
+    const positions = new Set(requests.map(({ position }) => position));
+    for (const call of positions.size > 0 ? this.#hasMissed.keys() : []) {
+      if (positions.has(call.position)) this.#hasMissed.set(call, false);
+    }
+  }
+
   /**
    * Calls `then` once earlier writes have settled or come back. If `isWhole` is false, the groups
    * must be asked again anyway, so it does not wait.

@@ -247,6 +247,31 @@ describe('a call on all shards after a write whose slot moves', () => {
     expect([call.summary, ...written(2)]).toEqual(['written 1']);
   });
 
+  it('does not make the repeat of an invalidation wait for later writes', () => {
+    const { call } = writeThen(opFor.invalidateTag('tag'));
+    const later = harness.set('b', '1');
+    harness.time.settle();
+    for (const batch of [0, 2]) redirect(node.of('write')[batch]!, [0]);
+    expect(written(3)).toEqual(['1: 8/1 a', '1: 8/2 b']);
+    invalidate(1, 0);
+    succeed(3);
+    for (const batch of [5, 6]) invalidate(batch, 1);
+    expect([call.summary, later.summary]).toEqual(['written 1', 'pending']);
+  });
+
+  it('does not repeat an invalidation that was still held when the write came back', () => {
+    harness.start([node.address]);
+    harness.set('a', '1');
+    harness.time.settle();
+    redirect(node.of('write')[0]!, [0]);
+    const call = harness.submit(opFor.invalidateTag('tag'));
+    redirect(node.of('write')[1]!, [0], 0);
+    harness.time.advance(5);
+    succeed(2);
+    for (const batch of [3, 4]) invalidate(batch, 0);
+    expect([call.summary, ...written(5)]).toEqual(['written 1']);
+  });
+
   it('keeps its own deadline while it waits for the write', () => {
     const { write, call } = writeThen(opFor.invalidateTag('tag'), 100);
     invalidate(1, 0);
