@@ -15,6 +15,9 @@ const TRANSFER_FRACTION_MAX = 0.75;
  * limit. Followers that are being sent a snapshot use `TRANSFER_FRACTION_MAX`.
  */
 const BEHIND_FRACTION_MAX = 0.5;
+const PINNED_BYTES_MIN: number = 512 * 1024 * 1024;
+/** Bounds what an early snapshot adds to the disk's writes. */
+const PINNED_RATIO = 32;
 
 export interface RetainedFor {
   readonly progress: readonly ProgressStatus[];
@@ -33,6 +36,18 @@ interface Retention {
 /** How much the WAL can grow before nothing is retained for followers. */
 export function retainableBytes({ diskBytes, diskBytesMax }: WalStatus): number {
   return diskBytesMax * TRANSFER_FRACTION_MAX - diskBytes;
+}
+
+/**
+ * Whether a group that needs the oldest segment should take a snapshot long before the WAL is full.
+ * Otherwise the meta group, which logs little, would keep gigabytes of a small cache's log.
+ */
+export function isWorthSnapshot(
+  diskBytes: number,
+  ownBytes: number,
+  triggerBytes: number,
+): boolean {
+  return diskBytes > Math.max(PINNED_BYTES_MIN, 2 * triggerBytes, PINNED_RATIO * ownBytes);
 }
 
 /** Decides which of the entries covered by a snapshot at `coveredIndex` may be deleted. */

@@ -13,7 +13,7 @@ import type { SnapshotHistory, SnapshotKind } from '../telemetry/observer.js';
 import type { Work } from '../telemetry/progress.js';
 import { snapshotBudget } from './budget.js';
 import { type InstallingReplica, SnapshotInstall } from './install.js';
-import { retention } from './log-retention.js';
+import { isWorthSnapshot, retention } from './log-retention.js';
 import type { RebuildPorts } from './rebuild.js';
 import type { SnapshotLock } from './snapshot-lock.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
@@ -224,7 +224,10 @@ export class Snapshots implements ReplicaSnapshots {
     const { state, diskBytes, diskBytesMax, pinning } = this.#ports.wal.status();
     if (pinning?.group !== this.#replica.group) return false;
     if (state === 'full') return true;
-    return diskBytes > diskBytesMax * PINNED_FRACTION_MAX && pinning.index > this.#index;
+    if (pinning.index <= this.#index) return false;
+    if (diskBytes > diskBytesMax * PINNED_FRACTION_MAX) return true;
+    const { bytes } = this.#replica.store.stats();
+    return isWorthSnapshot(diskBytes, bytes, this.#context.config.snapshotTriggerBytes);
   }
 
   /**

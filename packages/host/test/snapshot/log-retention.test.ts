@@ -1,7 +1,7 @@
 // Unit tests of how much log a leader retains for its followers.
 import type { ProgressStatus } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
-import { type RetainedFor, retention } from '../../src/snapshot/log-retention.js';
+import { isWorthSnapshot, type RetainedFor, retention } from '../../src/snapshot/log-retention.js';
 import type { WalStatus } from '../../src/storage-ports.js';
 
 const covered = 1000;
@@ -52,4 +52,13 @@ describe('the log below a snapshot', () => {
     expect(retention(covered, wal(700), sending)).toEqual({ releaseIndex: 899, givenUp: [2] });
     expect(retention(covered, wal(751), sending)).toEqual({ releaseIndex: 1000, givenUp: [2, 3] });
   });
+});
+
+it.each([
+  [600, 1, 256, true],
+  [400, 1, 1, false],
+  [600, 100, 256, false],
+  [600, 1, 1024, false],
+])('%i MiB of log, %i of data and a trigger of %i: early snapshot %s', (log, own, trigger, is) => {
+  expect(isWorthSnapshot(...[log, own, trigger].map((mib) => mib * 2 ** 20))).toBe(is);
 });
