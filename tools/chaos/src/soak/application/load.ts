@@ -23,6 +23,8 @@ export class Load {
   /** In the order in which they were due. */
   readonly #inFlight: Set<{ readonly call: Call; readonly dueMs: number }> = new Set();
   #serial = 0;
+  /** Includes the calls that have been given up. */
+  #unfinished = 0;
   #timer: NodeJS.Timeout | undefined;
   #latencies = new Latencies();
   readonly #latenciesByCall: Map<Call, Latencies> = new Map();
@@ -57,17 +59,20 @@ export class Load {
     return (1000 * successes) / (Date.now() - startMs);
   }
 
-  noteFailure({ client, name }: Pick<Call, 'client' | 'name'>, error: unknown): void {
-    const nowMs = Date.now();
+  noteFailure(
+    { client, name }: Pick<Call, 'client' | 'name'>,
+    error: unknown,
+    atMs: number = Date.now(),
+  ): void {
     const text = error instanceof Error ? error.message : String(error);
     const kind = `${client} ${text.replace(/\d+/g, '').slice(0, 40)}`;
     const example = `${name}: ${JSON.stringify(text.slice(0, 200))}`;
     const known = this.#failures.get(kind);
-    const failures = known ?? { client, example, firstMs: nowMs, lastMs: nowMs, count: 0 };
+    const failures = known ?? { client, example, firstMs: atMs, lastMs: atMs, count: 0 };
     failures.count += 1;
-    failures.lastMs = nowMs;
+    failures.lastMs = atMs;
     this.#failures.set(kind, failures);
-    this.#lastFailureMs = nowMs;
+    this.#lastFailureMs = Date.now();
   }
 
   progress(): Progress {
@@ -76,7 +81,7 @@ export class Load {
   }
 
   get isIdle(): boolean {
-    return this.#inFlight.size === 0;
+    return this.#unfinished === 0;
   }
 
   endPeriod(): Period {
@@ -104,6 +109,7 @@ export class Load {
     const call = this.#mix[Math.floor(((this.#serial * stride) % 1) * this.#mix.length)] as Call;
     const flight = { call, dueMs };
     this.#inFlight.add(flight);
+    this.#unfinished += 1;
     try {
       if (this.#inFlight.size > inFlightMax) throw new Error('too many calls are in flight');
       await call.run(this.#serial);
@@ -112,6 +118,7 @@ export class Load {
       if (this.#inFlight.has(flight)) this.noteFailure(call, error);
       return false;
     } finally {
+      this.#unfinished -= 1;
       if (this.#inFlight.delete(flight)) this.#noteLatency(call, Date.now() - dueMs);
     }
   }
@@ -128,7 +135,7 @@ export class Load {
       if (flight.dueMs >= limitMs) return;
       this.#inFlight.delete(flight);
       this.#noteLatency(flight.call, callMsMax);
-      this.noteFailure(flight.call, `no response within ${callMsMax} ms`);
+      this.noteFailure(flight.call, `no response within ${callMsMax} ms`, flight.dueMs);
     }
   }
 }
