@@ -9,7 +9,9 @@ import type { Ports, TimerHandle } from './ports.js';
 
 /** The time until the first hold. It doubles after each hold in vain, as when a shard is down. */
 const HOLD_AFTER_MS = 1_000;
-const HOLD_MS_MAX = 250;
+/** A hold lasts this part of that time, so a client with slow calls succeeds in a later one. */
+const HOLD_SHARE = 1 / 4;
+const HOLD_MS_MAX = 1_000;
 const POLL_MS = 1;
 
 interface Held {
@@ -52,7 +54,7 @@ export class KnownKeyGroups {
     const nowMs = this.#ports.clock.nowMs();
     if (this.#held === undefined) {
       this.#held = [];
-      this.#releaseAtMs = nowMs + HOLD_MS_MAX;
+      this.#releaseAtMs = nowMs + Math.min(HOLD_SHARE * this.#holdAfterMs, HOLD_MS_MAX);
       this.#poll();
     }
     this.#releaseAtMs = Math.min(this.#releaseAtMs, (nowMs + deadlineMs) / 2);

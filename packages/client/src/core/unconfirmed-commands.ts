@@ -15,16 +15,25 @@ interface Sent {
  */
 export class UnconfirmedCommands {
   #sent: Sent[] = [];
+  /** Key-value writes, which may yet be redirected. Only scripts wait for them. */
+  #plain: Sent[] = [];
+  readonly #isShard: boolean;
+
+  constructor(group: number) {
+    this.#isShard = group > 0;
+  }
 
   add(batch: NumberedBatch): void {
     this.dropFinished();
     const { calls } = batch;
     if (calls[0]!.isEvaluated && calls.some(mayBeResent))
       this.#sent.push({ batch, uses: undefined });
+    if (!calls[0]!.isEvaluated && this.#isShard) this.#plain.push({ batch, uses: undefined });
   }
 
   dropFinished(): void {
     if (this.#sent.length > 0) this.#sent = this.#sent.filter(isLive);
+    if (this.#plain.length > 0) this.#plain = this.#plain.filter(isLive);
   }
 
   /** Whether an earlier command on one of the call's keys has no response yet. */
@@ -32,11 +41,16 @@ export class UnconfirmedCommands {
     for (const sent of this.#sent) {
       const { calls } = sent.batch;
       if (!isLive(sent) || calls[0]!.position > call.position) continue;
-      sent.uses ??= new KeyUses(calls.filter(mayBeResent));
-      if (call.isForAll || sent.uses.includes(call)) return true;
+      if (call.isForAll || usesOf(sent).includes(call)) return true;
     }
-    return false;
+    const isScript = mayBeResent(call) && call.keys === undefined;
+    return isScript && this.#plain.some((sent) => isLive(sent) && usesOf(sent).includes(call));
   };
+}
+
+function usesOf(sent: Sent): KeyUses {
+  sent.uses ??= new KeyUses(sent.batch.calls.filter((one) => !one.isEvaluated || mayBeResent(one)));
+  return sent.uses;
 }
 
 function isLive({ batch }: Sent): boolean {

@@ -32,7 +32,7 @@ const payloadBytesKept = 16 * 1024;
  * have a final response. The session makes the retries exactly-once.
  */
 export class WriteLane implements TransmissionOwner {
-  readonly unconfirmed: UnconfirmedCommands = new UnconfirmedCommands();
+  readonly unconfirmed: UnconfirmedCommands;
   readonly #context: LaneContext;
   readonly #group: number;
   readonly #queue = new CallQueue();
@@ -49,6 +49,7 @@ export class WriteLane implements TransmissionOwner {
   constructor(context: LaneContext, group: number) {
     this.#context = context;
     this.#group = group;
+    this.unconfirmed = new UnconfirmedCommands(group);
     this.#late = new LateCalls(context);
     const { resendMinMs, resendMaxMs } = context.options;
     this.#pause = new ResendPause(context, { minMs: resendMinMs, maxMs: resendMaxMs }, () =>

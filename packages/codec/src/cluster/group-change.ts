@@ -132,6 +132,13 @@ export class ChangingGroups extends KeyGroups {
     return `${hash ? REDIS_LAYOUT : ''}${from}\n${to}\n${this.#frontier},${slots.join()}`;
   }
 
+  /** Only what stays together. A client follows a slot's redirects one write at a time. */
+  override get routingText(): string {
+    const { to } = this.#change;
+    const kept = this.patterns.map((all) => all.filter((one) => to.keepsTogether([all[0]!, one])));
+    return new KeyGroups(kept).text;
+  }
+
   override ruleOf(tag: Bytes, database: number): ReturnType<KeyGroups['ruleOf']> {
     return this.#change.to.ruleOf(tag, database) ?? super.ruleOf(tag, database);
   }

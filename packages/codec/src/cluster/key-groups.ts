@@ -104,6 +104,11 @@ export class KeyGroups {
     return this.hash === 'redis' ? REDIS_LAYOUT + this.text : this.text;
   }
 
+  /** The text of the groups by which clients route and order their calls. */
+  get routingText(): string {
+    return this.text;
+  }
+
   get patterns(): readonly (readonly KeyPattern[])[] {
     return this.groups.map(({ patterns }) => patterns);
   }

@@ -31,6 +31,16 @@ it('the listed transit slots take every key to its new shard', () => {
   fc.assert(property, { examples: [['*b*, *c*, *d*', '*d*, *c*, *b*', 0]] });
 });
 
+it.each([
+  ['a*, b*', 'a*', 'a*'],
+  ['a*', 'a* c*, b*', 'a*'],
+  ['a* b* c*', 'a* c*, b*', 'a* c*'],
+  ['a*', 'ab*', ''],
+])('while "%s" becomes "%s", clients route by "%s"', (from, to, routed) => {
+  const change = new GroupChange({ firstId: 1, from, to, slots: packSlots(map) });
+  expect(new ChangingGroups(change, 0).routingText).toBe(routed);
+});
+
 it('malformed layouts and states of a change are rejected', () => {
   const numbers = fc.array(fc.nat(1023)).map(String);
   fc.assert(

@@ -11,15 +11,24 @@ import { listedKeys } from './listed-keys.js';
 export class SkippedSlots {
   readonly #slots = new Set<number>();
   readonly #groups: KeyGroups;
+  #routed: readonly number[] = [];
 
   constructor(groups: KeyGroups = noKeyGroups) {
     this.#groups = groups;
   }
 
+  /**
+   * Names the slot by which the client has routed the next request. Its keys have another one if
+   * the client still uses a key group that has been removed.
+   */
+  routedBy(slot: number | undefined): void {
+    this.#routed = slot === undefined ? [] : [slot];
+  }
+
   /** Returns true if the request must be skipped, because an earlier one on its slots was. */
   skips(request: CommandRequest): boolean {
     if (this.#slots.size === 0) return false;
-    const isBehind = slotsOf(request, this.#groups).some((slot) => this.#slots.has(slot));
+    const isBehind = this.#slotsOf(request).some((slot) => this.#slots.has(slot));
     if (isBehind) this.evaluated(request);
     return isBehind;
   }
@@ -34,14 +43,13 @@ export class SkippedSlots {
     if (result?.replies.length === units.length && !result.hasForeignKey) return;
     // The attempt of a blocking command may take effect after later calls.
     if (units.some((unit) => waiterIdOf(unit) !== undefined)) return;
-    for (const slot of slotsOf(request, this.#groups)) this.#slots.add(slot);
+    for (const slot of this.#slotsOf(request)) this.#slots.add(slot);
   }
-}
 
-/** A request without keys is routed to slot 0. The client may or may not know the key groups. */
-function slotsOf({ database, units }: CommandRequest, groups: KeyGroups): number[] {
-  const keys = units.flatMap(({ commands }) => commands.flatMap(listedKeys));
-  return keys.length === 0
-    ? [0]
-    : keys.flatMap((key) => [slotOfBinary(key), groups.slotOf(key, database)]);
+  /** A request without keys is routed to slot 0. The client may or may not know the key groups. */
+  #slotsOf({ database, units }: CommandRequest): number[] {
+    const keys = units.flatMap(({ commands }) => commands.flatMap(listedKeys));
+    const own = keys.flatMap((key) => [slotOfBinary(key), this.#groups.slotOf(key, database)]);
+    return keys.length === 0 ? [0] : [...this.#routed, ...own];
+  }
 }

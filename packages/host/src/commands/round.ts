@@ -15,6 +15,7 @@ import {
   isCoordinated,
   type Origin,
   STALLING_BYTES_MIN,
+  slotOfKeyAt,
 } from '@cashe/codec';
 import { type Evaluator, type RequestContext, SkippedSlots } from '@cashe/commands';
 import {
@@ -319,6 +320,7 @@ export class Round {
     const owner = this.#leader.commands.otherOwnerOf(op);
     const span = this.#span !== undefined && isCoordinated(op) ? this.#span : undefined;
     const isLarge = span === undefined && op.valueEnd - op.valueStart >= STALLING_BYTES_MIN;
+    skipped?.routedBy(span ? undefined : slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd));
     if (owner !== undefined) {
       const request = skipped === undefined || isLarge ? undefined : requestOf(op);
       if (request !== undefined) skipped?.evaluated(request);

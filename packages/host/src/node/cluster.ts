@@ -324,7 +324,7 @@ export class Cluster {
       leaders: this.leaders(),
       replicas: this.#activePlaces(),
       slots: packSlots(meta.store.groups().slots),
-      keyGroups: meta.store.settings().keyGroups || undefined,
+      keyGroups: meta.store.slots.keys.groups.routingText || undefined,
       usesRedisHash: meta.store.settings().slotHash === 'redis' || undefined,
     };
   }

@@ -259,7 +259,7 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
       });
       const follow = (): void => {
         const groups = calls.hello()?.keyGroups;
-        core.keyGroups.learn(groups?.text ?? '', groups?.hash);
+        core.keyGroups.learn(groups?.routingText ?? '', groups?.hash);
       };
       core.onClosing(calls.onTopology(follow));
       follow();

@@ -72,6 +72,21 @@ it('counts each regrouped key once, and keeps the order of commands on it', asyn
   );
 });
 
+it('fails no write of a busy SDK that mixes scripts with other calls on the keys', async () => {
+  const script = cashe.commands.defineScript("return redis.call('INCR', KEYS[1])");
+  const writes = [
+    (key) => script([key], []),
+    (key) => cashe.commands.incr(key),
+    (key) => cashe.increment(key),
+  ];
+  const steps = keys.slice(0, 12).map((key, at) => async (turn) => {
+    await writes[at % writes.length](key);
+    if (turn % 8 === 0) expect(await cashe.get(key)).toBe(`${turn}`);
+  });
+  await regroup();
+  await whileRegrouping(...steps);
+});
+
 it('an SDK under constant load keeps its order while it adopts the groups', async () => {
   const lanes = keys.slice(0, 4).map((key) => async (turn: number) => {
     const calls = [cashe.increment(key), cashe.commands.incr(key), cashe.increment(key)];
