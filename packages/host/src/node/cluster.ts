@@ -81,6 +81,7 @@ export class Cluster {
   readonly #keyLearner: KeyLearner;
   readonly #hellos: HelloCache;
   readonly #rebalancer: LeaderRebalancer;
+  #newLeaderAtMs = 0;
   readonly #detours: Detours;
   /** The groups that were last reported to have no leader, with the term of that report. */
   readonly #leaderlessTerms = new Map<number, number>();
@@ -461,8 +462,16 @@ export class Cluster {
     this.#updateServing();
   }
 
+  /** Transactions that one change of leader has sent back must not meet the next. */
+  #yieldsToSpans(): boolean {
+    const nowMs = this.#ports.clock.nowMs();
+    const replicas = [...this.host.replicas.values()];
+    return replicas.some(({ spans }) => nowMs < this.#newLeaderAtMs + spans.pace.restMs(nowMs));
+  }
+
   #onLeader(group: number): void {
     const leader = this.#leaderOf(group);
+    if (leader.nodeId !== '') this.#newLeaderAtMs = this.#ports.clock.nowMs();
     // A voter that is cut off from its leader changes its role with every failed pre-vote.
     // Listeners would give up their calls each time, before a detour could return the response.
     const isNews = leader.nodeId !== '' || this.#leaderlessTerms.get(group) !== leader.term;
@@ -550,7 +559,9 @@ export class Cluster {
     if (this.#ticks % Math.ceil(DETOUR_STEP_MS / this.#ports.config.tickMs) === 0)
       this.#detours.step();
     if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
-    if (this.#ticks % LEADER_REBALANCE_TICKS === 0) this.#rebalancer.evaluate(this.#meta().store);
+    if (this.#ticks % LEADER_REBALANCE_TICKS === 0 && !this.#yieldsToSpans()) {
+      this.#rebalancer.evaluate(this.#meta().store);
+    }
     const removed = this.#meta().raft.status().removed;
     if (!removed || this.#removed) return;
     this.#removed = true;

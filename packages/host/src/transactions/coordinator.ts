@@ -62,7 +62,7 @@ const RETRY_MS = 20;
  */
 const REST_MARGIN_MS_MAX = 50;
 /** A longer rest would cost the transactions that have waited for the span their deadlines. */
-const REST_MS_MAX = 1_000;
+const REST_MS_MAX = 500;
 
 interface Run {
   readonly span: Span;
@@ -458,11 +458,7 @@ export class Coordinator implements SpanRole {
     this.pace.ended(durationMs, this.#context.clock.nowMs());
     this.#wasSlow = run.gathering?.isSlow === true;
     if (hasDelayedWrites) {
-      // A shard that has failed is left out from now on, so its delay will not repeat. After a
-      // slow script, the waiting transactions are close to their deadlines.
-      const hasFailed = [...span.parts.keys()].some((group) => this.#unreachable.has(group));
-      const isUnusual = hasFailed || this.#wasSlow;
-      const usualMs = Math.min(durationMs, isUnusual ? TIMEOUT_MS_MIN : REST_MS_MAX);
+      const usualMs = Math.min(durationMs, REST_MS_MAX);
       this.#restUntilMs = nowMs + usualMs + Math.min(usualMs / 2, REST_MARGIN_MS_MAX);
     }
     this.#run = undefined;

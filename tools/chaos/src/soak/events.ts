@@ -153,7 +153,8 @@ export const repeatedEvents: readonly SoakEvent[] = [
     title: 'From three nodes to five and back',
     kind: 'planned',
     async run({ cluster, build }) {
-      await Promise.all(joiningNodes.map((node) => cluster.start(node, build)));
+      // One at a time, because here a starting node takes its CPU time from the others.
+      for (const node of joiningNodes) await cluster.start(node, build);
       await cluster.waitUntilBalanced(initialNodes.length + joiningNodes.length);
       for (const node of joiningNodes) await cluster.remove(node);
       await cluster.waitUntilBalanced(initialNodes.length);
