@@ -1,6 +1,7 @@
 // Stock cluster clients on the cluster port. Each responds to a line of input: to `round` with the
 // sum of its 30 counters, which it increments, and to `list` with the number of its primaries and
-// of the counters that they have. The tests run in order.
+// of the counters that they have. Two also subscribe to 30 shard channels, and respond to `heard`
+// with the number of new messages. The tests run in order.
 import { balanced, ClusterProcess, ExtraPorts, shrinkTo, waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
@@ -10,6 +11,7 @@ import { Scenario } from './support/scenario.js';
 jest.setTimeout(600_000);
 const timeoutMs = 120_000;
 const KEY_COUNT = 30;
+const subscribers = ['ioredis', 'node-redis'];
 const project = new Project();
 const clients = new Map<string, Scenario>();
 let cluster: ClusterProcess;
@@ -21,10 +23,36 @@ async function ask(name: string, line: string): Promise<string> {
   return (await client.nextLine()) ?? JSON.stringify(await client.outcome);
 }
 
+async function subscribe(): Promise<void> {
+  for (const name of subscribers) {
+    await waitUntil(
+      `${name} to subscribe`,
+      timeoutMs,
+      async () => (await ask(name, 'subscribe')) === 'ok' || undefined,
+    );
+  }
+}
+
 async function primaryPorts(port: string): Promise<string[]> {
   const client = new RespClient(`127.0.0.1:${port}`);
   const map = await client.call('CLUSTER', 'SLOTS').finally(() => client.close());
   return [...new Set(map.map(([, , primary]) => String(primary[1])))];
+}
+
+/** Waits until each shard channel has `copies` subscriptions, and its client gets as many. */
+async function expectMessages(copies: number, port: string): Promise<void> {
+  for (const name of subscribers) {
+    const commands = Array.from({ length: KEY_COUNT }, (_, at) => `SPUBLISH ${name}:${at} hello`);
+    await waitUntil(`${copies} of each message for ${name}`, timeoutMs, async () => {
+      // A channel may be on its way to another node, so one attempt is not enough.
+      if (copies === 0) await ask(name, 'unsubscribe');
+      const client = new RespClient(`127.0.0.1:${port}`);
+      const receivers = await client.pipeline(...commands).finally(() => client.close());
+      expect(await ask(name, 'heard')).toBe(`${copies * KEY_COUNT}`);
+      expect(receivers).toEqual(commands.map(() => copies));
+      return true;
+    });
+  }
 }
 
 /** Waits until every client works, has the present map, and finds all its keys by that. */
@@ -38,6 +66,7 @@ async function expectFollowing(primariesMin: number, port = ports[0]): Promise<v
       return true;
     });
   await Promise.all([...clients.keys()].map(follow));
+  await expectMessages(1, port);
 }
 
 /** Runs rounds during the event. Returns those that failed, or did not add one to each key. */
@@ -73,6 +102,7 @@ beforeAll(async () => {
     start(name, process.execPath, 'cluster/node-clients.js');
   }
   start('redis-py', '/usr/bin/python3', 'cluster/redis-py.py');
+  await subscribe();
   await expectFollowing(1);
 });
 afterAll(async () => {
@@ -90,6 +120,11 @@ it('clients follow a growing cluster without an error', async () => {
   // A command may miss its deadline on a loaded machine.
   expect(errors.filter((error) => !/TRYAGAIN|UNKNOWN/.test(error))).toEqual([]);
   await expectFollowing(3);
+});
+
+it('clients can unsubscribe from shard channels that have moved', async () => {
+  await expectMessages(0, ports[0]);
+  await subscribe();
 });
 
 it('redis-cli and redis-benchmark use the map', async () => {

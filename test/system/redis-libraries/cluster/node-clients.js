@@ -12,7 +12,9 @@ const client = isNodeRedis
   ? createCluster({ rootNodes: nodes.map((socket) => ({ socket })) })
   : new Cluster(
       nodes,
-      isPipelining ? { enableAutoPipelining: true, slotsRefreshInterval: 2000 } : {},
+      isPipelining
+        ? { enableAutoPipelining: true, slotsRefreshInterval: 2000 }
+        : { shardedSubscribers: true },
     );
 client.on('error', () => {});
 if (isNodeRedis) await client.connect();
@@ -31,6 +33,26 @@ async function list() {
   return `${primaries.length} ${new Set(lists.flat()).size}`;
 }
 
+const messages = [];
+const onMessage = (message) => messages.push(message);
+client.on('smessage', (_, message) => onMessage(message));
+
+async function subscribe() {
+  for (const key of keys)
+    await (isNodeRedis ? client.sSubscribe(key, onMessage) : client.ssubscribe(key));
+  return 'ok';
+}
+
+async function unsubscribe() {
+  for (const key of keys) await (isNodeRedis ? client.sUnsubscribe(key) : client.sunsubscribe(key));
+  return 'ok';
+}
+
+async function heard() {
+  return messages.splice(0).length;
+}
+
+const actions = { round, list, subscribe, unsubscribe, heard };
 for await (const line of createInterface({ input: process.stdin })) {
-  process.stdout.write(`${await (line === 'list' ? list() : round()).catch(String)}\n`);
+  process.stdout.write(`${await actions[line]().catch(String)}\n`);
 }

@@ -5,6 +5,7 @@
 import type { Bytes, CommandArgs, Origin, Protocol, Reply } from '@cashe/codec';
 import type { Command } from '@cashe/commands';
 import type { SubscriptionKind } from '../../wire/pubsub.js';
+import type { ClusterMap } from './cluster/cluster-map.js';
 import type { SharedBulk } from './shared-bulk.js';
 
 /**
@@ -58,6 +59,11 @@ export const noSubscriptions: SubscriptionCounts = { channel: 0, pattern: 0, sha
 
 export interface Client {
   readonly id: number;
+  readonly name: Bytes;
+  readonly libraryName: Bytes;
+  readonly libraryVersion: Bytes;
+  readonly activeMs: number;
+  readonly clusterMap: ClusterMap | undefined;
   readonly origin: Origin;
   readonly protocol: Protocol;
   readonly database: number;

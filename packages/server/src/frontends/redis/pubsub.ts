@@ -18,6 +18,7 @@ import {
   noSubscriptions,
   type Responder,
 } from './client.js';
+import { followSlots, type ShardChannels } from './cluster/channel-moves.js';
 import { SharedBulk } from './shared-bulk.js';
 
 /** The prefix of command and message names for each kind of subscription, as in PSUBSCRIBE. */
@@ -46,12 +47,14 @@ const HELP: readonly string[] = [
 ];
 
 /** The subscriptions of one connection, from its first SUBSCRIBE until it closes or resets. */
-class ClientSubscriber implements Subscriber {
+class ClientSubscriber implements Subscriber, ShardChannels {
   readonly mayUseSentinel = true;
   readonly #client: Client;
   readonly #pubsub: PubSub;
   readonly #bulks: SharedBulks;
   origin: Origin;
+  checkedSlots: Buffer | undefined;
+  isConfirming = false;
   /** Messages must not overtake the confirmation of their subscription. */
   #held: Bytes | undefined;
 
@@ -60,6 +63,10 @@ class ClientSubscriber implements Subscriber {
     this.#client = client;
     this.#pubsub = pubsub;
     this.origin = client.origin;
+  }
+
+  get shardChannels(): ReadonlySet<Bytes> {
+    return this.#pubsub.namesOf(this, 'shard');
   }
 
   expel(error: Bytes): void {
@@ -112,14 +119,15 @@ class ClientSubscriber implements Subscriber {
     if (error !== undefined) throw new CommandError(error);
     this.#updateMode();
     this.#held = '';
-    pubsub.confirm(() => {
-      const held = this.#held ?? '';
-      this.#held = undefined;
-      this.#confirm(replies + held, responder);
-    });
+    this.checkedSlots = undefined;
+    this.#confirm(replies, responder);
   }
 
   unsubscribe(kind: SubscriptionKind, given: readonly Bytes[], responder: Responder): void {
+    this.#confirm(this.remove(kind, given), responder);
+  }
+
+  remove(kind: SubscriptionKind, given: readonly Bytes[]): Bytes {
     const type = `${LETTERS[kind]}unsubscribe`;
     const names = given.length > 0 ? given : [...this.#pubsub.namesOf(this, kind)];
     let replies = names.length === 0 ? this.#encode([type, null, this.#countFor(kind)]) : '';
@@ -128,16 +136,21 @@ class ClientSubscriber implements Subscriber {
       replies += this.#encode([type, name, this.#countFor(kind)]);
     }
     this.#updateMode();
-    // Reply only once the other nodes know of the change, so that their subscriber counts are
-    // exact.
-    this.#pubsub.confirm(() => this.#confirm(replies, responder));
+    return replies;
   }
 
-  /** Confirmations are messages, which CLIENT REPLY does not suppress. */
-  #confirm(messages: Bytes, responder: Responder): void {
-    const isMuted = this.#client.replyMode !== 'on';
-    if (isMuted) this.#client.push(messages);
-    responder.replyEncoded(isMuted ? '' : messages);
+  /** Replies once the other nodes know of the change, so that their subscriber counts are exact. */
+  #confirm(replies: Bytes, responder: Responder): void {
+    this.isConfirming = true;
+    this.#pubsub.confirm(() => {
+      const messages = replies + (this.#held ?? '');
+      this.#held = undefined;
+      this.isConfirming = false;
+      // Confirmations are messages, which CLIENT REPLY does not suppress.
+      const isMuted = this.#client.replyMode !== 'on';
+      if (isMuted) this.#client.push(messages);
+      responder.replyEncoded(isMuted ? '' : messages);
+    });
   }
 
   /** Redis counts shard channels apart from channels and patterns. */
@@ -170,6 +183,7 @@ export function pubsubCommands(pubsub: PubSub): ConnectionCommand[] {
     if (known !== undefined) return known;
     const subscriber = new ClientSubscriber(client, pubsub, bulks);
     subscribers.set(client, subscriber);
+    followSlots(client, subscriber);
     client.onClose(() => {
       subscribers.delete(client);
       pubsub.unsubscribeAll(subscriber);

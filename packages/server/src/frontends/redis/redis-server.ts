@@ -1,6 +1,6 @@
 /** The Redis frontend: accepts connections and closes them when they may no longer be served. */
-
 import type { Server, Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { CommandArgs, Reply } from '@cashe/codec';
 import { SplitHold } from '@cashe/codec';
 import { ANONYMOUS, originAt } from '@cashe/host';
@@ -36,6 +36,8 @@ export type PortKind = 'plain' | 'sentinel' | 'cluster';
 
 /** How often the statistics are sampled and the connections are checked. */
 const SWEEP_MS = 1_000;
+/** How long a stopping node still sends MOVED. A closed port leaves go-redis with its old map. */
+const REDIRECT_MS = 2_000;
 const DRAIN_POLL_MS = 5;
 
 export class RedisServer {
@@ -131,13 +133,13 @@ export class RedisServer {
    * get an error.
    */
   async drain(deadlineMs: number): Promise<void> {
+    const untilMs = realClock.nowMs() + deadlineMs;
+    const hasClusterClients = [...this.#connections].some(({ clusterMap }) => clusterMap);
+    if (hasClusterClients) await sleep(Math.min(REDIRECT_MS, deadlineMs / 4));
     this.#stopAccepting();
     for (const connection of this.#connections) connection.retire();
-    const untilMs = realClock.nowMs() + deadlineMs;
     const isDone = (): boolean => [...this.#connections].every(({ socket }) => !isBusy(socket));
-    while (!isDone() && realClock.nowMs() < untilMs) {
-      await new Promise((resolve) => setTimeout(resolve, DRAIN_POLL_MS));
-    }
+    while (!isDone() && realClock.nowMs() < untilMs) await sleep(DRAIN_POLL_MS);
     for (const connection of this.#connections) {
       connection.pipeline.dropUnsent();
       connection.pipeline.abort('this node is stopping');

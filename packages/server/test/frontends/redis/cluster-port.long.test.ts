@@ -106,3 +106,33 @@ it("flushes one primary's keys", async () => {
   const left = await cluster.connect().call('KEYS', '*');
   expect(left.sort()).toEqual(keys.filter((key) => !own.includes(key)));
 });
+
+it('moves the shard channels of only those clients that subscribe again', async () => {
+  const [{ address, client: publisher, own }, other] = primaries;
+  const [here, there] = [own[0], other.own[0]];
+  const subscriber = async (...setup: string[]) => {
+    const client = new RespClient(address);
+    await client.pipeline(...setup, `SSUBSCRIBE ${here}`, `SSUBSCRIBE ${there}`);
+    return client;
+  };
+  const library = (name, version) =>
+    subscriber(`CLIENT SETINFO LIB-NAME ${name}`, `CLIENT SETINFO LIB-VER ${version}`);
+  const staying = [await library('node-redis', '5.12.5'), await library('go-redis', '9.22.0')];
+  const nodeRedis = await library('node-redis', '6.10.0');
+  expect(await nodeRedis.read()).toEqual(['sunsubscribe', there, 1]);
+  await (await subscriber('CLIENT SETNAME ioredis-cluster(ssubscriber)')).closed;
+  await publisher.pipeline(`SPUBLISH ${there} a`, `SPUBLISH ${here} b`);
+  for (const client of staying) expect(await client.read()).toEqual(['smessage', there, 'a']);
+  expect(await nodeRedis.read()).toEqual(['smessage', here, 'b']);
+  for (const client of [...staying, nodeRedis]) client.close();
+});
+
+it('redirects its clients before it stops', async () => {
+  const { address, client, own } = primaries[2];
+  const stopped = cluster.nodes.find((node) => node.redisClusterAddress === address).stop();
+  // A call rejects once the connection is closed.
+  let reply = '';
+  while (!reply.startsWith('-MOVED')) reply = String(await client.call('GET', own[0]));
+  expect(reply).not.toContain(address);
+  await stopped;
+});

@@ -49,6 +49,7 @@ export class ClusterMap {
   readonly #calls: Calls;
   readonly #coverage = new Coverage();
   readonly #stops: readonly (() => void)[];
+  readonly #listeners = new Set<(foreign: Buffer) => void>();
   /** By shard. */
   #leaders = new Map<number, Leadership>();
   /** The reachable nodes with a cluster port, sorted by id. */
@@ -83,6 +84,12 @@ export class ClusterMap {
   targets(): Targets {
     this.#refresh();
     return this.#targets;
+  }
+
+  /** Reports, at least every tick, a 1 for each slot that has a leader and another primary. */
+  onUpdate(listener: (foreign: Buffer) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
   /** Waits for elections. Returns undefined if this node is cut off. */
@@ -163,6 +170,10 @@ export class ClusterMap {
     // While the key groups change, a key may move to any shard.
     const coversAll = keyGroups instanceof ChangingGroups;
     this.#coverage.update((slot) => coversAll || this.#owners[slot] === self, nowMs);
+    if (this.#listeners.size === 0) return;
+    const isLed = (slot: number): boolean => Boolean(this.#leaders.get(shards[slot]!)?.nodeId);
+    const foreign = Buffer.from(this.#owners.map((one, at) => Number(one !== self && isLed(at))));
+    for (const listener of this.#listeners) listener(foreign);
   }
 
   #followLeaders(shards: ReadonlySet<number>, reachable: readonly string[], nowMs: number): void {

@@ -8,8 +8,7 @@ import type { Client } from '../client.js';
 import type { Transaction, Watches } from '../transaction.js';
 import type { ClusterMap, Targets } from './cluster-map.js';
 
-interface Redirected extends Pick<Client, 'database' | 'replyMode'> {
-  readonly libraryName: Bytes;
+interface Redirected extends Pick<Client, 'database' | 'libraryName' | 'replyMode'> {
   readonly transaction: Transaction | undefined;
   readonly watches: Watches | undefined;
 }
