@@ -32,7 +32,6 @@ const descriptorDir = '/dev/fd';
 /** Responds to each `{ kind: 'usage', id }` message with `{ id, value: ProcessUsage }`. */
 function serveUsageRequests(send: (response: unknown) => void): void {
   const delay = monitorEventLoopDelay({ resolution: resolutionMs });
-  delay.enable();
   process.on('message', (request: { readonly kind?: string; readonly id?: number }) => {
     if (request.kind !== 'usage') return;
     const { user, system } = process.cpuUsage();
@@ -52,6 +51,8 @@ function serveUsageRequests(send: (response: unknown) => void): void {
       openFiles: readdirSync(descriptorDir).length,
     };
     delay.reset();
+    // Not before the first request, because its timer adds to the CPU time of an idle node.
+    delay.enable();
     send({ id: request.id, value });
   });
   // The probe must not keep the process alive after the server has stopped.

@@ -152,7 +152,8 @@ async function measure(loaded: LoadedCluster, options: Options): Promise<Cost[]>
     Math.max(...microsPerOp.map((micros, at) => micros - idle[at]! / opsPerSecond));
   for (const [at, { name, op }] of cases.entries()) {
     const rounds = results[at]!.map((one) => busiestMicros(one).toFixed(2));
-    say(`${name}, ${op}: ${rounds.join(', ')} µs per op`);
+    const rate = grouped(median(results[at]!.map(({ opsPerSecond }) => opsPerSecond)));
+    say(`${name}, ${op}: ${rounds.join(', ')} µs per op at ${rate} ops per second`);
   }
   return results.map((all) => [median(all.map(busiestMicros)), median(all.map(netMicros))]);
 }
