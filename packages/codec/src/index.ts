@@ -17,6 +17,7 @@ export type {
   AccessToken,
   AccessVerb,
 } from './access/access-policy.js';
+export { policyMessage, policyOf } from './access/access-policy.js';
 export {
   ACCESS_BINDINGS_MAX,
   ACCESS_GRANTS_MAX,
@@ -81,6 +82,8 @@ export {
   type ChangeableSetting,
   changeableSettings,
   changedSettings,
+  changesFrom,
+  changesMessage,
   changesWithin,
   commandLimitMs,
   formatOfSettings,
@@ -140,6 +143,7 @@ export {
   binaryOfText,
   bytesOfBinary,
   detached,
+  equalBytes,
   textOfBinary,
   writeBinary,
 } from './commands/binary.js';

@@ -1,7 +1,7 @@
 // @cashe/server/operator is internal: it may change in any release.
 /** Helpers that the CLI's admin commands share with the server: settings, access and channels. */
 
+export { changesMessage, policyMessage, policyOf } from '@cashe/codec';
 export { newToken, tokenSha256 } from './frontends/shared/tokens.js';
 export { endingWithChannel } from './net/grpc-js/ending-credentials.js';
-export { policyMessage, policyOf } from './wire/access-policy.js';
-export { changesMessage, settingsOf } from './wire/cluster-settings.js';
+export { settingsOf } from './wire/cluster-settings.js';

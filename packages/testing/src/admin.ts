@@ -1,8 +1,8 @@
 /** The admin calls that applications make, for the in-memory cluster. */
 import { CasheError } from '@cashe/client';
 import {
-  changeableSettings,
   changedSettings,
+  changesFrom,
   FORMAT_VERSION,
   requestedSettingsError,
   type SettingName,
@@ -10,8 +10,6 @@ import {
   type SettingsChanges,
   settingNames,
   settingOnWire,
-  settingRules,
-  settingValue,
   validateSettings,
 } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
@@ -77,20 +75,12 @@ function settingsMessage(settings: Settings) {
 
 function changesOf(request: unknown, settings: Settings): SettingsChanges {
   const { changes: numbers = {} } = request as { readonly changes?: SettingNumbers };
-  const entries = changeableSettings.flatMap((name) => {
-    const number = numbers[name];
-    if (number === undefined || (settingRules[name].kind === 'choice' && number === 0)) return [];
-    const value = settingValue(name, number);
-    if (value === undefined) throw invalid(`${name} cannot be ${number}`);
-    if (fixedSettings.includes(name) && value !== settings[name]) {
-      throw invalid(`changing ${name} needs a real cluster`);
-    }
-    return [[name, value]];
-  });
-  if (entries.length === 0) throw invalid('no settings were provided to change');
-  const changes: SettingsChanges = Object.fromEntries(entries);
-  const error =
-    requestedSettingsError(changes) ?? validateSettings(changedSettings(settings, changes));
+  const changes = changesFrom(numbers, (name, number) => invalid(`${name} cannot be ${number}`));
+  if (Object.keys(changes).length === 0) throw invalid('no settings were provided to change');
+  const changed = changedSettings(settings, changes);
+  const fixed = fixedSettings.find((name) => changed[name] !== settings[name]);
+  if (fixed !== undefined) throw invalid(`changing ${fixed} needs a real cluster`);
+  const error = requestedSettingsError(changes) ?? validateSettings(changed);
   if (error !== undefined) throw invalid(error);
   return changes;
 }

@@ -88,3 +88,7 @@ export class CasheError extends Error {
     if (details.replies !== undefined) this.replies = details.replies;
   }
 }
+
+export function isRejected(error: unknown, code: CasheError['code']): boolean {
+  return error instanceof CasheError && error.code === code && error.outcome === 'notCommitted';
+}

@@ -8,7 +8,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { type LockFlagged, lockFlag, lockQuotaErrors } from '@cashe/codec/api';
-import { CasheError } from '../core/error.js';
+import { CasheError, isRejected } from '../core/error.js';
 import type {
   DeleteOptions,
   Entry,
@@ -162,10 +162,6 @@ export function isLockQuotaError(error: unknown): error is CasheError {
  */
 function isLockFlagUnsupported(error: unknown): boolean {
   return isRejected(error, 'INVALID_ARGUMENT');
-}
-
-function isRejected(error: unknown, code: CasheError['code']): boolean {
-  return error instanceof CasheError && error.code === code && error.outcome === 'notCommitted';
 }
 
 /** Deletes the key if this owner holds the lock. */

@@ -189,3 +189,27 @@ const COMMAND_MS_MIN = 100;
 export function commandLimitMs({ commandMsMax }: Pick<Settings, 'commandMsMax'>): number {
   return commandMsMax === 0 ? COMMAND_MS_DEFAULT : Math.max(commandMsMax, COMMAND_MS_MIN);
 }
+
+/** Returns a `cashe.v1.SettingsChanges`. Two of its enums are not optional: 0 is unchanged. */
+export function changesMessage<Message extends object>(changes: SettingsChanges): Message {
+  const numbers = changeableSettings.flatMap((name) => {
+    const value = changes[name];
+    return value === undefined ? [] : [[name, settingOnWire(name, value)]];
+  });
+  return { eviction: 0, reads: 0, ...Object.fromEntries(numbers) };
+}
+
+/** Reads a `cashe.v1.SettingsChanges`. `unknown` makes the error for a number without a meaning. */
+export function changesFrom(
+  message: { readonly [Name in ChangeableSetting]?: number | string | undefined },
+  unknown: (name: ChangeableSetting, number: number | string) => Error,
+): SettingsChanges {
+  const provided = changeableSettings.flatMap((name) => {
+    const number = message[name];
+    if (number === undefined || (number === 0 && settingRules[name].kind === 'choice')) return [];
+    const value = settingValue(name, number);
+    if (value === undefined) throw unknown(name, number);
+    return [[name, value]];
+  });
+  return Object.fromEntries(provided);
+}

@@ -75,3 +75,7 @@ export class BinaryParts {
     return start < last ? binaryOf(this.bytes, start, last) : '';
   }
 }
+
+export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && one.every((byte, at) => byte === other[at]);
+}

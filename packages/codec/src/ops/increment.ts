@@ -1,5 +1,6 @@
 /** Codec of an increment's arguments (delta, initial value, bounds), carried in the op's value. */
 
+import { equalBytes } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX } from '../limits.js';
 import { COUNT_MAX, COUNT_MIN, type Count, countOfText } from './counter.js';
@@ -75,7 +76,7 @@ export function isWideStep(bytes: Uint8Array): boolean {
 export function decodeStep(bytes: Uint8Array): Step | undefined {
   const input = readIfStep(bytes);
   if (input === undefined || stepError(input) !== undefined) return undefined;
-  if (!isSame(encodeStep(input), bytes)) return undefined;
+  if (!equalBytes(encodeStep(input), bytes)) return undefined;
   const { by = 1, initial = 0, renewTtl = false } = input;
   return { by, initial, min: minOf(input), max: maxOf(input), renewTtl };
 }
@@ -92,8 +93,4 @@ function readIfStep(bytes: Uint8Array): IncrementInput | undefined {
 /** Parses a stored value as a decimal int64. Returns undefined if it is not one. */
 export function countOf(value: Uint8Array): Count | undefined {
   return value.length > 20 ? undefined : countOfText(String.fromCharCode(...value));
-}
-
-function isSame(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.every((byte, at) => byte === other[at]);
 }

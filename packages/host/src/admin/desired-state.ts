@@ -13,6 +13,7 @@ import {
   changesWithin,
   decodeKeyMoves,
   emptyPlan,
+  equalBytes,
   FORMAT_VERSION,
   internalSettings,
   isEmptyPlan,
@@ -252,7 +253,9 @@ export class DesiredState {
     }
     if (expectedRevision !== revision) {
       // If the next revision holds exactly this policy, the call is a retry that already succeeded.
-      const isSet = expectedRevision + 1 === revision && isSame(policy, store.access());
+      const isSet =
+        expectedRevision + 1 === revision &&
+        equalBytes(encodeAccessPolicy(policy), encodeAccessPolicy(store.access()));
       if (isSet) this.#whenPropagated(caller, done, () => accessSet(revision));
       else done(rejection(Code.ABORTED, replacedBefore(revision, expectedRevision)));
       return;
@@ -398,11 +401,6 @@ function withKnownHashes(
     tokens.push({ name, sha256: hash });
   }
   return { ...policy, tokens: tokens.reverse() };
-}
-
-function isSame(one: AccessPolicy, other: AccessPolicy): boolean {
-  const [a, b] = [encodeAccessPolicy(one), encodeAccessPolicy(other)];
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }
 
 function replacedBefore(revision: number, expected: number): string {

@@ -2,6 +2,7 @@
 import {
   Code,
   CodecError,
+  changesMessage,
   decodeKeyUse,
   encodeForwardRequest,
   encodeForwardResponse,
@@ -10,16 +11,12 @@ import {
   groupText,
   KeyGroups,
   Outcome,
+  policyMessage,
+  policyOf,
 } from '@cashe/codec';
 import type { AdminCall, AdminResponse, ForwardedCall, ForwardedResponse } from '@cashe/host';
 import { ForwardedAdmin, ForwardedAdminAnswer, type GroupLeader } from '@cashe/proto';
-import { policyMessage, policyOf } from '../wire/access-policy.js';
-import {
-  changesMessage,
-  changesOf,
-  settingsMessage,
-  settingsOf,
-} from '../wire/cluster-settings.js';
+import { changesOf, settingsMessage, settingsOf } from '../wire/cluster-settings.js';
 import { addedMessage, memberOf, membersMessage, membersOf } from '../wire/members.js';
 import { tryDecode } from './errors.js';
 import { asBuffer } from './raft-codec.js';

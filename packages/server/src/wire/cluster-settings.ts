@@ -1,7 +1,7 @@
 /** Converts the replicated settings between the host's types and protobuf messages. */
 import {
   CodecError,
-  changeableSettings,
+  changesFrom,
   type SettingName,
   type SettingRule,
   type Settings,
@@ -10,7 +10,6 @@ import {
   settingOnWire,
   settingRules,
   settingsFrom,
-  settingValue,
 } from '@cashe/codec';
 import type {
   CacheSettings,
@@ -53,30 +52,15 @@ export function settingsOf(message: ClusterSettings | undefined): Settings {
   return settingsFrom(Object.fromEntries(numbers));
 }
 
-export function changesMessage(changes: SettingsChanges): ChangesMessage {
-  const numbers = changeableSettings.map((name) => {
-    const value = changes[name];
-    if (value !== undefined) return [name, settingOnWire(name, value)];
-    // The `eviction` and `reads` enums are not optional in the message, so 0 means "unchanged".
-    return [name, name === 'eviction' || name === 'reads' ? 0 : undefined];
-  });
-  return Object.fromEntries(numbers) as ChangesMessage;
-}
-
 /** Throws a CodecError for an enum value unknown to this release. */
 export function changesOf(message: ChangesMessage): SettingsChanges {
-  const provided = changeableSettings.flatMap((name) => {
-    const number = message[name];
+  return changesFrom(message, (name, number) => {
     const rule: SettingRule = settingRules[name];
-    if (number === undefined || (rule.kind === 'choice' && number === 0)) return [];
-    const value = settingValue(name, number);
-    if (value !== undefined) return [[name, value]];
     const choices = rule.kind === 'choice' ? rule.choices : [];
     const prefix = name.replace(/[A-Z]/g, '_$&');
     const known = choices
       .map((choice) => `${prefix}_${choice.replace('-', '_')}`.toUpperCase())
       .join(' and ');
-    throw new CodecError(`${name} is ${number}; ${known} are allowed`);
+    return new CodecError(`${name} is ${number}; ${known} are allowed`);
   });
-  return Object.fromEntries(provided);
 }

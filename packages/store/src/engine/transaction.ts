@@ -8,6 +8,7 @@ import {
   type DecodedOp,
   decodeTransaction,
   encodeTransactionResult,
+  equalBytes,
   type KeyCondition,
   type KeySpan,
   keySpanOf,
@@ -68,7 +69,7 @@ function holds(engine: Engine, { exists, key, revision, value, version }: KeyCon
   if (version !== undefined && !isVersion) return false;
   if (value === undefined) return true;
   const isString = isThere && records.typeOf(record) === STRING_TYPE;
-  return isString && isSame(engine.pages.valueOf(record), value);
+  return isString && equalBytes(engine.pages.valueOf(record), value);
 }
 
 /** Dry run: returns the first op that would fail if all ops before it had been executed. */
@@ -195,7 +196,3 @@ function execute(engine: Engine, op: DecodedOp): StepResult {
 const outOfBounds = 'the sum is out of its bounds';
 const noCount = { count: undefined, ttlMs: undefined };
 const noValue = { value: new Uint8Array(0), revision: 0, version: 0 };
-
-function isSame(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.every((byte, at) => byte === other[at]);
-}

@@ -5,30 +5,22 @@
  */
 
 import {
-  type ChangeableSetting,
   CodecError,
   type ControlOp,
-  changeableSettings,
+  changesFrom,
+  changesMessage,
   createWriter,
   decodeMovedKeys,
   isTransitSlot,
-  type SettingsChanges,
-  type SettingValue,
+  policyMessage,
+  policyOf,
   SLOT_COUNT,
   type SlotStep,
-  settingOnWire,
-  settingRules,
-  settingValue,
   type WireReader,
 } from '@cashe/codec';
-import {
-  type SettingsChanges as ChangesMessage,
-  EntryHeader,
-  SlotStep as StepNumber,
-} from '@cashe/proto/log';
+import { EntryHeader, SlotStep as StepNumber } from '@cashe/proto/log';
 import { checkValue } from '../collections/layouts.js';
 import { STRING_TYPE } from '../engine/records.js';
-import { policyMessage, policyOf } from './access-policy.js';
 import { decodeCanonical, withCodecErrors } from './canonical.js';
 import { readMoveKeysCommand, writeMoveKeysCommand } from './gen/stored.js';
 
@@ -112,7 +104,7 @@ function fromMessage({ $case: kind, value }: ControlMessage): ControlOp {
     case 'changeSettings':
       if (value.changes === undefined)
         throw new CodecError('ChangeSettingsCommand: the changes field is missing');
-      return { kind, ...value, changes: changesOf(value.changes) };
+      return { kind, ...value, changes: changesFrom(value.changes, unknownChange) };
     case 'splitGroup': {
       const { choice, isAutomatic, reused, ...split } = value;
       const optional = { ...(choice && { choice }), ...(reused.length > 0 && { reused }) };
@@ -142,28 +134,6 @@ function fromMessage({ $case: kind, value }: ControlMessage): ControlOp {
   }
 }
 
-function changesMessage(changes: SettingsChanges): ChangesMessage {
-  // These two enum fields are not optional in the message; 0 means unchanged.
-  const numbers: Partial<Record<ChangeableSetting, number | string>> = { eviction: 0, reads: 0 };
-  for (const name of changeableSettings) {
-    const value = changes[name];
-    if (value !== undefined) numbers[name] = settingOnWire(name, value);
-  }
-  return numbers as ChangesMessage;
-}
-
-function changesOf(message: ChangesMessage): SettingsChanges {
-  const changes: Partial<Record<ChangeableSetting, SettingValue>> = {};
-  for (const name of changeableSettings) {
-    const number = message[name];
-    if (number === undefined || (number === 0 && settingRules[name].kind === 'choice')) continue;
-    const value = settingValue(name, number);
-    if (value === undefined) throw new CodecError(`SettingsChanges: ${name} is ${number}`);
-    changes[name] = value;
-  }
-  return changes as SettingsChanges;
-}
-
 function encodeMoveKeys({ attempt, portion, keys }: MoveKeys): Uint8Array {
   const writer = createWriter(MOVE_KEYS_FRAMING_BYTES + keys.length);
   writer.begin(MOVE_KEYS_FIELD, keys.length);
@@ -179,4 +149,8 @@ function readMoveKeys(reader: WireReader): MoveKeys {
     if (key.type !== STRING_TYPE) checkValue(key.type, key);
   }
   return { kind: 'moveKeys', attempt, portion, keys };
+}
+
+function unknownChange(name: string, number: number | string): CodecError {
+  return new CodecError(`SettingsChanges: ${name} is ${number}`);
 }

@@ -3,7 +3,7 @@
  * docs/internals/transactions.md.
  */
 import { type CommandArgs, type CommandUnit, type Reply, unitOf } from '@cashe/codec';
-import { CasheError } from '../../core/error.js';
+import { CasheError, isRejected } from '../../core/error.js';
 import { readAtomically } from './atomic-read.js';
 import { CrossingReply, isCrossing } from './crossing.js';
 import { keysIn, type Shards } from './shards.js';
@@ -94,8 +94,4 @@ function readCommand(args: CommandArgs, shards: Shards): Promise<Reply> {
   if (fansOut) return runPerShard(args, false, shards);
   const [key] = keysOf(args);
   return shards.run(unitOf(args), key === undefined ? 0 : shards.slotOf(key));
-}
-
-function isRejected(error: unknown, code: CasheError['code']): boolean {
-  return error instanceof CasheError && error.code === code && error.outcome === 'notCommitted';
 }

@@ -66,7 +66,7 @@ function textOf(bytes: Uint8Array): string {
   return viewOf(bytes).toString('utf8');
 }
 
-function viewOf({ buffer, byteLength, byteOffset }: Uint8Array): Buffer {
+export function viewOf({ buffer, byteLength, byteOffset }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 

@@ -1,4 +1,5 @@
 /** `GET /v1/watch`: streams key changes as server-sent events. */
+
 import { PassThrough } from 'node:stream';
 import {
   type Change,
@@ -18,6 +19,7 @@ import { watchKeys } from '../shared/key-watch.js';
 import { retryMs, retryTemporaryErrors } from './event-stream.js';
 import type { RouteParts } from './parts.js';
 import { responseStreamOf } from './route-handlers.js';
+import { viewOf } from './scan-route.js';
 import { otherErrors, query } from './schemas.js';
 
 interface WatchParameters {
@@ -147,10 +149,6 @@ function dataOf(change: Change): object {
     previous_revision: previousRevision,
     ...(previousValue && { previous_value: viewOf(previousValue).toString('base64') }),
   };
-}
-
-function viewOf({ buffer, byteLength, byteOffset }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, byteLength);
 }
 
 const text = { type: 'string' };
