@@ -105,10 +105,11 @@ export class Participant implements SpanRole {
     return this.#logging !== undefined || this.#replica.store.spans.prepared !== undefined;
   }
 
-  /** A long write whose turn has come goes first. */
+  /** A long write whose turn has come goes first, as does a budget that the parts wait for. */
   get #wantsLog(): boolean {
-    if (this.#preparing === undefined || this.#preparing.ticket?.isCalled === false) return false;
-    return !this.#replica.longWrites.hasTurn;
+    if (this.#preparing === undefined || this.#replica.longWrites.hasTurn) return false;
+    const { call, ticket } = this.#preparing;
+    return ticket?.isCalled ?? (call.frozenIndex !== undefined || !this.#log.isBraked());
   }
 
   needsSpan(): boolean {
@@ -225,7 +226,7 @@ export class Participant implements SpanRole {
       this.#log.append(clockEntry(this.#log.stamp(0)));
       return;
     }
-    if (ticket === undefined ? !frozen && this.#log.isBraked() : ticket.run === undefined) return;
+    if (ticket !== undefined && ticket.run === undefined) return;
     if (!this.#cuts.mayPass(call.cuts)) return;
     const parts = frozen ? decoded(call.parts, stagedParts) : call.parts;
     if (parts === undefined) {

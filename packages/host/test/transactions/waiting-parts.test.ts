@@ -1,0 +1,20 @@
+import { Code } from '@cashe/codec';
+import { expect, it, jest } from '@jest/globals';
+import { setBudget } from '../../src/placement/split-budget.js';
+import { repliesOf } from '../support/command-client.js';
+import { start } from '../support/gathering-cluster.js';
+import { IN_1, IN_2, replicaOf } from '../support/groups.js';
+
+it('lets a shard log the budget that its part of a transaction waits for', async () => {
+  const { send, sim, until } = await start();
+  const shard = replicaOf(sim.nodes[1], 1);
+  const waiting = jest.spyOn(shard.memory, 'holdsQueue').mockReturnValue(true);
+  const received = jest.spyOn(shard.spans, 'receive');
+  const sent = send(`MSET ${IN_1} a ${IN_2} b`);
+  await until(() => received.mock.calls.some(([{ kind }]) => kind === 'prepare'));
+  shard.proposeControl(setBudget(600), Infinity, ({ code }) => {
+    if (code === Code.OK) waiting.mockRestore();
+  });
+  await until(() => sent.response !== undefined);
+  expect(repliesOf(sent.response)).toEqual(['OK']);
+});
