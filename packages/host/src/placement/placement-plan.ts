@@ -37,7 +37,7 @@ const MOVES_AHEAD_MAX = 1_000;
 /** Limit on the reasons in `waitsFor`, which are shown to operators. */
 const WAITS_MAX = 8;
 /** The factor by which the limits of a node's shards may exceed its own until moves correct it. */
-const OVERBOOKED_MAX = 9 / 8;
+export const OVERBOOKED_MAX: number = 9 / 8;
 
 /**
  * Why a move is blocked: a reason to show to operators (`by`), an earlier move that must finish

@@ -12,7 +12,7 @@ import type { ControlResult } from '../writes/writes.js';
 import { Budgets } from './budgets.js';
 import { REPORT_FRESH_MS, type ReportedGroup } from './group-heartbeats.js';
 import { decideMove, type ReplicaMove } from './manual-move.js';
-import { type PlacementStep, planPlacement } from './placement-plan.js';
+import { OVERBOOKED_MAX, type PlacementStep, planPlacement } from './placement-plan.js';
 import { isJoining, replicaProgress } from './placement-progress.js';
 import type { PlacementInput } from './placement-view.js';
 import { hostsOf } from './replica-hosts.js';
@@ -27,6 +27,8 @@ interface PlacementParts {
 
 type Observed = PlacementInput['groups'] extends ReadonlyMap<number, infer Group> ? Group : never;
 
+const NO_COMMON_NODE =
+  'no node has room for both groups of a move: delete keys, raise the cache limits or cancel';
 const MOVING: AdminResponse = { kind: 'admin', result: 'replicaMoving' };
 const NOT_PLANNED = 'the leader of group 0 has not checked the replica placement yet';
 
@@ -86,7 +88,9 @@ export class Placement {
     if (!this.#meta.isSettled) this.#waitsFor = [NOT_PLANNED];
     if (this.#isBusy || !this.#meta.isSettled) return undefined;
     const input = this.#input();
-    const { step = this.#aligned(input) ?? this.#joined(input), waitsFor } = planPlacement(input);
+    const { step: planned = this.#aligned(input), waitsFor } = planPlacement(input);
+    const wanted = planned ?? this.#joined(input);
+    const step = wanted === 'full' ? undefined : wanted;
     const joiningNodes = input.hosts.filter((host) => isJoining(host, input));
     // Memory on its way from one shard to another only seems to be unused.
     const isPremature = step?.kind === 'share' && step.groupsPerNode < input.groupsPerNode;
@@ -94,7 +98,7 @@ export class Placement {
     const next = step === undefined ? [] : [this.#describeStep(step)];
     this.#waitsFor = [
       ...next,
-      ...this.#overfull(waitsFor),
+      ...(wanted === 'full' ? [NO_COMMON_NODE] : this.#overfull(waitsFor)),
       ...waitsFor,
       ...joiningNodes.map((one) => hasToCatchUp(one, input)),
     ];
@@ -138,12 +142,12 @@ export class Placement {
    * Slot migration needs a node on which both groups can lead. If a target shares no node with the
    * source, moves one of its replicas to such a node.
    */
-  #joined({ groups, replicas }: PlacementInput): PlacementStep | undefined {
+  #joined({ groups, replicas }: PlacementInput): PlacementStep | 'full' | undefined {
     const { split } = this.#meta.store.groups();
     if (split === undefined) return undefined;
     const voters = this.#votersOf(split.group, groups.get(split.group));
-    const [first] = voters.filter(({ leaving }) => !leaving);
-    if (first === undefined) return undefined;
+    const staying = voters.filter(({ leaving }) => !leaving);
+    if (staying.length === 0) return undefined;
     const uids = new Set(voters.map(({ nodeUid }) => nodeUid));
     for (const { group } of split.parts) {
       const own = replicas.filter((one) => one.group === group);
@@ -151,9 +155,20 @@ export class Placement {
       const [leaves] = own;
       if (!isSettled || leaves === undefined || own.some(({ nodeUid }) => uids.has(nodeUid)))
         continue;
-      return { kind: 'place', group, nodeUid: first.nodeUid, leaves: leaves.replicaId };
+      const to = staying.find(({ nodeUid }) => this.#hasRoom(nodeUid, group));
+      return to ? { kind: 'place', group, nodeUid: to.nodeUid, leaves: leaves.replicaId } : 'full';
     }
     return undefined;
+  }
+
+  /** Whether the data that cannot be evicted fits. Splits and merges have made room already. */
+  #hasRoom(nodeUid: string, added: number): boolean {
+    const { store } = this.#meta;
+    const hosted = store.placement().flatMap((one) => (one.nodeUid === nodeUid ? one.group : []));
+    const demands = [added, ...hosted].flatMap((one) => this.#parts.reported(one)?.demand ?? []);
+    let load = 0;
+    for (const one of demands) load += one.pinnedSlots / (one.slotsPerNode ?? nodeBudget(store));
+    return load <= OVERBOOKED_MAX || store.settings().nextKeyGroups === '';
   }
 
   /**

@@ -1,6 +1,7 @@
 // Memory follows the data across shards, and no node's shards ever have more than its limit.
 import { Code, FeatureFormat, FORMAT_VERSION, opFor, slotOfKey } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
+import { originOf } from '../../../server/test/support/origins.js';
 import { Budgets } from '../../src/placement/budgets.js';
 import { announce } from '../support/announce.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
@@ -165,6 +166,25 @@ describe('data that cannot be evicted', () => {
     const tag = [...'abcdefgh'].find((key) => replicaOf(leader, groupOf(sim, key)));
     sim.nodes.find((node) => node !== leader).crash();
     expect(partOf(await fill(`{${tag}}`, 0.9))).toBeGreaterThanOrEqual(0.9);
+  });
+
+  it.each([
+    ['gets room', { kind: 'changeSettings', changes: { bytesMax: 2 * BYTES_MAX } }, 'job:*'],
+    ['is cancelled', { kind: 'cancelReshard' }, ''],
+  ])('holds a regrouping that would overfill a node until it %s', async (_, remedy, keyGroups) => {
+    const options = { nodes: 2, groups: 2 };
+    const { sim, fill } = await start({ ...settings, replicationFactor: 1 }, options);
+    await fill('page', 1.4);
+    const request = { kind: 'changeSettings', changes: { keyGroups: 'job:*' } };
+    sim.leader().calls.admin(request, originOf('admin/a'), 60_000, () => undefined);
+    await sim.time.run(5_000);
+    expect((await listed(sim, sim.leader())).waitsFor.join()).toContain('no node has room');
+    expect(partOf(await fill('page', 0.1))).toBeGreaterThanOrEqual(0.1);
+
+    await admin(sim, sim.leader(), remedy);
+    const current = () => sim.leader().replica.store.settings();
+    await sim.time.until(() => current().nextKeyGroups === '', 20_000, 'the end');
+    expect(current().keyGroups).toBe(keyGroups);
   });
 
   it('survives a scale-in of a cluster that never split', async () => {
