@@ -127,9 +127,7 @@ export class MemoryRoom {
    * shard is about to get more.
    */
   hasWithheld = false;
-  /**
-   * The latest unit's error if no other shard's part takes from a queue. Empty if it fits.
-   */
+  /** The latest unit's error if no other shard's part takes from a queue. Empty if it fits. */
   errorUnlessTaken: Bytes = '';
   /** What all units so far add to the cache. */
   #total: Usage = { bytes: 0, entries: 0 };

@@ -74,18 +74,19 @@ export class MemoryView {
         Math.max(this.#floorOf(other), this.#holdings.get(other)![amount]),
       );
     const [free, evictable] = [leftBy('used'), leftBy('pinned')];
+    const unclaimed = hasSoftBudgets(meta) ? perNode * this.#leftFor([group]) : 0;
     // Only a plan makes other shards evict, and there is none during a migration.
     if (meta.groups().split !== undefined)
-      return hasSoftBudgets(meta) ? { free, evictable: free, perNode } : noReach;
+      return hasSoftBudgets(meta) ? { free, unclaimed, evictable: free, perNode } : noReach;
     if (group === 0) return noReach;
-    if (canPlan(meta)) return { free, evictable, perNode };
-    return meta.settings().keyGroups === '' ? noReach : { free: 0, evictable, perNode };
+    if (canPlan(meta)) return { free, unclaimed, evictable, perNode };
+    return meta.settings().keyGroups === '' ? noReach : { ...noReach, evictable, perNode };
   }
 
   /** Returns the next budget of a shard, or of a pair, that has `budget` and needs `need`. */
   resize(groups: readonly number[], budget: number, need: number, perNode: number): number {
     if (need > budget) {
-      const free = perNode * this.#leftFor(groups, (group) => this.#keptBy(group));
+      const free = perNode * this.#leftFor(groups);
       const wanted = Math.ceil(need + (free - need) * HEADROOM_PART);
       return Math.max(budget, Math.min(Math.floor(free), wanted));
     }
@@ -103,7 +104,7 @@ export class MemoryView {
   }
 
   /** What the other shards leave on the fullest node of these. */
-  #leftFor(groups: readonly number[], amountOf: (group: number) => number): number {
+  #leftFor(groups: readonly number[], amountOf = (one: number) => this.#keptBy(one)): number {
     const others = this.#nodesOf(groups).map((node) => node.filter((one) => !groups.includes(one)));
     return 1 - Math.max(0, ...others.map((node) => sumOf(node, amountOf)));
   }

@@ -65,7 +65,7 @@ export class SplitBudget {
     const isPaired = this.#view.isPaired(group);
     const checks = slots < budget && !isPaired ? (this.#overbooked.get(group) ?? 0) + 1 : 0;
     this.#overbooked.set(group, checks);
-    const isOverdue = (isWaiting && memory.isOverdue) || checks > OVERBOOKED_CHECKS_MAX;
+    const isOverdue = (isWaiting && memory.wait.isOverdue) || checks > OVERBOOKED_CHECKS_MAX;
     if (slots === budget || !(isOverdue || (isMigrating && !isPaired))) return;
     const { partner, pool } = state.grant ?? {};
     this.#propose(shard, { ...setBudget(slots, partner, pool), isSoft: true });
@@ -77,7 +77,7 @@ export class SplitBudget {
    */
   prepare(source: Party, target: Party, members: readonly NodeRecord[]): boolean {
     if (this.#inFlight > 0) return false;
-    if (!arePartners(source, target)) {
+    if (source.store.slots.state.grant?.partner !== target.group) {
       const slots = source.store.slots.budget;
       // A source that has given up everything gets slots back if that is cancelled.
       const control = setBudget(
@@ -221,10 +221,6 @@ export function setBudget(slots: number, partner: number = 0, pool: number = 0):
 /** Limits a budget so that both shards have one; 0 would mean that it follows the slots. */
 function within(total: number, budget: number): number {
   return Math.max(1, Math.min(total - 1, budget));
-}
-
-function arePartners(source: Party, target: Party): boolean {
-  return source.store.slots.state.grant?.partner === target.group;
 }
 
 function demandOf({ store }: Party): Demand {

@@ -7,12 +7,11 @@ import { TTL_BYTES, type Usage } from '@cashe/store';
 import type { ReplicaView } from '../context/replica-context.js';
 import type { Clock } from '../ports.js';
 import { changesBudget, type Writes } from '../writes/writes.js';
-import { FREE_PART_MIN, LoanWait, noReach } from './loan-wait.js';
+import { FREE_PART_MIN, LARGE_NODE_PART, LoanWait, noReach } from './loan-wait.js';
 
 const nothing: Usage = { bytes: 0, entries: 0 };
-/** A write is large if it adds this part of its shard's budget, and this part of a node. */
+/** A large write displaces other shards' keys if it adds this part of its own shard's budget. */
 const LARGE_BUDGET_PART = 1 / 4;
-const LARGE_NODE_PART = 1 / 32;
 
 export class WriteMemory {
   readonly wait: LoanWait = new LoanWait();
@@ -46,10 +45,6 @@ export class WriteMemory {
   /** The budget that the waiting writes ask for, or 0. */
   get waitingSlots(): number {
     return this.wait.demand(this.#replica.store, this.#clock.nowMs()).waiting;
-  }
-
-  get isOverdue(): boolean {
-    return this.wait.isOverdue(this.#clock.nowMs());
   }
 
   get isResizing(): boolean {

@@ -1,14 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import { LoanWait } from '../../src/replica/loan-wait.js';
 
-/** Whether a write that needs 200 slots waits, as the budget changes at intervals. */
-function waitsAt(budgets: readonly number[], gapMs = 600): boolean[] {
-  const wait = new LoanWait();
-  wait.reach = { free: 0, evictable: 1000, perNode: 1024 };
-  return budgets.map((budget, at) => {
-    const store = { slots: { budget }, hasRoomFor: () => false, slotsNeeded: () => 200 };
-    return wait.holds(store, { entries: 1, bytes: 1 }, 200, gapMs * at);
-  });
+const added = { entries: 1, bytes: 1 };
+const full = { free: 0, unclaimed: 0, evictable: 1000, perNode: 1024 };
+/** A shard that needs 200 slots with the write. */
+const shard = (budget: number, used = 50) => ({
+  slots: { budget },
+  hasRoomFor: () => budget >= 200,
+  slotsNeeded: (write) => (write ? 200 : used),
+});
+
+/** Whether the write waits, as the budget changes at intervals. */
+function waitsAt(budgets: readonly number[], gapMs = 600, reach = full): boolean[] {
+  const wait = Object.assign(new LoanWait(), { reach });
+  return budgets.map((budget, at) => wait.holds(shard(budget), added, 200, gapMs * at));
 }
 
 describe('a write that does not fit', () => {
@@ -24,7 +29,29 @@ describe('a write that does not fit', () => {
     expect(waitsAt([100, 100, 100], 1_500)).not.toContain(false);
   });
 
-  it('waits again after a timeout once the budget has changed', () => {
-    expect(waitsAt([100, 100, 100, 100, 100, 80]).slice(-2)).toEqual([false, true]);
+  it('adds up its waits if it keeps losing what it was granted', () => {
+    const waits = waitsAt([200, 100, 200, 100, 200, 100, 200, 100, 200, 100]);
+    expect([waits[1], waits.at(-1)]).toEqual([true, false]);
   });
+
+  it('never goes ahead while its nodes have unclaimed memory', () => {
+    const roomy = { ...full, free: 900, unclaimed: 900 };
+    expect(waitsAt(Array(100).fill(100), 600, roomy)).not.toContain(false);
+  });
+
+  it('goes ahead in the end if other writes have been granted the free memory', () => {
+    const claimed = { ...full, free: 900, unclaimed: 110 };
+    expect(waitsAt(Array(5).fill(100), 600, claimed)).toEqual([true, true, true, true, false]);
+  });
+
+  it('waits again after a timeout once the budget has reached a new high', () => {
+    expect(waitsAt([100, 100, 100, 100, 100, 110]).slice(-2)).toEqual([false, true]);
+  });
+});
+
+it('keeps the memory of a large write that fits until it is stored', () => {
+  const wait = Object.assign(new LoanWait(), { reach: { ...full, free: 900 } });
+  expect(wait.holds(shard(300), added, 200, 0)).toBe(false);
+  expect(wait.demand(shard(300), 2_500).waiting).toBe(200);
+  expect(wait.demand(shard(300, 200), 2_600).waiting).toBe(0);
 });
