@@ -5,7 +5,6 @@
 
 import {
   commandLimitMs,
-  type DerivedLimits,
   type GroupLeader,
   isOpenPolicy,
   packSlots,
@@ -13,22 +12,14 @@ import {
   SLOTS_FORMAT,
   type StepProgress,
 } from '@cashe/codec';
-import type { Configuration, ReplicaId, SoftState } from '@cashe/raft';
-import {
-  GROUPS_MAX,
-  type GroupsState,
-  isResharded,
-  type NodeRecord,
-  retiredGroups,
-  type StateMachine,
-} from '@cashe/store';
+import type { SoftState } from '@cashe/raft';
+import { GROUPS_MAX, type NodeRecord, retiredGroups } from '@cashe/store';
 import { Admin } from '../admin/admin.js';
 import type { ReplicaView } from '../context/replica-context.js';
-import { SizeLimits } from '../context/size-limits.js';
 import { Host } from '../loop/host.js';
 import { DRAINED_REPORT_MS, DrainReporter } from '../membership/client-drain.js';
-import { memberViews, partNow } from '../membership/member-views.js';
-import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
+import { memberViews } from '../membership/member-views.js';
+import { GroupHeartbeats } from '../placement/group-heartbeats.js';
 import { KeyLearner } from '../placement/key-learning.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
 import { hostsOf } from '../placement/replica-hosts.js';
@@ -47,18 +38,13 @@ import { groupsWith } from '../watch/slot-history.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
 import { type HostCondition, replicaCondition } from './condition.js';
 import { groupConfig } from './group-config.js';
+import { GroupLeaders } from './group-leaders.js';
+import { HelloCache } from './hello-cache.js';
 import { LocalReplicas } from './local-replicas.js';
 import { Peers } from './peers.js';
 
 /** Interval between leader rebalance checks, long enough for the previous transfer to settle. */
 const LEADER_REBALANCE_TICKS = 200;
-/**
- * A shard's leader counts as lost after this long without a report. It normally reports once a
- * second.
- */
-const LEADER_SILENCE_MS_MAX = 3_000;
-/** A detour to it is looked for sooner. */
-const REPORT_OVERDUE_MS = 1_500;
 /**
  * Interval between checks for a replica that has lost log entries. It is shorter than a heartbeat
  * interval, so the loss is noticed before the leader can repair it.
@@ -72,6 +58,7 @@ export class Cluster {
   readonly #peers: Peers;
   readonly #replicas: LocalReplicas;
   readonly #groupHeartbeats: GroupHeartbeats;
+  readonly #leaders: GroupLeaders;
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
   readonly #migration: SlotMigration;
@@ -120,11 +107,18 @@ export class Cluster {
       onLeader: (group) => this.#onLeader(group),
       onConfiguration: () => ports.calls.topologyListeners.emit(undefined),
     });
+    this.#leaders = new GroupLeaders({
+      ...ports,
+      identity,
+      host,
+      peers: this.#peers,
+      heartbeats: this.#groupHeartbeats,
+    });
     this.#detours = new Detours({
       transport: ports.transport,
       log: ports.log,
       others: () => (this.#removed ? [] : this.#peers.otherMetaReplicas()),
-      reachesLeader: (group) => this.#reachesLeader(group),
+      reachesLeader: (group) => this.#leaders.reachesLeader(group),
     });
     this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
     this.#history = new HistoryMonitor(ports.log, (one) => this.#peers.byReplica(one)?.nodeId);
@@ -150,7 +144,7 @@ export class Cluster {
       self: identity.replicaId,
       peers: this.#peers,
       replicaOf,
-      leaderOf: (group) => this.#peers.byReplica(this.#leadership(group).address),
+      leaderOf: (group) => this.#peers.byReplica(this.#leaders.leadership(group).address),
     });
     this.#admin = new Admin(
       {
@@ -237,14 +231,15 @@ export class Cluster {
       leaderless: new Leaderless({
         nodeId: this.#identity.nodeId,
         nowMs: () => clock.nowMs(),
-        placesOf: (group) => this.#places().filter((place) => place.group === group),
+        placesOf: (group) =>
+          this.#leaders.places(this.#meta().store).filter((place) => place.group === group),
         isConnected: (place) => transport.isConnected(place),
         hasMoved: () => this.#hasMoved(),
         rolledBack: (group) => this.host.replicas.get(group)?.raft.status().rolledBackVoters ?? [],
         mayView: (origin) => this.#meta().access.mayView(origin),
       }),
       detours: this.#detours,
-      reachesLeader: (group) => this.#reachesLeader(group),
+      reachesLeader: (group) => this.#leaders.reachesLeader(group),
       hello: () => this.hello(),
       groupsWith: (slot) =>
         groupsWith(this.#meta().store.groups(), this.#groupHeartbeats.groupCount, slot),
@@ -252,7 +247,7 @@ export class Cluster {
       keepAllGroups: () => this.#keyLearner.keepAllGroups(),
       topology: () => this.topology(),
       leaders: () => this.leaders(),
-      leaderOf: (group) => this.#remoteLeaderOf(group),
+      leaderOf: (group) => this.#leaders.remoteLeaderOf(group),
       serving: () => this.#serving,
       isNew: () => this.#isNew,
     });
@@ -336,35 +331,13 @@ export class Cluster {
    */
   #activePlaces(): ReplicaPlace[] {
     const retired = retiredGroups(this.#meta().store.groups());
-    return this.#places().filter(({ group }) => !retired.includes(group));
-  }
-
-  #places(): ReplicaPlace[] {
-    const groups = Array.from({ length: this.#groupCount }, (_, group) => {
-      const here = this.host.replicas.get(group)?.raft.status().configurationCommitted;
-      const configuration = this.#groupHeartbeats.of(group)?.configuration ?? here;
-      return { group, leaderId: this.#liveLeaderId(group), configuration };
-    });
-    return replicaPlaces(this.#meta().store, groups);
-  }
-
-  /**
-   * The group's leader, or 0 if the last known leader is disconnected or silent. A dead leader
-   * would otherwise be listed until a successor reports.
-   */
-  #liveLeaderId(group: number): ReplicaId {
-    const { leaderId, address } = this.#leadership(group);
-    const reported = this.#groupHeartbeats.of(group);
-    if (reported === undefined || address.group === group) return leaderId;
-    const { transport } = this.#ports;
-    const isReachable =
-      reported.from === this.#identity.replicaId || transport.isConnected(address);
-    const silentMs = this.host.pauses.deadlineClockMs() - reported.receivedMs;
-    return isReachable && silentMs <= LEADER_SILENCE_MS_MAX ? leaderId : 0;
+    return this.#leaders.places(this.#meta().store).filter(({ group }) => !retired.includes(group));
   }
 
   leaders(): GroupLeader[] {
-    return Array.from({ length: this.#knownGroupCount }, (_, group) => this.#leaderOf(group));
+    return Array.from({ length: this.#knownGroupCount }, (_, group) =>
+      this.#leaders.leaderOf(group),
+    );
   }
 
   groups(): GroupView[] {
@@ -373,7 +346,7 @@ export class Cluster {
     return active.map((replica) => ({
       group: replica.group,
       raft: replica.raft.status(),
-      leader: this.#leaderOf(replica.group),
+      leader: this.#leaders.leaderOf(replica.group),
       digest: replica.store.digest(),
       snapshotIndex: replica.snapshotIndex,
       snapshots: replica.snapshots.history,
@@ -409,49 +382,12 @@ export class Cluster {
     };
   }
 
-  #leaderOf(group: number): GroupLeader {
-    const { term, address } = this.#leadership(group);
-    const node = this.#peers.byReplica(address);
-    const { nodeId = '', clientAddress = '' } = node ?? {};
-    return { kind: 'leader', group, term, nodeId, clientAddress };
-  }
-
-  #leadership(group: number): Leadership {
-    return leadershipOf(group, this.host.replicas.get(group), this.#groupHeartbeats.of(group));
-  }
-
-  /** Where to forward the group's requests, or undefined if no other node is known to lead it. */
-  #remoteLeaderOf(group: number): ReplicaAddress | undefined {
-    const { address } = this.#leadership(group);
-    const node = this.#peers.byReplica(address);
-    return node === undefined || node.nodeUid === this.#identity.nodeUid ? undefined : address;
-  }
-
-  /** A link that drops packets still looks connected for seconds, so silence counts too. */
-  #reachesLeader(group: number): boolean {
-    const here = this.host.replicas.get(group);
-    if (here?.leads) return true;
-    const { config, transport } = this.#ports;
-    const { address } = this.#leadership(group);
-    const node = this.#peers.byReplica(address);
-    if (node === undefined || !transport.isConnected(address)) return false;
-    if (this.host.pauses.isPaused(node.nodeId)) return true;
-    if (here !== undefined && address.group === group) {
-      // A leader that is only slow fails the probes too, so the timeout need not adapt.
-      return here.raft.status().leaderSilentTicks <= config.electionTicksMin;
-    }
-    // A voter that has lost its leader need not wait for the reports to stop.
-    if (here?.raft.hasVote && here.term === this.#groupHeartbeats.of(group)?.term) return false;
-    const reportedMs = this.#groupHeartbeats.of(group)?.receivedMs ?? Number.NEGATIVE_INFINITY;
-    return this.host.pauses.deadlineClockMs() - reportedMs <= REPORT_OVERDUE_MS;
-  }
-
   // ---- events ----
 
   onLeadership(replica: ReplicaView, state: SoftState): void {
     const { group } = replica;
     const { role, term } = state;
-    const leader = this.#leaderOf(group).nodeId;
+    const leader = this.#leaders.leaderOf(group).nodeId;
     this.#leadershipLog.note({ group, role, term, leader });
     this.#ports.observer?.leadership(group, state);
     this.#onLeader(group);
@@ -470,7 +406,7 @@ export class Cluster {
   }
 
   #onLeader(group: number): void {
-    const leader = this.#leaderOf(group);
+    const leader = this.#leaders.leaderOf(group);
     if (leader.nodeId !== '') this.#newLeaderAtMs = this.#ports.clock.nowMs();
     // A voter that is cut off from its leader changes its role with every failed pre-vote.
     // Listeners would give up their calls each time, before a detour could return the response.
@@ -596,7 +532,7 @@ export class Cluster {
     const others = voters.flatMap((voter) =>
       hosts.filter((one) => one.replicaId === voter.replicaId),
     );
-    const { leaderId } = this.#leadership(group);
+    const { leaderId } = this.#leaders.leadership(group);
     const moves = splitLeaderTransfers({
       split,
       placement: store.placement(),
@@ -655,93 +591,4 @@ function metaOf(host: Host): Replica {
   const meta = host.replicas.get(0);
   if (meta === undefined) throw new Error('this node has no replica of group 0');
   return meta;
-}
-
-interface KnownGroup {
-  readonly group: number;
-  /** 0 if no leader is known. */
-  readonly leaderId: ReplicaId;
-  /** The committed configuration, or undefined if there is neither a report nor a local replica. */
-  readonly configuration: Configuration | undefined;
-}
-
-/**
- * Lists each group's replicas and their nodes, as far as this node knows.
- *
- * `meta` is the meta group's state machine.
- */
-function replicaPlaces(
-  meta: Pick<StateMachine, 'nodes' | 'placement'>,
-  groups: readonly KnownGroup[],
-): ReplicaPlace[] {
-  return groups.flatMap(({ group, leaderId, configuration }) => {
-    const places = hostsOf(meta, group).map(({ nodeId, replicaId, leaving }): ReplicaPlace => {
-      const role = configuration === undefined ? 'none' : partNow(configuration, replicaId);
-      return { group, nodeId, replicaId, role, leaving, leader: replicaId === leaderId };
-    });
-    return places.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
-  });
-}
-
-interface CachedHello {
-  readonly settings: Settings;
-  readonly groups: GroupsState;
-  readonly limits: DerivedLimits;
-  readonly hello: HelloView;
-}
-
-/**
- * Caches the node's Hello data (identity, limits and slot map), which every sessionless call needs.
- * It derives from the settings, the group table and the node records. All are immutable objects, so
- * it is rebuilt only when one is replaced.
- */
-class HelloCache {
-  readonly #identity: ClusterIdentity;
-  readonly #limits: SizeLimits;
-  #last: CachedHello | undefined;
-
-  constructor(identity: ClusterIdentity, payloadBytesDefault: number) {
-    this.#limits = new SizeLimits(payloadBytesDefault);
-    this.#identity = identity;
-  }
-
-  /** `store` is the meta group's state machine. */
-  of(store: StateMachine): HelloView {
-    const settings = store.settings();
-    const groups = store.groups();
-    const limits = this.#limits.of(settings, store.nodes());
-    const last = this.#last;
-    if (last?.settings === settings && last.groups === groups && last.limits === limits) {
-      return last.hello;
-    }
-    this.#last = { settings, groups, limits, hello: this.#make(store, limits) };
-    return this.#last.hello;
-  }
-
-  #make(store: StateMachine, derived: DerivedLimits): HelloView {
-    const { clusterId, nodeId, nodeUid, groupCount } = this.#identity;
-    const settings = store.settings();
-    const limits = {
-      valueBytesMax: derived.valueBytesMax,
-      keyBytesMax: derived.keyBytesMax,
-      opBytesMax: derived.opBytesMax,
-      batchBytesMax: derived.batchBytesMax,
-      batchOpsMax: derived.batchOpsMax,
-      sessionWindow: settings.sessionWindow,
-    };
-    const groups = store.groups();
-    const slots = isResharded(groups) ? packSlots(groups.slots) : [];
-    const settingsHash = store.settingsHash();
-    return {
-      clusterId,
-      nodeId,
-      nodeUid,
-      groupCount,
-      limits,
-      settingsHash,
-      slots,
-      keyGroups: store.slots.keys.groups,
-      pipelineOrder: settings.pipelineOrder,
-    };
-  }
 }
