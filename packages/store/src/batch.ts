@@ -31,7 +31,7 @@ import {
 } from './sessions/results.js';
 import type { SessionTable } from './sessions/session-table.js';
 import { slotsPayload } from './slots/results.js';
-import type { SlotTable } from './slots/slot-table.js';
+import type { StoreParts } from './store-parts.js';
 import type { BatchResponse } from './types.js';
 
 /**
@@ -40,11 +40,7 @@ import type { BatchResponse } from './types.js';
  */
 const PREVIOUS_BYTES_MAX: number = 64 * 1024 * 1024;
 
-interface BatchState {
-  readonly engine: Engine;
-  readonly sessions: SessionTable;
-  readonly slots: SlotTable;
-}
+type BatchState = Pick<StoreParts, 'engine' | 'sessions' | 'slots'>;
 
 export function executeBatch(
   state: BatchState,

@@ -23,3 +23,7 @@ const dataControlKinds: ReadonlySet<ControlOp['kind'] | undefined> = new Set([
 export function isMeta(control: ControlOp | undefined): boolean {
   return !dataControlKinds.has(control?.kind);
 }
+
+export function rejected(message: string): ControlResponse {
+  return { code: Code.INVALID_ARGUMENT, message };
+}

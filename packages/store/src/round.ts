@@ -4,16 +4,12 @@
  */
 import { type BatchEnvelope, Code, type DecodedEffect, type OpException } from '@cashe/codec';
 import { applyChanges } from './engine/effects.js';
-import type { Engine } from './engine/engine.js';
 import type { DecodedOutcome } from './log/round.js';
 import { exceptionOf, rejectionOf } from './sessions/results.js';
-import type { SessionTable } from './sessions/session-table.js';
+import type { StoreParts } from './store-parts.js';
 import type { BatchResponse } from './types.js';
 
-interface RoundState {
-  readonly engine: Engine;
-  readonly sessions: SessionTable;
-}
+type RoundState = Pick<StoreParts, 'engine' | 'sessions'>;
 
 /**
  * Rejects all batches of an entry of evaluated Redis commands. Used if another log entry came

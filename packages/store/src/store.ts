@@ -13,18 +13,13 @@
  */
 import {
   type AccessPolicy,
-  allowsAutoSplit,
   binaryOf,
-  budgetBytesMin,
   COMMANDS_FORMAT,
   Code,
-  type ControlOp,
   type CountPage,
   compareSpans,
   DATABASE_COUNT,
   type DecodedOp,
-  decodeLibraries,
-  decodeShardBudgets,
   type EntryPayload,
   FeatureFormat,
   type KeySpan,
@@ -42,13 +37,11 @@ import { executeBatch } from './batch.js';
 import { AccessTable } from './cluster/access-table.js';
 import { groupBudget, slotsFor, slotsPerNode, splitBudget } from './cluster/group-budget.js';
 import { NodeTable } from './cluster/nodes.js';
-import { regroupingRejection } from './cluster/regrouping.js';
 import { SettingsTable } from './cluster/settings-table.js';
-import { shardsOf } from './cluster/shards.js';
-import { type ControlResponse, controlDone, isMeta } from './control-response.js';
+import { applyControl } from './control.js';
+import { type ControlResponse, isMeta } from './control-response.js';
 import { decodeCommitted } from './decoded-entry.js';
-import { DigestSum, type Hashed } from './digest/digest-sum.js';
-import { Hash64 } from './digest/hash.js';
+import { StateDigests } from './digest/state-digests.js';
 import { Changes } from './engine/changes.js';
 import { applyChanges } from './engine/effects.js';
 import { Engine } from './engine/engine.js';
@@ -64,7 +57,6 @@ import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
 import {
-  DIGESTS_KEPT_MAX,
   EVICTIONS_PER_ENTRY_MAX,
   EXPIRE_PER_ENTRY_MAX,
   MISPLACED_PART_MAX,
@@ -83,7 +75,7 @@ import { sampleKeys } from './slots/key-sample.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
 import { ReorderWalk } from './slots/reorder-walk.js';
-import { beforeFlush, elsewhere, moveKeys, withSlots } from './slots/results.js';
+import { beforeFlush, elsewhere, withSlots } from './slots/results.js';
 import { noUsage, SlotTable } from './slots/slot-table.js';
 import type {
   GroupsState,
@@ -116,9 +108,6 @@ import type {
   StoreGenesis,
   StoreStats,
 } from './types.js';
-
-type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
-type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
 
 const noResponses: readonly BatchResponse[] = Object.freeze([]);
 const onlyStaged: AppliedEntry = Object.freeze({
@@ -154,10 +143,8 @@ export class Store implements StateMachine {
   readonly accessTable: AccessTable;
   readonly slots: SlotTable;
   readonly staged: StagedEntry = new StagedEntry();
-  private hashOfNodes: Hash64;
-  private readonly digests = new DigestRing();
+  readonly digests: StateDigests;
   readonly ages: KeyAges = new KeyAges();
-  private readonly scalars = new Hash64();
   private snapshotScan: SnapshotScan | undefined = undefined;
 
   /** The tables that describe the cluster are taken over from `tables`, if that is given. */
@@ -175,7 +162,7 @@ export class Store implements StateMachine {
     this.nodeTable = tables?.nodeTable ?? new NodeTable(genesis);
     this.settingsTable = tables?.settingsTable ?? new SettingsTable(genesis.settings);
     this.accessTable = tables?.accessTable ?? new AccessTable(genesis.access);
-    this.hashOfNodes = this.nodeTable.hash();
+    this.digests = new StateDigests(this);
   }
 
   apply(index: number, data: Uint8Array, known: DecodedEntry | undefined): AppliedEntry {
@@ -186,7 +173,7 @@ export class Store implements StateMachine {
     if (whole !== undefined) {
       return this.applyWhole(index - whole.partCount + 1, index, decodeCommitted(whole.data));
     }
-    this.digests.put(index, this.sum());
+    this.digests.record(index);
     return onlyStaged;
   }
 
@@ -227,9 +214,10 @@ export class Store implements StateMachine {
     this.sessions.trim(engine.nowMs);
     useAll(engine, header.recencyHints);
     const { control } = header;
-    const response = control === undefined ? undefined : this.execute(control, index, payload);
+    const response =
+      control === undefined ? undefined : applyControl(this, control, index, payload);
     const responses = round ?? this.applyBatches(decoded);
-    this.digests.put(index, this.sum());
+    this.digests.record(index);
     const metaChanged = response !== undefined && response.code === Code.OK && isMeta(control);
     return { responses, control: response, metaChanged, digest: header.digest };
   }
@@ -249,7 +237,7 @@ export class Store implements StateMachine {
   /** A new leader may log an entry before it knows that its shard is held. */
   private applyHeld(index: number, { header }: EntryPayload): AppliedEntry {
     if (header.restartLeases) this.engine.spans.deferRestart();
-    this.digests.put(index, this.sum());
+    this.digests.record(index);
     const responses = rejectRound(header.envelopes);
     const control = header.control && held;
     return { responses, control, metaChanged: false, digest: header.digest };
@@ -276,7 +264,7 @@ export class Store implements StateMachine {
   skip(index: number): void {
     this.advanceTo(index);
     this.staged.discard();
-    this.digests.put(index, this.sum());
+    this.digests.record(index);
   }
 
   read(op: DecodedOp, hideDueAtMs: number, hints?: RecencyHints): ReadResult {
@@ -512,7 +500,7 @@ export class Store implements StateMachine {
   }
 
   digest(): StateDigest {
-    const { high, low } = this.sum();
+    const { high, low } = this.digests.sum();
     return { index: this.appliedIndex, high: high >>> 0, low: low >>> 0 };
   }
 
@@ -580,41 +568,8 @@ export class Store implements StateMachine {
     this.appliedIndex = index;
     this.engine.finishRestore();
     this.engine.spans.marks.changedAll(this.engine.revision);
-    this.hashOfNodes = this.nodeTable.hash();
-    this.digests.put(index, this.sum());
-  }
-
-  /** Computes the state digest from the running sums and the scalar values. */
-  sum(): DigestSum {
-    const { engine, scalars } = this;
-    scalars.start(this.genesis.groupId);
-    scalars.integer(engine.nowMs);
-    scalars.integer(engine.revision);
-    scalars.integer(engine.evictions);
-    scalars.integer(engine.expiries);
-    scalars.integer(engine.list.moves);
-    scalars.integer(this.sessions.list.moves);
-    scalars.integer(this.settingsTable.revision);
-    scalars.integer(this.accessTable.revision);
-    if (engine.restart.boundary !== 0) {
-      scalars.integer(engine.restart.atMs);
-      scalars.integer(engine.restart.walked);
-      scalars.integer(engine.restart.boundary);
-    }
-    scalars.finish();
-    const sum = new DigestSum();
-    sum.add(scalars);
-    sum.add(engine.sum);
-    sum.add(engine.tags.sum);
-    sum.add(this.sessions.sum);
-    sum.add(this.settingsTable.hash);
-    sum.add(this.accessTable.hash);
-    sum.add(this.hashOfNodes);
-    if (engine.libraries.hash !== undefined) sum.add(engine.libraries.hash);
-    if (engine.databases.isFlushing) sum.add(engine.databases.hash());
-    if (engine.spans.hash !== undefined) sum.add(engine.spans.hash);
-    if (!this.slots.isInitial) sum.add(this.slots.hash());
-    return sum;
+    this.digests.rehashNodes();
+    this.digests.record(index);
   }
 
   private advanceTo(index: number): void {
@@ -624,101 +579,7 @@ export class Store implements StateMachine {
     this.appliedIndex = index;
   }
 
-  private execute(control: ControlOp, index: number, payload: EntryPayload): ControlResponse {
-    const { nowMs } = this.engine;
-    if (control.kind === 'openSession') {
-      const code = this.sessions.open(index, control.owner, nowMs);
-      return code === Code.OK ? controlDone : { code, message: 'too many sessions are in use' };
-    }
-    if (control.kind === 'closeSession') {
-      const code = this.sessions.close(control.session, control.principal);
-      return code === Code.OK ? controlDone : { code, message: '' };
-    }
-    const isMetaGroup = this.genesis.groupId === 0;
-    const rejection = isMetaGroup && regroupingRejection(control, this.settings(), this.groups());
-    if (rejection) return rejection;
-    if (control.kind === 'changeSettings') return this.changeSettings(control);
-    if (control.kind === 'moveSlots') return this.moveSlots(control, index);
-    if (control.kind === 'moveKeys') return this.moveKeys(control);
-    if (control.kind === 'setBudget') {
-      this.slots.setBudget(control, control.isSoft ? this.keptSlots(0) : 0);
-      this.share();
-      return controlDone;
-    }
-    const { groupId } = this.genesis;
-    if (control.kind === 'setAccess') return this.accessTable.apply(control, groupId);
-    if (groupId !== 0) {
-      return {
-        code: Code.INVALID_ARGUMENT,
-        message: 'membership changes are valid only in group 0',
-      };
-    }
-    const isAutoSplit = control.kind === 'splitGroup' && control.isAutomatic;
-    if (isAutoSplit && !allowsAutoSplit(this.settings(), shardsOf(this.groups()).length)) {
-      return { code: Code.ABORTED, message: 'automatic splits are held' };
-    }
-    const isAutoMerge = control.kind === 'mergeGroup' && control.isAutomatic;
-    if (isAutoMerge && this.settings().autoSplit === 'off') {
-      return { code: Code.ABORTED, message: 'automatic merges are off' };
-    }
-    const response = this.nodeTable.apply(control, index, payload.header.formatVersion);
-    if (response.code === Code.OK) this.hashOfNodes = this.nodeTable.hash();
-    return response;
-  }
-
-  changeSettings(control: Extract<ControlOp, { kind: 'changeSettings' }>): ControlResponse {
-    const before = this.settings();
-    const response = this.settingsTable.apply(control, this.genesis.groupId);
-    const { engine, slots } = this;
-    if (this.settings().shardBudgets !== before.shardBudgets) this.adoptPlan();
-    this.followKeyGroups();
-    engine.fieldTtls.resume();
-    // Revisions are fencing tokens, so they must keep rising for a key that now belongs here.
-    if (slots.count > 0) engine.revision = Math.max(engine.revision, this.settings().revisionMin);
-    this.share();
-    return response;
-  }
-
-  private adoptPlan(): void {
-    const { groupId } = this.genesis;
-    const { budget, count } = this.slots;
-    const { budgets, evictions } = decodeShardBudgets(this.settings().shardBudgets);
-    const kept = evictions ? this.keptSlots(evictions.get(groupId) ?? 0) : 0;
-    if (!budgets.has(groupId) && kept <= budget) return;
-    const slots = budgets.get(groupId) ?? budget;
-    const { partner = 0, pool = 0 } = budgets.has(groupId) ? {} : (this.slots.state.grant ?? {});
-    this.slots.setBudget({ slots: slots === count ? 0 : slots, partner, pool }, kept);
-  }
-
-  /** The budget for the data within the limits so far, less what the shard is ordered to evict. */
-  private keptSlots(evictedSlots: number): number {
-    if (this.slots.count === 0) return 0;
-    const { bytes, entries, settings: limits } = this.engine.capacity;
-    // The smallest limits need no budget.
-    const within = this.slotsNeeded({
-      bytes:
-        bytes > budgetBytesMin(this.settings()) ? Math.min(0, limits.bytesMax - bytes) : -bytes,
-      entries: entries > 1 ? Math.min(0, (limits.entriesMax || entries) - entries) : -entries,
-    });
-    const kept = Math.min(within, this.slotsNeeded() - evictedSlots, this.slotsPerNode());
-    return Math.ceil(kept - 1e-9);
-  }
-
-  private followKeyGroups(): void {
-    const { engine, nodeTable, slots } = this;
-    const before = slots.keys;
-    if (!slots.regroup(this.settings())) return;
-    const { change, moves } = slots.keys;
-    // Stored keys are counted in other slots after any change in the only shard, and whenever
-    // transit slots begin or end.
-    const movesKeys = slots.count === SLOT_COUNT || change?.firstId !== before.change?.firstId;
-    engine.slotCounts.regroup(slots.keys, movesKeys);
-    if (this.genesis.groupId !== 0) return;
-    nodeTable.groups.followKeyMoves(before.moves, moves);
-    this.hashOfNodes = nodeTable.hash();
-  }
-
-  private share(): void {
+  share(): void {
     const share = this.shareOf(this.settings());
     this.engine.capacity.settings = share;
     const withoutLoans = { ...this.slots.state, grant: undefined };
@@ -759,50 +620,6 @@ export class Store implements StateMachine {
     this.share();
   }
 
-  private moveSlots(control: MoveSlots, index: number): ControlResponse {
-    const response = this.slots.apply(control, index, this.engine.revision);
-    if (response.code !== Code.OK) return response;
-    this.engine.fieldTtls.resume();
-    if (control.step === 'open' || control.step === 'drop') {
-      this.engine.changes?.lostCopies.ended(control.step === 'open');
-    }
-    if (control.step === 'open' || control.step === 'clean') {
-      // The import is over, so the memory that it still occupies becomes part of the grant.
-      this.slots.changeGrant(({ slots, imported }) => ({
-        slots: slots + Math.round(slotsFor(this.settings(), this.genesis.groupCount, imported)),
-        imported: noUsage,
-      }));
-    }
-    if (control.libraries !== undefined) {
-      this.engine.libraries.adopt(decodeLibraries(binaryOf(control.libraries)));
-    }
-    // When an import commits, the control op carries the source group's revision. Continue from
-    // there, so that a migrated key's revision never decreases.
-    this.engine.revision = Math.max(this.engine.revision, control.revision);
-    if (control.step === 'open') this.engine.spans.marks.changedAll(this.engine.revision);
-    this.share();
-    return response;
-  }
-
-  private moveKeys(control: MoveKeys): ControlResponse {
-    const { capacity, changes } = this.engine;
-    const { bytes, entries } = capacity;
-    changes?.lostCopies.importing(control.keys);
-    const response = moveKeys(this, control);
-    if (this.slots.state.grant === undefined) return response;
-    // A copy that expired and was sent again is added twice, so cap the sums at the actual usage.
-    const changed = (imported: number, before: number, now: number): number =>
-      Math.max(0, Math.min(now, imported + now - before));
-    this.slots.changeGrant(({ imported }) => ({
-      imported: {
-        bytes: changed(imported.bytes, bytes, capacity.bytes),
-        entries: changed(imported.entries, entries, capacity.entries),
-      },
-    }));
-    this.share();
-    return response;
-  }
-
   private applyRound(
     index: number,
     { header }: EntryPayload,
@@ -836,26 +653,5 @@ export class Store implements StateMachine {
       responses.push(response);
     }
     return responses;
-  }
-}
-
-/** A ring buffer of the state digest after each of the last `DIGESTS_KEPT_MAX` log entries. */
-class DigestRing {
-  private readonly indices = new Float64Array(DIGESTS_KEPT_MAX);
-  private readonly highs = new Int32Array(DIGESTS_KEPT_MAX);
-  private readonly lows = new Int32Array(DIGESTS_KEPT_MAX);
-
-  put(index: number, digest: Hashed): void {
-    const slot = index % DIGESTS_KEPT_MAX;
-    this.indices[slot] = index;
-    this.highs[slot] = digest.high;
-    this.lows[slot] = digest.low;
-  }
-
-  /** Index 0, the state before the first entry, has no digest. */
-  at(index: number): StateDigest | undefined {
-    const slot = index % DIGESTS_KEPT_MAX;
-    if (index < 1 || this.indices[slot] !== index) return undefined;
-    return { index, high: this.highs[slot]! >>> 0, low: this.lows[slot]! >>> 0 };
   }
 }

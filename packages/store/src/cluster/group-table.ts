@@ -13,7 +13,7 @@ import {
   SLOT_COUNT,
   type TargetShard,
 } from '@cashe/codec';
-import { type ControlResponse, controlDone } from '../control-response.js';
+import { type ControlResponse, controlDone, rejected } from '../control-response.js';
 import type { Hash64 } from '../digest/hash.js';
 import { GROUPS_MAX } from '../limits.js';
 import type { GroupsState, RangeMove, SlotPart, Split } from '../slots/types.js';
@@ -187,8 +187,4 @@ export class GroupTable {
 
 export function numbersOfMove({ id, source, target, first, end, revision }: RangeMove): number[] {
   return [id, source, target, first, end, revision];
-}
-
-function rejected(message: string): ControlResponse {
-  return { code: Code.INVALID_ARGUMENT, message };
 }

@@ -5,6 +5,7 @@
  * higher index and revision. See docs/internals/membership.md#recovery.
  */
 import { encodeKeyMoves, isTransitSlot, type SlotMap } from '@cashe/codec';
+import { changeSettings } from '../control.js';
 import { StateMachineError } from '../error.js';
 import { noUsage } from '../slots/slot-table.js';
 import { Store } from '../store.js';
@@ -53,7 +54,7 @@ export function agreeOnKeyGroups(machines: readonly StateMachine[]): void {
   for (const store of stores) {
     const adopt = (keyMoves: string): void => {
       const revision = store.settingsRevision() + 1;
-      store.changeSettings({ kind: 'changeSettings', changes: { ...groups, keyMoves }, revision });
+      changeSettings(store, { kind: 'changeSettings', changes: { ...groups, keyMoves }, revision });
     };
     if (store.genesis.groupId === 0) adopt(rules.keyMoves);
     if (rules.keyMoves === '') continue;
@@ -109,6 +110,6 @@ function beginCluster(machine: Store, { nodes, placement, ...start }: ClusterSta
   accessTable.revision = start.accessRevision;
   // The single remaining node hosts every group, so all groups share its capacity.
   const changes = { groupsPerNode: 0, slotsPerNode: 0 };
-  machine.changeSettings({ kind: 'changeSettings', changes, revision: 0 });
+  changeSettings(machine, { kind: 'changeSettings', changes, revision: 0 });
   settingsTable.revision = start.settingsRevision;
 }

@@ -5,7 +5,7 @@
  * immutable and is replaced on change, so a snapshot in progress keeps a consistent view.
  */
 import { Code, type ControlOp } from '@cashe/codec';
-import { type ControlResponse, controlDone } from '../control-response.js';
+import { type ControlResponse, controlDone, rejected } from '../control-response.js';
 import type { Hash64 } from '../digest/hash.js';
 import type { GroupsState } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';
@@ -92,10 +92,6 @@ export class PlacementTable {
     this.replicas = this.replicas.filter((one) => one !== known);
     return controlDone;
   }
-}
-
-function rejected(message: string): ControlResponse {
-  return { code: Code.INVALID_ARGUMENT, message };
 }
 
 function unknownReplica(group: number, replicaId: number): ControlResponse {

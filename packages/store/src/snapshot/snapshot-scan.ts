@@ -13,24 +13,23 @@ import {
   LARGE_FORMAT,
   LIBRARIES_FORMAT,
   type LibraryTable,
-  type Settings,
   SLOTS_FORMAT,
   settingsInUse,
   WHOLE_VALUE_BYTES_MAX,
 } from '@cashe/codec';
 import { isResharded } from '../cluster/shards.js';
 import type { FrozenTree } from '../collections/frozen-trees.js';
-import type { Hashed } from '../digest/digest-sum.js';
+import type { StateDigests } from '../digest/state-digests.js';
 import type { Engine } from '../engine/engine.js';
 import { NONE } from '../engine/records.js';
 import { encodeEntry } from '../log/entry.js';
 import type { StagedEntry } from '../log/parts.js';
 import type { CachedBatch } from '../sessions/session.js';
 import type { SessionTable } from '../sessions/session-table.js';
-import type { SlotTable } from '../slots/slot-table.js';
 import type { GroupsState, SlotState } from '../slots/types.js';
 import { encodeSteps } from '../spans/span-table.js';
-import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';
+import type { StoreParts } from '../store-parts.js';
+import type { NodeRecord, PlacedReplica, StateMachine } from '../types.js';
 import {
   SnapshotField,
   type Writer,
@@ -55,23 +54,13 @@ const PREFETCHED = 32;
  * The parts of the store that a snapshot reads. The engine and the session list must already be in
  * copy-on-write mode (`beginSnapshot`).
  */
-interface ScanSource {
-  readonly genesis: StoreGenesis;
-  readonly appliedIndex: number;
+interface ScanSource
+  extends Pick<StoreParts, 'engine' | 'genesis' | 'sessions' | 'slots'>,
+    Pick<StateMachine, 'access' | 'accessRevision' | 'settings' | 'settingsRevision'>,
+    Pick<StateMachine, 'appliedIndex' | 'bannedIds' | 'groups' | 'nodes' | 'placement'> {
   readonly roundFormat: number;
-  readonly engine: Engine;
-  readonly sessions: SessionTable;
   readonly staged: StagedEntry;
-  nodes(): readonly NodeRecord[];
-  bannedIds(): readonly string[];
-  placement(): readonly PlacedReplica[];
-  groups(): GroupsState;
-  readonly slots: Pick<SlotTable, 'state' | 'isInitial'>;
-  settings(): Settings;
-  settingsRevision(): number;
-  access(): AccessPolicy;
-  accessRevision(): number;
-  sum(): Hashed;
+  readonly digests: StateDigests;
 }
 
 /** Serializes a snapshot chunk by chunk. The constructor captures the snapshot point cheaply. */
@@ -243,7 +232,7 @@ function isInitial(source: ScanSource): boolean {
 
 function headerOf(source: ScanSource, mayWriteEarly: boolean): SnapshotHeader {
   const { engine, genesis, sessions } = source;
-  const { high, low } = source.sum();
+  const { high, low } = source.digests.sum();
   const settings = source.settings();
   return {
     // Declare the oldest sufficient format, so that nodes on an older release can read it too.

@@ -41,7 +41,7 @@ export const migrationMutants: readonly Mutant[] = [
     name: 'open-lowers-revision',
     breaks: "a key's revision falls when its slot moves",
     test: 'arrive with the final state of their keys',
-    find: 'this.engine.revision = Math.max(this.engine.revision, control.revision);',
+    find: 'store.engine.revision = Math.max(store.engine.revision, control.revision);',
     put: '',
   },
   {
