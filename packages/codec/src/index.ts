@@ -86,7 +86,6 @@ export {
   changesMessage,
   changesWithin,
   commandLimitMs,
-  formatOfSettings,
   formatOfValues,
   initialSettings,
   internalSettings,
@@ -236,13 +235,11 @@ export {
   type CommandRequest,
   type CommandResult,
   type CommandUnit,
-  type Crossing,
   commandRequestBytes,
   decodeCommandRequest,
   decodeCommandResult,
   encodeCommandRequest,
   encodeCommandResult,
-  type ScriptWrites,
   unitOf,
 } from './commands/request.js';
 export {
@@ -265,7 +262,8 @@ export {
 } from './commands/wait.js';
 export { waitBatch, waitIn } from './commands/wait-batch.js';
 export { KEEP_DELETED, TIDY_COMMAND } from './commands/worker-commands.js';
-export { CodecError } from './errors.js';
+export type { Crossing, ScriptWrites } from './compat/result-marks.js';
+export { CodecError, unlessMalformed } from './errors.js';
 export {
   ADDRESS_BYTES_MAX,
   ARGUMENT_HEAP_BYTES,
@@ -321,7 +319,6 @@ export {
 } from './log/format.js';
 export {
   decodeMovedKeys,
-  type KeyPlace,
   type MovedKey,
   type MovedKeys,
   MovedKeysWriter,

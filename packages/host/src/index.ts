@@ -4,7 +4,6 @@
 export {
   type AccessAudit,
   type AccessPorts,
-  type AccessRejection,
   type AuditEvent,
   grantedText,
   noAudit,
@@ -14,6 +13,7 @@ export { ANONYMOUS, callerName, chargeOf, originAt, Quotas } from './access/quot
 export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export type { CommandLogPort, CommandPorts, PubSubPort } from './command-ports.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './commands/key-feed.js';
+export { requestOf } from './commands/replica-commands.js';
 export type { ApplyObserver } from './context/replica-context.js';
 export { knowZones } from './context/version-gate.js';
 export { memoryBudgetError, type Room } from './control/memory-budget.js';
@@ -33,7 +33,6 @@ export type {
   AdminResponse,
   CancelSignal,
   Clock,
-  Digest,
   DigestDecision,
   DigestReport,
   EntryTrace,
@@ -62,7 +61,8 @@ export type {
   TransportHandler,
 } from './ports.js';
 export type { ReadIndexRequest, ReadIndexResponse } from './read-index-messages.js';
-export { bootReplica } from './replica/boot.js';
+export { rejectedRead } from './reads/reads.js';
+export { bootReplica, readEntries } from './replica/boot.js';
 export type { Backup, BackupResult } from './requests/backup.js';
 export {
   byNode,
@@ -73,7 +73,7 @@ export {
   type NodeView,
   type TopologyView,
 } from './requests/calls.js';
-export { notServed, transmissionOf } from './requests/forward-rejections.js';
+export { notServed, rejectedRequest, transmissionOf } from './requests/forward-rejections.js';
 export { queryLocally, readLocally } from './requests/local-reads.js';
 export { NodeCalls } from './requests/node-calls.js';
 export { restoreSnapshot } from './snapshot/restore.js';
@@ -96,7 +96,7 @@ export type {
   WalState,
   WalStatus,
 } from './storage-ports.js';
-export { CHUNKS_PER_WRITE_MAX } from './storage-ports.js';
+export { CHUNKS_PER_WRITE_MAX, emptyRecords } from './storage-ports.js';
 export type { ActivityObserver } from './telemetry/activity.js';
 export type { HostObserver, SnapshotKind } from './telemetry/observer.js';
 export { ProgressMeter } from './telemetry/progress.js';

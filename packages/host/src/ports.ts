@@ -18,6 +18,7 @@ import type {
   SessionCallResponse,
   Settings,
   SettingsChanges,
+  StateDigest,
   WriteResponse,
 } from '@cashe/codec';
 import type {
@@ -28,7 +29,8 @@ import type {
   Message,
   ReplicaId,
 } from '@cashe/raft';
-import type { ReadIndexMessage } from './read-index-messages.js';
+import type { NodeRecord } from '@cashe/store';
+import type { Addressed, ReadIndexMessage } from './read-index-messages.js';
 
 /** Monotonic and wall time; `nowMs` never goes back and has sub-millisecond resolution. */
 export interface Clock {
@@ -59,27 +61,14 @@ export interface Logger {
   debug(message: string, fields?: Readonly<Record<string, unknown>>): void;
 }
 
-/** A hash of a group's state at a log index, as two unsigned 32-bit halves. */
-export interface Digest {
-  readonly index: LogIndex;
-  readonly high: number;
-  readonly low: number;
-}
-
 /** A follower's state digest, sent to the leader to detect divergence. Not a Raft message. */
-export interface DigestReport {
+export interface DigestReport extends Addressed {
   readonly kind: 'digestReport';
-  readonly from: ReplicaId;
-  readonly to: ReplicaId;
-  readonly term: number;
-  readonly digest: Digest;
+  readonly digest: StateDigest;
 }
-export interface DigestDecision {
+export interface DigestDecision extends Addressed {
   readonly kind: 'digestVerdict';
-  readonly from: ReplicaId;
-  readonly to: ReplicaId;
-  readonly term: number;
-  readonly digest: Digest;
+  readonly digest: StateDigest;
   /**
    * True if a majority of voters has `digest`, so that replicas with another one must stop. False
    * if no digest has a majority, so that all replicas must stop.
@@ -111,11 +100,8 @@ export type PeerMessage =
  * Announces that the sender's node will not respond for at most `ms`. With `ms` 0, it ends that
  * pause. Like its response, it is addressed between meta group replicas and has no term.
  */
-interface PauseNotice {
+interface PauseNotice extends Addressed {
   readonly kind: 'pauseNotice';
-  readonly from: ReplicaId;
-  readonly to: ReplicaId;
-  readonly term: number;
   /** Counts the sender's pauses. */
   readonly number: number;
   readonly ms: number;
@@ -398,19 +384,11 @@ export type AdminCall =
 /** A member's role in a group's configuration. */
 export type MemberPart = 'voter' | 'learner' | 'none';
 
-export interface MemberView {
-  readonly nodeId: string;
-  readonly nodeUid: string;
-  readonly clientAddress: string;
-  readonly raftAddress: string;
-  readonly replicaId: ReplicaId;
+export interface MemberView extends Omit<NodeRecord, 'formatVersionMax'> {
   /** The committed role. During a joint change, the role from before the change. */
   readonly role: MemberPart;
   /** The role after the membership change in progress, or undefined if the role is not changing. */
   readonly becomes?: MemberPart | undefined;
-  readonly leaving: boolean;
-  readonly cordoned: boolean;
-  readonly zone: string;
   readonly leader: boolean;
   readonly matchIndex: LogIndex;
 }

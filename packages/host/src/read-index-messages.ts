@@ -2,7 +2,7 @@
 import type { Bytes } from '@cashe/codec';
 import type { LogIndex, ReplicaId } from '@cashe/raft';
 
-interface Addressed {
+export interface Addressed {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly term: number;

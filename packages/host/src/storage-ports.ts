@@ -222,3 +222,8 @@ export interface DataDirectory {
   /** Durable once `done` is called: temporary file, fsync, rename, directory fsync. */
   write(record: DirectoryRecord, bytes: Uint8Array, done: StorageDone): void;
 }
+
+export function emptyRecords(group: number, replicaId: ReplicaId): GroupRecords {
+  const nothing = { hardState: undefined, entries: [], snapshot: undefined };
+  return { group, replicaId, ...nothing, tombstone: false };
+}

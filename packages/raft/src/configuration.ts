@@ -1,6 +1,6 @@
 import type { Configuration, MembershipChange, MembershipResult, ReplicaId } from './types.js';
 
-export type RejectedReason = Extract<MembershipResult, { kind: 'refused' }>['reason'];
+type RejectedReason = Extract<MembershipResult, { kind: 'refused' }>['reason'];
 
 type ChangeOutcome =
   | { readonly kind: 'changed'; readonly configuration: Configuration }
@@ -98,10 +98,10 @@ function changed(configuration: Configuration): ChangeOutcome {
   return { kind: 'changed', configuration };
 }
 
-function rejected(reason: RejectedReason): ChangeOutcome {
-  return { kind: 'refused', reason };
-}
-
 function without(ids: readonly ReplicaId[], id: ReplicaId): ReplicaId[] {
   return ids.filter((other) => other !== id);
+}
+
+export function rejected(reason: RejectedReason): Extract<ChangeOutcome, { kind: 'refused' }> {
+  return { kind: 'refused', reason };
 }

@@ -8,7 +8,7 @@
  */
 import { appendConfiguration } from './append.js';
 import { maybeCommit } from './commit.js';
-import { changeConfiguration, isJoint, type RejectedReason } from './configuration.js';
+import { changeConfiguration, isJoint, rejected } from './configuration.js';
 import { quorumReached } from './quorum.js';
 import { broadcastHeartbeats, confirmReads } from './read-index.js';
 import { mayVote } from './serving.js';
@@ -98,11 +98,4 @@ function hasResponded(state: RaftState, configuration: Configuration, round: num
     id === config.replicaId ? round : (progress.get(id)?.readRound ?? 0),
   );
   return respondedRound >= round;
-}
-
-function rejected(reason: RejectedReason): {
-  readonly kind: 'refused';
-  readonly reason: RejectedReason;
-} {
-  return { kind: 'refused', reason };
 }

@@ -21,7 +21,6 @@ export { StateMachineError } from './error.js';
 export { checkInvariants } from './invariants.js';
 export {
   BANNED_MAX,
-  DIGESTS_KEPT_MAX,
   EVICTIONS_PER_ENTRY_MAX,
   EXPIRE_PER_ENTRY_MAX,
   GROUPS_MAX,
@@ -42,7 +41,7 @@ export {
   recencyHintBytesMax,
   seenKeyBytesMax,
 } from './log/entry.js';
-export { partsOf, StagedEntry } from './log/parts.js';
+export { partsOf } from './log/parts.js';
 export {
   type DecodedOutcome,
   encodeOutcomes,
@@ -87,7 +86,6 @@ export type {
   RecordingView,
   Restorer,
   RoundAdmission,
-  SessionPosition,
   SessionWatcher,
   StateMachine,
   StoreGenesis,

@@ -12,7 +12,7 @@ import {
 } from '@cashe/codec';
 import type { ElementTree } from './collections/element-tree.js';
 import { checkValue, layoutOf } from './collections/layouts.js';
-import { checkReferences, checkTree } from './collections/tree-check.js';
+import { checkReferences, checkTree, holds } from './collections/tree-check.js';
 import type { CopyOnWriteList, Linked } from './copy-on-write-list.js';
 import { DigestSum } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
@@ -365,10 +365,6 @@ function liveOf<N extends Linked<N>>(list: CopyOnWriteList<N>): N[] {
   holds('no stamp exceeds the latest one', before === undefined || before.stamp <= list.moves);
   holds('the eviction cursor is at the first live node', list.coldest() === live[0]);
   return live;
-}
-
-function holds(what: string, is: boolean): void {
-  if (!is) throw new StateMachineError(`invariant: ${what}`);
 }
 
 function equal(what: string, found: number, expected: number): void {

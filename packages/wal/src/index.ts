@@ -3,6 +3,7 @@ export { BLOCK_HEADER_BYTES, blockBytes, checkBlock, peekBlock } from './block.j
 export { openDataDirectory } from './data-directory.js';
 export { completed, type Directory, type DiskFile, type FileDone } from './disk.js';
 export { AssertionFailure, corrupt, StorageError, systemError } from './errors.js';
+export type { WalSizes } from './file-wal.js';
 export { FileWal } from './file-wal.js';
 export {
   type InspectedStorage,

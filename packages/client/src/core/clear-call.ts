@@ -1,7 +1,6 @@
 import {
   ChangingGroups,
   type ClearRange,
-  CodecError,
   compareBytes,
   decodeClearRange,
   decodeScanPage,
@@ -15,13 +14,16 @@ import {
   provided,
   type ReadResult,
   type ScanPage,
+  unlessMalformed,
   unpackSlots,
 } from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
 import type { CasheError } from './error.js';
+import { FanOutCall, type Groups } from './fan-out-call.js';
 import { InvalidationCall } from './invalidation-call.js';
-import type { Caller, CallTrace, OpCall } from './op-call.js';
-import { type Groups, ScanCall } from './scan-call.js';
+import type { Caller, OpCall } from './op-call.js';
+import { ScanCall } from './scan-call.js';
+import { textOf } from './scan-pages.js';
 
 /** A page of one group's keys. Keys written at or after `revision` are newer than the listing. */
 interface Named extends ScanPage {
@@ -46,13 +48,8 @@ export function queryGroups(call: OpCall, ledger: CallLedger, groups: Groups): v
  * whose slot has migrated is compared with the starting revision of the group that owned it at the
  * start.
  */
-class ClearCall implements Caller {
-  readonly deadlineMs: number;
+class ClearCall extends FanOutCall implements Caller {
   readonly isStale = false;
-  readonly trace: CallTrace | undefined;
-  readonly #call: OpCall;
-  readonly #ledger: CallLedger;
-  readonly #groups: Groups;
   /** The cursor and starting revisions from the clear's previous page; empty for the first page. */
   readonly #range: ClearRange;
   /** Each group's page of keys; undefined until the group responds. */
@@ -65,28 +62,20 @@ class ClearCall implements Caller {
   /** The keys that this client has set after calling the clear, but perhaps before the listing. */
   readonly #spared = new Set<string>();
   readonly #spare = ({ op, position }: OpCall): void => {
-    if (this.#call.isSettled) this.#ledger.writeListeners.delete(this.#spare);
-    else if (op.kind === 'set' && position > this.#call.position) this.#spared.add(op.key);
+    if (this.call.isSettled) this.ledger.writeListeners.delete(this.#spare);
+    else if (op.kind === 'set' && position > this.call.position) this.#spared.add(op.key);
   };
 
   constructor(call: OpCall, ledger: CallLedger, groups: Groups) {
-    const { deadlineMs, trace } = call.caller;
-    this.deadlineMs = deadlineMs;
-    this.trace = trace;
-    this.#call = call;
-    this.#ledger = ledger;
-    this.#groups = groups;
+    super(call, ledger, groups);
     this.#range = decodeClearRange(call.op.value);
-    // This call is never queued itself: it queues one op per shard. So stop counting it against the
-    // client's limits on queued ops and bytes, as if it had been put into a batch.
-    ledger.sealed(call);
     ledger.writeListeners.add(this.#spare);
   }
 
   /** Requests a page of keys from every shard, or from group 0 if no node has connected yet. */
   send(): void {
     const { before, limit: specified, start } = this.#range;
-    const groups = this.#groups.routes()?.withKeys ?? [0];
+    const groups = this.groups.routes()?.withKeys ?? [0];
     const limit = specified || Math.max(groupKeysMin, Math.floor(chunkKeys / groups.length));
     // After the first page, ask the server to list keys of any revision. The client itself skips
     // keys that are newer than the clear, because only it knows which group owned each slot when
@@ -95,7 +84,7 @@ class ClearCall implements Caller {
     const value = encodeClearRange({ start, before: spared, slots: [], limit });
     this.#pages.clear();
     for (const group of groups) this.#pages.set(group, undefined);
-    for (const group of groups) this.#submit(opFor.clear(this.#call.op.key, value), group);
+    for (const group of groups) this.#submit(opFor.clear(this.call.op.key, value), group);
   }
 
   onRead(group: number, { revision, value }: ReadResult): void {
@@ -107,16 +96,16 @@ class ClearCall implements Caller {
   #checkPages(): void {
     const pages = [...this.#pages].flatMap(([group, page]) => (page ? [{ group, ...page }] : []));
     const covered = new Map(pages.map((page) => [page.group, page]));
-    this.#groups.checkOwners(covered, (owners) => this.#remove(pages, owners));
+    this.groups.checkOwners(covered, (owners) => this.#remove(pages, owners));
   }
 
   #remove(pages: readonly GroupPage[], owners: readonly number[] | undefined): void {
-    const routes = this.#groups.routes();
+    const routes = this.groups.routes();
     if (routes === undefined || owners === undefined) {
       this.send();
       return;
     }
-    this.#ledger.writeListeners.delete(this.#spare);
+    this.ledger.writeListeners.delete(this.#spare);
     const began = this.#range.before.length > 0 ? this.#range : begun(pages, owners);
     const { before, keyLayout = '', slots } = began;
     // The next page starts at the lowest cursor of any group. Keys that other groups listed beyond
@@ -127,7 +116,7 @@ class ClearCall implements Caller {
     this.#awaited += 1;
     const wasRegrouped = pages.some(({ keyEpoch }) => keyEpoch !== undefined);
     const hasMoved = wasRegrouped || slots.join() !== owners.join();
-    const keyGroups = (wasRegrouped && groupsOf(keyLayout)) || this.#groups.keyGroups.latest;
+    const keyGroups = (wasRegrouped && groupsOf(keyLayout)) || this.groups.keyGroups.latest;
     const listed = pages.flatMap(({ group, keys }) => keys.map((key) => ({ group, ...key })));
     for (const { group, key: bytes, revision: ifRevision } of listed) {
       const key = textOf(bytes);
@@ -146,25 +135,25 @@ class ClearCall implements Caller {
 
   /** Fails the clear. If any deletes were already submitted, the outcome is unknown. */
   onFailed(_index: number, { code, message, outcome }: CasheError): void {
-    this.#ledger.writeListeners.delete(this.#spare);
+    this.ledger.writeListeners.delete(this.#spare);
     const known = this.#hasRemovals ? 'unknown' : outcome;
     const note = known === outcome ? '' : '; the clear may have removed some keys before that';
-    this.#ledger.failed(this.#call, { code, message: message + note, outcome: known });
+    this.ledger.failed(this.call, { code, message: message + note, outcome: known });
   }
 
   #submit(op: Op, index: number): void {
     this.#awaited += 1;
-    this.#groups.send(this, op, index);
+    this.groups.send(this, op, index);
   }
 
   #settleOne(then: () => void): void {
     this.#awaited -= 1;
-    if (this.#awaited === 0 && !this.#call.isSettled) then();
+    if (this.#awaited === 0 && !this.call.isSettled) then();
   }
 
   #settle(): void {
     const value = encodeClearPage({ removed: this.#removed, next: this.#next });
-    this.#ledger.read(this.#call, { ...response, value }, 0);
+    this.ledger.read(this.call, { ...response, value }, 0);
   }
 }
 
@@ -185,12 +174,7 @@ function begun(
 
 /** Undefined if a caller has damaged the cursor, or a newer release has other kinds of patterns. */
 function groupsOf(layout: string): KeyGroups | undefined {
-  try {
-    return ChangingGroups.ofLayout(layout);
-  } catch (error) {
-    if (error instanceof CodecError) return undefined;
-    throw error;
-  }
+  return unlessMalformed(() => ChangingGroups.ofLayout(layout));
 }
 
 const response = {
@@ -201,7 +185,3 @@ const response = {
   code: 0,
   message: '',
 } as const;
-
-function textOf(bytes: Uint8Array): string {
-  return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
-}

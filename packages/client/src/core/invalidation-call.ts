@@ -1,21 +1,15 @@
 import { decodeScanPage, type OpPayload } from '@cashe/codec';
-import type { CallLedger } from './call-ledger.js';
 import type { CasheError, CasheOutcome } from './error.js';
-import type { Caller, CallTrace, OpCall } from './op-call.js';
-import type { Groups } from './scan-call.js';
+import { FanOutCall } from './fan-out-call.js';
+import type { Caller } from './op-call.js';
 import type { Coverage } from './scan-pages.js';
 
 /**
  * A tag invalidation, which is sent to every group. If slots migrate meanwhile, it is repeated
  * until the responses cover every slot.
  */
-export class InvalidationCall implements Caller {
-  readonly deadlineMs: number;
+export class InvalidationCall extends FanOutCall implements Caller {
   readonly isStale = false;
-  readonly trace: CallTrace | undefined;
-  readonly #call: OpCall;
-  readonly #ledger: CallLedger;
-  readonly #groups: Groups;
   /** The slot map that each group returned with its response. */
   readonly #done = new Map<number, Coverage>();
   #awaited = 0;
@@ -23,24 +17,12 @@ export class InvalidationCall implements Caller {
   #failure: CasheError | undefined;
   #isDoneSomewhere = false;
 
-  constructor(call: OpCall, ledger: CallLedger, groups: Groups) {
-    const { deadlineMs, trace } = call.caller;
-    this.deadlineMs = deadlineMs;
-    this.trace = trace;
-    this.#call = call;
-    this.#ledger = ledger;
-    this.#groups = groups;
-    // This call is never queued itself: it queues one op per shard. So stop counting it against the
-    // client's limits on queued ops and bytes, as if it had been put into a batch.
-    ledger.sealed(call);
-  }
-
   /** Sends the invalidation to every shard, or to group 0 if no node has connected yet. */
   send(): void {
-    const groups = this.#groups.routes()?.withKeys ?? [0];
+    const groups = this.groups.routes()?.withKeys ?? [0];
     this.#done.clear();
     this.#awaited = groups.length;
-    for (const group of groups) this.#groups.send(this, this.#call.op, group);
+    for (const group of groups) this.groups.send(this, this.call.op, group);
   }
 
   onWritten(
@@ -67,21 +49,21 @@ export class InvalidationCall implements Caller {
 
   #settled(): void {
     this.#awaited -= 1;
-    if (this.#awaited > 0 || this.#call.isSettled) return;
-    this.#groups.checkOwners(this.#done, (owners) => this.#finish(owners !== undefined));
+    if (this.#awaited > 0 || this.call.isSettled) return;
+    this.groups.checkOwners(this.#done, (owners) => this.#finish(owners !== undefined));
   }
 
   #finish(isWhole: boolean): void {
     if (this.#failure === undefined && !isWhole) {
       this.send();
     } else if (this.#failure === undefined) {
-      this.#ledger.written(this.#call, this.#revision, true);
+      this.ledger.written(this.call, this.#revision, true);
     } else {
       const { code, message } = this.#failure;
       // An invalidation that succeeded in some groups is not rolled back.
       const outcome: CasheOutcome = this.#isDoneSomewhere ? 'unknown' : this.#failure.outcome;
       const note = outcome === this.#failure.outcome ? '' : '; it took effect on some shards';
-      this.#ledger.failed(this.#call, { code, message: message + note, outcome });
+      this.ledger.failed(this.call, { code, message: message + note, outcome });
     }
   }
 }

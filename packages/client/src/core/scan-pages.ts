@@ -69,6 +69,6 @@ function countedBy({ op, value }: Page): CountPage & { readonly reach: Uint8Arra
 
 const nothing: Uint8Array = new Uint8Array(0);
 
-function textOf(bytes: Uint8Array): string {
+export function textOf(bytes: Uint8Array): string {
   return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
 }

@@ -5,7 +5,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { decodePem, TextInputError } from '@cashe/codec';
-import { CasheError } from '../core/error.js';
+import { invalid } from '../core/option-check.js';
 import { unreadableReason } from './secret-file.js';
 
 /**
@@ -111,10 +111,6 @@ async function fileStampOf(file: string): Promise<string> {
   } catch (error) {
     return textOf(error);
   }
-}
-
-function invalid(message: string): CasheError {
-  return new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
 }
 
 /** Avoids `instanceof`, because Node's errors may come from another realm. */

@@ -4,7 +4,7 @@
  */
 
 import { IDEMPOTENCY_PREFIX_BYTES, isIdempotencyRecordAt } from '../cluster/slot.js';
-import { CodecError } from '../errors.js';
+import { CodecError, unknownField } from '../errors.js';
 import { INTEGER_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
 import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
@@ -157,7 +157,7 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
       effect.valueEnd = cursor.pos;
     } else if (tag === 0x28) effect.first = number;
     else if (tag === 0x30) effect.second = number;
-    else throw new CodecError(`Effect: tag ${tag} is unknown`);
+    else throw unknownField('Effect', tag);
   }
   effect.kind = kind as EffectKind;
   checkEffect(effect);

@@ -3,7 +3,9 @@
  * `execute` and `query` ops. They are hand-written, because they convert a whole message to or from
  * a binary string at once, rather than each argument. See docs/internals/commands.md.
  */
-import { CodecError } from '../errors.js';
+
+import { decodeMark, encodeMark, type MarkedFields } from '../compat/result-marks.js';
+import { CodecError, unknownField } from '../errors.js';
 import {
   decodeIdempotencyToken,
   encodeIdempotencyToken,
@@ -49,7 +51,7 @@ export interface CommandRequest {
   readonly connection?: number | undefined;
 }
 
-export interface CommandResult {
+export interface CommandResult extends MarkedFields {
   /**
    * One RESP-encoded reply per evaluated command or transaction, in order. If there are fewer
    * replies than the request has `units`, the caller sends the rest again in a new request.
@@ -59,33 +61,7 @@ export interface CommandResult {
    * SHA-1 digests of the unknown scripts that the first unevaluated command or transaction needs.
    */
   readonly missingScripts: readonly Bytes[];
-  /**
-   * Set if the last reply's unit needs keys of other shards. It has changed nothing, and its reply
-   * is the error for a caller that cannot run it across shards.
-   */
-  readonly crossing?: Crossing | undefined;
-  /** Set if the request's only unit is a script or function, and its reply is an error. */
-  readonly scriptWrites?: ScriptWrites | undefined;
 }
-
-/** Whether a failed script has taken effect. Its error cannot show that, as it may be any text. */
-export type ScriptWrites = 'kept' | 'none';
-
-/**
- * The shard that a unit has reached, and the start and exclusive end of each range of its slots.
- */
-export interface Crossing {
-  readonly shard: number;
-  readonly bounds: readonly number[];
-}
-
-/**
- * Released SDKs reject a result with an unknown field, and ignore the missing scripts of one that
- * has a reply. So `crossing` and `scriptWrites` travel among those, as marks that no digest has.
- */
-const CROSSING_MARK = '@';
-const CROSSING = /^@\d+( \d+ \d+)*$/;
-const SCRIPT_MARKS: Readonly<Record<ScriptWrites, Bytes>> = { kept: '!kept', none: '!none' };
 
 const none: readonly Bytes[] = Object.freeze([]);
 
@@ -236,13 +212,12 @@ function readCommand(reader: FieldReader): CommandArgs {
 }
 
 export function encodeCommandResult(result: CommandResult): Bytes {
-  const { replies, missingScripts, crossing, scriptWrites } = result;
+  const { replies, missingScripts } = result;
   let message = '';
   for (const reply of replies) message += bytesField(1, reply);
   for (const digest of missingScripts) message += bytesField(2, digest);
-  if (scriptWrites !== undefined) return message + bytesField(2, SCRIPT_MARKS[scriptWrites]);
-  if (crossing === undefined) return message;
-  return message + bytesField(2, CROSSING_MARK + [crossing.shard, ...crossing.bounds].join(' '));
+  const mark = encodeMark(result);
+  return mark === undefined ? message : message + bytesField(2, mark);
 }
 
 /** The result shares no memory with `bytes`. Throws a CodecError if they are malformed. */
@@ -256,12 +231,8 @@ export function decodeCommandResult(bytes: Uint8Array): CommandResult {
     else throw unknownField('CommandResult', tag);
   }
   if (missingScripts === none) return { replies, missingScripts };
-  const mark = missingScripts[0]!;
-  if (mark === SCRIPT_MARKS.kept) return { replies, missingScripts: none, scriptWrites: 'kept' };
-  if (mark === SCRIPT_MARKS.none) return { replies, missingScripts: none, scriptWrites: 'none' };
-  if (!CROSSING.test(mark)) return { replies, missingScripts };
-  const [shard = 0, ...bounds] = mark.slice(CROSSING_MARK.length).split(' ').map(Number);
-  return { replies, missingScripts: none, crossing: { shard, bounds } };
+  const marked = decodeMark(missingScripts[0]!);
+  return marked ? { replies, missingScripts: none, ...marked } : { replies, missingScripts };
 }
 
 /**
@@ -272,8 +243,4 @@ function appended(list: readonly Bytes[], item: Bytes): readonly Bytes[] {
   if (list === none) return [item];
   (list as Bytes[]).push(item);
   return list;
-}
-
-function unknownField(message: string, tag: number): CodecError {
-  return new CodecError(`${message}: tag ${tag} is unknown`);
 }

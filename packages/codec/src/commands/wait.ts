@@ -2,7 +2,7 @@
  * Codec of a `cashe.v1.CommandRequest` that holds a `CommandWait`: the long poll of a blocked
  * client. See docs/internals/commands.md#blocking-commands.
  */
-import { CodecError } from '../errors.js';
+import { CodecError, unknownField } from '../errors.js';
 import { KEY_BYTES_MAX } from '../limits.js';
 import { type Bytes, binaryOf, bytesOfBinary, detached } from './binary.js';
 import { bytesField, FieldReader, uintField } from './binary-fields.js';
@@ -77,7 +77,7 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
     else if (tag === 0x28) consumes = reader.uint() !== 0;
     else if (tag === 0x30) waitMs = reader.uint();
     else if (tag === 0x3a) group = detached(reader.bytes());
-    else throw new CodecError(`CommandWait: tag ${tag} is unknown`);
+    else throw unknownField('CommandWait', tag);
     if (keys.length > WAIT_KEYS_MAX) {
       throw new CodecError(`a blocking command may wait for at most ${WAIT_KEYS_MAX} keys`);
     }

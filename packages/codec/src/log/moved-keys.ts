@@ -8,20 +8,15 @@ import { EXTENDED_KEY_MARK, isIdempotencyRecordAt } from '../cluster/slot.js';
 import { hasCompactMark } from '../commands/compact-mark.js';
 import { valueTypes } from '../commands/key-view.js';
 import { isStoredKey } from '../commands/stored-key.js';
-import { CodecError } from '../errors.js';
+import { CodecError, unknownField } from '../errors.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { poolOfRecordAt, RecordPool } from '../ops/idempotency-pools.js';
 import { exceedsOldTagLimits, tagsError } from '../ops/key.js';
+import type { KeySpan } from '../ops/key-span.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
 
-export interface KeyPlace {
-  readonly bytes: Uint8Array;
-  readonly keyStart: number;
-  readonly keyEnd: number;
-}
-
-export interface MovedKey extends KeyPlace {
+export interface MovedKey extends KeySpan {
   readonly valueStart: number;
   readonly valueEnd: number;
   readonly revision: number;
@@ -49,7 +44,7 @@ export interface MovedKeys {
    */
   readonly nowMs: number;
   /** Keys that the source has removed. They are deleted before `keys` are inserted. */
-  readonly gone: readonly KeyPlace[];
+  readonly gone: readonly KeySpan[];
   /** Least recently used first. */
   readonly keys: readonly MovedKey[];
   readonly recency?: KeyRecency | undefined;
@@ -59,7 +54,7 @@ interface KeyRecency {
   /** For each of `MovedKeys.keys`, or else of `reordered`, the time since it was used. */
   readonly agesMs: readonly number[];
   /** Keys that move to the end of the LRU order. */
-  readonly reordered: readonly KeyPlace[];
+  readonly reordered: readonly KeySpan[];
 }
 
 const KEY_FRAMING_BYTES = 48;
@@ -86,7 +81,7 @@ export class MovedKeysWriter {
     return this.#writer.length;
   }
 
-  gone({ bytes, keyStart, keyEnd }: KeyPlace): void {
+  gone({ bytes, keyStart, keyEnd }: KeySpan): void {
     this.#writer.bytesAlways(1, bytes.subarray(keyStart, keyEnd));
     this.#needsCommands ||= bytes[keyStart] === EXTENDED_KEY_MARK;
     this.count++;
@@ -121,7 +116,7 @@ export class MovedKeysWriter {
     this.#writer.bytesAlways(RECENCY_TAG >>> 3, fields.finish());
   }
 
-  finish(nowMs: number, reordered?: readonly KeyPlace[]): Uint8Array {
+  finish(nowMs: number, reordered?: readonly KeySpan[]): Uint8Array {
     this.#writer.uint(3, nowMs);
     this.#writer.bool(COMMANDS_TAG >>> 3, this.#needsCommands);
     const agesMs = this.usedAtMs.map((atMs) => Math.max(0, Math.round(nowMs - atMs)));
@@ -215,7 +210,7 @@ export function movesLongKeys(bytes: Uint8Array): boolean {
  */
 export function decodeMovedKeys(bytes: Uint8Array): MovedKeys {
   const reader = createReader(bytes);
-  const gone: KeyPlace[] = [];
+  const gone: KeySpan[] = [];
   const keys: MovedKey[] = [];
   let nowMs = 0;
   let recency: KeyRecency | undefined;
@@ -238,7 +233,7 @@ export function decodeMovedKeys(bytes: Uint8Array): MovedKeys {
 function readRecency(bytes: Uint8Array): KeyRecency {
   const reader = createReader(bytes);
   const agesMs: number[] = [];
-  const reordered: KeyPlace[] = [];
+  const reordered: KeySpan[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) reader.packed(agesMs);
     else if (tag === 0x12) {
@@ -314,12 +309,8 @@ function readRanks(reader: WireReader): number[] {
   throw new CodecError('MovedKey: a range of elements to delete has a start but no end');
 }
 
-function checked<P extends KeyPlace>(place: P): P {
+function checked<P extends KeySpan>(place: P): P {
   const { bytes, keyEnd, keyStart } = place;
   if (keyEnd > keyStart && isStoredKey(bytes, keyStart, keyEnd)) return place;
   throw new CodecError('a migrated key is empty or not UTF-8');
-}
-
-function unknownField(message: string, tag: number): CodecError {
-  return new CodecError(`${message}: tag ${tag} is unknown`);
 }

@@ -16,6 +16,7 @@ import {
   isOpenPolicy,
   isWrite,
   missingPermission,
+  type OpRejection,
   type Origin,
   openPolicy,
   opRule,
@@ -67,11 +68,6 @@ interface CheckedOps {
   readonly ops: readonly (DecodedOp | undefined)[];
   /** The errors of the rejected ops, in ascending order of op index. */
   readonly rejections: readonly RejectedOp[];
-}
-
-export interface AccessRejection {
-  readonly code: Code;
-  readonly message: string;
 }
 
 /** The message of the retryable rejection; see `lacksToken`. */
@@ -203,7 +199,7 @@ export class AccessGuard {
   }
 
   /** Returns an error unless the caller may see the cluster's members and status. */
-  checkView(origin: Origin, action: string): AccessRejection | undefined {
+  checkView(origin: Origin, action: string): OpRejection | undefined {
     if (this.mayView(origin)) return undefined;
     this.#audit.record({ origin, action, target: '', ops: 0, outcome: 'denied' });
     const message = 'anonymous callers may not see this cluster: use a certificate or a token';
@@ -221,7 +217,7 @@ export class AccessGuard {
   }
 
   /** Returns an error unless the caller may make this admin call. */
-  checkAdmin(origin: Origin, call: AdminCall): AccessRejection | undefined {
+  checkAdmin(origin: Origin, call: AdminCall): OpRejection | undefined {
     const { principal } = origin;
     if (call.kind === 'listMembers') return this.checkView(origin, call.kind);
     const permissions = this.#permissionsOf(principal);
@@ -236,7 +232,7 @@ export class AccessGuard {
    * Returns an error unless the caller may change this node's local state. `changes` is for the
    * audit log.
    */
-  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined {
+  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): OpRejection | undefined {
     const { principal } = origin;
     const isAllowed = this.#permissionsOf(principal).allows('admin', '');
     const outcome = isAllowed ? 'allowed' : 'denied';
@@ -398,7 +394,7 @@ function denial(principal: string, missing: string): string {
   return `${principal} needs ${missing}: ask for a role that grants it`;
 }
 
-function adminDenial(principal: string): AccessRejection {
+function adminDenial(principal: string): OpRejection {
   return { code: Code.PERMISSION_DENIED, message: denial(principal, 'admin') };
 }
 

@@ -14,6 +14,7 @@ import {
   type DecodedOp,
   decodeTransaction,
   type Op,
+  type OpRejection,
   type Origin,
   opRule,
   TRANSACTION_OPS_MAX,
@@ -58,11 +59,6 @@ interface Held {
    * (and so free) at least as many bytes of older cached responses.
    */
   settling: number;
-}
-
-interface QuotaRejection {
-  readonly code: Code;
-  readonly message: string;
 }
 
 /** The worst-case cost of caching a batch's response. */
@@ -125,7 +121,7 @@ export class SessionQuotas implements SessionWatcher {
   }
 
   /** Reserves quota for a session about to be opened. On success the caller must call `opened`. */
-  open(origin: Origin): QuotaRejection | undefined {
+  open(origin: Origin): OpRejection | undefined {
     if (take(this.#sessions, origin, 1)) return undefined;
     return this.#rejection(this.#sessions);
   }
@@ -146,7 +142,7 @@ export class SessionQuotas implements SessionWatcher {
     batch: WriteBatch,
     origin: Origin,
     { bytes, returnsPrevious }: ResponseCost,
-  ): (() => void) | QuotaRejection {
+  ): (() => void) | OpRejection {
     const { session, sequence, firstOutstanding } = batch;
     const held = this.#learn(session, origin);
     const mayReturnPrevious = this.#bytes.total < mostWithPrevious(this.#store.sessionBytesMax());
@@ -190,7 +186,7 @@ export class SessionQuotas implements SessionWatcher {
    * Builds the over-quota error and starts evicting idle sessions. The code is the retryable BUSY
    * while evictions are in flight, and RESOURCE_EXHAUSTED if no session is idle.
    */
-  #rejection(quotas: Quotas): QuotaRejection {
+  #rejection(quotas: Quotas): OpRejection {
     if (this.#evicted.size === 0) {
       const idle = this.#store.idleSessions(this.#clusterTimeMs(), EVICTED_MAX);
       for (const { id, owner } of idle) {

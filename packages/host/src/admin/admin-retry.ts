@@ -1,7 +1,7 @@
 /** Retries admin calls, and works out the outcome when an earlier attempt may have succeeded. */
 
 import { Code, Outcome } from '@cashe/codec';
-import { unknown } from '../control/rejection.js';
+import { type Rejection, unknown } from '../control/rejection.js';
 import type { AdminCall, AdminResponse, CancelSignal, Clock, Scheduler } from '../ports.js';
 
 /** Delay between attempts. */
@@ -16,7 +16,6 @@ export const RETRYABLE: ReadonlySet<Code> = new Set([
   Code.RETRY,
 ]);
 
-type AdminRejection = Extract<AdminResponse, { result: 'rejected' }>;
 type Done = (response: AdminResponse) => void;
 
 interface RetryPorts {
@@ -100,7 +99,7 @@ export function untilCancelled(signal: CancelSignal | undefined, done: Done): Do
  * repeated split could split the shard again, and a repeated leader transfer without a named target
  * could move leadership back.
  */
-function isRepeatable(call: AdminCall, response: AdminRejection): boolean {
+function isRepeatable(call: AdminCall, response: Rejection): boolean {
   const isUntargetedTransfer = call.kind === 'transferLeadership' && call.nodeId === '';
   const movesSlots = call.kind === 'splitGroup' || call.kind === 'mergeGroup';
   if (!movesSlots && !isUntargetedTransfer) return true;
@@ -130,7 +129,7 @@ function afterUnknown(call: AdminCall, response: AdminResponse): AdminResponse {
   return isUnresolved ? inDoubt(response) : response;
 }
 
-function inDoubt(response: AdminRejection): AdminRejection {
+function inDoubt(response: Rejection): Rejection {
   if (response.outcome === Outcome.UNKNOWN) return response;
   const message = `${response.message}; an earlier attempt has an unknown outcome`;
   return { ...response, outcome: Outcome.UNKNOWN, message };

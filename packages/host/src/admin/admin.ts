@@ -13,8 +13,8 @@ import type { AdminContext } from '../control/admin-context.js';
 import type { Room } from '../control/memory-budget.js';
 import { rejection, unknown } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
-import { Admission } from '../membership/admission.js';
-import { AutoRemove } from '../membership/auto-remove.js';
+import { Admission, type AdmissionParts } from '../membership/admission.js';
+import { AutoRemove, type AutoRemoveParts } from '../membership/auto-remove.js';
 import { DrainWaits } from '../membership/client-drain.js';
 import { setCordon } from '../membership/cordon.js';
 import { Departures } from '../membership/departures.js';
@@ -32,14 +32,7 @@ import { Placement } from '../placement/placement.js';
 import { Regrouping } from '../placement/regrouping.js';
 import { hostsOf } from '../placement/replica-hosts.js';
 import { Splits } from '../placement/splits.js';
-import type {
-  AdminCall,
-  AdminResponse,
-  Clock,
-  Logger,
-  MoveProgress,
-  ReplicaPlace,
-} from '../ports.js';
+import type { AdminCall, AdminResponse, MoveProgress, ReplicaPlace } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
 import { untilCancelled } from './admin-retry.js';
@@ -59,13 +52,7 @@ interface Wait {
   readonly leaderOnly: boolean;
 }
 
-interface AdminParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly clusterId: string;
-  readonly genesisRecord: Uint8Array;
-  readonly membershipMs: number;
-  readonly tickMs: number;
+interface AdminParts extends AdmissionParts, AutoRemoveParts {
   readonly tlsOn: boolean;
   readonly settingsError?: SettingsRule | undefined;
   readonly ownMemoryBudget: Room;

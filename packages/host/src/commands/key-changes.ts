@@ -13,10 +13,10 @@ import type { StoreView } from '../context/replica-context.js';
 export type KeyChangeListener = (kind: KeyEvent, key: Bytes, isEffect: boolean) => void;
 
 export class KeyChanges {
-  readonly #store: () => StoreView;
+  readonly #store: () => StoreView<'listenToKeys'>;
   #listeners: readonly KeyChangeListener[] = [];
 
-  constructor(store: () => StoreView) {
+  constructor(store: () => StoreView<'listenToKeys'>) {
     this.#store = store;
   }
 

@@ -3,6 +3,8 @@ import type { Origin } from '@cashe/codec';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
 
+type Owner = ReplicaView<never, 'nextExpiryMs'>;
+
 type Context = Pick<ReplicaContext, 'clock' | 'longRuns' | 'wake'>;
 
 /** A turn is kept this long for a read that is not tried, for example because it has ended. */
@@ -13,12 +15,12 @@ export class LongRead implements LongRunTicket {
   readonly origin: Origin;
   /** Set once the pause has begun. */
   run: LongRun | undefined;
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #context: Context;
   #state: 'queued' | 'called' | 'loggingTime' | 'ready' | 'over' = 'queued';
   #calledMs = 0;
 
-  constructor(replica: ReplicaView, context: Context, origin: Origin) {
+  constructor(replica: Owner, context: Context, origin: Origin) {
     this.group = replica.group;
     this.origin = origin;
     this.#replica = replica;

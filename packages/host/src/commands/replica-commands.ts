@@ -64,7 +64,8 @@ const WALL_DRIFT_MS_MAX = 100;
  */
 const STALE_STEPS_PER_TICK = 100_000;
 
-interface CommandsOwner extends ReplicaView {
+interface CommandsOwner
+  extends ReplicaView<never, 'listenToKeys' | 'nextExpiryMs' | 'sessionBytesMax'> {
   readonly access: Pick<AccessGuard, 'authorizer'>;
   readonly limits: DerivedLimits;
   readonly lookups: LookupCounts;

@@ -50,7 +50,7 @@ import { BatchBudget } from './work-budget.js';
 type Outcome = OpOutcome<Bytes, EffectList>;
 
 interface Leader {
-  readonly store: StoreView;
+  readonly store: StoreView<'sessionBytesMax'>;
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly longWrites: LongWrites;

@@ -18,25 +18,40 @@ import type { GroupCommit } from './group-commit.js';
 /** The members of the Raft core that every part may use. They change nothing. */
 type RaftQuery = 'ablePeers' | 'hasVote' | 'isThrottled' | 'mayVote' | 'status';
 
-/** The store without what only the replica and its snapshots do: apply, save and drop state. */
-export type StoreView = Omit<
+/** The members of the store that every part may use. They change no replicated state. */
+type StoreQuery =
+  | 'accessRevision'
+  | 'admitRound'
+  | 'appliedIndex'
+  | 'changingKeys'
+  | 'groups'
+  | 'hasRoomFor'
+  | 'isWithinLimits'
+  | 'keyView'
+  | 'revision'
+  | 'settings'
+  | 'settingsRevision'
+  | 'slots'
+  | 'slotsNeeded'
+  | 'slotsPinned'
+  | 'spans'
+  | 'stats'
+  | 'valueBytes';
+
+export type StoreView<Call extends keyof StateMachine = never> = Pick<
   StateMachine,
-  | 'apply'
-  | 'skip'
-  | 'tick'
-  | 'beginSnapshot'
-  | 'scanSnapshot'
-  | 'endSnapshot'
-  | 'dropKeys'
-  | 'releaseKeys'
+  StoreQuery | Call
 >;
 
-/** What a part sees of its replica. `RaftCall` names the Raft methods that it needs in addition. */
-export interface ReplicaView<RaftCall extends keyof RaftCore = never> {
+/** What a part sees of its replica. The parameters name the further members that it needs. */
+export interface ReplicaView<
+  RaftCall extends keyof RaftCore = never,
+  StoreCall extends keyof StateMachine = never,
+> {
   readonly group: number;
   readonly replicaId: ReplicaId;
   readonly raft: Pick<RaftCore, RaftQuery | RaftCall>;
-  readonly store: StoreView;
+  readonly store: StoreView<StoreCall>;
   readonly clusterClock: ClusterClock;
   readonly leads: boolean;
   /**

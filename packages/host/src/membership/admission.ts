@@ -17,7 +17,7 @@ type AddMember = Extract<AdminCall, { kind: 'addMember' }>;
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
 type Done = (response: AdminResponse) => void;
 
-interface AdmissionParts {
+export interface AdmissionParts {
   readonly log: Logger;
   readonly clusterId: string;
   readonly genesisRecord: Uint8Array;

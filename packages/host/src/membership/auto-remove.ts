@@ -15,7 +15,7 @@ interface AutoRemoveInput {
   readonly replicationFactor: number;
 }
 
-interface AutoRemoveParts {
+export interface AutoRemoveParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly membershipMs: number;

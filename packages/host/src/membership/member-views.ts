@@ -5,7 +5,7 @@ import type { ReplicaView } from '../context/replica-context.js';
 import type { MemberPart, MemberView } from '../ports.js';
 
 export function memberViews(
-  replica: ReplicaView,
+  replica: ReplicaView<never, 'nodes'>,
   nodes: readonly NodeRecord[] = replica.store.nodes(),
 ): MemberView[] {
   const { configuration, configurationCommitted, progress, persistedIndex } = replica.raft.status();

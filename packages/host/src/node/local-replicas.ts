@@ -15,7 +15,12 @@ import { LogStamp } from '../replica/log-stamp.js';
 import { Replica } from '../replica/replica.js';
 import type { ReplicaCallbacks } from '../replica/replica-callbacks.js';
 import { SnapshotLock } from '../snapshot/snapshot-lock.js';
-import type { GroupLog, GroupRecords, SnapshotMarker } from '../storage-ports.js';
+import {
+  emptyRecords,
+  type GroupLog,
+  type GroupRecords,
+  type SnapshotMarker,
+} from '../storage-ports.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
 import { groupConfig } from './group-config.js';
@@ -138,15 +143,18 @@ export class LocalReplicas {
 
   #create({ group, replicaId }: PlacedReplica): void {
     const marker = { meta: this.#start(group), file: '', replacesLog: false };
-    this.#write({ ...recordsOf(group, replicaId), hardState: NO_STATE, snapshot: marker }, () => {
-      const store = createStore(this.#identity.genesis(group), this.#ports.pageMemory);
-      const base = marker.meta;
-      const nothing = { entries: [], appliedIndex: 0, mayHavePromised: false };
-      const restored = { hardState: NO_STATE, base, ...nothing };
-      const stamp = new LogStamp(undefined, 0, 0);
-      this.#run({ group, replicaId, restored, store, stamp, marker });
-      this.#ports.log.info('replica created', { group, replicaId });
-    });
+    this.#write(
+      { ...emptyRecords(group, replicaId), hardState: NO_STATE, snapshot: marker },
+      () => {
+        const store = createStore(this.#identity.genesis(group), this.#ports.pageMemory);
+        const base = marker.meta;
+        const nothing = { entries: [], appliedIndex: 0, mayHavePromised: false };
+        const restored = { hardState: NO_STATE, base, ...nothing };
+        const stamp = new LogStamp(undefined, 0, 0);
+        this.#run({ group, replicaId, restored, store, stamp, marker });
+        this.#ports.log.info('replica created', { group, replicaId });
+      },
+    );
   }
 
   /** A group's initial configuration: the initial members, or the voters that a split assigned. */
@@ -162,7 +170,7 @@ export class LocalReplicas {
   #delete(group: number, replicaId: ReplicaId): void {
     const replica = this.#host.replicas.get(group);
     this.#host.retire(group);
-    this.#write({ ...recordsOf(group, replicaId), tombstone: true }, () => {
+    this.#write({ ...emptyRecords(group, replicaId), tombstone: true }, () => {
       this.#ended.set(group, replica);
       this.#ports.log.info('replica removed after moving to another node', { group, replicaId });
     });
@@ -230,9 +238,4 @@ export class LocalReplicas {
     });
     this.#host.add(replica);
   }
-}
-
-function recordsOf(group: number, replicaId: ReplicaId): GroupRecords {
-  const nothing = { hardState: undefined, entries: [], snapshot: undefined };
-  return { group, replicaId, ...nothing, tombstone: false };
 }

@@ -22,6 +22,8 @@ import type { HostConfig } from '../host-config.js';
 import type { Clock } from '../ports.js';
 import type { Attempt } from './read-attempt.js';
 
+type Store = StoreView<'isDue' | 'order' | 'prefetch' | 'read' | 'session'>;
+
 /** What the reads of one loop iteration may still do. */
 interface ReadBudget {
   /** In single-key reads. A read subtracts what it used. */
@@ -32,7 +34,7 @@ interface ReadBudget {
 
 /** The replica state against which a read is served. */
 export interface ReadView extends QueryView {
-  readonly store: StoreView;
+  readonly store: Store;
   readonly config: HostConfig;
   readonly nowMs: number;
   readonly budget: ReadBudget;
@@ -70,7 +72,7 @@ interface ConfirmedRead {
 
 /** What the queue needs from its replica. */
 interface ReadSource {
-  readonly store: StoreView;
+  readonly store: Store;
   /** Returns the view at `clusterTimeMs`, or at the current time if that is 0. */
   view(clusterTimeMs: number, nowMs: number): ReadView;
 }

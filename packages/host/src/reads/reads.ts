@@ -117,7 +117,10 @@ const EMPTY: Uint8Array = new Uint8Array(0);
  * Whether the session's writes that precede this read are applied. If the session is unknown, that
  * cannot be decided: the client may still resend those writes in a new session.
  */
-function sessionState({ batch }: QueuedRead, store: StoreView): 'ready' | 'behind' | 'unknown' {
+function sessionState(
+  { batch }: QueuedRead,
+  store: StoreView<'session'>,
+): 'ready' | 'behind' | 'unknown' {
   const { afterSequence, session } = batch;
   if (afterSequence === 0) return 'ready';
   const position = store.session(session);
@@ -198,16 +201,12 @@ function opRejection(code: Code, message: string): ReadResult {
   return { found: false, value: EMPTY, revision: 0, version: 0, ttlMs: undefined, code, message };
 }
 
-export function rejectedRead(batch: ReadBatch, code: Code, message: string): ReadResponse {
-  return {
-    kind: 'read',
-    transmission: batch.transmission,
-    code,
-    message,
-    revision: 0,
-    ageMs: 0,
-    results: [],
-  };
+export function rejectedRead(
+  { transmission }: Pick<ReadBatch, 'transmission'>,
+  code: Code,
+  message: string,
+): ReadResponse {
+  return { kind: 'read', transmission, code, message, revision: 0, ageMs: 0, results: [] };
 }
 
 export type BarrierDone = (code: Code, message: string) => void;

@@ -236,10 +236,10 @@ function restored(
   });
 }
 
-function readEntries(
+export function readEntries(
   group: number,
   fromIndex: LogIndex,
-  parts: BootParts,
+  parts: Pick<BootParts, 'readBytesMax' | 'wal'>,
 ): Promise<readonly Entry[]> {
   return new Promise((resolve, reject) => {
     parts.wal.readEntries(group, fromIndex, parts.readBytesMax, (error, entries) => {

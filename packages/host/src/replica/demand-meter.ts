@@ -3,13 +3,15 @@ import type { ReplicaView } from '../context/replica-context.js';
 import type { MemoryDemand } from '../ports.js';
 import type { LoanWait } from './loan-wait.js';
 
+type Owner = ReplicaView<never, 'coldKeys' | 'hasRoomFor' | 'slotsPerNode' | 'slotsPinned'>;
+
 /** Growth is measured over this time, which is longer than a transfer of memory takes. */
 const WINDOW_MS = 1_500;
 /** A shard that changes by this fraction of its size in that time is reported more often. */
 const FAST_GROWTH = 1 / 16;
 
 export class DemandMeter {
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #loanWait: LoanWait;
   #steps: { readonly atMs: number; readonly slots: number }[] = [];
   #last = { atMs: 0, used: 0, evictions: 0, limits: {} };
@@ -17,7 +19,7 @@ export class DemandMeter {
   #slotCount = 0;
   #handedOver: number | undefined;
 
-  constructor(replica: ReplicaView, loanWait: LoanWait) {
+  constructor(replica: Owner, loanWait: LoanWait) {
     this.#replica = replica;
     this.#loanWait = loanWait;
   }

@@ -3,25 +3,30 @@
  * index, every replica that differs must stop. If all voters have reported and there is no
  * majority, no replica can be trusted and all stop.
  */
+
+import type { StateDigest } from '@cashe/codec';
 import type { Configuration, LogIndex, ReplicaId } from '@cashe/raft';
-import type { Digest } from '../ports.js';
 
 type DigestDecision =
   | { readonly kind: 'open' }
-  | { readonly kind: 'agreed'; readonly digest: Digest; readonly differing: readonly ReplicaId[] }
+  | {
+      readonly kind: 'agreed';
+      readonly digest: StateDigest;
+      readonly differing: readonly ReplicaId[];
+    }
   | { readonly kind: 'split'; readonly index: LogIndex };
 
 /** Log indexes tallied at a time. Dropping the oldest loses only one comparison. */
 const INDICES_MAX = 8;
 
 export class DigestVotes {
-  readonly #votes: Map<LogIndex, Map<ReplicaId, Digest>> = new Map();
+  readonly #votes: Map<LogIndex, Map<ReplicaId, StateDigest>> = new Map();
 
   clear(): void {
     this.#votes.clear();
   }
 
-  report(from: ReplicaId, digest: Digest, configuration: Configuration): DigestDecision {
+  report(from: ReplicaId, digest: StateDigest, configuration: Configuration): DigestDecision {
     let votes = this.#votes.get(digest.index);
     if (votes === undefined) {
       votes = new Map();
@@ -35,7 +40,7 @@ export class DigestVotes {
 }
 
 function decide(
-  votes: ReadonlyMap<ReplicaId, Digest>,
+  votes: ReadonlyMap<ReplicaId, StateDigest>,
   configuration: Configuration,
   index: LogIndex,
 ): DigestDecision {
@@ -53,6 +58,6 @@ function decide(
   return voters.every((voter) => votes.has(voter)) ? { kind: 'split', index } : { kind: 'open' };
 }
 
-function same(a: Digest | undefined, b: Digest): boolean {
+function same(a: StateDigest | undefined, b: StateDigest): boolean {
   return a !== undefined && a.high === b.high && a.low === b.low;
 }

@@ -11,11 +11,13 @@ import type { EntryStamp } from '../writes/writes.js';
 import type { LogStamp } from './log-stamp.js';
 import type { ReplicaDigests } from './replica-digests.js';
 
+type Owner = ReplicaView<never, 'keysRead' | 'needsClock' | 'nextExpiryMs'>;
+
 type Context = Pick<ReplicaContext, 'clock' | 'config'>;
 
 export class LeaderStamp {
   readonly hints: RecencyHints = new RecencyHints();
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #context: Context;
   readonly #digests: ReplicaDigests;
   readonly #log: LogStamp;
@@ -29,7 +31,7 @@ export class LeaderStamp {
   #clockAtMs = 0;
   #isSettled = false;
 
-  constructor(replica: ReplicaView, context: Context, digests: ReplicaDigests, log: LogStamp) {
+  constructor(replica: Owner, context: Context, digests: ReplicaDigests, log: LogStamp) {
     this.#replica = replica;
     this.#context = context;
     this.#digests = digests;

@@ -9,6 +9,8 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import type { ReadIndexResponse } from '../read-index-messages.js';
 import { latestWithin } from './leader-stamp.js';
 
+type Owner = ReplicaView<'commitEntry', 'keysRead'>;
+
 type Context = Pick<ReplicaContext, 'clock' | 'random' | 'send' | 'wake'>;
 
 /** A request that has had no response for this long may be lost, and is followed by another. */
@@ -21,7 +23,7 @@ const FIRST_ID_MAX = 2 ** 52;
 const none: readonly Bytes[] = Object.freeze([]);
 
 export class ReadIndexClient {
-  readonly #replica: ReplicaView<'commitEntry'>;
+  readonly #replica: Owner;
   readonly #context: Context;
   readonly #hints: RecencyHints;
   /** The requests in `(#respondedId, #lastId]` are in flight. */
@@ -35,7 +37,7 @@ export class ReadIndexClient {
   /** The read indexes that the local log has not committed yet, in ascending order. */
   #uncommitted: LogIndex[] = [];
 
-  constructor(replica: ReplicaView<'commitEntry'>, context: Context, hints: RecencyHints) {
+  constructor(replica: Owner, context: Context, hints: RecencyHints) {
     this.#replica = replica;
     this.#context = context;
     this.#hints = hints;

@@ -6,8 +6,10 @@
 import type { StateDigest } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
-import type { Digest, DigestDecision, DigestReport } from '../ports.js';
+import type { DigestDecision, DigestReport } from '../ports.js';
 import { DigestVotes } from './digest-votes.js';
+
+type Owner = ReplicaView<never, 'digestAt'>;
 
 type Context = Pick<ReplicaContext, 'config' | 'fail' | 'send'>;
 
@@ -16,12 +18,12 @@ class DivergenceError extends Error {
 }
 
 export class ReplicaDigests {
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #context: Context;
   readonly #votes: DigestVotes = new DigestVotes();
   #lastIndex: LogIndex = 0;
 
-  constructor(replica: ReplicaView, context: Context) {
+  constructor(replica: Owner, context: Context) {
     this.#replica = replica;
     this.#context = context;
   }
@@ -64,7 +66,7 @@ export class ReplicaDigests {
     if (from === this.#replica.leaderId) this.#enforceDecision(digest, agreed);
   }
 
-  #count(from: number, digest: Digest): void {
+  #count(from: number, digest: StateDigest): void {
     const { configuration } = this.#replica.raft.status();
     const decision = this.#votes.report(from, digest, configuration);
     if (decision.kind === 'open') return;
@@ -77,7 +79,7 @@ export class ReplicaDigests {
     }
   }
 
-  #announce(digest: Digest, agreed: boolean): void {
+  #announce(digest: StateDigest, agreed: boolean): void {
     const { raft, replicaId, term, group } = this.#replica;
     for (const { replicaId: to } of raft.status().progress) {
       const decision = {
@@ -92,7 +94,7 @@ export class ReplicaDigests {
     }
   }
 
-  #enforceDecision(digest: Digest, agreed: boolean): void {
+  #enforceDecision(digest: StateDigest, agreed: boolean): void {
     const own = this.#replica.store.digestAt(digest.index);
     if (own === undefined) return;
     if (agreed && own.high === digest.high && own.low === digest.low) return;

@@ -33,7 +33,10 @@ const THROTTLED_OPS_MAX = 64;
 const THIS_NODE: Origin = { principal: '', address: '' };
 
 interface ReadsOwner
-  extends ReplicaView<'commitEntry' | 'readIndex' | 'readIndexNow' | 'replicateNow'> {
+  extends ReplicaView<
+    'commitEntry' | 'readIndex' | 'readIndexNow' | 'replicateNow',
+    'isDue' | 'keysRead' | 'order' | 'prefetch' | 'read' | 'session'
+  > {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly lookups: LookupCounts;

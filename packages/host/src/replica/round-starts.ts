@@ -17,7 +17,7 @@ const IN_FLIGHT_MAX = 16;
 /** If every early round misses, as on a hot key, one is tried after this many ordinary rounds. */
 const BACKOFF_ROUNDS_MAX = 64;
 
-interface Leader extends ReplicaView {
+interface Leader extends ReplicaView<never, 'recordingView'> {
   readonly commands: ReplicaCommands;
 }
 

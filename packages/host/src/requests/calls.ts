@@ -10,19 +10,20 @@ import type {
   LibraryTable,
   Limits,
   OpenSession,
+  OpRejection,
   Origin,
   ReadBatch,
   ReadResponse,
   SessionCallResponse,
   Settings,
   SpanId,
+  StateDigest,
   StepProgress,
   WriteBatch,
   WriteResponse,
 } from '@cashe/codec';
 import type { RaftStatus } from '@cashe/raft';
 import type { DatabaseCounts, StoreStats } from '@cashe/store';
-import type { AccessRejection } from '../access/access-guard.js';
 import type { Changes } from '../access/audited-changes.js';
 import type { KeyFeed } from '../commands/key-feed.js';
 import type { Pause, PauseRequest } from '../pauses/pauses.js';
@@ -31,7 +32,6 @@ import type {
   AdminResponse,
   ArrivingSnapshot,
   CancelSignal,
-  Digest,
   MemberView,
   ReplicaPlace,
 } from '../ports.js';
@@ -49,7 +49,7 @@ export interface GroupView {
   readonly group: number;
   readonly raft: RaftStatus;
   readonly leader: GroupLeader;
-  readonly digest: Digest;
+  readonly digest: StateDigest;
   readonly snapshotIndex: number;
   readonly snapshots: SnapshotHistory;
   readonly libraries: LibraryTable;
@@ -200,12 +200,12 @@ export interface Calls {
    * Returns an error unless the caller may see the cluster's members and status. Always allowed
    * before the node belongs to a cluster. `action` names the call in the audit log.
    */
-  checkView(origin: Origin, action: string): AccessRejection | undefined;
+  checkView(origin: Origin, action: string): OpRejection | undefined;
   /**
    * Returns an error unless the caller may change this node's local state. Always rejected before
    * the node belongs to a cluster, since there is no policy yet. `changes` is for the audit log.
    */
-  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined;
+  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): OpRejection | undefined;
   /** For a `viewer` that may not see all keys, it leaves out what was learned from their names. */
   status(viewer?: Origin): NodeView;
   /** The counts of each database, for each of this node's replicas. */

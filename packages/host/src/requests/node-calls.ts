@@ -13,6 +13,7 @@ import {
   type GroupLeader,
   isOpenPolicy,
   type OpenSession,
+  type OpRejection,
   type Origin,
   Outcome,
   type ReadBatch,
@@ -24,7 +25,7 @@ import {
   type WriteResponse,
 } from '@cashe/codec';
 import { namedShard } from '@cashe/store';
-import type { AccessGuard, AccessRejection } from '../access/access-guard.js';
+import type { AccessGuard } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';
 import { originAt } from '../access/quotas.js';
 import type { Admin } from '../admin/admin.js';
@@ -149,11 +150,11 @@ export class NodeCalls implements Calls {
   access(): AccessPolicy | undefined {
     return this.#cluster?.isNew() === false ? this.#cluster.guard.policy() : undefined;
   }
-  checkView(origin: Origin, action: string): AccessRejection | undefined {
+  checkView(origin: Origin, action: string): OpRejection | undefined {
     const isUnsure = origin.principal === 'anonymous' && this.#lacksPolicy;
     return isUnsure ? NO_POLICY : this.#cluster?.guard.checkView(origin, action);
   }
-  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined {
+  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): OpRejection | undefined {
     const cluster = this.#cluster;
     if (cluster === undefined) return { code: Code.UNAVAILABLE, message: NO_CLUSTER };
     return this.#lacksPolicy ? NO_POLICY : cluster.guard.checkNodeAdmin(origin, action, changes);

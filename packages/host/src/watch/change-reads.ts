@@ -8,7 +8,6 @@ import {
   type ChangePosition,
   type ChangesQuery,
   Code,
-  CodecError,
   Consistency,
   type DecodedOp,
   decodeChangesQuery,
@@ -16,6 +15,7 @@ import {
   type GapReason,
   type Origin,
   type ReadResult,
+  unlessMalformed,
 } from '@cashe/codec';
 import type { SlotState } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
@@ -38,7 +38,7 @@ export interface WatchCallbacks {
 type Context = WatchCallbacks & Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport'>;
 
 /** The part of Replica that this module uses. */
-interface WatchedReplica extends ReplicaView {
+interface WatchedReplica extends ReplicaView<never, 'watchChanges'> {
   readonly access: Pick<AccessGuard, 'checkOps'>;
   barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean;
   readonly readQuotaMessage: string;
@@ -76,7 +76,7 @@ export class ChangeReads {
   /** When the replica would be too stale even without pauses, on the unpaused clock. */
   #staleAtMs = Number.NEGATIVE_INFINITY;
   /** The state machine whose changes are being recorded. Undefined if nothing is watched. */
-  #followed: StoreView | undefined;
+  #followed: StoreView<'watchChanges'> | undefined;
   #ticks = 0;
   #isOver = false;
   /**
@@ -414,12 +414,7 @@ export class ChangeReads {
 
 function queryOf(op: DecodedOp | undefined): ChangesQuery | undefined {
   if (op?.kind !== 'changes') return undefined;
-  try {
-    return decodeChangesQuery(op.value);
-  } catch (error) {
-    if (error instanceof CodecError) return undefined;
-    throw error;
-  }
+  return unlessMalformed(() => decodeChangesQuery(op.value));
 }
 
 const done: ReadResult = Object.freeze({

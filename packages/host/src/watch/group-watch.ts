@@ -11,6 +11,7 @@ import {
   decodeWatchPart,
   encodeWatchPart,
   type GapReason,
+  type OpRejection,
   type ReadResponse,
   type WatchPart,
 } from '@cashe/codec';
@@ -50,11 +51,6 @@ interface GroupWatchEvents {
   failed(code: Code, message: string): void;
 }
 
-interface Failure {
-  readonly code: Code;
-  readonly message: string;
-}
-
 /** Long poll timeout, after which the group responds that nothing changed. */
 const WAIT_MS = 4_000;
 /** A poll is overdue after this long. Its own deadline does not pass during a pause. */
@@ -65,7 +61,7 @@ const LEADER_MS = 5_000;
 /** The watch fails if its queries keep failing for this long after the last response. */
 const NO_RESPONSE_MS_MAX = 3_000;
 
-const BEHIND: Failure = {
+const BEHIND: OpRejection = {
   code: Code.RETRY,
   message: 'this node has not learned of a split or merge yet',
 };
@@ -298,7 +294,7 @@ export class GroupWatch {
    * Fails the watch and returns true if the error is permanent, or if queries have been failing for
    * too long since `sinceMs`.
    */
-  #givesUp({ code, message }: Failure, sinceMs: number): boolean {
+  #givesUp({ code, message }: OpRejection, sinceMs: number): boolean {
     // Retry a denial from a newly split group, which has the cluster's initial access policy until
     // it receives the current one.
     const lacksPolicy =
@@ -309,7 +305,7 @@ export class GroupWatch {
     return true;
   }
 
-  #failed(failure: Failure, isLocal: boolean): void {
+  #failed(failure: OpRejection, isLocal: boolean): void {
     if (this.#givesUp(failure, this.#lastContactMs)) return;
     if (isLocal) {
       this.#leaderUntilMs = this.#ports.clock.nowMs() + LEADER_MS;

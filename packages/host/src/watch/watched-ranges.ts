@@ -4,13 +4,7 @@
  * the key's longest match or links to it. So a change costs one binary search, however many other
  * ranges are watched.
  */
-import { utf8Bytes, type WatchedRange, writeUtf8 } from '@cashe/codec';
-
-interface KeySpan {
-  readonly bytes: Uint8Array;
-  readonly keyStart: number;
-  readonly keyEnd: number;
-}
+import { type KeySpan, utf8Bytes, type WatchedRange, writeUtf8 } from '@cashe/codec';
 
 interface RangeWatcher {
   readonly range: WatchedRange & { readonly prefix: string };

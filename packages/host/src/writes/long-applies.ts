@@ -8,6 +8,8 @@ import type { Entry, LogIndex } from '@cashe/raft';
 import { type DecodedEntry, decodeCommitted, effectCountOf } from '@cashe/store';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 
+type Owner = ReplicaView<never, 'isStaging' | 'rewrittenBytes'>;
+
 type Context = Pick<ReplicaContext, 'pauses'>;
 
 /** Applying this many effects takes about 40 ms. */
@@ -25,18 +27,14 @@ export function hasManyEffects(decoded: DecodedEntry, bytes: number): boolean {
 }
 
 export class LongApplies {
-  readonly #replica: Pick<ReplicaView, 'group' | 'store'>;
+  readonly #replica: Pick<Owner, 'group' | 'store'>;
   readonly #context: Context;
   readonly #onAnnounced: () => void;
   /** The entry for which a pause was last requested. */
   #index: LogIndex = 0;
 
   /** `onAnnounced` is called when an entry that `admits` has rejected may be applied. */
-  constructor(
-    replica: Pick<ReplicaView, 'group' | 'store'>,
-    context: Context,
-    onAnnounced: () => void,
-  ) {
+  constructor(replica: Pick<Owner, 'group' | 'store'>, context: Context, onAnnounced: () => void) {
     this.#replica = replica;
     this.#context = context;
     this.#onAnnounced = onAnnounced;

@@ -29,7 +29,7 @@ import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.j
 import { type IoPool, ioPoolOf } from '../net/threads/pool.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
-import { createTransport, type PeerTransport } from '../rpc/index.js';
+import { PeerTransport } from '../rpc/index.js';
 import { mappingsMax } from '../system/memory-limits.js';
 import { realClock, realScheduler } from '../system/real-time.js';
 import { packageVersion } from '../system/version.js';
@@ -171,7 +171,7 @@ export class NodeServices {
     this.#overview = overview;
     this.#changedKeys = new ChangedKeys(this.calls, changedKeysPoll(this.calls, relay));
     const dispatcher = this.#dispatcher;
-    this.transport = createTransport({
+    this.transport = new PeerTransport({
       identity: this.addresses,
       scheduler: realScheduler,
       logger: log,

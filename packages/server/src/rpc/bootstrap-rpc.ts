@@ -6,7 +6,7 @@
  */
 
 import { CodecError } from '@cashe/codec';
-import { type handleUnaryCall, status } from '@grpc/grpc-js';
+import { status } from '@grpc/grpc-js';
 import { callAddress, responderIdentityError } from './address-call.js';
 import { tryDecode } from './errors.js';
 import {
@@ -18,7 +18,7 @@ import {
 import type { TransportOptions } from './options.js';
 import { callerError, type PeerMaterial } from './peer-tls.js';
 import { asBuffer } from './raft-codec.js';
-import { malformed } from './service.js';
+import { serveUnary, stillStarting, type UnaryHandler } from './service.js';
 
 export interface FoundRequest {
   readonly nodeId: string;
@@ -85,13 +85,8 @@ export async function queryInitialMember(
 export function serveBootstrap(
   handler: () => BootstrapHandler | undefined,
   material: PeerMaterial,
-): handleUnaryCall<Buffer, Buffer> {
-  return (call, callback) => {
-    const request = tryDecode(() => decodeBootstrapRequest(call.request));
-    if (request instanceof CodecError) {
-      callback(malformed(request));
-      return;
-    }
+): UnaryHandler {
+  return serveUnary(decodeBootstrapRequest, (request, callback, call) => {
     const error = callerError(material, call, request.nodeId);
     if (error !== undefined) {
       callback({ code: status.PERMISSION_DENIED, details: error });
@@ -99,11 +94,11 @@ export function serveBootstrap(
     }
     const present = handler();
     if (present === undefined) {
-      callback({ code: status.UNAVAILABLE, details: 'the node is still starting' });
+      callback(stillStarting);
       return;
     }
     callback(null, encodeBootstrapResponse(present.onFound(request)));
-  };
+  });
 }
 
 export function encodeBootstrapRequest(request: FoundRequest): Buffer {

@@ -1,7 +1,7 @@
 import { CodecError } from '@cashe/codec';
 import { GroupConfiguration } from '@cashe/proto';
 import type { Configuration, ConfigurationCodec, ReplicaId } from '@cashe/raft';
-import { errorText } from '../system/errors.js';
+import { decodeNamed } from './errors.js';
 
 /** Encodes the data of Raft configuration entries as `GroupConfiguration` messages. */
 export const configurationCodec: ConfigurationCodec = {
@@ -10,11 +10,9 @@ export const configurationCodec: ConfigurationCodec = {
   },
 
   decode(data: Uint8Array): Configuration {
-    try {
-      return fromGroupConfiguration(GroupConfiguration.decode(data));
-    } catch (error) {
-      throw new CodecError(`configuration: ${errorText(error)}`);
-    }
+    return decodeNamed('configuration', () =>
+      fromGroupConfiguration(GroupConfiguration.decode(data)),
+    );
   },
 };
 

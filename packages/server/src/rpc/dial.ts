@@ -5,15 +5,11 @@
 import { lookup } from 'node:dns';
 import { connect, isIP } from 'node:net';
 import type { ChannelOptions, Client } from '@grpc/grpc-js';
+import { formatAddress, type HostPort } from '../net/address.js';
 import { plainReason } from '../net/plain-reason.js';
 import { KeepaliveClient } from './keepalive-client.js';
 import type { TransportOptions } from './options.js';
 import { dialCredentials, dialOptions } from './peer-tls.js';
-
-interface HostPort {
-  readonly host: string;
-  readonly port: number;
-}
 
 /** An address with its host resolved. */
 export interface DialTarget {
@@ -56,10 +52,6 @@ export function resolveAddress(
     if (chosen === undefined) done(plainReason(error?.message ?? 'unknown host name'), undefined);
     else done(undefined, { ip: chosen.address, port, host });
   });
-}
-
-function targetText(target: DialTarget): string {
-  return isIP(target.ip) === 6 ? `[${target.ip}]:${target.port}` : `${target.ip}:${target.port}`;
 }
 
 type ProbeResult = 'accepted' | 'refused' | 'unreachable';
@@ -128,10 +120,15 @@ export function createPeerClient(
     options['grpc.default_authority'] = `${target.host}:${target.port}`;
   }
   const credentials = dialCredentials(tls, nodeId, onNode);
-  return new KeepaliveClient(`${family}:${targetText(target)}`, credentials, options, {
-    scheduler,
-    intervalMs: limits.keepaliveMs,
-    timeoutMs: limits.keepaliveTimeoutMs,
-    isPeerPaused: () => nodeId !== undefined && isPaused?.(nodeId) === true,
-  });
+  return new KeepaliveClient(
+    `${family}:${formatAddress(target.ip, target.port)}`,
+    credentials,
+    options,
+    {
+      scheduler,
+      intervalMs: limits.keepaliveMs,
+      timeoutMs: limits.keepaliveTimeoutMs,
+      isPeerPaused: () => nodeId !== undefined && isPaused?.(nodeId) === true,
+    },
+  );
 }

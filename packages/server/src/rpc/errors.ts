@@ -16,3 +16,10 @@ export function tryDecode<T>(decode: () => T): T | CodecError {
     return new CodecError(errorText(error));
   }
 }
+
+/** Runs a generated decoder, and throws any exception as a CodecError that names the message. */
+export function decodeNamed<T>(name: string, decode: () => T): T {
+  const result = tryDecode(decode);
+  if (result instanceof CodecError) throw new CodecError(`${name}: ${result.message}`);
+  return result;
+}

@@ -1,8 +1,8 @@
 import { CodecError } from '@cashe/codec';
 import type { GroupState } from '@cashe/host';
 import { GroupState as Message } from '@cashe/proto';
-import { errorText } from '../system/errors.js';
 import { fromGroupConfiguration, toGroupConfiguration } from './configuration-codec.js';
+import { decodeNamed } from './errors.js';
 
 /** Encodes the shard status carried by a group heartbeat (`GroupNotice`) as a `GroupState`. */
 export function encodeGroupState(state: GroupState): Uint8Array {
@@ -26,7 +26,9 @@ export function encodeGroupState(state: GroupState): Uint8Array {
 /** Throws a CodecError if the status is missing or malformed. */
 export function decodeGroupState(bytes: Uint8Array | undefined): GroupState {
   if (bytes === undefined) throw new CodecError("a shard's heartbeat lacks the shard's status");
-  const { group, leader, configuration, ...rest } = decoded(bytes);
+  const { group, leader, configuration, ...rest } = decodeNamed('notice', () =>
+    Message.decode(bytes),
+  );
   if (configuration === undefined) {
     throw new CodecError("a shard's heartbeat lacks its Raft configuration (voters and learners)");
   }
@@ -51,12 +53,4 @@ export function decodeGroupState(bytes: Uint8Array | undefined): GroupState {
     importedBytes: rest.importedBytes,
     partner: rest.partner,
   };
-}
-
-function decoded(bytes: Uint8Array): Message {
-  try {
-    return Message.decode(bytes);
-  } catch (error) {
-    throw new CodecError(`notice: ${errorText(error)}`);
-  }
 }

@@ -16,14 +16,8 @@ const protocolVersions: readonly number[] = [1, 2];
 const CANCELLATION_VERSION = 2;
 
 /** The identity that this node presents to its peers. */
-export interface LocalIdentity {
-  readonly nodeId: string;
-  readonly nodeUid: string;
-  readonly clientAddress: string;
-  readonly raftAddress: string;
+export interface LocalIdentity extends PeerIntroduction {
   readonly formatVersionMax: number;
-  /** The node's memory budget for cached data, in bytes. */
-  readonly roomBytes: number;
   /** The node's availability zone (`node.zone`). */
   readonly zone: string;
 }

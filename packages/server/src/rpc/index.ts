@@ -21,11 +21,3 @@ export {
 } from './options.js';
 export { dialCredentials, dialOptions, type PeerMaterial } from './peer-tls.js';
 export { PeerTransport } from './transport.js';
-
-import type { TransportOptions } from './options.js';
-import { PeerTransport } from './transport.js';
-
-/** Creates a node's peer transport. Call `bind` first, then `attach` once the cluster is known. */
-export function createTransport(options: TransportOptions): PeerTransport {
-  return new PeerTransport(options);
-}

@@ -5,13 +5,13 @@
  */
 import { CodecError } from '@cashe/codec';
 import { AdmitRequest, AdmitResponse, IntroduceRequest, IntroduceResponse } from '@cashe/proto';
-import { type handleUnaryCall, status } from '@grpc/grpc-js';
+import { status } from '@grpc/grpc-js';
 import { errorText } from '../system/errors.js';
 import { type AddressResponse, callAddress, responderIdentityError } from './address-call.js';
 import { tryDecode } from './errors.js';
 import type { TransportOptions } from './options.js';
 import { asBuffer } from './raft-codec.js';
-import { malformed, type UnaryMethod } from './service.js';
+import { serveUnary, stillStarting, type UnaryHandler, type UnaryMethod } from './service.js';
 
 export type Introducing = Readonly<IntroduceRequest>;
 export type Introduced = Readonly<IntroduceResponse>;
@@ -36,7 +36,8 @@ export async function introduce(
 ): Promise<Introduced> {
   const bytes = asBuffer(IntroduceRequest.encode({ ...request }).finish());
   const response = await callOrThrow(options, address, 'introduce', bytes, timeoutMs);
-  const introduced = decoded(() => IntroduceResponse.decode(response.bytes));
+  const introduced = tryDecode(() => IntroduceResponse.decode(response.bytes));
+  if (introduced instanceof CodecError) throw new IntroductionError(introduced.message);
   const error = responderIdentityError(response, introduced.nodeId);
   if (error !== undefined) throw new IntroductionError(error);
   return introduced;
@@ -64,51 +65,31 @@ async function callOrThrow(
   return response;
 }
 
-function decoded<T>(decode: () => T): T {
-  const result = tryDecode(decode);
-  if (result instanceof CodecError) throw new IntroductionError(result.message);
-  return result;
-}
-
-type Served = handleUnaryCall<Buffer, Buffer>;
-
 export function serveIntroduce(
   handler: () => IntroductionHandler | undefined,
   processId: string,
-): Served {
-  return (call, callback) => {
-    const request = tryDecode(() => IntroduceRequest.decode(call.request));
-    if (request instanceof CodecError) {
-      callback(malformed(request));
-      return;
-    }
+): UnaryHandler {
+  return serveUnary(IntroduceRequest.decode, (request, callback) => {
     const present = handler();
     if (present === undefined) {
-      callback(notUp);
+      callback(stillStarting);
       return;
     }
     const response = { ...present.onIntroduce(request), processId };
     callback(null, asBuffer(IntroduceResponse.encode(response).finish()));
-  };
+  });
 }
 
-export function serveAdmit(handler: () => IntroductionHandler | undefined): Served {
-  return (call, callback) => {
-    const request = tryDecode(() => AdmitRequest.decode(call.request));
-    if (request instanceof CodecError) {
-      callback(malformed(request));
-      return;
-    }
+export function serveAdmit(handler: () => IntroductionHandler | undefined): UnaryHandler {
+  return serveUnary(AdmitRequest.decode, (request, callback) => {
     const present = handler();
     if (present === undefined) {
-      callback(notUp);
+      callback(stillStarting);
       return;
     }
     present.onAdmit(request).then(
       () => callback(null, asBuffer(AdmitResponse.encode({}).finish())),
       (error: unknown) => callback({ code: status.FAILED_PRECONDITION, details: errorText(error) }),
     );
-  };
+  });
 }
-
-const notUp = { code: status.UNAVAILABLE, details: 'the node is still starting' };

@@ -10,12 +10,12 @@ import {
   createWriter,
   hintBytesMax,
   ownedBytes,
+  type StateDigest,
   TRACEPARENT_BYTES,
   type WireReader,
   type WireWriter,
 } from '@cashe/codec';
 import type {
-  Digest,
   DigestDecision,
   DigestReport,
   EntryTrace,
@@ -37,8 +37,8 @@ import type {
   HeartbeatResponse,
 } from '@cashe/raft';
 import { decodeForApply } from '@cashe/store';
-import { errorText } from '../system/errors.js';
 import { checkMembers, configurationCodec } from './configuration-codec.js';
+import { decodeNamed } from './errors.js';
 import {
   readAppendResponse,
   readDigestDecision,
@@ -184,11 +184,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 }
 
 function decodeHello(bytes: Uint8Array): PeerHello {
-  try {
-    return PeerHello.decode(bytes);
-  } catch (error) {
-    throw new CodecError(`hello: ${errorText(error)}`);
-  }
+  return decodeNamed('hello', () => PeerHello.decode(bytes));
 }
 
 function writeGroupMessage(writer: WireWriter, group: number, message: StreamMessage): void {
@@ -400,7 +396,7 @@ function readEntryAt(reader: WireReader, index: number): Entry {
   return receivedEntry(term, index, kind, ownedBytes(data));
 }
 
-function digestOf({ digest }: { readonly digest: Digest | undefined }): Digest {
+function digestOf({ digest }: { readonly digest: StateDigest | undefined }): StateDigest {
   if (digest === undefined) throw new CodecError('the digest message has no digest');
   return digest;
 }

@@ -9,6 +9,7 @@ import { tryDecode } from './errors.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import type { PeerRegistry } from './peer-registry.js';
+import { asBuffer } from './raft-codec.js';
 import { malformed } from './service.js';
 
 /**
@@ -24,8 +25,7 @@ function encodeResponse(response: RelayedResponse): Buffer {
   if (response.$case !== 'backup') return Buffer.from(RelayResponse.encode({ response }).finish());
   const writer = createWriter(response.value.length + 16);
   writer.bytesAlways(BACKUP_FIELD, response.value);
-  const { buffer, byteOffset, length } = writer.finish();
-  return Buffer.from(buffer, byteOffset, length);
+  return asBuffer(writer.finish());
 }
 
 function decodeResponse(bytes: Buffer): { readonly response: RelayedResponse | undefined } {

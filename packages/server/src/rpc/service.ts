@@ -2,6 +2,8 @@
  * The Raft gRPC service with raw bytes as its messages. Handlers do their own decoding, so they can
  * use strict codecs and a malformed message never throws inside grpc-js.
  */
+
+import { CodecError } from '@cashe/codec';
 import { RaftService } from '@cashe/proto';
 import {
   type CallOptions,
@@ -17,28 +19,30 @@ import {
   type ServerDuplexStream,
   type ServerReadableStream,
   type ServiceError,
+  type sendUnaryData,
   status,
 } from '@grpc/grpc-js';
 import type { DirectCall } from '../net/direct-call.js';
 import { errorText } from '../system/errors.js';
-import type { CallRejection } from './errors.js';
+import { type CallRejection, tryDecode } from './errors.js';
 
 export type OutgoingStream = ClientDuplexStream<Buffer, Buffer>;
 export type OutgoingUpload = ClientWritableStream<Buffer>;
 export type IncomingStream = ServerDuplexStream<Buffer, Buffer>;
 export type IncomingUpload = ServerReadableStream<Buffer, Buffer>;
+export type UnaryHandler = handleUnaryCall<Buffer, Buffer>;
 export type UnaryMethod = 'requestVote' | 'timeoutNow' | 'found' | 'introduce' | 'admit';
 
 /** The methods that the peer server implements. */
 export interface RawRaftServer {
   readonly appendEntries: (call: DirectCall) => void;
-  readonly requestVote: handleUnaryCall<Buffer, Buffer>;
+  readonly requestVote: UnaryHandler;
   readonly installSnapshot: handleClientStreamingCall<Buffer, Buffer>;
-  readonly timeoutNow: handleUnaryCall<Buffer, Buffer>;
+  readonly timeoutNow: UnaryHandler;
   readonly forward: handleBidiStreamingCall<Buffer, Buffer>;
-  readonly found: handleUnaryCall<Buffer, Buffer>;
-  readonly introduce: handleUnaryCall<Buffer, Buffer>;
-  readonly admit: handleUnaryCall<Buffer, Buffer>;
+  readonly found: UnaryHandler;
+  readonly introduce: UnaryHandler;
+  readonly admit: UnaryHandler;
   readonly relay: handleServerStreamingCall<Buffer, Buffer>;
   readonly publish: handleBidiStreamingCall<Buffer, Buffer>;
 }
@@ -111,4 +115,21 @@ export function rejectStream(call: IncomingStream, rejection: CallRejection): vo
 /** The gRPC status for a message that cannot be decoded. */
 export function malformed(error: unknown): CallRejection {
   return { code: status.INVALID_ARGUMENT, details: `malformed: ${errorText(error)}` };
+}
+
+export const stillStarting: CallRejection = {
+  code: status.UNAVAILABLE,
+  details: 'the node is still starting',
+};
+
+/** Serves a unary method, and rejects a request that `decode` cannot read. */
+export function serveUnary<Request>(
+  decode: (bytes: Buffer) => Request,
+  handle: (request: Request, callback: sendUnaryData<Buffer>, call: object) => void,
+): UnaryHandler {
+  return (call, callback) => {
+    const request = tryDecode(() => decode(call.request));
+    if (request instanceof CodecError) callback(malformed(request));
+    else handle(request, callback, call);
+  };
 }

@@ -1,5 +1,5 @@
 import { CodecError } from '@cashe/codec';
-import type { ReplicaAddress, SnapshotSink, TimerHandle } from '@cashe/host';
+import type { SnapshotSink, TimerHandle } from '@cashe/host';
 import { type InstallSnapshotHead, InstallSnapshotResponse as Reply } from '@cashe/proto';
 import type { InstallSnapshotResponse, ReplicaId } from '@cashe/raft';
 import { type handleClientStreamingCall, type sendUnaryData, status } from '@grpc/grpc-js';
@@ -8,7 +8,7 @@ import type { CallRejection } from './errors.js';
 import { shownName } from './hello.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
-import type { Sender } from './peer-registry.js';
+import type { PeerRegistry } from './peer-registry.js';
 import { asBuffer } from './raft-codec.js';
 import { type IncomingUpload, malformed } from './service.js';
 import { decodeChunk, messageOfHead } from './snapshot-codec.js';
@@ -19,17 +19,13 @@ const CHECKS_PER_TIMEOUT = 4;
 export class SnapshotReceiver {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
-  readonly #mayCarry: (node: Sender, from: ReplicaAddress) => boolean;
+  readonly #registry: PeerRegistry;
   readonly #uploads = new Set<Upload>();
 
-  constructor(
-    options: TransportOptions,
-    hellos: HelloExchange,
-    mayCarry: (node: Sender, from: ReplicaAddress) => boolean,
-  ) {
+  constructor(options: TransportOptions, hellos: HelloExchange, registry: PeerRegistry) {
     this.#options = options;
     this.#hellos = hellos;
-    this.#mayCarry = mayCarry;
+    this.#registry = registry;
   }
 
   readonly onInstallSnapshot: handleClientStreamingCall<Buffer, Buffer> = (call, callback) => {
@@ -66,7 +62,7 @@ export class SnapshotReceiver {
     const message = messageOfHead(head);
     if (message instanceof CodecError) return malformed(message);
     const hello = head.hello!; // `check` rejects a missing hello.
-    if (!this.#mayCarry(hello, { group: head.group, replicaId: message.from })) {
+    if (!this.#registry.mayCarry(hello, { group: head.group, replicaId: message.from })) {
       const details = `replica ${message.from} does not belong to node ${shownName(hello.nodeId)}`;
       return { code: status.FAILED_PRECONDITION, details };
     }

@@ -98,10 +98,9 @@ export class PeerTransport implements Transport {
       (nodeUid) => this.#registry.nodeByUid(nodeUid)?.peer.nodeId,
       (hello) => duplicates.check(hello),
     );
-    const mayCarry = this.#registry.mayCarry.bind(this.#registry);
     this.#hellos = hellos;
     this.#incoming = new IncomingStreams(options, hellos, {
-      mayCarry,
+      mayCarry: this.#registry.mayCarry.bind(this.#registry),
       onHello: (hello) => {
         this.#handler()?.onPeerHello(introduction(hello));
         this.#registry.nodeByUid(hello.nodeUid)?.link.kick();
@@ -109,8 +108,8 @@ export class PeerTransport implements Transport {
       onMessages: (messages) => this.#deliver(messages),
       onForeign: () => this.#drops.foreign++,
     });
-    this.#votes = new VoteServer(options, hellos, mayCarry);
-    this.#receiver = new SnapshotReceiver(options, hellos, mayCarry);
+    this.#votes = new VoteServer(options, hellos, this.#registry);
+    this.#receiver = new SnapshotReceiver(options, hellos, this.#registry);
     this.#forwards = new ForwardServer(options, hellos);
     this.#relay = new PeerRelay(options, hellos, this.#registry);
     this.pubsub = new PubSubStreams(options, hellos, this.#registry);

@@ -1,6 +1,6 @@
 /** RequestVote and TimeoutNow as unary RPCs. A vote call stays open until the replica responds. */
 import { CodecError } from '@cashe/codec';
-import type { ReplicaAddress, TimerHandle } from '@cashe/host';
+import type { TimerHandle } from '@cashe/host';
 import {
   type PeerHello,
   TimeoutNowRequest as TimeoutNow,
@@ -16,14 +16,14 @@ import type {
   RequestVoteResponse,
   TimeoutNowRequest,
 } from '@cashe/raft';
-import { type Client, type handleUnaryCall, type sendUnaryData, status } from '@grpc/grpc-js';
+import { type Client, type sendUnaryData, status } from '@grpc/grpc-js';
 import { tryDecode } from './errors.js';
 import { shownName } from './hello.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
-import type { Sender } from './peer-registry.js';
+import type { PeerRegistry } from './peer-registry.js';
 import { asBuffer } from './raft-codec.js';
-import { callUnary, malformed } from './service.js';
+import { callUnary, serveUnary, type UnaryHandler } from './service.js';
 
 type OnMessage = (group: number, message: Message) => void;
 
@@ -99,56 +99,45 @@ interface PendingVote {
 export class VoteServer {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
-  readonly #mayCarry: (node: Sender, from: ReplicaAddress) => boolean;
+  readonly #registry: PeerRegistry;
   /** Open vote calls, keyed by `keyOf`. Limited to `pendingVotesMax`. */
   readonly #pending = new Map<string, PendingVote>();
 
-  constructor(
-    options: TransportOptions,
-    hellos: HelloExchange,
-    mayCarry: (node: Sender, from: ReplicaAddress) => boolean,
-  ) {
+  constructor(options: TransportOptions, hellos: HelloExchange, registry: PeerRegistry) {
     this.#options = options;
     this.#hellos = hellos;
-    this.#mayCarry = mayCarry;
+    this.#registry = registry;
   }
 
-  readonly onRequestVote: handleUnaryCall<Buffer, Buffer> = (call, callback) => {
-    const request = tryDecode(() => VoteRequest.decode(call.request));
-    if (request instanceof CodecError) {
-      callback(malformed(request));
-      return;
-    }
-    const { group, from, to, term, preVote, lastLogIndex, lastLogTerm } = request;
-    const onMessage = this.#checked(request, call, callback);
-    if (onMessage === undefined) return;
-    const key = keyOf(group, from, to, term, preVote);
-    this.#settle(key, { code: status.ABORTED, details: 'replaced by a newer request' });
-    if (this.#pending.size >= this.#options.limits.pendingVotesMax) {
-      callback({ code: status.RESOURCE_EXHAUSTED, details: 'too many vote requests' });
-      return;
-    }
-    const late = { code: status.DEADLINE_EXCEEDED, details: 'the replica did not respond' };
-    const { limits, scheduler } = this.#options;
-    const timer = scheduler.after(limits.voteAnswerTimeoutMs, () => this.#settle(key, late));
-    this.#pending.set(key, { group, from, to, timer, callback });
-    const { leadershipTransfer, heldIndex } = request;
-    const campaign = { preVote, lastLogIndex, lastLogTerm, leadershipTransfer, heldIndex };
-    onMessage(group, { kind: 'requestVoteRequest', from, to, term, ...campaign });
-  };
+  readonly onRequestVote: UnaryHandler = serveUnary(
+    VoteRequest.decode,
+    (request, callback, call) => {
+      const { group, from, to, term, preVote, lastLogIndex, lastLogTerm } = request;
+      const onMessage = this.#checked(request, call, callback);
+      if (onMessage === undefined) return;
+      const key = keyOf(group, from, to, term, preVote);
+      this.#settle(key, { code: status.ABORTED, details: 'replaced by a newer request' });
+      if (this.#pending.size >= this.#options.limits.pendingVotesMax) {
+        callback({ code: status.RESOURCE_EXHAUSTED, details: 'too many vote requests' });
+        return;
+      }
+      const late = { code: status.DEADLINE_EXCEEDED, details: 'the replica did not respond' };
+      const { limits, scheduler } = this.#options;
+      const timer = scheduler.after(limits.voteAnswerTimeoutMs, () => this.#settle(key, late));
+      this.#pending.set(key, { group, from, to, timer, callback });
+      const { leadershipTransfer, heldIndex } = request;
+      const campaign = { preVote, lastLogIndex, lastLogTerm, leadershipTransfer, heldIndex };
+      onMessage(group, { kind: 'requestVoteRequest', from, to, term, ...campaign });
+    },
+  );
 
-  readonly onTimeoutNow: handleUnaryCall<Buffer, Buffer> = (call, callback) => {
-    const request = tryDecode(() => TimeoutNow.decode(call.request));
-    if (request instanceof CodecError) {
-      callback(malformed(request));
-      return;
-    }
+  readonly onTimeoutNow: UnaryHandler = serveUnary(TimeoutNow.decode, (request, callback, call) => {
     const onMessage = this.#checked(request, call, callback);
     if (onMessage === undefined) return;
     const { group, from, to, term, validTicks, clusterTimeMs: clusterTime } = request;
     onMessage(group, { kind: 'timeoutNowRequest', from, to, term, validTicks, clusterTime });
     callback(null, asBuffer(TimeoutNowResult.encode({}).finish()));
-  };
+  });
 
   /** Sends the replica's vote to the candidate. Returns false if the call has already ended. */
   respond(group: number, message: RequestVoteResponse): boolean {
@@ -200,7 +189,7 @@ export class VoteServer {
     }
     const { group, from, to } = request;
     const hello = request.hello!; // `check` rejects a missing hello.
-    if (from === 0 || to === 0 || !this.#mayCarry(hello, { group, replicaId: from })) {
+    if (from === 0 || to === 0 || !this.#registry.mayCarry(hello, { group, replicaId: from })) {
       const details = `replica ${from} does not belong to node ${shownName(hello.nodeId)}`;
       callback({ code: status.FAILED_PRECONDITION, details });
       return undefined;

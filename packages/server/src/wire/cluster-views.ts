@@ -1,6 +1,6 @@
 /** Converts the host's status and topology views to Cluster service messages. */
-import type { GroupLeader, Limits } from '@cashe/codec';
-import type { Digest, GroupView, NodeView, TopologyView } from '@cashe/host';
+import type { GroupLeader, Limits, StateDigest } from '@cashe/codec';
+import type { GroupView, NodeView, TopologyView } from '@cashe/host';
 import {
   type GroupStatus,
   type GroupLeader as LeaderMessage,
@@ -114,7 +114,7 @@ function groupStatus(view: GroupView): GroupStatus {
   };
 }
 
-function digestText({ high, low }: Digest): string {
+function digestText({ high, low }: StateDigest): string {
   const hex = (half: number): string => half.toString(16).padStart(8, '0');
   return hex(high) + hex(low);
 }

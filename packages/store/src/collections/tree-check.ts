@@ -69,6 +69,6 @@ function checkNode(layout: Layout, node: Node): number {
   return height;
 }
 
-function holds(what: string, is: boolean): void {
+export function holds(what: string, is: boolean): void {
   if (!is) throw new StateMachineError(`invariant: ${what}`);
 }

@@ -5,7 +5,6 @@
 import {
   allocate,
   Code,
-  CodecError,
   type Count,
   type Counted,
   type CountPage,
@@ -23,6 +22,7 @@ import {
   type ScanPage,
   type Step,
   sumOfCounts,
+  unlessMalformed,
   type WriteKind,
 } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
@@ -201,7 +201,7 @@ function ttlOf(engine: Engine, record: number, atMs: number): number | undefined
 
 /** The result's value is an encoded scan page. */
 function scanned(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
-  const range = decoded(() => decodeScanRange(op.value));
+  const range = unlessMalformed(() => decodeScanRange(op.value));
   if (range === undefined) return notARange;
   const prefix = op.bytes.subarray(op.keyStart, op.keyEnd);
   const page = scan(engine, { ...range, prefix, bytesMax: SCANNED_BYTES_MAX }, atMs);
@@ -209,7 +209,7 @@ function scanned(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
 }
 
 function counted(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
-  const range = decoded(() => decodeScanRange(op.value));
+  const range = unlessMalformed(() => decodeScanRange(op.value));
   if (range === undefined) return notARange;
   const prefix = op.bytes.subarray(op.keyStart, op.keyEnd);
   const page = count(engine, { ...range, prefix }, atMs);
@@ -220,7 +220,7 @@ function counted(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
  * Serves one page of a clear: lists the keys written before the clear began, with their revisions.
  */
 function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
-  const range = decoded(() => decodeClearRange(op.value));
+  const range = unlessMalformed(() => decodeClearRange(op.value));
   if (range === undefined) return notARange;
   const { before: [specified = 0] = [], limit, start } = range;
   const before = specified || engine.revision + 1;
@@ -237,19 +237,6 @@ function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
  */
 function emptyPage({ start }: Pick<KeyRange, 'start'>): ScanPage & CountPage {
   return { keys: [], count: 0, cursor: start.length > 0 ? start : Uint8Array.of(0) };
-}
-
-/**
- * Returns undefined for a malformed range. Reads are never logged, so that is a client error and
- * not corruption.
- */
-function decoded<Range>(decode: () => Range): Range | undefined {
-  try {
-    return decode();
-  } catch (error) {
-    if (error instanceof CodecError) return undefined;
-    throw error;
-  }
 }
 
 /** Unreachable: the decoder allows no read in a write batch and no nested transaction. */

@@ -6,7 +6,7 @@ import {
   GroupChange,
   KeyGroups,
   type KeyMoves,
-  type KeyPlace,
+  type KeySpan,
   type Settings,
 } from '@cashe/codec';
 
@@ -53,12 +53,12 @@ export class KeySlots {
     return isSame && keyMoves === rules.keyMoves && slotHash === rules.slotHash;
   }
 
-  slotAt({ bytes, keyStart, keyEnd }: KeyPlace): number {
+  slotAt({ bytes, keyStart, keyEnd }: KeySpan): number {
     return this.groups.slotAt(bytes, keyStart, keyEnd);
   }
 
   /** The slot in which the key is counted and migrates: its transit slot, if it has one. */
-  movingSlotAt({ bytes, keyStart, keyEnd }: KeyPlace): number {
+  movingSlotAt({ bytes, keyStart, keyEnd }: KeySpan): number {
     const { change } = this;
     if (change === undefined) return this.groups.slotAt(bytes, keyStart, keyEnd);
     const oldSlot = change.from.slotAt(bytes, keyStart, keyEnd);
@@ -77,7 +77,7 @@ export class KeySlots {
   }
 
   /** Whether the groups being checked give the key another slot. No shard serves it meanwhile. */
-  isChangingAt(key: KeyPlace): boolean {
+  isChangingAt(key: KeySpan): boolean {
     if (this.#next === undefined) return false;
     return this.#next.slotAt(key.bytes, key.keyStart, key.keyEnd) !== this.slotAt(key);
   }

@@ -7,7 +7,7 @@
  * visited again, only its differences from that fork are sent. A fork keeps the leaves that edits
  * replace, so once those take too much memory, changed collections are visited before their turn.
  */
-import { type Bytes, binaryOf, type KeyPlace, MovedKeysWriter, writeBinary } from '@cashe/codec';
+import { type Bytes, binaryOf, type KeySpan, MovedKeysWriter, writeBinary } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { TreeDiff } from '../collections/tree-diff.js';
 import type { Engine } from '../engine/engine.js';
@@ -58,7 +58,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   readonly #engine: Engine;
   readonly #ages: KeyAges;
   readonly #options: KeyWalkOptions;
-  #gone: KeyPlace[] = [];
+  #gone: KeySpan[] = [];
   #goneBytes = 0;
   #writer: MovedKeysWriter | undefined;
   readonly #sent = new Map<Bytes, Copy>();
@@ -128,7 +128,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   /** Called when a key is deleted, expires or is evicted. */
-  removed(key: KeyPlace): void {
+  removed(key: KeySpan): void {
     const { isWanted, keysOnly } = this.#options;
     const { bytes, keyEnd, keyStart } = key;
     if (keysOnly || !isWanted(this.#engine.slotCounts.keySlots.movingSlotAt(key))) return;
@@ -234,7 +234,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   /** Forgets that a large collection was sent, because the target's copy will be replaced. */
-  #forget({ bytes, keyStart, keyEnd }: KeyPlace): void {
+  #forget({ bytes, keyStart, keyEnd }: KeySpan): void {
     if (this.#sent.size === 0) return;
     const key = binaryOf(bytes, keyStart, keyEnd);
     this.#sent.get(key)?.tree.release();

@@ -3,7 +3,7 @@
  * classes of age and lists one class after the other, oldest first, in chunks that move their keys
  * to the end of the order. See docs/internals/sharding.md#lru-order.
  */
-import { type KeyPlace, MovedKeysWriter } from '@cashe/codec';
+import { type KeySpan, MovedKeysWriter } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
 import { Counter, NONE } from '../engine/records.js';
 import { StateMachineError } from '../error.js';
@@ -25,7 +25,7 @@ export class ReorderWalk implements KeyReorder, KeyWatcher {
   /** A pass ends here, so that clients cannot prolong it. */
   #stampMax = 0;
   #writer: MovedKeysWriter = new MovedKeysWriter(0);
-  #keys: KeyPlace[] = [];
+  #keys: KeySpan[] = [];
   #bytes = 0;
   #hasEnded = false;
 

@@ -7,7 +7,7 @@ import {
   DATABASE_COUNT,
   EXTENDED_KEY_MARK,
   IDEMPOTENCY_DATABASE,
-  type KeyPlace,
+  type KeySpan,
   SLOT_COUNT,
 } from '@cashe/codec';
 import type { KeySlots } from './key-slots.js';
@@ -16,7 +16,7 @@ interface CountedRecords {
   /** One past the highest record number. */
   end(): number;
   /** Undefined for a record that does not count. */
-  keyOf(record: number): KeyPlace | undefined;
+  keyOf(record: number): KeySpan | undefined;
 }
 
 /** Above every record number. */
@@ -69,7 +69,7 @@ export class SlotCounts {
     this.#recountsSlots = false;
   }
 
-  change(record: number, key: KeyPlace, by: 1 | -1): void {
+  change(record: number, key: KeySpan, by: 1 | -1): void {
     if (record < this.#next) this.#add(key, by, by);
     else if (!this.#recountsSlots) this.#add(key, by, 0);
   }
@@ -86,7 +86,7 @@ export class SlotCounts {
     return counts?.reduce((sum, count, slot) => (isWanted(slot) ? sum + count : sum), 0) ?? 0;
   }
 
-  #add(key: KeyPlace, toSlot: number, toChanging: number): void {
+  #add(key: KeySpan, toSlot: number, toChanging: number): void {
     const { bytes, keyStart } = key;
     const database = bytes[keyStart] === EXTENDED_KEY_MARK ? bytes[keyStart + 1]! : 0;
     this.#counts[database] ??= new Int32Array(this.keySlots.change?.slotsEnd ?? SLOT_COUNT);

@@ -17,7 +17,7 @@ import {
   type ControlOp,
   initialSlots,
   isTransitSlot,
-  type KeyPlace,
+  type KeySpan,
   packSlots,
   type Settings,
   SLOT_COUNT,
@@ -88,7 +88,7 @@ export class SlotTable implements SlotsView {
     return this.#count;
   }
 
-  groupOf(key: KeyPlace): number {
+  groupOf(key: KeySpan): number {
     return this.#state.map[this.keys.slotAt(key)]!;
   }
 
@@ -113,17 +113,17 @@ export class SlotTable implements SlotsView {
     return { slots: packSlots(map), keyEpoch: this.keys.epochOf(this.#own) };
   }
 
-  has(key: KeyPlace): boolean {
+  has(key: KeySpan): boolean {
     return this.#count === SLOT_COUNT || this.groupOf(key) === this.#own;
   }
 
   /** Whether an op on the key may run here now. */
-  serves(key: KeyPlace): boolean {
+  serves(key: KeySpan): boolean {
     return this.has(key) && !this.keys.isChangingAt(key);
   }
 
   /** Whether the key's slot is being imported by this group. */
-  takes(key: KeyPlace): boolean {
+  takes(key: KeySpan): boolean {
     const { taking } = this.#state;
     const slot = this.keys.movingSlotAt(key);
     return taking !== undefined && slot >= taking.first && slot < taking.end;
@@ -133,7 +133,7 @@ export class SlotTable implements SlotsView {
    * Whether this group has stopped serving the key's slot for an outgoing migration that is
    * unfinished.
    */
-  gives(key: KeyPlace): boolean {
+  gives(key: KeySpan): boolean {
     const { giving } = this.#state;
     const slot = this.keys.movingSlotAt(key);
     return giving !== undefined && slot >= giving.first && slot < giving.end;

@@ -1,5 +1,5 @@
 /** Public types for slot ownership, slot migration, splits and merges. */
-import type { Bytes, KeyPlace, ShardChoice, SlotMap } from '@cashe/codec';
+import type { Bytes, KeySpan, ShardChoice, SlotMap } from '@cashe/codec';
 import type { KeySlots } from './key-slots.js';
 
 /** A migration of the slots from `first` up to `end`. `group` is the other group involved. */
@@ -114,7 +114,7 @@ export interface KeyWalk {
  */
 export interface KeyWatcher {
   isBroken: boolean;
-  removed(key: KeyPlace): void;
+  removed(key: KeySpan): void;
 }
 
 /** A group created by a split, with the ids of its initial replicas. */

@@ -21,7 +21,7 @@ import {
   EXTENDED_KEY_MARK,
   encodeTransactionResult,
   FeatureFormat,
-  type KeyPlace,
+  type KeySpan,
   keyText,
   type MovedKey,
   type OpException,
@@ -564,7 +564,7 @@ function previousOf({ revision, value }: ReferenceRecord): Previous {
  * Decodes a key. An extended key (one that is empty, binary or outside database 0) is stored with a
  * prefix that is not valid UTF-8, so it is decoded as a binary string.
  */
-function keyOf(key: KeyPlace): string {
+function keyOf(key: KeySpan): string {
   const { bytes, keyEnd, keyStart } = key;
   return bytes[keyStart] === EXTENDED_KEY_MARK ? binaryOf(bytes, keyStart, keyEnd) : keyText(key);
 }

@@ -2,6 +2,7 @@
 import { type Bytes, type CommandArgs, FIELD_EXPIRY_MS_MAX } from '@cashe/codec';
 import { type ExpiryUnit, expiryOf, integerOf, invalidExpiry } from '../../arguments.js';
 import { CommandError, wrongArity } from '../../errors.js';
+import { integerAtLeast } from '../shared/options.js';
 import { NEVER } from './hash.js';
 
 interface FieldsRequest {
@@ -20,7 +21,8 @@ export function fieldsOf(args: CommandArgs): readonly Bytes[] {
   if (args[2]!.toLowerCase() !== 'fields') {
     throw new CommandError('ERR Mandatory argument FIELDS is missing or not at the right position');
   }
-  if (countOf(args[3]!, 'ERR Number of fields must be a positive integer') !== args.length - 4) {
+  const count = integerAtLeast(args[3]!, 1, 'ERR Number of fields must be a positive integer');
+  if (count !== args.length - 4) {
     throw new CommandError('ERR The `numfields` parameter must match the number of arguments');
   }
   return args.slice(4);
@@ -99,15 +101,9 @@ function timeAt(args: CommandArgs, at: number, unit: ExpiryUnit, nowMs: number):
 
 /** Returns the arguments that the count at `at` announces, `width` for each field. */
 function listAt(args: CommandArgs, at: number, width: number, error: Bytes): readonly Bytes[] {
-  const end = at + 1 + width * countOf(args[at]!, error);
+  const end = at + 1 + width * integerAtLeast(args[at]!, 1, error);
   if (end > args.length) throw new CommandError('ERR wrong number of arguments');
   return args.slice(at + 1, end);
-}
-
-function countOf(text: Bytes, error: Bytes): number {
-  const count = integerOf(text, error);
-  if (count < 1) throw new CommandError(error);
-  return count;
 }
 
 function unknownArgument(word: Bytes): CommandError {

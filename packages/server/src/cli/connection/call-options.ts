@@ -63,15 +63,11 @@ export function withCallOptions(command: Command, timeoutMs: number): Command {
     .addOption(new Option('--tls-key <FILE>', 'private key for --tls-cert').env('CASHE_TLS_KEY'));
 }
 
-interface Parsed {
+interface Parsed extends TlsFlags {
   readonly endpoint?: readonly string[];
   readonly timeout?: number;
   readonly token?: string;
   readonly tokenFile?: string;
-  readonly tls?: boolean;
-  readonly tlsCa?: string;
-  readonly tlsCert?: string;
-  readonly tlsKey?: string;
 }
 
 /** Converts the parsed flags to CallOptions. `defaultUrl` applies if no endpoint was given. */

@@ -25,7 +25,7 @@ import type { StreamGuard } from './stream-guard.js';
 
 export type BackupCall = ServerWritableStream<Received<BackupRequest>, Uint8Array>;
 
-interface BackupOptions {
+export interface BackupOptions {
   readonly dispatcher: Dispatcher;
   readonly backups: StreamGuard;
   readonly principalOf: PrincipalOf;

@@ -48,7 +48,6 @@ import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { changesOf, settingsMessage } from '../../wire/cluster-settings.js';
 import { leaderMessage, statusResponse, topologyResponse } from '../../wire/cluster-views.js';
 import { addedMessage, membersMessage } from '../../wire/members.js';
-import type { Relay } from '../../wire/relay.js';
 import {
   addMemberCall,
   cordonCall,
@@ -62,27 +61,21 @@ import {
   throwRejection,
   transferCall,
 } from '../shared/admin-calls.js';
-import type { Dispatcher } from '../shared/dispatcher.js';
 import { invalidArgument, rejectedCall, shown } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import { watchError, watchTopology } from '../shared/topology-watch.js';
-import { type BackupCall, streamBackup } from './backup-stream.js';
+import { type BackupCall, type BackupOptions, streamBackup } from './backup-stream.js';
 import type { NodeConfiguration } from './node-configuration.js';
-import type { PrincipalOf } from './principal.js';
 import { type Received, receiving } from './received.js';
 import { relayedStatus } from './relayed-calls.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 import type { UnaryHandler, UnaryMethods } from './unary-methods.js';
 
-interface ClusterServiceOptions {
-  readonly dispatcher: Dispatcher;
+interface ClusterServiceOptions extends BackupOptions {
   readonly unary: UnaryMethods;
   readonly watches: StreamGuard;
-  readonly backups: StreamGuard;
   readonly configuration: NodeConfiguration;
-  readonly principalOf: PrincipalOf;
-  readonly relay: Relay | undefined;
   readonly overview: Overview | undefined;
   /** Software version, reported by Status. */
   readonly version: string;

@@ -17,6 +17,7 @@ import type { PortTls } from '../../net/tls-acceptor.js';
 import { TrafficGuard, type TrafficRejection } from '../../net/traffic-guard.js';
 import { realScheduler } from '../../system/real-time.js';
 import { packageVersion } from '../../system/version.js';
+import type { FrontendLoad } from '../../telemetry/metrics/sources.js';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
 import { CommandExecutor } from '../shared/commands/execute.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
@@ -34,10 +35,10 @@ import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
 import { SessionService, sessionPath } from './session-service.js';
 import { HealthStreamGuard, StreamGuard } from './stream-guard.js';
-import { SubscribeService, subscribeMethod } from './subscribe-service.js';
+import { serveSubscribe, subscribeMethod } from './subscribe-service.js';
 import { addDataServices } from './typed/data-services.js';
 import { UnaryMethods } from './unary-methods.js';
-import { WatchService, watchMethod } from './watch-service.js';
+import { serveWatch, watchMethod } from './watch-service.js';
 
 interface GrpcServerOptions {
   readonly dispatcher: Dispatcher;
@@ -60,15 +61,6 @@ interface GrpcServerOptions {
   readonly relay?: Relay | undefined;
   /** Without it, GetOverview is unavailable. */
   readonly overview?: Overview | undefined;
-}
-
-/** Current load on the client port, for metrics. */
-interface GrpcLoad {
-  readonly connections: number;
-  readonly unaryCalls: number;
-  /** Total bytes of in-flight ops across all streams. */
-  readonly opsBytes: number;
-  readonly streams: readonly { readonly kind: string; readonly count: number }[];
 }
 
 /** Kept low because each backup stream reads the disk at full speed. */
@@ -135,8 +127,8 @@ export class GrpcServer {
       limits,
       unary,
       commands,
-      watches: new WatchService({ dispatcher, watches, principalOf }),
-      subscriptions: new SubscribeService(options.subscriptions, subscribers, principalOf),
+      watch: serveWatch(dispatcher, watches, principalOf),
+      subscribe: serveSubscribe(options.subscriptions, subscribers, principalOf),
     });
     kv.addToServer(this.#server);
     addDataServices({ limits, unary, commands });
@@ -221,7 +213,7 @@ export class GrpcServer {
     }
   }
 
-  load(): GrpcLoad {
+  load(): FrontendLoad {
     const guarded = this.#guards.map(({ name, count }) => ({ kind: name, count }));
     return {
       connections: this.#listener?.connectionCount ?? 0,

@@ -42,8 +42,6 @@ import {
   type TtlResponse,
 } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
-import type { GrpcLimits } from '../../config/grpc-limits.js';
-import type { CommandExecutor } from '../shared/commands/execute.js';
 import {
   clearOf,
   countedOf,
@@ -79,9 +77,10 @@ import {
   setResponse,
 } from './kv-results.js';
 import { receiving, receivingBytes } from './received.js';
-import { type SubscribeCall, type SubscribeService, subscribeMethod } from './subscribe-service.js';
-import type { UnaryHandler, UnaryMethods } from './unary-methods.js';
-import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
+import { type SubscribeCall, subscribeMethod } from './subscribe-service.js';
+import type { DataServicesOptions } from './typed/data-services.js';
+import type { UnaryHandler } from './unary-methods.js';
+import { type WatchCall, watchMethod } from './watch-service.js';
 
 const definition = {
   // The generated serializers would copy each value once more.
@@ -112,12 +111,9 @@ const definition = {
   count: receiving(KVService.count, decodeScanRequest),
 };
 
-interface KvServiceOptions {
-  readonly limits: Pick<GrpcLimits, 'answerBytesMax'>;
-  readonly unary: UnaryMethods;
-  readonly watches: WatchService;
-  readonly subscriptions: SubscribeService;
-  readonly commands: CommandExecutor;
+interface KvServiceOptions extends DataServicesOptions {
+  readonly watch: (call: WatchCall) => void;
+  readonly subscribe: (call: SubscribeCall) => void;
 }
 
 export class KvService {
@@ -128,7 +124,7 @@ export class KvService {
   }
 
   addToServer(server: Server): void {
-    const { unary, watches, subscriptions } = this.#options;
+    const { unary, watch, subscribe } = this.#options;
     unary.add(definition.get, 'get', this.#get);
     unary.add(definition.set, 'set', this.#set);
     unary.add(definition.delete, 'delete', this.#delete);
@@ -147,10 +143,7 @@ export class KvService {
     unary.add(definition.clear, 'clear', this.#clear);
     unary.add(definition.count, 'count', this.#count);
     const streams = { watch: watchMethod, subscribe: subscribeMethod };
-    server.addService(streams, {
-      watch: (call: WatchCall) => watches.handle(call),
-      subscribe: (call: SubscribeCall) => subscriptions.handle(call),
-    });
+    server.addService(streams, { watch, subscribe });
   }
 
   readonly #get: UnaryHandler<GetRequest, GetResponse> = async (request, call) => {

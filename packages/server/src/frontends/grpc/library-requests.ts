@@ -14,7 +14,7 @@ export function rejectMalformed(server: ServiceHost): ServiceHost {
       const receiving: Record<string, ServiceDefinition[string]> = {};
       const decoded: UntypedServiceImplementation = {};
       for (const [method, one] of Object.entries(definition)) {
-        const { originalName = method, requestDeserialize, requestStream, responseStream } = one;
+        const { originalName = method, requestDeserialize, requestStream } = one;
         receiving[method] = {
           ...one,
           requestDeserialize: (bytes: Buffer) => receive(bytes, requestDeserialize),
@@ -22,8 +22,7 @@ export function rejectMalformed(server: ServiceHost): ServiceHost {
         const name = implementation[method] === undefined ? originalName : method;
         const handler = implementation[name]?.bind(implementation) as Handler | undefined;
         if (handler === undefined) continue;
-        if (requestStream) decoded[name] = decodedStream(handler);
-        else decoded[name] = responseStream ? decodedCall(handler) : decodedUnary(handler);
+        decoded[name] = requestStream ? decodedStream(handler) : decodedCall(handler);
       }
       server.addService(receiving, decoded);
     },
@@ -41,27 +40,17 @@ interface LibraryCall {
   pause?(): unknown;
 }
 
-function decodedUnary(handler: Handler) {
-  return (call: LibraryCall, callback: Callback): void => {
+/** Only a unary call has a callback. */
+function decodedCall(handler: Handler): Handler {
+  return (call, callback) => {
     const received = call.request as Received<unknown>;
     if (!received.ok) {
-      callback(toStatus(received.failure));
+      if (callback === undefined) call.emit('error', toStatus(received.failure));
+      else callback(toStatus(received.failure));
       return;
     }
     call.request = received.value;
     handler(call, callback);
-  };
-}
-
-function decodedCall(handler: Handler) {
-  return (call: LibraryCall): void => {
-    const received = call.request as Received<unknown>;
-    if (!received.ok) {
-      call.emit('error', toStatus(received.failure));
-      return;
-    }
-    call.request = received.value;
-    handler(call);
   };
 }
 

@@ -22,26 +22,20 @@ export const subscribeMethod: MethodDefinition<Received<SubscriptionQuery>, Uint
   responseStream: true,
 };
 
-export class SubscribeService {
-  readonly #subscriptions: Subscriptions;
-  readonly #guard: StreamGuard;
-  readonly #principalOf: PrincipalOf;
-
-  constructor(subscriptions: Subscriptions, guard: StreamGuard, principalOf: PrincipalOf) {
-    this.#subscriptions = subscriptions;
-    this.#guard = guard;
-    this.#principalOf = principalOf;
-  }
-
-  handle(call: SubscribeCall): void {
+export function serveSubscribe(
+  subscriptions: Subscriptions,
+  guard: StreamGuard,
+  principalOf: PrincipalOf,
+): (call: SubscribeCall) => void {
+  return (call) => {
     const end = (failure: CallFailure): void => {
       if (!call.writableEnded) call.emit('error', toStatus(failure));
     };
-    const caller = this.#principalOf(call);
+    const caller = principalOf(call);
     if (!caller.ok) end(caller.failure);
     else if (!call.request.ok) end(call.request.failure);
-    else if (!call.cancelled && this.#guard.take(call)) {
-      const stop = this.#subscriptions.open(caller, call.request.value, {
+    else if (!call.cancelled && guard.take(call)) {
+      const stop = subscriptions.open(caller, call.request.value, {
         send: (response, sent) => {
           if (!call.writableEnded) call.write(encodeResponse(response), sent);
         },
@@ -50,7 +44,7 @@ export class SubscribeService {
       });
       call.once('cancelled', stop);
     }
-  }
+  };
 }
 
 /** The tags of SubscribeRequest's lists: a string field and a bytes field for each kind. */

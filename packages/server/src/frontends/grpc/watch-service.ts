@@ -6,7 +6,7 @@ import type { Dispatcher } from '../shared/dispatcher.js';
 import type { CallFailure } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
 import type { PrincipalOf } from './principal.js';
-import { type Received, receive, servesOnly } from './received.js';
+import { type Received, receivingBytes } from './received.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 
@@ -14,32 +14,16 @@ export type WatchCall = ServerWritableStream<Received<WatchQuery>, Uint8Array>;
 
 /** The method definition passes responses through as bytes, because they are already encoded. */
 export const watchMethod: MethodDefinition<Received<WatchQuery>, Uint8Array> = {
-  path: KVService.watch.path,
-  requestStream: false,
+  ...receivingBytes(KVService.watch, decodeWatchQuery, (response: Uint8Array) => response),
   responseStream: true,
-  requestSerialize: servesOnly,
-  requestDeserialize: (bytes) => receive(bytes, decodeWatchQuery),
-  responseSerialize: ({ buffer, byteLength, byteOffset }) => {
-    return Buffer.from(buffer, byteOffset, byteLength);
-  },
-  responseDeserialize: servesOnly,
 };
 
-interface WatchServiceOptions {
-  readonly dispatcher: Dispatcher;
-  readonly watches: StreamGuard;
-  readonly principalOf: PrincipalOf;
-}
-
-export class WatchService {
-  readonly #options: WatchServiceOptions;
-
-  constructor(options: WatchServiceOptions) {
-    this.#options = options;
-  }
-
-  handle(call: WatchCall): void {
-    const { dispatcher, principalOf, watches } = this.#options;
+export function serveWatch(
+  dispatcher: Dispatcher,
+  watches: StreamGuard,
+  principalOf: PrincipalOf,
+): (call: WatchCall) => void {
+  return (call) => {
     const end = (failure: CallFailure): void => {
       call.emit('error', toStatus(failure));
     };
@@ -57,5 +41,5 @@ export class WatchService {
       });
       call.once('cancelled', stop);
     }
-  }
+  };
 }

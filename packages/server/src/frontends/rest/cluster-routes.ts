@@ -14,11 +14,11 @@ import {
   splitGroupCall,
   transferCall,
 } from '../shared/admin-calls.js';
-import type { CallContext } from '../shared/dispatcher.js';
 import { acceptJsonBodies } from './body.js';
 import { clusterSchemas } from './cluster-schemas.js';
 import type { RestNode, RouteParts } from './parts.js';
 import { jsonOf, messageOf } from './proto-json.js';
+import type { Work } from './route-handlers.js';
 import { cacheSettings, settingsJson } from './settings-json.js';
 
 export function addClusterRoutes(scope: FastifyInstance, options: RouteParts): void {
@@ -68,31 +68,19 @@ class ClusterRoutes {
     this.#node = node;
   }
 
-  readonly status = async (
-    _request: FastifyRequest,
-    _reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly status: Work = async (_request, _reply, call) => {
     const node = call.status();
     const status = statusResponse({ node, limits: undefined, version: this.#node.version });
     const cache = node.settings && settingsJson(node.settings, cacheSettings);
     return { ...jsonOf('StatusResponse', status), cache };
   };
 
-  readonly list = async (
-    _request: FastifyRequest,
-    _reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly list: Work = async (_request, _reply, call) => {
     const response = await call.send({ kind: 'listMembers' }, 'members');
     return jsonOf('ListMembersResponse', membersMessage(response));
   };
 
-  readonly add = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly add: Work = async (request, reply, call) => {
     const { node_id: nodeId, raft_address: raftAddress } = request.body as AddBody;
     requireAddress('raft_address', raftAddress);
     const response = await this.#node.addByAddress({ nodeId, raftAddress }, call.requester());
@@ -101,11 +89,7 @@ class ClusterRoutes {
     return jsonOf('AddMemberResponse', addedMessage(added));
   };
 
-  readonly remove = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly remove: Work = async (request, reply, call) => {
     const { id: nodeId } = request.params as { readonly id: string };
     const { replace = false } = request.query as { readonly replace?: boolean };
     await call.send(removeMemberCall({ nodeId, replace }), 'removed');
@@ -113,11 +97,7 @@ class ClusterRoutes {
     return { node_id: nodeId };
   };
 
-  readonly readmit = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly readmit: Work = async (request, reply, call) => {
     const { id: nodeId } = request.params as { readonly id: string };
     await call.send(readmitMemberCall({ nodeId }), 'readmitted');
     reply.header('cashe-outcome', 'committed');
@@ -125,71 +105,47 @@ class ClusterRoutes {
   };
 
   readonly cordon =
-    (kind: 'cordonMember' | 'uncordonMember') =>
-    async (request: FastifyRequest, reply: FastifyReply, call: CallContext): Promise<unknown> => {
+    (kind: 'cordonMember' | 'uncordonMember'): Work =>
+    async (request, reply, call) => {
       const { id: nodeId } = request.params as { readonly id: string };
       await call.send(cordonCall(kind, { nodeId }), 'cordonSet');
       reply.header('cashe-outcome', 'committed');
       return { node_id: nodeId };
     };
 
-  readonly move = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly move: Work = async (request, reply, call) => {
     const move = messageOf('MoveReplicaRequest', request.body);
     await call.send(moveReplicaCall(move), 'replicaMoving');
     reply.header('cashe-outcome', 'committed');
     return { group: move.group, from: move.from, to: move.to };
   };
 
-  readonly split = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly split: Work = async (request, reply, call) => {
     const split = messageOf('SplitGroupRequest', request.body);
     const { groups } = await call.send(splitGroupCall(split), 'splitting');
     reply.header('cashe-outcome', 'committed');
     return { group: split.group, ...jsonOf('SplitGroupResponse', { groups: [...groups] }) };
   };
 
-  readonly planSplit = async (
-    request: FastifyRequest,
-    _reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly planSplit: Work = async (request, _reply, call) => {
     const split = messageOf('PlanSplitRequest', request.body);
     return jsonOf('PlanSplitResponse', (await call.send(planSplitCall(split), 'splitPlan')).plan);
   };
 
-  readonly merge = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly merge: Work = async (request, reply, call) => {
     const merge = messageOf('MergeGroupRequest', request.body);
     const { group, into } = await call.send(mergeGroupCall(merge), 'merging');
     reply.header('cashe-outcome', 'committed');
     return jsonOf('MergeGroupResponse', { group, into });
   };
 
-  readonly cancel = async (
-    _request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly cancel: Work = async (_request, reply, call) => {
     const { group } = await call.send({ kind: 'cancelReshard' }, 'cancelling');
     reply.header('cashe-outcome', 'committed');
     return jsonOf('CancelReshardResponse', { group });
   };
 
-  readonly transfer = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    call: CallContext,
-  ): Promise<unknown> => {
+  readonly transfer: Work = async (request, reply, call) => {
     const transfer = messageOf('TransferLeadershipRequest', request.body);
     const order = transferCall(transfer, this.#node.dispatcher.calls);
     const leader = await call.send(order, 'transferred');

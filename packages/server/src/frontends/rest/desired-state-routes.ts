@@ -1,14 +1,14 @@
 /** `/v1/cluster/settings` and `/v1/cluster/access`: the replicated settings and access policy. */
 
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyInstance } from 'fastify';
 import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { setAccessCall } from '../shared/admin-calls.js';
-import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument } from '../shared/failure.js';
 import { acceptJsonBodies } from './body.js';
 import { desiredStateSchemas } from './desired-state-schemas.js';
 import type { RouteParts } from './parts.js';
 import { jsonOf, messageOf } from './proto-json.js';
+import type { Work } from './route-handlers.js';
 import { changesOf, settingsJson } from './settings-json.js';
 
 export function addDesiredStateRoutes(scope: FastifyInstance, options: RouteParts): void {
@@ -29,46 +29,30 @@ export function addDesiredStateRoutes(scope: FastifyInstance, options: RoutePart
   scope.put(access, schemaOf('setAccess'), served.handle('setAccess', setAccess));
 }
 
-async function getSettings(
-  _request: FastifyRequest,
-  _reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const getSettings: Work = async (_request, _reply, call) => {
   const response = await call.send({ kind: 'getSettings' }, 'settings');
   return { settings: settingsJson(response.settings), revision: response.revision };
-}
+};
 
-async function changeSettings(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const changeSettings: Work = async (request, reply, call) => {
   const changes = changesOf(request.body as Readonly<Record<string, unknown>>);
   const { settings, revision } = await call.send({ kind: 'changeSettings', changes }, 'settings');
   reply.header('cashe-outcome', 'committed');
   return { settings: settingsJson(settings), revision };
-}
+};
 
-async function getAccess(
-  _request: FastifyRequest,
-  _reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const getAccess: Work = async (_request, _reply, call) => {
   const { policy, revision } = await call.send({ kind: 'getAccess' }, 'access');
   // The JSON has only the names of tokens. A PUT keeps the hash of a token listed without one, so a
   // client can send this policy back unchanged.
   return jsonOf('GetAccessResponse', { revision, policy: policyMessage(policy) });
-}
+};
 
-async function setAccess(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const setAccess: Work = async (request, reply, call) => {
   const { policy, expectedRevision } = messageOf('SetAccessRequest', request.body);
   if (policy === undefined) throw invalidArgument('policy is missing');
   const order = setAccessCall({ policy: policyOf(policy), expectedRevision });
   const { revision } = await call.send(order, 'accessSet');
   reply.header('cashe-outcome', 'committed');
   return jsonOf('SetAccessResponse', { revision });
-}
+};

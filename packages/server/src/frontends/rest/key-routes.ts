@@ -8,7 +8,6 @@ import {
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { countedOf, incrementOf, opOf, readOf, writtenOf } from '../shared/ops.js';
 import { acceptRawBodies } from './body.js';
@@ -23,6 +22,7 @@ import {
   writeConditionally,
 } from './preconditions.js';
 import { previousJson, previousSchema, returnPrevious } from './previous.js';
+import type { Work } from './route-handlers.js';
 import {
   errorResponse,
   jsonResponse,
@@ -77,11 +77,7 @@ export function addKeyRoutes(scope: FastifyInstance, options: RouteParts): void 
 const documented = { config: { swagger: { exposeHeadRoute: true } } };
 
 /** Also serves HEAD, for which Node omits the body. */
-async function getKey(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const getKey: Work = async (request, reply, call) => {
   const { key } = request.params as KeyParams;
   const { consistency } = request.query as { readonly consistency?: string };
   const isStale = consistency === 'stale';
@@ -90,13 +86,9 @@ async function getKey(
   if (isStale) reply.header('cashe-age-ms', ageMs);
   if (!result.found) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
   return sendHit(request, reply, result);
-}
+};
 
-async function putKey(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const putKey: Work = async (request, reply, call) => {
   rejectHeaders(request.headers, ['content-range']);
   const query = request.query as PutQuery;
   const input = {
@@ -119,13 +111,9 @@ async function putKey(
   if (!isApplied) throw conditionFailed(reply, revision, previous);
   reply.header('etag', etagOf(revision)).header('cashe-outcome', 'committed');
   return { revision, ...previousJson(previous) };
-}
+};
 
-async function deleteKey(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const deleteKey: Work = async (request, reply, call) => {
   const { headers } = request;
   const { key } = request.params as KeyParams;
   const { return_previous: returnPrevious } = request.query as PutQuery;
@@ -147,13 +135,9 @@ async function deleteKey(
     throw conditionFailed(reply, revision, previous);
   reply.header('cashe-outcome', 'committed');
   return { found, revision, ...previousJson(previous) };
-}
+};
 
-async function incrementKey(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const incrementKey: Work = async (request, reply, call) => {
   const { key } = request.params as KeyParams;
   const { ttl: ttlMs, no_ttl: noTtl, renew_ttl: renewTtl, ...step } = request.query as StepQuery;
   const input = { ...countsOf(step), renewTtl };
@@ -161,7 +145,7 @@ async function incrementKey(
   const { count, isApplied, revision, ttlMs: leftMs } = countedOf((await call.run([op]))[0]);
   reply.header('cashe-outcome', isApplied ? 'committed' : 'not_committed');
   return { count: countJson(step, count), applied: isApplied, revision, ttl_ms: leftMs };
-}
+};
 
 /** Parses `Cashe-Tags: a, b`. Tags are percent-encoded because headers are limited to ASCII. */
 function keyTagsOf({ headers }: FastifyRequest): readonly string[] | undefined {

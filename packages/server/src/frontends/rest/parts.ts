@@ -26,7 +26,7 @@ export interface RestNode {
   addByAddress(call: AddByAddress, requester: Requester): Promise<AdminResponse>;
 }
 
-interface AddByAddress {
+export interface AddByAddress {
   readonly nodeId: string;
   readonly raftAddress: string;
 }

@@ -6,7 +6,11 @@ import type { ResponseStream } from '../shared/call-output.js';
 import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
 import { CallError, invalidArgument } from '../shared/failure.js';
 
-type Work = (request: FastifyRequest, reply: FastifyReply, call: CallContext) => Promise<unknown>;
+export type Work = (
+  request: FastifyRequest,
+  reply: FastifyReply,
+  call: CallContext,
+) => Promise<unknown>;
 
 type Handler = (request: FastifyRequest, reply: FastifyReply) => Promise<unknown>;
 

@@ -113,6 +113,11 @@ const clearSchema = {
   },
 };
 
+const nextStart = {
+  ...text,
+  description: 'The `start` of the next page; absent on the last page.',
+};
+
 const countSchema = {
   operationId: 'count',
   summary: 'Counts keys, one page per request',
@@ -135,10 +140,7 @@ const countSchema = {
       objectOf(
         {
           count: { type: 'integer' },
-          cursor: {
-            ...text,
-            description: 'The `start` of the next page; absent on the last page.',
-          },
+          cursor: nextStart,
         },
         ['count'],
       ),
@@ -176,10 +178,7 @@ const scanSchema = {
       objectOf(
         {
           keys: { type: 'array', items: keySchema },
-          cursor: {
-            ...text,
-            description: 'The `start` of the next page; absent on the last page.',
-          },
+          cursor: nextStart,
         },
         ['keys'],
       ),

@@ -1,11 +1,11 @@
 /** Routes that read and change a key's TTL. */
 import { opFor } from '@cashe/codec';
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { opOf, readOf, writtenOf } from '../shared/ops.js';
 import { etagOf } from './preconditions.js';
-import type { RouteHandlers } from './route-handlers.js';
+import type { RouteHandlers, Work } from './route-handlers.js';
 import {
   errorResponse,
   jsonResponse,
@@ -37,34 +37,22 @@ export function addTtlRoutes(scope: FastifyInstance, served: RouteHandlers): voi
   scope.post(`${url}/get-and-touch`, { schema: getAndTouchSchema }, getAndTouch);
 }
 
-async function ttlOfKey(
-  request: FastifyRequest,
-  _reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const ttlOfKey: Work = async (request, _reply, call) => {
   const { key } = request.params as KeyParams;
   const { consistency } = request.query as { readonly consistency?: string };
   const [settled] = await call.run([opFor.ttl(key)], consistency === 'stale');
   const { found, ttlMs } = readOf(settled).result;
   if (!found) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
   return { ttl_ms: ttlMs };
-}
+};
 
-async function touchKey(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const touchKey: Work = async (request, reply, call) => {
   const { found, revision } = await touched('touch', request, call);
   reply.header('cashe-outcome', 'committed');
   return { found, revision };
-}
+};
 
-async function getAndTouchKey(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  call: CallContext,
-): Promise<unknown> {
+const getAndTouchKey: Work = async (request, reply, call) => {
   const { previous } = await touched('getAndTouch', request, call);
   const { key } = request.params as KeyParams;
   if (previous === undefined) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
@@ -72,7 +60,7 @@ async function getAndTouchKey(
   reply.header('cache-control', 'no-store').header('x-content-type-options', 'nosniff');
   reply.type('application/octet-stream');
   return reply.send(Buffer.from(previous.value));
-}
+};
 
 async function touched(
   kind: 'touch' | 'getAndTouch',

@@ -6,9 +6,10 @@ import {
   ACCESS_POLICY_BYTES_MAX,
   ADDRESS_BYTES_MAX,
   accessPolicyBytes,
+  type OpRejection,
   Outcome,
 } from '@cashe/codec';
-import type { AccessRejection, AdminCall, AdminResponse, Calls } from '@cashe/host';
+import type { AdminCall, AdminResponse, Calls } from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
 import { isNodeId, isUid, isZone, nodeIdAllowed, zoneAllowed } from '../../wire/ids.js';
 import { CallError, hostFailure, invalidArgument, shown } from './failure.js';
@@ -135,7 +136,7 @@ function isResult<Result extends AdminResponse['result']>(
   return response.result === result;
 }
 
-export function throwRejection(rejection: AccessRejection | undefined): void {
+export function throwRejection(rejection: OpRejection | undefined): void {
   if (rejection === undefined) return;
   throw new CallError(hostFailure(rejection.code, Outcome.NOT_COMMITTED, rejection.message));
 }

@@ -3,27 +3,13 @@
  * REST calls in proxy sessions, so that retries after a leader change are deduplicated. The
  * connection uses the same SessionStream as a remote client, without serialization.
  */
-import type {
-  CasheErrorCode,
-  Connector,
-  Link,
-  LinkFailure,
-  LinkHandler,
-  Scheduler,
-} from '@cashe/client/core';
-import type { Origin, SessionResponse } from '@cashe/codec';
-import type { Calls, Quotas } from '@cashe/host';
-import type { SessionLimits } from '../../config/call-limits.js';
+import type { CasheErrorCode, Connector, Link, LinkFailure, LinkHandler } from '@cashe/client/core';
+import type { SessionResponse } from '@cashe/codec';
+import type { Calls } from '@cashe/host';
 import type { CallFailure } from './failure.js';
-import { type SessionSink, SessionStream } from './session-stream.js';
+import { type SessionSink, SessionStream, type SessionStreamOptions } from './session-stream.js';
 
-interface LocalConnectorOptions {
-  readonly calls: Calls;
-  readonly origin: Origin;
-  readonly limits: SessionLimits;
-  readonly load: Quotas;
-  readonly scheduler: Scheduler;
-}
+type LocalConnectorOptions = Omit<SessionStreamOptions, 'onClosed' | 'sink'>;
 
 /** Returns a connector that connects to this node regardless of the endpoint. */
 export function localConnector(options: LocalConnectorOptions): Connector {

@@ -2,7 +2,6 @@
 import type { CasheError } from '@cashe/client/core';
 import {
   BATCH_OPS_MAX,
-  CodecError,
   type Counted,
   decodeClearRange,
   encodeStep,
@@ -20,6 +19,7 @@ import {
   type ReadResult,
   stepError,
   tagsError,
+  unlessMalformed,
 } from '@cashe/codec';
 import { type CallFailure, failureOfOp, invalidArgument } from './failure.js';
 
@@ -150,10 +150,7 @@ export function incrementOf(
 /** Builds the op for one batch of a clear. `next` is the cursor from the previous batch. */
 export function clearOf(prefix: string, all: boolean, next: Uint8Array): Op {
   if (all === (prefix !== '')) throw invalidArgument('clear needs either a prefix or all');
-  try {
-    decodeClearRange(next);
-  } catch (error) {
-    if (!(error instanceof CodecError)) throw error;
+  if (unlessMalformed(() => decodeClearRange(next)) === undefined) {
     throw invalidArgument('next must be the value returned by the previous clear response');
   }
   return opFor.clear(prefix, next);

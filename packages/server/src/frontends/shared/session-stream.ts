@@ -11,7 +11,6 @@ import {
   type ClientHello,
   Code,
   type Origin,
-  Outcome,
   type ReadBatch,
   type ReadResponse,
   type SessionRequest,
@@ -20,7 +19,7 @@ import {
   wholeEntryLimitsMax,
   windowBytesFor,
 } from '@cashe/codec';
-import type { Calls, HelloView, Quotas } from '@cashe/host';
+import { type Calls, type HelloView, type Quotas, rejectedRequest } from '@cashe/host';
 import type { SessionLimits } from '../../config/call-limits.js';
 import type { RejectedCallReason, RejectionReporter } from '../../net/rejections.js';
 import type { BatchObserver } from './batch-observer.js';
@@ -45,7 +44,7 @@ export interface SessionSink {
   reset(failure: CallFailure): void;
 }
 
-interface SessionStreamOptions {
+export interface SessionStreamOptions {
   readonly calls: Calls;
   readonly origin: Origin;
   readonly limits: SessionLimits;
@@ -142,7 +141,7 @@ export class SessionStream {
       this.fail('INVALID_ARGUMENT', `the first message is ${request.kind}; it must be hello`);
     } else if (request.kind !== 'close' && this.#cannotRoute) {
       // If the stream ended instead, an SDK would keep reconnecting and report only timeouts.
-      this.#emit(rejected(request, Code.INVALID_ARGUMENT, unknownHash));
+      this.#emit(rejectedRequest(request, Code.INVALID_ARGUMENT, unknownHash));
     } else if (request.kind !== 'read' || !this.#takesAsWait(request)) {
       this.#onBatch(request);
     }
@@ -156,7 +155,7 @@ export class SessionStream {
     const wait = this.#waits && waitIn(batch.ops);
     if (wait === undefined) return false;
     if (this.#ending === undefined) this.#waits?.receive(this.#withinDeadline(batch), wait);
-    else this.#emit(rejected(batch, Code.UNAVAILABLE, this.#ending.message));
+    else this.#emit(rejectedRequest(batch, Code.UNAVAILABLE, this.#ending.message));
     return true;
   }
 
@@ -330,11 +329,11 @@ export class SessionStream {
       this.fail('RESOURCE_EXHAUSTED', message);
     } else if (this.#ending !== undefined) {
       this.#rejected('draining');
-      this.#emit(rejected(batch, Code.UNAVAILABLE, this.#ending.message));
+      this.#emit(rejectedRequest(batch, Code.UNAVAILABLE, this.#ending.message));
     } else if (bytes > 0 && !load.take(origin, loadOf(bytes))) {
       const message = load.rejection;
       this.#rejected('bytesInFlight');
-      this.#emit(rejected(batch, Code.BUSY, message));
+      this.#emit(rejectedRequest(batch, Code.BUSY, message));
     } else {
       this.#batchesInFlight += 1;
       this.#bytesInFlight += bytes;
@@ -395,7 +394,7 @@ export class SessionStream {
       const waitedMs = Math.floor(calls.unpausedClockMs() - read.arrivedMs);
       const remainingMs = read.batch.remainingMs - waitedMs;
       if (waitedMs > 0 && remainingMs <= 0) {
-        read.respond(rejected(read.batch, Code.DEADLINE_EXCEEDED, waitedTooLong));
+        read.respond(rejectedRequest(read.batch, Code.DEADLINE_EXCEEDED, waitedTooLong));
         continue;
       }
       const batch = waitedMs > 0 ? { ...read.batch, remainingMs } : read.batch;
@@ -422,7 +421,7 @@ export class SessionStream {
       this.#waitingReads.unshift(read);
       return;
     }
-    respond(isFull ? rejected(batch, Code.RETRY, fullOutput) : response);
+    respond(isFull ? rejectedRequest(batch, Code.RETRY, fullOutput) : response);
     this.#readConcurrency.ended(bytesOf(batch), sink.bufferedBytes - before);
   }
 
@@ -497,20 +496,4 @@ function valueBytesOf({ results }: ReadResponse): number {
   let bytes = 0;
   for (const { value } of results) bytes += value.length;
   return bytes;
-}
-
-/** Builds the response for a batch that was not executed and is safe to resend to any node. */
-function rejected(batch: Batch, code: Code, message: string): SessionResponse {
-  const { transmission } = batch;
-  switch (batch.kind) {
-    case 'write': {
-      const outcome = Outcome.NOT_COMMITTED;
-      const rest = { firstRevision: 0, exceptions: [] };
-      return { kind: 'write', transmission, code, outcome, message, ...rest };
-    }
-    case 'read':
-      return { kind: 'read', transmission, code, message, revision: 0, ageMs: 0, results: [] };
-    default:
-      return { kind: 'session', transmission, code, message, session: 0 };
-  }
 }

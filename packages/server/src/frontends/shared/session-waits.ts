@@ -14,7 +14,7 @@ import {
   RoutingKeys,
   waitBatch,
 } from '@cashe/codec';
-import type { Calls, Quotas } from '@cashe/host';
+import { type Calls, type Quotas, rejectedRead } from '@cashe/host';
 
 interface SessionWaitsOptions {
   readonly calls: Pick<Calls, 'read'>;
@@ -46,12 +46,12 @@ export class SessionWaits {
     const { calls, origin, blocked, load, send } = this.#options;
     const wait = waitOf(request);
     if (typeof wait === 'string') {
-      send(rejection(batch, Code.INVALID_ARGUMENT, wait));
+      send(rejectedRead(batch, Code.INVALID_ARGUMENT, wait));
       return;
     }
     const exhausted = this.#charge(wait, batch.ops.length);
     if (exhausted !== undefined) {
-      send(rejection(batch, Code.RESOURCE_EXHAUSTED, exhausted.rejection));
+      send(rejectedRead(batch, Code.RESOURCE_EXHAUSTED, exhausted.rejection));
       return;
     }
     // Copy the ops, because a view would keep the whole received chunk in memory during the wait.
@@ -68,7 +68,8 @@ export class SessionWaits {
 
   /** Ends the polls, but leaves the waiters their places, for the client's next connection. */
   interrupt(code: Code, message: string): void {
-    for (const { batch } of this.#takePolls()) this.#options.send(rejection(batch, code, message));
+    for (const { batch } of this.#takePolls())
+      this.#options.send(rejectedRead(batch, code, message));
   }
 
   /** Removes the waiters of a client that has left, so that no element is held for them. */
@@ -114,8 +115,4 @@ function waitOf(request: Uint8Array): CommandWait | string {
     if (error instanceof CodecError) return error.message;
     throw error;
   }
-}
-
-function rejection({ transmission }: ReadBatch, code: Code, message: string): ReadResponse {
-  return { kind: 'read', transmission, code, message, revision: 0, ageMs: 0, results: [] };
 }

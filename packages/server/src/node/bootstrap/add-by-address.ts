@@ -13,6 +13,7 @@ import {
   type Requester,
   rejection,
 } from '@cashe/host';
+import type { AddByAddress } from '../../frontends/rest/parts.js';
 import { parseAddress } from '../../net/address.js';
 import {
   type Admitting,
@@ -39,11 +40,6 @@ interface AddingPorts extends Pick<AdmissionContext, 'scheduler' | 'random' | 's
   admit(address: string, request: Admitting, timeoutMs: number): Promise<void>;
 }
 
-interface Added {
-  readonly nodeId: string;
-  readonly raftAddress: string;
-}
-
 interface DeliveryLimits {
   readonly deadlineMs: number;
   readonly signal: CancelSignal | undefined;
@@ -53,7 +49,7 @@ type AddMember = Extract<AdminCall, { kind: 'addMember' }>;
 
 export async function addByAddress(
   ports: AddingPorts,
-  added: Added,
+  added: AddByAddress,
   { origin, remainingMs, signal }: Requester,
 ): Promise<AdminResponse> {
   const { calls } = ports;
@@ -104,7 +100,7 @@ function addMemberCall(found: Introduced, clusterId: string): AddMember {
 /** Returns an error response if the node that responded cannot be added. */
 function rejectionOf(
   found: Introduced,
-  added: Added,
+  added: AddByAddress,
   clusterId: string,
 ): AdminResponse | undefined {
   const { nodeId, raftAddress } = added;

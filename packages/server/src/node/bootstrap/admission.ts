@@ -1,5 +1,6 @@
 /** The records that make a node a cluster member, whether it bootstrapped or joined. */
 import type { CancelSignal, ClusterIdentity, Scheduler } from '@cashe/host';
+import type { LocalIdentity } from '../../rpc/hello.js';
 import type { Genesis, Identity } from './records.js';
 
 export interface Admission {
@@ -41,15 +42,7 @@ export interface Pausing {
 }
 
 /** The node's identity and callbacks, as needed for bootstrapping or joining a cluster. */
-export interface AdmissionContext extends Pausing {
-  readonly nodeId: string;
-  readonly nodeUid: string;
-  readonly clientAddress: string;
-  readonly raftAddress: string;
-  /** The node's memory budget for cached data, in bytes. */
-  readonly roomBytes: number;
-  /** The node's availability zone (`node.zone`). */
-  readonly zone: string;
+export interface AdmissionContext extends Pausing, Omit<LocalIdentity, 'formatVersionMax'> {
   /** Reports what startup is waiting for, in the node's status and once in the log. */
   waitFor(what: string): void;
 }

@@ -1,5 +1,10 @@
 /** A gRPC client for a member's client port, used for joining, rediscovery and recovery. */
-import { ClusterClient, type StatusResponse, type WatchTopologyResponse } from '@cashe/proto';
+import {
+  type AddMemberResponse,
+  ClusterClient,
+  type StatusResponse,
+  type WatchTopologyResponse,
+} from '@cashe/proto';
 import type { NodeRecord } from '@cashe/store';
 import { type CallOptions, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { plainReason } from '../../net/plain-reason.js';
@@ -131,7 +136,7 @@ function memberClient(address: string, material: PeerMaterial): MemberConnection
       return { clusterId: self.clusterId, self, members: self.members };
     },
     addMember: async (call) => {
-      const reply = await unaryCall<Parameters<AddMemberDone>[1]>((options, done) => {
+      const reply = await unaryCall<AddMemberResponse>((options, done) => {
         client.addMember(call, new Metadata(), options, done);
       });
       const { replicaId, genesisRecord, members } = reply;
@@ -140,11 +145,6 @@ function memberClient(address: string, material: PeerMaterial): MemberConnection
     close: () => client.close(),
   };
 }
-
-type AddMemberDone = Extract<
-  Parameters<ClusterClient['addMember']>[3],
-  (error: ServiceError | null, response: never) => void
->;
 
 /** Returns the first message of a topology watch. Rejects with a JoinRejectedError. */
 function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {

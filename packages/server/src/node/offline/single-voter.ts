@@ -7,6 +7,7 @@
 
 import type { SlotMap } from '@cashe/codec';
 import {
+  emptyRecords,
   type GroupRecords,
   type SnapshotMarker,
   type SnapshotStore,
@@ -23,6 +24,7 @@ import {
   isResharded,
 } from '@cashe/store';
 import { completed } from '@cashe/wal';
+import type { OpenLog } from '../wiring/storage.js';
 import {
   isLive,
   ownNode,
@@ -45,11 +47,6 @@ const REVISION_MAX = 2 ** 48 - HISTORY_STEP;
  */
 const TERM_STEP = 2 ** 20;
 
-interface OnlyVoterPorts {
-  readonly wal: Wal;
-  readonly snapshots: SnapshotStore;
-}
-
 /**
  * Recovers all of `groups` or none. After a failure, retry with a freshly read `Survivor`. If
  * `groups` includes group 0, it must include every group. Groups that come from another node's
@@ -58,7 +55,7 @@ interface OnlyVoterPorts {
 export async function makeOnlyVoter(
   survivor: Survivor,
   groups: readonly SurvivingGroup[],
-  { wal, snapshots }: OnlyVoterPorts,
+  { wal, snapshots }: OpenLog,
 ): Promise<void> {
   const meta = groups.find(({ log }) => log.group === 0);
   const starts = groups.map((one) => startOf(survivor, one, { wal, meta }));
@@ -81,16 +78,11 @@ export async function makeOnlyVoter(
       commitIndex: lastIncludedIndex,
     };
     if (before !== undefined && isLive(before) && before.replicaId !== replicaId) {
-      ended.push({ ...nothingOf(group, before.replicaId), tombstone: true });
+      ended.push({ ...emptyRecords(group, before.replicaId), tombstone: true });
     }
-    begun.push({ ...nothingOf(group, replicaId), hardState, snapshot });
+    begun.push({ ...emptyRecords(group, replicaId), hardState, snapshot });
   }
   await completed((done) => wal.append([...ended, ...begun], done));
-}
-
-function nothingOf(group: number, replicaId: ReplicaId): GroupRecords {
-  const nothing = { hardState: undefined, entries: [], snapshot: undefined };
-  return { group, replicaId, ...nothing, tombstone: false };
 }
 
 interface Start {

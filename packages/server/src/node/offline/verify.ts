@@ -5,8 +5,8 @@
 
 import {
   bootReplica,
-  type EntriesDone,
   type GroupLog,
+  readEntries,
   restoreSnapshot,
   type SnapshotReader,
 } from '@cashe/host';
@@ -294,7 +294,10 @@ async function checkEntries(
   let term = log.firstIndex > lastIncludedIndex ? lastIncludedTerm : 0;
   for (let next = log.firstIndex; next <= log.lastIndex; ) {
     at(next);
-    const entries = await readEntries(storage, log.group, next);
+    const entries = await readEntries(log.group, next, {
+      wal: storage,
+      readBytesMax: READ_BYTES_MAX,
+    });
     if (entries.length === 0) throw new Error(`group ${log.group} has no entry ${next}`);
     for (const entry of entries) {
       at(next);
@@ -331,20 +334,6 @@ function entryError(
     return errorText(error);
   }
   return undefined;
-}
-
-function readEntries(
-  storage: InspectedStorage,
-  group: number,
-  fromIndex: LogIndex,
-): Promise<readonly Entry[]> {
-  return new Promise((resolve, reject) => {
-    const done: EntriesDone = (error, entries) => {
-      if (error === undefined) resolve(entries);
-      else reject(error);
-    };
-    storage.readEntries(group, fromIndex, READ_BYTES_MAX, done);
-  });
 }
 
 function restore(

@@ -1,8 +1,20 @@
 /** A node's persistent state: its membership records, WAL and snapshots. */
 import { randomBytes } from 'node:crypto';
 import { deriveLimits, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
-import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
-import { type FileWal, type OpenedStorage, openStorage, syncWorkerUrl } from '@cashe/wal';
+import {
+  emptyRecords,
+  type GroupRecords,
+  type ReplicaAddress,
+  type SnapshotStore,
+  type Wal,
+} from '@cashe/host';
+import {
+  type FileWal,
+  type OpenedStorage,
+  openStorage,
+  syncWorkerUrl,
+  type WalSizes,
+} from '@cashe/wal';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import { type Admission, AdmissionError } from '../bootstrap/admission.js';
 import { logError, mixedFiles } from '../bootstrap/directory-owner.js';
@@ -14,11 +26,7 @@ import {
   readGenesis,
 } from '../bootstrap/records.js';
 
-export interface StorageSizes {
-  readonly segmentBytes: number;
-  readonly walBytesMax: number;
-  /** If set, the WAL's limit grows beyond `walBytesMax` to this multiple of the node's data. */
-  readonly walBytesPerDataByte?: number;
+export interface StorageSizes extends Omit<WalSizes, 'blockBytesMax'> {
   /**
    * The size limit of one WAL block. By default it is derived from the cluster's maximum value
    * size.
@@ -26,7 +34,7 @@ export interface StorageSizes {
   readonly blockBytesMax?: number;
 }
 
-interface OpenLog {
+export interface OpenLog {
   readonly wal: Wal;
   readonly snapshots: SnapshotStore;
 }
@@ -189,12 +197,9 @@ export class Storage {
     const open = openReplicas(wal).filter(({ replicaId }) => replicaId !== identity.replicaId);
     const tombstones = open.map(tombstoneOf);
     const records = missing.map((group) => ({
-      group,
-      replicaId: identity.replicaId,
+      ...emptyRecords(group, identity.replicaId),
       hardState: { currentTerm: 0, votedFor: 0, commitIndex: 0 },
-      entries: [],
       snapshot: { meta, file: '', replacesLog: false },
-      tombstone: false,
     }));
     if (missing.length === 0) return Promise.resolve();
     return append(wal, [...tombstones, ...records]);
@@ -223,13 +228,8 @@ function closed(wal: FileWal): Promise<void> {
   });
 }
 
-function tombstoneOf(replica: {
-  readonly group: number;
-  readonly replicaId: number;
-}): GroupRecords {
-  const { group, replicaId } = replica;
-  const nothing = { hardState: undefined, entries: [], snapshot: undefined };
-  return { group, replicaId, ...nothing, tombstone: true };
+function tombstoneOf({ group, replicaId }: ReplicaAddress): GroupRecords {
+  return { ...emptyRecords(group, replicaId), tombstone: true };
 }
 
 function append(wal: Wal, records: readonly GroupRecords[]): Promise<void> {

@@ -2,10 +2,8 @@
 import {
   type Bytes,
   binaryOf,
-  CodecError,
   type CommandRequest,
   type DecodedOp,
-  decodeCommandRequest,
   detached,
   KEY_BYTES_MAX,
   opRule,
@@ -13,6 +11,7 @@ import {
   WOKEN_COMMAND,
 } from '@cashe/codec';
 import { commandNamed, keysOf } from '@cashe/commands';
+import { requestOf } from '@cashe/host';
 
 interface SlowBatch {
   readonly wallMs: number;
@@ -93,10 +92,5 @@ function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
 }
 
 function commandsOf(op: DecodedOp): Pick<CommandRequest, 'database' | 'units'> {
-  try {
-    return op.request ?? decodeCommandRequest(op.bytes, op.valueStart, op.valueEnd);
-  } catch (error) {
-    if (error instanceof CodecError) return { database: 0, units: [] };
-    throw error;
-  }
+  return requestOf(op) ?? { database: 0, units: [] };
 }

@@ -8,7 +8,7 @@ interface PeerView {
 }
 
 /** Current load on the client port. */
-interface FrontendLoad {
+export interface FrontendLoad {
   readonly connections: number;
   readonly streams: readonly { readonly kind: string; readonly count: number }[];
   /** In-flight sessionless calls: unary gRPC and REST. */

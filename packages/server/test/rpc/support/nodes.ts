@@ -20,11 +20,10 @@ import type {
   ReplicaId,
 } from '@cashe/raft';
 import {
-  createTransport,
   defaultTransportLimits,
   type PeerHandler,
   type PeerMaterial,
-  type PeerTransport,
+  PeerTransport,
   type TransportLimits,
 } from '../../../src/rpc/index.js';
 import { settingEntry } from '../../support/entries.js';
@@ -151,7 +150,7 @@ export class TestNodes {
     const logger = new MemoryLogger();
     const handler = new RecordingHandler();
     const identity = { nodeId, nodeUid, clientAddress: 'client:1', raftAddress: 'raft:1' };
-    const transport = createTransport({
+    const transport = new PeerTransport({
       identity: { ...identity, formatVersionMax: 1, roomBytes: 0, zone: '' },
       scheduler: realScheduler,
       logger,

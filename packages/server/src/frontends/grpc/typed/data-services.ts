@@ -10,7 +10,7 @@ import { openPage, pageReply } from './pages.js';
 import { decodeRequest } from './requests.js';
 import { encodeResponse, itemsOf } from './responses.js';
 
-interface DataServicesOptions {
+export interface DataServicesOptions {
   readonly limits: Pick<GrpcLimits, 'answerBytesMax'>;
   readonly unary: UnaryMethods;
   readonly commands: CommandExecutor;
