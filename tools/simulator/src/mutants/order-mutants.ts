@@ -27,7 +27,7 @@ export const orderMutants: readonly Mutant[] = [
     breaks: 'a write is sent while an earlier command on its key may still be skipped',
     test: 'sends the skipped rest of a batch again, ahead of later calls',
     isSimulated: false,
-    find: 'if (call.isForAll || sent.uses.includes(call)) return true;',
+    find: 'if (call.isForAll || usesOf(sent).includes(call)) return true;',
     put: '',
     also: resendsOvertaken,
   },
