@@ -320,8 +320,7 @@ export class Coordinator implements SpanRole {
     span.isGathered = true;
     run.gathering = gathering;
     this.#enter(run, 'gathering');
-    for (const { countMax, request, write } of requests)
-      gathering.add(request, write.origin, countMax);
+    for (const request of requests) gathering.add(request);
     gathering.step();
   }
 

@@ -2,7 +2,7 @@
 import { decodeCommandResult, errorReply, groupOfKey, unitOf } from '@cashe/codec';
 import { STEPS_PER_MS } from '@cashe/commands';
 import { describe, expect, it } from '@jest/globals';
-import { start } from '../support/gathering-cluster.js';
+import { coordinated, start } from '../support/gathering-cluster.js';
 import { IN_1, IN_2, replicaOf } from '../support/groups.js';
 
 const SCRIPT = `EVAL script 1 ${IN_1}`;
@@ -99,6 +99,21 @@ describe('a script that fails on a missing value', () => {
     expect(counts.runs).toBeLessThan(16);
   });
 
+  it.each([
+    ['RPUSH', ['LRANGE', 'ids', 0, -1]],
+    ['SADD', ['SMEMBERS', 'ids']],
+  ])('checks the value of each id from %s in a few passes', async (add, read) => {
+    const { counts, run, store } = await startWith((call) => {
+      const listed = call(...read);
+      const isValid = (listed.items ?? listed).every((id) => call('GET', `item:${id}:own`) === id);
+      return isValid ? call('INCR', 'runs') : errorReply('ERR invalid');
+    });
+    const ids = range(300).map(String);
+    await store([[add, 'ids', ...ids], ...ids.map((id) => ['SET', `item:${id}:own`, id])]);
+    expect(await run(SCRIPT)).toBe(1);
+    expect(counts.runs).toBeLessThan(16);
+  });
+
   it('commits nothing that rests on a predicted reply', async () => {
     const { read, run, store } = await startWith((call) => {
       const id = range(100).find((one) => call('GET', `item:${one}`) === null);
@@ -136,6 +151,13 @@ describe('a script that follows references', () => {
     const sent = send(MSET, SCRIPT, MSET);
     await until(() => sent.response !== undefined);
     expect(repliesTo(sent)).toEqual(['+OK\r\n', ':20\r\n', '+OK\r\n']);
+  });
+
+  it.each([250, 700])('names a key group within a deadline of %i ms', async (remainingMs) => {
+    const { client, sim, store } = await startWith(follow, { settings: { commandMsMax: 400 } });
+    await store(chain(1000));
+    const response = await client.write(sim.nodes[0], [coordinated(SCRIPT)], { remainingMs });
+    expect(repliesTo({ response })).toEqual([expect.stringContaining('add the key group')]);
   });
 
   it('fails alone at the time limit, and then lets the others go first', async () => {

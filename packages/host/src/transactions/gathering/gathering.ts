@@ -5,7 +5,6 @@
  */
 import {
   type Bytes,
-  type CommandRequest,
   KEY_BYTES_MAX,
   type Origin,
   type SlotMap,
@@ -18,6 +17,7 @@ import type { ReplicaContext } from '../../context/replica-context.js';
 import type { LongRun, LongRunTicket } from '../../pauses/long-runs.js';
 import type { SlotOwners } from '../division.js';
 import type { FetchCall } from '../messages.js';
+import type { SharedRequest } from '../shared-requests.js';
 import type { Respond, SpanReplica } from '../span-role.js';
 import { FetchedView, Footprint, type ViewPorts } from './fetched-view.js';
 import { Fetches } from './fetches.js';
@@ -36,6 +36,12 @@ const SLOW_SHARE = 1 / 8;
 const ROUND_TRIP_SHARE_MAX = 1 / 4;
 /** A unit fails once its spans have taken this multiple of that limit. */
 const TOTAL_FACTOR = 2;
+/**
+ * After this many passes, a unit fails rather than miss its deadline: if it has no time for another
+ * such span, or only this share of the span's time is left for the reply.
+ */
+const DEEP_PASSES = 16;
+const REPLY_SHARE = 1 / 4;
 const KEEP_ALIVE_MS: number = FREEZE_MS / 4;
 
 interface GatheringPorts extends Pick<ViewPorts, 'cache' | 'isUnreachable' | 'localReplica'> {
@@ -101,10 +107,10 @@ export class Gathering {
   }
 
   /** Adds the request's first units, and asks for the keys that they list. */
-  add(request: CommandRequest, origin: Origin, countMax: number): void {
+  add({ countMax, request, write: { deadlineMs, origin } }: SharedRequest): void {
     const authorizer = auditedOnce(this.#ports.replica.access.authorizer(origin));
-    const { scripts } = request;
-    const source: Source = { request, origin, authorizer, scripts, missingScripts: [], plans: [] };
+    const caller = { request, origin, deadlineMs, authorizer };
+    const source: Source = { ...caller, scripts: request.scripts, missingScripts: [], plans: [] };
     this.sources.push(source);
     for (const unit of request.units.slice(0, countMax)) {
       const added: Unit = { source, unit, randoms: [] };
@@ -202,8 +208,14 @@ export class Gathering {
       this.#favour(unfinished?.unit ?? this.#units[0]!);
       return true;
     }
-    if (unfinished === undefined || !(isLarge || isLate)) return false;
-    this.#fail(unfinished, isLate ? TOTAL_FACTOR * msMax : undefined);
+    if (unfinished === undefined) return false;
+    if (isLarge || isLate) this.#fail(unfinished, isLate ? TOTAL_FACTOR * msMax : undefined);
+    else if (
+      this.#passes > DEEP_PASSES &&
+      this.#leftMs(unfinished.unit) < REPLY_SHARE * this.#spentMs
+    ) {
+      this.#fail(unfinished, Math.floor(this.#spentMs));
+    } else return false;
     return true;
   }
 
@@ -223,7 +235,8 @@ export class Gathering {
     const { unit } = unfinished;
     const msMax = TOTAL_FACTOR * context.longRuns.limitMs;
     const spentMs = this.#spentMs + (postponed.progressOf(unit)?.spentMs ?? 0);
-    if (spentMs > msMax) this.#fail(unfinished, msMax);
+    const isHopeless = this.#passes > DEEP_PASSES && this.#leftMs(unit) < this.#spentMs;
+    if (spentMs > msMax || isHopeless) this.#fail(unfinished, Math.floor(Math.min(spentMs, msMax)));
     else if (postponed.add(unit, { keys: [...this.#view.requested], spentMs })) {
       this.#end(this.#evaluateWithout(unit));
     } else this.#fetch();
@@ -266,7 +279,19 @@ export class Gathering {
       this.#favour(unfinished.unit);
     } else if (needsLongRun) this.#requestLongRun(unfinished.unit.source.origin);
     else if (hasRunLong && this.#view.requested.size > keyCount) this.#postpone(unfinished);
-    else this.#fetch();
+    else this.#fetchWithGuesses(pass, unfinished.unit);
+  }
+
+  #fetchWithGuesses({ guessKeys }: Pass, { source }: Unit): void {
+    const keys = this.#passes > PASSES_TARGET ? guessKeys?.() : undefined;
+    this.#view.footprint = new Footprint();
+    for (const key of keys ?? [])
+      this.#prefetch({ key, database: source.request.database }, source);
+    this.#fetch();
+  }
+
+  #leftMs({ source }: Unit): number {
+    return source.deadlineMs - this.#ports.context.pauses.deadlineClockMs();
   }
 
   /** Finishes the units that need no further fetch, except this one and the rest of its request. */

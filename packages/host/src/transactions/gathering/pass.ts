@@ -38,6 +38,7 @@ import { EffectRoutes } from './effect-routes.js';
 import { FETCH_BYTES_TARGET, sizeOf } from './fetch-items.js';
 import { type FetchedView, Footprint } from './fetched-view.js';
 import type { Fetches } from './fetches.js';
+import { KeyGuesser } from './key-guesser.js';
 import { PassClock } from './pass-clock.js';
 import { ReplyPredictor } from './reply-predictor.js';
 import { StagedPlan } from './staged-plan.js';
@@ -46,6 +47,7 @@ import { StagedPlan } from './staged-plan.js';
 export interface Source {
   readonly request: CommandRequest;
   readonly origin: Origin;
+  readonly deadlineMs: number;
   readonly authorizer: Authorizer | undefined;
   /** The sources that have yet to be loaded. */
   scripts: readonly Bytes[];
@@ -89,6 +91,7 @@ interface PassPorts {
 
 /** The cost of passing a predicted reply to a script. */
 const PREDICTED_BYTES_PER_STEP = 32;
+const FIRST_SCRIPT_ARGUMENT = 3;
 const COVERS_ALL = 'CROSSSLOT the command covers all shards, so it cannot be atomic';
 
 export class Pass {
@@ -97,6 +100,8 @@ export class Pass {
   /** That unit, if there is one. */
   unfinished: Unfinished | undefined;
   needsLongRun = false;
+  /** Guesses the keys that follow the first miss. */
+  guessKeys: (() => Bytes[]) | undefined;
   readonly #ports: PassPorts;
   readonly #evaluator: Evaluator;
   readonly #routes: EffectRoutes;
@@ -105,6 +110,7 @@ export class Pass {
   readonly #together = new Map<Footprint, readonly UsedKey[]>();
   #current: Unit | undefined;
   #predictor: ReplyPredictor | undefined;
+  #guesser: KeyGuesser | undefined;
   #drawn = 0;
 
   constructor(ports: PassPorts) {
@@ -207,8 +213,10 @@ export class Pass {
     const reply = run();
     if (fetches.misses === misses) {
       this.#predictor?.learn(args, reply);
+      if (this.guessKeys === undefined) this.#guesser?.learn(reply);
       return reply;
     }
+    this.guessKeys ??= this.#guesser?.keysAfter.bind(this.#guesser, args[1] ?? '');
     const predicted = this.#predictor?.predict(args, fetches.newMisses > newMisses);
     if (predicted === undefined) return reply;
     charge(sizeOf(predicted) / PREDICTED_BYTES_PER_STEP);
@@ -256,6 +264,8 @@ export class Pass {
     const savepoint = evaluator.savepoint();
     this.#current = current;
     this.#predictor = this.#ports.predicts && mayWait ? new ReplyPredictor() : undefined;
+    this.#guesser = this.#predictor && new KeyGuesser();
+    for (const args of unit.commands) this.#guesser?.learn(args.slice(FIRST_SCRIPT_ARGUMENT));
     this.#drawn = 0;
     view.footprint = footprint;
     const request = { ...source.request, units: [unit], scripts: source.scripts };
