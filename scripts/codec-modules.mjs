@@ -71,11 +71,16 @@ const sessionBodies = {
     },
     WriteBatch: {
       kind: 'write',
-      fields: { traceparent, ignoresKeyGroups: omittedIfZero, repeatsEarlyReads: omittedIfZero },
+      fields: {
+        traceparent,
+        ignoresKeyGroups: omittedIfZero,
+        repeatsEarlyReads: omittedIfZero,
+        shedOps: omittedIfZero,
+      },
     },
     ReadBatch: {
       kind: 'read',
-      fields: { traceparent, consistency: { decode: 'readConsistency' } },
+      fields: { traceparent, shedOps: omittedIfZero, consistency: { decode: 'readConsistency' } },
     },
     OpenSession: { kind: 'open' },
     CloseSession: { kind: 'close' },

@@ -335,6 +335,8 @@ export interface WriteBatch {
   readonly ignoresKeyGroups?: boolean;
   /** With `ignoresKeyGroups`: the client repeats the reads that follow a redirected write. */
   readonly repeatsEarlyReads?: boolean;
+  /** The ops that the client has shed since its last batch. */
+  readonly shedOps?: number;
   /**
    * Within one process only: each op's commands, if they are at hand. A leader in that process
    * uses them in place of the op's value, which may be a blank; see `blankFor`.
@@ -354,6 +356,7 @@ export interface ReadBatch {
   readonly ops: Uint8Array;
   /** Trace context of the client's span, if sampled. */
   readonly traceparent?: string | undefined;
+  readonly shedOps?: number;
 }
 export interface OpenSession {
   readonly kind: 'open';

@@ -39,6 +39,7 @@ export class LateCalls {
   #hasBacklog = false;
   #lastLatencyMs = 0;
   #batchedAtMs = 0;
+  #unreportedOps = 0;
   /** Commands whose deadlines are this close may share a batch, however tight those are. */
   #catchUpMs = 0;
 
@@ -109,9 +110,17 @@ export class LateCalls {
   }
 
   readonly shed = (call: OpCall): void => {
+    if (!call.isSettled) this.#unreportedOps += 1;
     this.missed(call);
     this.#context.ledger.failed(call, overloaded);
   };
+
+  /** Adds the number of calls shed since the last batch, which the node could not see otherwise. */
+  withReport<Batch>(batch: Batch): Batch {
+    const shedOps = this.#unreportedOps;
+    this.#unreportedOps = 0;
+    return shedOps === 0 ? batch : { ...batch, shedOps };
+  }
 
   /** Whether the node has shed the batch, so that resending it would only add to the load. */
   isShedByNode({ batch, sentMs }: Transmission, code: Code): boolean {

@@ -129,7 +129,8 @@ export class ReadLane implements TransmissionOwner {
     };
     const { traceparent } = batch;
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
-    link.send(traceparent === undefined ? message : { ...message, traceparent }, transmission);
+    const traced = traceparent === undefined ? message : { ...message, traceparent };
+    link.send(this.#late.withReport(traced), transmission);
     batch.sentAfterSession = session;
   }
 

@@ -240,7 +240,7 @@ export class WriteLane implements TransmissionOwner {
     const { traceparent } = batch;
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
     const traced = traceparent === undefined ? message : { ...message, traceparent };
-    link.send(withRequests(traced, batch.calls), transmission);
+    link.send(withRequests(this.#late.withReport(traced), batch.calls), transmission);
   }
 
   #open(link: NodeLink, nowMs: number): void {

@@ -19,6 +19,8 @@ export class LoadShedder {
   /** The ops that have been shed or have timed out under overload. */
   shedOps = 0;
   readonly #meter = new LoadMeter();
+  /** Includes what clients have shed. It decides nothing, so that no client can harm others. */
+  readonly #shown = new LoadMeter();
   readonly #marginShareMin: number;
   #servedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -28,11 +30,11 @@ export class LoadShedder {
   }
 
   get overload(): number {
-    return this.#meter.overload(this.nowMs);
+    return this.#shown.overload(this.nowMs);
   }
 
   get isOverloaded(): boolean {
-    return this.overload > 0;
+    return this.#meter.overload(this.nowMs) > 0;
   }
 
   get isMoving(): boolean {
@@ -42,18 +44,25 @@ export class LoadShedder {
   isLate(deadlineMs: number, timeoutMs: number): boolean {
     const { nowMs } = this;
     if (nowMs < lateFromMs(deadlineMs, timeoutMs)) return false;
-    const marginShare = Math.max(this.#marginShareMin, this.overload / 2);
+    const marginShare = Math.max(this.#marginShareMin, this.#meter.overload(nowMs) / 2);
     return nowMs + this.#meter.latencyMs + marginShare * timeoutMs >= deadlineMs;
   }
 
-  served(opCount: number, startedMs: number = this.nowMs): void {
+  served(opCount: number, startedMs: number = this.nowMs, skippedCount = 0): void {
     if (opCount > 0) this.#servedAtMs = this.nowMs;
     this.#meter.served(opCount, startedMs, this.nowMs);
+    this.#shown.served(opCount - skippedCount, startedMs, this.nowMs);
+  }
+
+  /** Counts ops that a client has shed before sending them. */
+  reported(opCount: number): void {
+    this.#shown.missed(opCount);
+    if (this.overload > 0) this.shedOps += opCount;
   }
 
   missed(opCount: number, timeoutMs: number): void {
     if (timeoutMs < TIMEOUT_MS_MIN) return;
     this.#meter.missed(opCount);
-    if (this.isOverloaded) this.shedOps += opCount;
+    this.reported(opCount);
   }
 }

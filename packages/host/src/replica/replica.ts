@@ -277,6 +277,7 @@ export class Replica implements ReplicaView {
   /** The entry for clients' linearizable reads. Returns false if only the leader can serve it. */
   read(read: QueuedRead): boolean {
     if (!this.leads && !(this.reads.servesAsFollower && mayFollowerServe(read))) return false;
+    if (read.batch.shedOps) this.reads.shedder.reported(read.batch.shedOps);
     const pending = new BatchRead(this.#reporter.traced(read));
     if (!this.reads.submit(pending)) pending.fail(Code.BUSY, this.readQuotaMessage);
     return true;

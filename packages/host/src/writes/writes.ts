@@ -187,7 +187,8 @@ export class Writes {
 
   /** Returns false if the queue is full, in which case the caller responds BUSY. */
   push(write: QueuedWrite): boolean {
-    const { session } = write.batch;
+    const { session, shedOps } = write.batch;
+    if (shedOps) this.shedder.reported(shedOps);
     if (this.#parked.length > 0 && this.#parked.some(inSession(session))) this.unpark(session);
     const queued = this.#queue.length - this.#head;
     const bytes = this.#queueBytes + this.#chargeOf(write);
@@ -523,15 +524,16 @@ export class Writes {
       waiter.onAccepted?.();
       if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
     }
-    let servedOps = 0;
+    let [servedOps, skippedOps] = [0, 0];
     for (const [i, write] of waiter.writes.entries()) {
       const applied = result.responses[i] as BatchResponse;
       if (isExecuted(applied) && !write.isPlaceholder) servedOps += write.ops.length;
       if (applied.hasUncachedValues) this.#unlogged.keepPrevious(write.batch, applied);
       const response = this.#unlogged.restore(write.batch, applied);
+      if (write.isEvaluated && !write.isPlaceholder) skippedOps += skippedIn(applied);
       this.#completeWrite(write, responseOf(write, response));
     }
-    this.shedder.served(servedOps, waiter.startedMs);
+    this.shedder.served(servedOps, waiter.startedMs, skippedOps);
     this.#completeControl(waiter.control, controlResult(result, index));
   }
 
@@ -582,6 +584,12 @@ function inSession(session: number): (write: QueuedWrite) => boolean {
 function evaluatedOpsOf({ writes }: BuiltEntry): number {
   let count = 0;
   for (const { isEvaluated, ops } of writes) if (isEvaluated) count += ops.length;
+  return count;
+}
+
+function skippedIn({ exceptions }: BatchResponse): number {
+  let count = 0;
+  for (const { code, result } of exceptions) if (code === Code.OK && !result?.length) count += 1;
   return count;
 }
 

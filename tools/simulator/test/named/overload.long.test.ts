@@ -84,6 +84,19 @@ describe.each(['sdk', 'proxy'] as const)('through the %s', (way) => {
 });
 
 it(
+  'shows the overload of a hot key, whose backlog is in the client',
+  async () => {
+    const { arrivals, offer, scenario } = await start({ ways: ['sdk'], keyCount: 1 });
+    await offer(3, 4_000);
+    const reports = scenario.nodes.flatMap(({ cluster }) => cluster.condition().replicas);
+    expect(Math.max(...reports.map(({ overload }) => overload))).toBeGreaterThan(0.3);
+    const failed = count(arrivals.calls, 'notCommitted');
+    expect(Math.max(...reports.map(({ shedOps }) => shedOps))).toBeGreaterThan(failed / 2);
+  },
+  TEST_MS,
+);
+
+it(
   'does not take a stall for overload',
   async () => {
     const { arrivals, finish, offer, scenario } = await start({

@@ -92,6 +92,7 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
   let traceparent$: string = '';
   let ignoresKeyGroups$: boolean | undefined;
   let repeatsEarlyReads$: boolean | undefined;
+  let shedOps$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -124,6 +125,9 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
       case 80:
         repeatsEarlyReads$ = reader.bool();
         break;
+      case 88:
+        shedOps$ = reader.uint32();
+        break;
       default:
         reader.skip(tag);
     }
@@ -142,6 +146,7 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
   if (traceparent$) message.traceparent = checkedTraceparent(traceparent$);
   if (ignoresKeyGroups$) message.ignoresKeyGroups = ignoresKeyGroups$;
   if (repeatsEarlyReads$) message.repeatsEarlyReads = repeatsEarlyReads$;
+  if (shedOps$) message.shedOps = shedOps$;
   return message;
 }
 
@@ -162,6 +167,9 @@ export function writeWriteBatch(writer: WireWriter, message: WriteBatchInput): v
   if (message.repeatsEarlyReads !== undefined) {
     writer.bool(10, message.repeatsEarlyReads);
   }
+  if (message.shedOps !== undefined) {
+    writer.uint(11, message.shedOps);
+  }
 }
 
 export function readReadBatch(reader: WireReader): ReadBatch {
@@ -174,6 +182,7 @@ export function readReadBatch(reader: WireReader): ReadBatch {
   let remainingMs$: number = 0;
   let ops$: Uint8Array = noBytes;
   let traceparent$: string = '';
+  let shedOps$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -200,6 +209,9 @@ export function readReadBatch(reader: WireReader): ReadBatch {
       case 66:
         traceparent$ = reader.string();
         break;
+      case 72:
+        shedOps$ = reader.uint32();
+        break;
       default:
         reader.skip(tag);
     }
@@ -216,6 +228,7 @@ export function readReadBatch(reader: WireReader): ReadBatch {
     ops: ops$,
   };
   if (traceparent$) message.traceparent = checkedTraceparent(traceparent$);
+  if (shedOps$) message.shedOps = shedOps$;
   return message;
 }
 
@@ -229,6 +242,9 @@ export function writeReadBatch(writer: WireWriter, message: ReadBatchInput): voi
   writer.bytes(7, message.ops);
   if (message.traceparent !== undefined) {
     writer.string(8, message.traceparent);
+  }
+  if (message.shedOps !== undefined) {
+    writer.uint(9, message.shedOps);
   }
 }
 
@@ -659,6 +675,7 @@ interface WriteBatch {
   traceparent?: ReturnType<typeof checkedTraceparent>;
   ignoresKeyGroups?: boolean;
   repeatsEarlyReads?: boolean;
+  shedOps?: number;
 }
 
 const noBytes: Uint8Array = new Uint8Array(0);
@@ -674,6 +691,7 @@ interface WriteBatchInput {
   readonly traceparent?: ReturnType<typeof checkedTraceparent> | undefined;
   readonly ignoresKeyGroups?: boolean | undefined;
   readonly repeatsEarlyReads?: boolean | undefined;
+  readonly shedOps?: number | undefined;
 }
 
 interface ReadBatch {
@@ -686,6 +704,7 @@ interface ReadBatch {
   readonly remainingMs: number;
   readonly ops: Uint8Array;
   traceparent?: ReturnType<typeof checkedTraceparent>;
+  shedOps?: number;
 }
 
 interface ReadBatchInput {
@@ -697,6 +716,7 @@ interface ReadBatchInput {
   readonly remainingMs: number;
   readonly ops: Uint8Array;
   readonly traceparent?: ReturnType<typeof checkedTraceparent> | undefined;
+  readonly shedOps?: number | undefined;
 }
 
 interface OpenSession {

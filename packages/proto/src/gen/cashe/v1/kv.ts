@@ -1688,7 +1688,14 @@ export interface WriteBatch {
     | boolean
     | undefined;
   /** Set with ignores_key_groups if the client repeats the reads that follow a redirected write. */
-  repeatsEarlyReads?: boolean | undefined;
+  repeatsEarlyReads?:
+    | boolean
+    | undefined;
+  /**
+   * Writes that the client has failed since its last batch, because the shard was too slow for
+   * their deadlines. Only for the node's metrics and health.
+   */
+  shedOps?: number | undefined;
 }
 
 /** ReadBatch is a batch of reads; never logged. */
@@ -1712,6 +1719,8 @@ export interface ReadBatch {
   ops: Uint8Array;
   /** As WriteBatch.traceparent. */
   traceparent: string;
+  /** As WriteBatch.shed_ops, for reads. */
+  shedOps?: number | undefined;
 }
 
 /** OpenSession opens a session. It is not idempotent, but unused sessions are evicted once idle. */
@@ -11545,6 +11554,7 @@ function createBaseWriteBatch(): WriteBatch {
     traceparent: "",
     ignoresKeyGroups: undefined,
     repeatsEarlyReads: undefined,
+    shedOps: undefined,
   };
 }
 
@@ -11579,6 +11589,9 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     }
     if (message.repeatsEarlyReads !== undefined) {
       writer.uint32(80).bool(message.repeatsEarlyReads);
+    }
+    if (message.shedOps !== undefined) {
+      writer.uint32(88).uint32(message.shedOps);
     }
     return writer;
   },
@@ -11676,6 +11689,14 @@ export const WriteBatch: MessageFns<WriteBatch> = {
             message.repeatsEarlyReads = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.shedOps = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11716,6 +11737,11 @@ export const WriteBatch: MessageFns<WriteBatch> = {
         : isSet(object.repeats_early_reads)
         ? globalThis.Boolean(object.repeats_early_reads)
         : undefined,
+      shedOps: isSet(object.shedOps)
+        ? globalThis.Number(object.shedOps)
+        : isSet(object.shed_ops)
+        ? globalThis.Number(object.shed_ops)
+        : undefined,
     };
   },
 
@@ -11751,6 +11777,9 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     if (message.repeatsEarlyReads !== undefined) {
       obj.repeatsEarlyReads = message.repeatsEarlyReads;
     }
+    if (message.shedOps !== undefined) {
+      obj.shedOps = Math.round(message.shedOps);
+    }
     return obj;
   },
 
@@ -11769,6 +11798,7 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     message.traceparent = object.traceparent ?? "";
     message.ignoresKeyGroups = object.ignoresKeyGroups ?? undefined;
     message.repeatsEarlyReads = object.repeatsEarlyReads ?? undefined;
+    message.shedOps = object.shedOps ?? undefined;
     return message;
   },
 };
@@ -11783,6 +11813,7 @@ function createBaseReadBatch(): ReadBatch {
     remainingMs: 0,
     ops: new Uint8Array(0),
     traceparent: "",
+    shedOps: undefined,
   };
 }
 
@@ -11811,6 +11842,9 @@ export const ReadBatch: MessageFns<ReadBatch> = {
     }
     if (message.traceparent !== "") {
       writer.uint32(66).string(message.traceparent);
+    }
+    if (message.shedOps !== undefined) {
+      writer.uint32(72).uint32(message.shedOps);
     }
     return writer;
   },
@@ -11892,6 +11926,14 @@ export const ReadBatch: MessageFns<ReadBatch> = {
             message.traceparent = reader.string();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.shedOps = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11922,6 +11964,11 @@ export const ReadBatch: MessageFns<ReadBatch> = {
         : 0,
       ops: isSet(object.ops) ? bytesFromBase64(object.ops) : new Uint8Array(0),
       traceparent: isSet(object.traceparent) ? globalThis.String(object.traceparent) : "",
+      shedOps: isSet(object.shedOps)
+        ? globalThis.Number(object.shedOps)
+        : isSet(object.shed_ops)
+        ? globalThis.Number(object.shed_ops)
+        : undefined,
     };
   },
 
@@ -11951,6 +11998,9 @@ export const ReadBatch: MessageFns<ReadBatch> = {
     if (message.traceparent !== "") {
       obj.traceparent = message.traceparent;
     }
+    if (message.shedOps !== undefined) {
+      obj.shedOps = Math.round(message.shedOps);
+    }
     return obj;
   },
 
@@ -11967,6 +12017,7 @@ export const ReadBatch: MessageFns<ReadBatch> = {
     message.remainingMs = object.remainingMs ?? 0;
     message.ops = object.ops ?? new Uint8Array(0);
     message.traceparent = object.traceparent ?? "";
+    message.shedOps = object.shedOps ?? undefined;
     return message;
   },
 };
