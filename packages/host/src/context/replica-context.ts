@@ -25,7 +25,6 @@ type StoreQuery =
   | 'appliedIndex'
   | 'changingKeys'
   | 'groups'
-  | 'hasRoomFor'
   | 'isWithinLimits'
   | 'keyView'
   | 'revision'
@@ -33,10 +32,8 @@ type StoreQuery =
   | 'settingsRevision'
   | 'slots'
   | 'slotsNeeded'
-  | 'slotsPinned'
   | 'spans'
-  | 'stats'
-  | 'valueBytes';
+  | 'stats';
 
 export type StoreView<Call extends keyof StateMachine = never> = Pick<
   StateMachine,

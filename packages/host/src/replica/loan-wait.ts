@@ -52,7 +52,10 @@ export class LoanWait {
   #heldAtMs: number | undefined;
 
   /** The budgets for which other shards should evict, and give up their free memory. */
-  demand(store: StoreView, nowMs: number): { readonly wanted: number; readonly waiting: number } {
+  demand(
+    store: StoreView<'hasRoomFor'>,
+    nowMs: number,
+  ): { readonly wanted: number; readonly waiting: number } {
     this.#update(store, nowMs);
     // No shard evicts for a write that may have been abandoned.
     const isLive = nowMs - this.#wantedAtMs <= WANT_MS;
@@ -73,7 +76,7 @@ export class LoanWait {
    * Whether writes must wait. They add at most `added`, and cannot be stored unless the budget
    * reaches `required`.
    */
-  holds(store: StoreView, added: Usage, required: number, nowMs: number): boolean {
+  holds(store: StoreView<'hasRoomFor'>, added: Usage, required: number, nowMs: number): boolean {
     const { budget } = store.slots;
     const { evictable, free, perNode, unclaimed } = this.reach;
     this.#update(store, nowMs);
@@ -100,7 +103,7 @@ export class LoanWait {
     return holds;
   }
 
-  #update(store: StoreView, nowMs: number): void {
+  #update(store: StoreView<'hasRoomFor'>, nowMs: number): void {
     const { budget } = store.slots;
     const idleMs = nowMs - this.#wantedAtMs;
     const hasGrown = Math.min(budget, store.slotsNeeded()) > this.#mark;

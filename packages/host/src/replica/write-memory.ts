@@ -9,13 +9,15 @@ import type { Clock } from '../ports.js';
 import { changesBudget, type Writes } from '../writes/writes.js';
 import { FREE_PART_MIN, LARGE_NODE_PART, LoanWait, noReach } from './loan-wait.js';
 
+type Owner = ReplicaView<never, 'hasRoomFor' | 'slotsPinned' | 'valueBytes'>;
+
 const nothing: Usage = { bytes: 0, entries: 0 };
 /** A large write displaces other shards' keys if it adds this part of its own shard's budget. */
 const LARGE_BUDGET_PART = 1 / 4;
 
 export class WriteMemory {
   readonly wait: LoanWait = new LoanWait();
-  readonly #replica: ReplicaView;
+  readonly #replica: Owner;
   readonly #writes: Writes;
   readonly #clock: Clock;
   /** What the latest round adds. */
@@ -25,7 +27,7 @@ export class WriteMemory {
   /** What the entries in flight add. */
   #inFlight: Usage = nothing;
 
-  constructor(replica: ReplicaView, writes: Writes, clock: Clock) {
+  constructor(replica: Owner, writes: Writes, clock: Clock) {
     this.#replica = replica;
     this.#writes = writes;
     this.#clock = clock;
