@@ -37,6 +37,7 @@ export class Placement {
   readonly #meta: Replica;
   readonly #budgets: Budgets;
   #isBusy = false;
+  #placedAtMs: number = Number.NEGATIVE_INFINITY;
   #waitsFor: readonly string[];
 
   /** `meta` is this node's replica of the meta group. */
@@ -74,12 +75,21 @@ export class Placement {
     const next = freesMemory
       ? 'go'
       : this.#budgets.next(store, perNode, this.#waitsFor.length === 0);
-    if (next === 'go' && step !== undefined) this.#take(step);
+    if (next === 'go' && step !== undefined && !this.#yields(step)) this.#take(step);
     if (typeof next === 'string') return;
     const control = { kind: 'changeSettings', changes: next, revision: 0 } as const;
     this.#propose(control, ({ code }) => {
       this.#parts.log.debug('budgets planned', { ...next, code });
     });
+  }
+
+  /** A move may transfer a leadership, and a transaction must not meet two of those. */
+  #yields({ kind }: PlacementStep): boolean {
+    if (kind !== 'place') return false;
+    const nowMs = this.#parts.clock.nowMs();
+    if (nowMs < this.#placedAtMs + 2 * this.#meta.spans.pace.restMs(nowMs)) return true;
+    this.#placedAtMs = nowMs;
+    return false;
   }
 
   /** Plans the next step without taking it, and refreshes `waitsFor` from the committed state. */
