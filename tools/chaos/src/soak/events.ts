@@ -16,8 +16,9 @@ export interface Stage {
   readonly application: ApplicationProcess;
   /** The build under test. */
   readonly build: Build;
-  /** Calls per second, a third of the capacity. */
+  /** Calls per second. */
   readonly rate: number;
+  readonly spikeRate: number;
   /** How long one node is out. An outage or overload of the whole cluster lasts half as long. */
   readonly faultMs: number;
 }
@@ -38,8 +39,6 @@ export interface SoakEvent {
 
 /** The other nodes never restart after the upgrade, so their leaks add up. */
 export const crashingNode = 1;
-/** From a third of the capacity to three times the capacity. */
-const spikeFactor = 9;
 
 /** The rate rises in steps, because the code of new processes is not optimized yet. */
 export const warmUp: SoakEvent = {
@@ -132,8 +131,8 @@ export const repeatedEvents: readonly SoakEvent[] = [
     name: 'spike',
     title: 'Three times the capacity',
     kind: 'fault',
-    async run({ application, rate, faultMs }) {
-      await application.call('setRate', rate * spikeFactor);
+    async run({ application, rate, spikeRate, faultMs }) {
+      await application.call('setRate', spikeRate);
       await sleep(faultMs / 2);
       await application.call('setRate', rate);
     },
@@ -153,9 +152,7 @@ export const repeatedEvents: readonly SoakEvent[] = [
     title: 'From three nodes to five and back',
     kind: 'planned',
     async run({ cluster, build }) {
-      // One at a time, because here a starting node takes its CPU time from the others.
-      for (const node of joiningNodes) await cluster.start(node, build);
-      await cluster.waitUntilBalanced(initialNodes.length + joiningNodes.length);
+      await cluster.grow(build);
       for (const node of joiningNodes) await cluster.remove(node);
       await cluster.waitUntilBalanced(initialNodes.length);
     },

@@ -165,6 +165,12 @@ export class SoakCluster {
     await this.network.setDown(node, true);
   }
 
+  /** Adds the nodes one at a time, because here a starting node takes CPU time from the others. */
+  async grow(build: Build): Promise<void> {
+    for (const node of joiningNodes) await this.start(node, build);
+    await this.waitUntilBalanced(allNodes.length);
+  }
+
   /** Removes a node from the cluster, waits for its exit, and deletes its data. */
   async remove(node: number): Promise<void> {
     const leaving = this.process(node);

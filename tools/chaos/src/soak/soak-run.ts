@@ -48,13 +48,16 @@ export class SoakRun {
   async run(): Promise<readonly string[]> {
     const { dir, checkout, hasClusterPort, previous } = this.#options;
     const { faultMs } = this.#times;
-    const rate = this.#options.rate ?? Math.round((await this.#measureCapacity()) / 3);
-    say(`rate: ${grouped(rate)} calls per second`);
+    const given = this.#options.rate;
+    const capacities = given === undefined ? await this.#measureCapacities() : [3 * given];
+    const rate = Math.round(Math.min(...capacities) / 3);
+    const spikeRate = Math.round(3 * capacities[0]!);
+    say(`rate: ${grouped(rate)} calls per second, and ${grouped(spikeRate)} in a spike`);
     const build = { checkout, connectionAgeMs, hasClusterPort };
     const firstBuild = previous === undefined ? build : { checkout: previous };
     await this.#withApplication(dir, firstBuild, async (cluster, application) => {
       try {
-        await this.#soak({ cluster, application, build, rate, faultMs });
+        await this.#soak({ cluster, application, build, rate, spikeRate, faultMs });
       } catch (error) {
         const { message, cause } = error as Error;
         this.#violations.push(cause === undefined ? message : `${message}: ${cause}`);
@@ -65,15 +68,20 @@ export class SoakRun {
     return this.#violations;
   }
 
-  /** Uses a cluster of its own, because the soak's begins on the previous release. */
-  async #measureCapacity(): Promise<number> {
+  /**
+   * Measures three nodes and then five, which serve less if they share few cores. It uses a cluster
+   * of its own, because the soak's begins on the previous release.
+   */
+  #measureCapacities(): Promise<number[]> {
     const { dir, checkout, hasClusterPort } = this.#options;
     const build = { checkout, hasClusterPort };
-    const capacity = await this.#withApplication(join(dir, 'capacity'), build, (_, app) =>
-      app.call('measureCapacity'),
-    );
-    say(`capacity: ${grouped(capacity)} calls per second`);
-    return capacity;
+    return this.#withApplication(join(dir, 'capacity'), build, async (cluster, application) => {
+      const three = await application.call('measureCapacity');
+      await cluster.grow(build);
+      const five = await application.call('measureCapacity');
+      say(`capacity: ${grouped(three)} calls per second on three nodes, ${grouped(five)} on five`);
+      return [three, five];
+    });
   }
 
   #withApplication<T>(
