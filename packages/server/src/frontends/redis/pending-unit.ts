@@ -51,6 +51,8 @@ export class PendingUnit implements CommandUnit {
   queued: CommandStatistics[] | undefined = undefined;
   /** Replies to later commands that this node ran itself. They are sent after this reply. */
   after: Bytes = '';
+  /** The replies to a transaction's MULTI and queued commands, if they are sent with its own. */
+  before: Bytes = '';
   /** A request that it shares with others cannot finish the unit, so the driver runs it. */
   needsDriver = false;
   /** A request ended before this unit. If it only reads, it is resent without later writes. */

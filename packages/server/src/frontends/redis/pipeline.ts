@@ -73,11 +73,21 @@ export class Pipeline implements RequestListener {
 
   add(unit: PendingUnit): void {
     this.#owner.tracking?.queued(unit);
+    if (unit.isTransaction && unit.done === undefined) this.#joinReplies(unit);
     this.#units = pushed(this.#units, unit);
     this.publishesViaLeader ||= unit.mayPublish;
     this.isUsed = true;
     this.usesScripts ||= unit.isScripting;
     this.#inputBytes += unit.heldBytes;
+  }
+
+  /** After a reconnect, ioredis fails a transaction that has got only some of its replies. */
+  #joinReplies(unit: PendingUnit): void {
+    const last = this.#units.at(-1);
+    const replies = `+OK\r\n${'+QUEUED\r\n'.repeat(unit.commands.length)}`;
+    if (!last?.after.endsWith(replies)) return;
+    last.after = last.after.slice(0, -replies.length);
+    unit.before = replies;
   }
 
   /** Writes replies that this node produced itself, after the replies to all pending commands. */
@@ -304,7 +314,7 @@ export class Pipeline implements RequestListener {
       const reply = unit.reply!;
       this.#inputBytes -= unit.heldBytes;
       this.#replyBytes -= reply.length;
-      if (unit.done === undefined) owner.write(reply + unit.after);
+      if (unit.done === undefined) owner.write(unit.before + reply + unit.after);
       else unit.done(reply);
       owner.tracking?.replied(unit);
     }

@@ -240,3 +240,15 @@ it('leaves no gap among the replies when it drops the unsent units', async () =>
   await drain();
   expect(written).toEqual(['0', '-ERR the connection is closed', '2']);
 });
+
+it('writes no reply of a pipelined transaction before its last', async () => {
+  const { add, keyIn, pipeline, respond, written } = connection();
+  add(['APPEND', keyIn(1), '0']);
+  pipeline.send();
+  pipeline.append('+OK\r\n+QUEUED\r\n+QUEUED\r\n');
+  add(['APPEND', keyIn(1), '1'], ['APPEND', keyIn(1), '1']);
+  await respond(0);
+  expect(written).toEqual(['0']);
+  await respond(0);
+  expect(written).toEqual(['0', '1']);
+});
