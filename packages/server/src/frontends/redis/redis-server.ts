@@ -134,8 +134,9 @@ export class RedisServer {
    */
   async drain(deadlineMs: number): Promise<void> {
     const untilMs = realClock.nowMs() + deadlineMs;
-    const hasClusterClients = [...this.#connections].some(({ clusterMap }) => clusterMap);
-    if (hasClusterClients) await sleep(Math.min(REDIRECT_MS, deadlineMs / 4));
+    const redirected = [...this.#connections].flatMap(({ redirects }) => redirects ?? []);
+    for (const one of redirected) one.isReloadDue = true;
+    if (redirected.length > 0) await sleep(Math.min(REDIRECT_MS, deadlineMs / 4));
     this.#stopAccepting();
     for (const connection of this.#connections) connection.retire();
     const isDone = (): boolean => [...this.#connections].every(({ socket }) => !isBusy(socket));

@@ -127,8 +127,9 @@ it('moves the shard channels of only those clients that subscribe again', async 
   for (const client of [...staying, nodeRedis]) client.close();
 });
 
-it('redirects its clients before it stops', async () => {
+it('redirects its clients before it stops, also those that only read', async () => {
   const { address, client, own } = primaries[2];
+  await client.call('READONLY');
   const stopped = cluster.nodes.find((node) => node.redisClusterAddress === address).stop();
   // A call rejects once the connection is closed.
   let reply = '';

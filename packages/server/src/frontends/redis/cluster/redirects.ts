@@ -16,6 +16,8 @@ interface Redirected extends Pick<Client, 'database' | 'libraryName' | 'replyMod
 export class Redirects {
   /** Set by READONLY. */
   servesAllReads = false;
+  /** Overrides READONLY until one redirect has made the client reload its map. */
+  isReloadDue = false;
   readonly #map: Pick<ClusterMap, 'targets'>;
   readonly #client: Redirected;
   #targets: Targets = [];
@@ -45,6 +47,7 @@ export class Redirects {
     const slot = redisSlotOf(key);
     const target = this.#targets[slot >> REDIS_SLOT_SHIFT];
     if (target === undefined || this.#mustRun(command, args, isLast)) return undefined;
+    this.isReloadDue = false;
     return `MOVED ${slot} ${target.host}:${target.port}`;
   }
 
@@ -58,6 +61,7 @@ export class Redirects {
     if (command.name === 'watch' && !isLast) return true;
     // ioredis passes MOVED on to the application if a pipeline has keys of several slots.
     if (libraryName.startsWith('ioredis') && (!isLast || this.#commandCount > 1)) return true;
-    return command.group === 'pubsub' || (this.servesAllReads && !isWrite(command, args));
+    if (command.group === 'pubsub') return true;
+    return this.servesAllReads && !this.isReloadDue && !isWrite(command, args);
   }
 }
