@@ -88,6 +88,9 @@ export class LoanWait {
     const mark = Math.min(budget, store.slotsNeeded() + perNode * LARGE_NODE_PART);
     const claims = isLacking || (required > mark && required <= budget);
     if (claims && this.#required === 0) this.#requiredSinceMs = nowMs;
+    // It must not renew the larger grant of an earlier write.
+    if (claims && this.#required <= budget)
+      [this.#required, this.#useful] = [0, Math.min(this.#useful, store.slotsNeeded(added))];
     if (claims) this.#required = Math.max(this.#required, required);
     const nearlyFull = budget + perNode * FREE_PART_MIN;
     const useful = isLacking || (!fits && free > nearlyFull) ? store.slotsNeeded(added) : 0;

@@ -55,3 +55,10 @@ it('keeps the memory of a large write that fits until it is stored', () => {
   expect(wait.demand(shard(300), 2_500).waiting).toBe(200);
   expect(wait.demand(shard(300, 200), 2_600).waiting).toBe(0);
 });
+
+it('does not let a smaller write renew an unused grant', () => {
+  const wait = Object.assign(new LoanWait(), { reach: { ...full, free: 900 } });
+  wait.holds(shard(500), added, 400, 0);
+  wait.holds(shard(500), added, 200, 2_000);
+  expect(wait.demand(shard(500), 4_000).waiting).toBe(200);
+});
