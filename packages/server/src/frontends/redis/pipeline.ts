@@ -73,7 +73,7 @@ export class Pipeline implements RequestListener {
 
   add(unit: PendingUnit): void {
     this.#owner.tracking?.queued(unit);
-    if (unit.isTransaction && unit.done === undefined) this.#joinReplies(unit);
+    if (unit.isTransaction) this.#joinReplies(unit);
     this.#units = pushed(this.#units, unit);
     this.publishesViaLeader ||= unit.mayPublish;
     this.isUsed = true;
@@ -314,7 +314,8 @@ export class Pipeline implements RequestListener {
       const reply = unit.reply!;
       this.#inputBytes -= unit.heldBytes;
       this.#replyBytes -= reply.length;
-      if (unit.done === undefined) owner.write(unit.before + reply + unit.after);
+      if (unit.before !== '') owner.write(unit.before);
+      if (unit.done === undefined) owner.write(reply + unit.after);
       else unit.done(reply);
       owner.tracking?.replied(unit);
     }

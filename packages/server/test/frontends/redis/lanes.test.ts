@@ -250,5 +250,5 @@ it('writes no reply of a pipelined transaction before its last', async () => {
   await respond(0);
   expect(written).toEqual(['0']);
   await respond(0);
-  expect(written).toEqual(['0', '1']);
+  expect(written).toEqual(['0', '+QUEUED', '1']);
 });
