@@ -58,10 +58,12 @@ export const upgrade: SoakEvent = {
   title: 'Rolling upgrade',
   kind: 'planned',
   victim: 2,
-  async run({ cluster, build }) {
+  async run({ cluster, build, faultMs }) {
     for (const node of initialNodes) {
       await cluster.stop(node, 'graceful');
       await cluster.start(node, build);
+      // As docs/upgrading.md advises for a busy cluster.
+      await sleep(faultMs / 2);
     }
   },
 };
