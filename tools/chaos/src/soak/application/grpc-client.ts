@@ -29,6 +29,7 @@ export class GrpcClient implements Outcomes {
     { path, requestSerialize, responseDeserialize }: MethodDefinition<Request, Response>,
     request: Request,
     idempotencyKey: string = randomUUID(),
+    timeoutMs: number = deadlineMs,
   ): Promise<Response> {
     const metadata = new Metadata({ waitForReady: true });
     metadata.set('idempotency-key', idempotencyKey);
@@ -39,7 +40,7 @@ export class GrpcClient implements Outcomes {
         responseDeserialize,
         request,
         metadata,
-        { deadline: Date.now() + deadlineMs },
+        { deadline: Date.now() + timeoutMs },
         (error, response) => (error === null ? resolve(response as Response) : reject(error)),
       );
     });

@@ -1,6 +1,7 @@
 /** Locks that the SDK and the gRPC client compete for. */
 import { randomInt, randomUUID } from 'node:crypto';
 import { LocksService } from '@cashe/proto';
+import { type ServiceError, status } from '@grpc/grpc-js';
 import type { Context } from './context.js';
 import type { Call } from './load.js';
 
@@ -8,6 +9,19 @@ const lockCount = 1_000;
 /** A lock that a fault has orphaned expires before those who wait for it give up. */
 const ttlMs = 10_000;
 const waitMs = 15_000;
+const renewalAttempts = 6;
+
+/** As docs/grpc.md advises, so that a hung node does not cost the lock. */
+async function repeated(renew: (timeoutMs: number) => Promise<unknown>): Promise<unknown> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await renew(Math.floor(ttlMs / renewalAttempts));
+    } catch (error) {
+      const isLate = (error as ServiceError).code === status.DEADLINE_EXCEEDED;
+      if (!isLate || attempt === renewalAttempts) throw error;
+    }
+  }
+}
 
 export function lockCalls({ sdk, grpc, expect }: Context): Call[] {
   const tokens = new Map<string, number>();
@@ -30,7 +44,7 @@ export function lockCalls({ sdk, grpc, expect }: Context): Call[] {
   async function holdWithGrpc(key: string): Promise<number> {
     const claim = { key, owner: randomUUID(), name: 'soak', ttlMs };
     const { token } = await grpc.call(LocksService.acquire, { claim, waitMs });
-    await grpc.call(LocksService.renew, { claim, token });
+    await repeated((ms) => grpc.call(LocksService.renew, { claim, token }, undefined, ms));
     await grpc.call(LocksService.release, { claim, token });
     return token;
   }
