@@ -70,6 +70,8 @@ const RETRY_FRACTION = 1 / 30;
  * much time, and an earlier attempt found the lock held, the error says that the lock is held.
  */
 const CONCLUSIVE_ATTEMPT_MS = 1_000;
+/** The timeout of a release in the background. An overloaded shard sheds short ones first. */
+const BACKGROUND_RELEASE_MS = 15_000;
 
 /** Retries until the lock is acquired. Rejects with DEADLINE_EXCEEDED at the deadline. */
 export async function acquire(
@@ -184,6 +186,8 @@ class HeldLock implements Lock {
   readonly #stopMonitoring: (() => void) | undefined;
   #renewal: Promise<void> = Promise.resolve();
   #isRenewing = false;
+  /** The holder's time has run out, but the cluster's, which began later, may not have. */
+  #hasLapsed = false;
 
   constructor(
     client: LockClient,
@@ -209,10 +213,17 @@ class HeldLock implements Lock {
     const wasHeld = !this.signal.aborted;
     this.#end('the lock was released');
     await this.#renewal;
+    if (this.#hasLapsed) this.#releaseInBackground();
     if (!wasHeld) return false;
-    const { key } = this;
-    if (await this.#client.delete(key, { ifRevision: this.#revision })) return true;
-    return releaseIfOwner(this.#client, key, this.#claim.owner);
+    const deletion = this.#client.delete(this.key, { ifRevision: this.#revision });
+    deletion.catch(() => this.#releaseInBackground());
+    return (await deletion) || releaseIfOwner(this.#client, this.key, this.#claim.owner);
+  }
+
+  /** Spares the waiters the rest of the TTL. */
+  #releaseInBackground(): void {
+    const options = { ifRevision: this.#revision, timeoutMs: BACKGROUND_RELEASE_MS };
+    this.#client.delete(this.key, options).catch(() => false);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -224,7 +235,10 @@ class HeldLock implements Lock {
     this.#revision = revision;
     this.#cancelExpiry?.();
     const leftMs = sentMs + ttlMs * VALIDITY_FRACTION - time.nowMs();
-    const late = (): void => this.#end('the lock could not be renewed in time');
+    const late = (): void => {
+      this.#hasLapsed = true;
+      this.#end('the lock could not be renewed in time');
+    };
     if (leftMs <= 0) late();
     if (this.signal.aborted) return;
     this.#cancelExpiry = time.after(leftMs, late);

@@ -74,6 +74,32 @@ describe('the holder of a lock', () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
+  it('frees it for others after a release that an overloaded shard has rejected', async () => {
+    const shed = new CasheError('DEADLINE_EXCEEDED', 'overloaded', { outcome: 'notCommitted' });
+    jest.spyOn(caller, 'delete').mockRejectedValueOnce(shed);
+    await expect(lock.release()).rejects.toBe(shed);
+    await jest.advanceTimersByTimeAsync(0);
+    expect(cluster.at('k')).toBeUndefined();
+  });
+
+  it.each([undefined, 'successor'])(
+    'frees only its own key after a request that was queued for the whole TTL (next: %s)',
+    async (successor) => {
+      await lock.release();
+      const { set } = caller;
+      caller.set = async (...call) => {
+        await jest.advanceTimersByTimeAsync(ttlMs);
+        return set.apply(caller, call);
+      };
+      const waiting = { deadlineMs: time.nowMs() + 2 * ttlMs, signal: undefined };
+      const late = await acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
+      expect(cluster.at('k')).toBeDefined();
+      if (successor !== undefined) cluster.put('k', successor);
+      expect(await late.release()).toBe(false);
+      expect(cluster.at('k')?.value).toBe(successor);
+    },
+  );
+
   it('is never a caller whose acquisition was reported as failed', async () => {
     await lock.release();
     caller.responsesToDrop = 1;
