@@ -43,10 +43,15 @@ export function lockCalls({ sdk, grpc, expect }: Context): Call[] {
 
   async function holdWithGrpc(key: string): Promise<number> {
     const claim = { key, owner: randomUUID(), name: 'soak', ttlMs };
-    const { token } = await grpc.call(LocksService.acquire, { claim, waitMs });
-    await repeated((ms) => grpc.call(LocksService.renew, { claim, token }, undefined, ms));
-    await grpc.call(LocksService.release, { claim, token });
-    return token;
+    try {
+      const { token } = await grpc.call(LocksService.acquire, { claim, waitMs });
+      await repeated((ms) => grpc.call(LocksService.renew, { claim, token }, undefined, ms));
+      await grpc.call(LocksService.release, { claim, token });
+      return token;
+    } catch (error) {
+      grpc.call(LocksService.release, { claim, token: 0 }).catch(() => undefined);
+      throw error;
+    }
   }
 
   return [
