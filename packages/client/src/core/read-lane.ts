@@ -142,18 +142,13 @@ export class ReadLane implements TransmissionOwner {
     this.#wake();
   }
 
-  onLost(transmission: Transmission): void {
-    this.#again(transmission);
+  onLost({ id, batch }: Transmission): void {
+    if (batch instanceof ReadBatchCalls && batch.transmission === id) batch.needsSend = true;
     this.#wake();
   }
 
   onSilent(transmission: Transmission): void {
-    this.#again(transmission);
-    this.#wake();
-  }
-
-  #again({ id, batch }: Transmission): void {
-    if (batch instanceof ReadBatchCalls && batch.transmission === id) batch.needsSend = true;
+    this.onLost(transmission);
   }
 
   /** Resends the batches that were sent in an earlier term to the new leader immediately. */
