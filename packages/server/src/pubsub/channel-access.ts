@@ -13,7 +13,7 @@ import type { AccessPorts } from '@cashe/host';
 
 type Permission = 'read' | 'write';
 
-const NO_POLICY = 'LOADING this node has no access policy yet: retry, or use another node';
+export const NO_POLICY = 'LOADING this node has no access policy yet: retry, or use another node';
 
 /**
  * Decodes a channel name for the permission check, replacing invalid UTF-8. Permissions cover valid

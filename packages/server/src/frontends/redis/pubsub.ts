@@ -9,6 +9,7 @@ import {
   statusReply,
 } from '@cashe/codec';
 import { type ChannelMessage, CommandError, wrongArity } from '@cashe/commands';
+import { NO_POLICY } from '../../pubsub/channel-access.js';
 import type { PubSub, Subscriber } from '../../pubsub/pubsub.js';
 import { type SubscriptionKind, subscriptionKinds } from '../../wire/pubsub.js';
 import {
@@ -116,6 +117,8 @@ class ClientSubscriber implements Subscriber, ShardChannels {
       replies += this.#encode([`${LETTERS[kind]}subscribe`, name, before + added.size]);
     }
     const error = pubsub.subscribe(this, kind, names);
+    // Clients do not repeat a rejected subscription, but they do after a lost connection.
+    if (error === NO_POLICY) this.#client.close();
     if (error !== undefined) throw new CommandError(error);
     this.#updateMode();
     this.#held = '';
