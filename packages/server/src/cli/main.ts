@@ -177,7 +177,7 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   const start: StartNode = async (...args) => {
     const node = await startNode(...args);
     // Deferred until now, because optimizing code that runs only at startup would waste CPU time.
-    void node.ready.then(() => optimizeEarly(process.versions.node));
+    void node.ready.then(() => optimizeEarly(process.versions.node, node.isSharded));
     return node;
   };
   const code = await serve(loaded, start, logger, host);

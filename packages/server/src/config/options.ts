@@ -112,6 +112,8 @@ export interface RunningNode {
   leave(): Promise<void>;
   /** True while the node waits for other members to take over its data. */
   readonly isLeaving?: boolean;
+  /** Whether the node knows of several shards. */
+  readonly isSharded?: boolean;
   /** Resolves when the node has shut down for any reason. Never rejects. */
   readonly closed: Promise<ExitReason>;
 }

@@ -6,17 +6,17 @@
  */
 import { setFlagsFromString } from 'node:v8';
 
-/**
- * By major version of Node.js. Later ones run a cheaper compiler, Maglev, just as early. Skipping
- * it would spend half of a restarted node's CPU time on compiling, for minutes.
- */
+/** By major version of Node.js. On 24, a lower value would skip the cheaper compiler, Maglev. */
 export const earlyFlags: ReadonlyMap<string, string> = new Map([
   ['20', '--interrupt-budget=7000'],
   ['22', '--invocation-count-for-turbofan=300'],
+  ['24', '--invocation-count-for-turbofan=1000'],
 ]);
 
 /** Affects only functions that are compiled after this call. */
-export function optimizeEarly(nodeVersion: string): void {
-  const flag = earlyFlags.get(nodeVersion.split('.', 1)[0] ?? '');
+export function optimizeEarly(nodeVersion: string, isSharded = false): void {
+  const [major = ''] = nodeVersion.split('.');
+  // Shards run much more code. Compiling it twice would starve a node that starts under load.
+  const flag = isSharded && major === '24' ? undefined : earlyFlags.get(major);
   if (flag !== undefined) setFlagsFromString(flag);
 }

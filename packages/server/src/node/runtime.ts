@@ -86,6 +86,9 @@ export class NodeRuntime implements RunningNode {
   get redisAddress(): string | undefined {
     return this.#node.redis?.address;
   }
+  get isSharded(): boolean {
+    return this.#node.calls.leaders().length > 1;
+  }
 
   async stop(): Promise<void> {
     if (
