@@ -49,6 +49,7 @@ export function lockCalls({ sdk, grpc, expect }: Context): Call[] {
       await grpc.call(LocksService.release, { claim, token });
       return token;
     } catch (error) {
+      // The call already counts as failed. If this release fails too, the lock expires.
       grpc.call(LocksService.release, { claim, token: 0 }).catch(() => undefined);
       throw error;
     }
