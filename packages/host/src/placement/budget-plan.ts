@@ -124,7 +124,13 @@ function rivalsOnFullNodes(
 
 /** The data that the shard does not give up for the growth of its rivals. */
 function keptBy(one: BudgetShard, rivals: readonly BudgetShard[]): number {
-  if (rivals.length > 0 && churns(one)) return 0;
+  if (rivals.length > 0 && churns(one)) {
+    const total = (name: 'growthSlots' | 'usedSlots'): number =>
+      rivals.filter(churns).reduce((sum, rival) => sum + rival[name], 0);
+    const byRate = Math.floor((total('usedSlots') * one.growthSlots) / total('growthSlots'));
+    // Reports cover different parts of a burst, so only a lasting rate takes much of a share.
+    return Math.max(byRate, Math.min(one.share, one.warmSlots));
+  }
   const isYounger = (rival: BudgetShard): boolean =>
     rival.growthSlots > 0 && rival.coldAgeMs * AGE_RATIO < one.coldAgeMs;
   return rivals.some(isYounger) ? one.warmSlots : Math.max(one.usedSlots, one.warmSlots);
@@ -157,11 +163,10 @@ function needOf(one: BudgetShard): number {
 function pays(one: BudgetShard, target: number): boolean {
   const { budget, pinnedSlots, share, waitingSlots = 0, wantedSlots } = one;
   const need = needOf(one);
+  if (churns(one) && target < budget && target <= one.warmSlots) return true;
   // A shard returns borrowed memory once it needs much less.
-  if (target < budget)
-    return (
-      budget > share && target <= Math.max(share, budget * (3 / 4)) && need <= target * (3 / 4)
-    );
+  const isMuchLess = target <= Math.max(share, budget * (3 / 4)) && need <= target * (3 / 4);
+  if (target < budget) return budget > share && isMuchLess;
   if (target > budget && Math.max(pinnedSlots, waitingSlots, wantedSlots) > budget) return true;
   const step = churns(one) ? CHURN_STEP : STEP / 2;
   return need > budget / 2 && target - budget > Math.max(budget - one.usedSlots, budget * step);

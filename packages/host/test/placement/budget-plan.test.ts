@@ -59,6 +59,29 @@ describe('the planner of budgets', () => {
     }
   });
 
+  it('takes only the coldest eighth of a share, whenever the shards report a burst', () => {
+    const report = fc.record({ coldAgeMs: fc.nat(3000), growthSlots: fc.nat(1500) });
+    fc.assert(
+      fc.property(fc.array(report, { minLength: 4, maxLength: 4 }), (reports) => {
+        const shards = reports.map((one) => cache(256, { ...one, budget: 256, share: 256 }));
+        const next = divideMemory(shards, [{ shards: [0, 1, 2, 3], slots: 1024 }]);
+        expect(Math.min(...next)).toBeGreaterThanOrEqual(224);
+      }),
+    );
+  });
+
+  it('reaches the ratio of lasting rates in several plans', () => {
+    let budgets = [512, 512];
+    for (let plans = 0; plans < 16; plans++) {
+      const shards = budgets.map((budget, at) =>
+        cache(budget, { budget, growthSlots: [7000, 1000][at] }),
+      );
+      budgets = plan(...shards) ?? budgets;
+    }
+    expect(budgets[0] / budgets[1]).toBeGreaterThan(6);
+    expect(budgets[0] / budgets[1]).toBeLessThanOrEqual(7);
+  });
+
   it('puts a waiting write that cannot evict before the hottest keys', () => {
     const shards = [queue(500, { wantedSlots: 900 }), cache(512, { growthSlots: 100 })];
     expect(divideMemory(shards, oneNode)).toEqual([900, 124]);
