@@ -153,11 +153,21 @@ describe('a script that follows references', () => {
     expect(repliesTo(sent)).toEqual(['+OK\r\n', ':20\r\n', '+OK\r\n']);
   });
 
-  it.each([250, 700])('names a key group within a deadline of %i ms', async (remainingMs) => {
+  it.each([
+    [1000, 250, 'add the key group'],
+    [1000, 700, 'add the key group'],
+    [240, 700, ':240'],
+  ])('answers for %i links within a deadline of %i ms', async (depth, timeoutMs, text) => {
     const { client, sim, store } = await startWith(follow, { settings: { commandMsMax: 400 } });
-    await store(chain(1000));
-    const response = await client.write(sim.nodes[0], [coordinated(SCRIPT)], { remainingMs });
-    expect(repliesTo({ response })).toEqual([expect.stringContaining('add the key group')]);
+    await store(chain(depth));
+    const deadlineMs = sim.time.nowMs + timeoutMs;
+    const send = async () => {
+      const remainingMs = Math.floor(deadlineMs - sim.time.nowMs);
+      const response = await client.write(sim.nodes[0], [coordinated(SCRIPT)], { remainingMs });
+      return repliesTo({ response })[0];
+    };
+    // A client sends a postponed script again.
+    expect((await send()) ?? (await send())).toContain(text);
   });
 
   it('fails alone at the time limit, and then lets the others go first', async () => {

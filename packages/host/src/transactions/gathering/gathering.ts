@@ -37,8 +37,8 @@ const ROUND_TRIP_SHARE_MAX = 1 / 4;
 /** A unit fails once its spans have taken this multiple of that limit. */
 const TOTAL_FACTOR = 2;
 /**
- * After this many passes, a unit fails rather than miss its deadline: if it has no time for another
- * such span, or only this share of the span's time is left for the reply.
+ * After this many passes, a unit fails rather than miss its deadline, once only this share of the
+ * span's time is left for the reply.
  */
 const DEEP_PASSES = 16;
 const REPLY_SHARE = 1 / 4;
@@ -209,12 +209,11 @@ export class Gathering {
       return true;
     }
     if (unfinished === undefined) return false;
+    const leftMs = unfinished.unit.source.deadlineMs - context.pauses.deadlineClockMs();
     if (isLarge || isLate) this.#fail(unfinished, isLate ? TOTAL_FACTOR * msMax : undefined);
-    else if (
-      this.#passes > DEEP_PASSES &&
-      this.#leftMs(unfinished.unit) < REPLY_SHARE * this.#spentMs
-    ) {
-      this.#fail(unfinished, Math.floor(this.#spentMs));
+    else if (this.#passes > DEEP_PASSES && leftMs < REPLY_SHARE * this.#spentMs) {
+      const earlierMs = this.#ports.postponed.progressOf(unfinished.unit)?.spentMs ?? 0;
+      this.#fail(unfinished, Math.floor(earlierMs + this.#spentMs));
     } else return false;
     return true;
   }
@@ -235,8 +234,7 @@ export class Gathering {
     const { unit } = unfinished;
     const msMax = TOTAL_FACTOR * context.longRuns.limitMs;
     const spentMs = this.#spentMs + (postponed.progressOf(unit)?.spentMs ?? 0);
-    const isHopeless = this.#passes > DEEP_PASSES && this.#leftMs(unit) < this.#spentMs;
-    if (spentMs > msMax || isHopeless) this.#fail(unfinished, Math.floor(Math.min(spentMs, msMax)));
+    if (spentMs > msMax) this.#fail(unfinished, msMax);
     else if (postponed.add(unit, { keys: [...this.#view.requested], spentMs })) {
       this.#end(this.#evaluateWithout(unit));
     } else this.#fetch();
@@ -288,10 +286,6 @@ export class Gathering {
     for (const key of keys ?? [])
       this.#prefetch({ key, database: source.request.database }, source);
     this.#fetch();
-  }
-
-  #leftMs({ source }: Unit): number {
-    return source.deadlineMs - this.#ports.context.pauses.deadlineClockMs();
   }
 
   /** Finishes the units that need no further fetch, except this one and the rest of its request. */
