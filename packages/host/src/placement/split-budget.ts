@@ -60,12 +60,13 @@ export class SplitBudget {
     const { budget, count, state } = store.slots;
     if (this.#view === undefined || count === 0 || memory.isResizing) return;
     if (group === 0 && !isMigrating) return;
-    const { isWaiting, need } = this.#memoryOf(shard);
+    const { isWaiting, need, used } = this.#memoryOf(shard);
     const slots = this.#view.resize([group], budget, need, store.slotsPerNode());
     const isPaired = this.#view.isPaired(group);
     const checks = slots < budget && !isPaired ? (this.#overbooked.get(group) ?? 0) + 1 : 0;
     this.#overbooked.set(group, checks);
-    const isOverdue = (isWaiting && memory.wait.isOverdue) || checks > OVERBOOKED_CHECKS_MAX;
+    const mayTake = isWaiting && memory.wait.isOverdue(Math.min(used, budget));
+    const isOverdue = mayTake || checks > OVERBOOKED_CHECKS_MAX;
     if (slots === budget || !(isOverdue || (isMigrating && !isPaired))) return;
     const { partner, pool } = state.grant ?? {};
     this.#propose(shard, { ...setBudget(slots, partner, pool), isSoft: true });
@@ -79,12 +80,9 @@ export class SplitBudget {
     if (this.#inFlight > 0) return false;
     if (source.store.slots.state.grant?.partner !== target.group) {
       const slots = source.store.slots.budget;
+      const pool = slots + target.store.slots.budget;
       // A source that has given up everything gets slots back if that is cancelled.
-      const control = setBudget(
-        Math.max(1, slots),
-        target.group,
-        slots + target.store.slots.budget,
-      );
+      const control = setBudget(Math.max(1, slots), target.group, pool);
       if (outdatedMember(members, control) !== undefined) return true;
       this.#propose(source, control);
       return false;

@@ -68,8 +68,10 @@ export class LoanWait {
     this.#required = this.#useful = 0;
   }
 
-  get isOverdue(): boolean {
-    return this.#waitedMs >= OVERDUE_MS;
+  /** A nearly full node is left to the planner, which may be granting the same memory. */
+  isOverdue(usedSlots: number): boolean {
+    const { perNode, unclaimed } = this.reach;
+    return this.#waitedMs >= OVERDUE_MS && unclaimed > usedSlots + perNode * FREE_PART_MIN;
   }
 
   /**

@@ -44,6 +44,17 @@ describe('a write that does not fit', () => {
     expect(waitsAt(Array(5).fill(100), 600, claimed)).toEqual([true, true, true, true, false]);
   });
 
+  it.each([
+    [900, true],
+    [160, false],
+  ])('may take memory without a plan if %i slots are unclaimed: %s', (unclaimed, mayTake) => {
+    const wait = Object.assign(new LoanWait(), { reach: { ...full, free: unclaimed, unclaimed } });
+    const overdue = [0, 800, 1600].map(
+      (nowMs) => wait.holds(shard(100, 100), added, 200, nowMs) && wait.isOverdue(100),
+    );
+    expect(overdue).toEqual([false, false, mayTake]);
+  });
+
   it('waits again after a timeout once the budget has reached a new high', () => {
     expect(waitsAt([100, 100, 100, 100, 100, 110]).slice(-2)).toEqual([false, true]);
   });
