@@ -1,4 +1,5 @@
 /** Keys without a log, a clock or a limit, for finding out what commands would store. */
+
 import {
   type EffectList,
   encodeEffectList,
@@ -9,6 +10,7 @@ import {
 import { applyChanges } from './engine/effects.js';
 import { Engine } from './engine/engine.js';
 import { createKeyView } from './engine/key-view.js';
+import { maintain } from './engine/upkeep.js';
 
 export class ScratchKeys {
   readonly #engine: Engine = new Engine({ ...initialSettings, bytesMax: INTEGER_MAX }, 0);
@@ -26,6 +28,6 @@ export class ScratchKeys {
   apply(changes: readonly EffectList[]): void {
     for (const effects of changes) encodeEffectList(effects);
     applyChanges(this.#engine, changes);
-    this.#engine.maintain();
+    maintain(this.#engine);
   }
 }

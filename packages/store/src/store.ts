@@ -11,6 +11,7 @@
  * A part of a large entry is only staged, and the steps run for the whole entry at its last part.
  * From a prepared transaction until its decision, the shard is held, and no step runs.
  */
+
 import {
   type AccessPolicy,
   binaryOf,
@@ -55,6 +56,13 @@ import { rewritesString, rewrittenBytes } from './engine/patches.js';
 import { compactRecords } from './engine/record-compaction.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
+import {
+  expireBatch,
+  maintain,
+  nextExpiryMs,
+  restartLeases,
+  shrinkBatch,
+} from './engine/upkeep.js';
 import { StateMachineError } from './error.js';
 import {
   EVICTIONS_PER_ENTRY_MAX,
@@ -205,12 +213,12 @@ export class Store implements StateMachine {
     const round = decoded.outcomes && this.applyRound(firstIndex, payload, decoded.outcomes);
     const addsKeys = round !== undefined || header.control?.kind === 'moveKeys';
     if (addsKeys) this.keepRoundFormat(header.formatVersion);
-    if (header.restartLeases || prepared?.restartsLeases) engine.restartLeases();
-    engine.maintain();
+    if (header.restartLeases || prepared?.restartsLeases) restartLeases(engine);
+    maintain(engine);
     compactRecords(engine);
-    engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
+    expireBatch(engine, EXPIRE_PER_ENTRY_MAX);
     expireFields(engine, EXPIRE_PER_ENTRY_MAX);
-    engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);
+    shrinkBatch(engine, EVICTIONS_PER_ENTRY_MAX);
     this.sessions.trim(engine.nowMs);
     useAll(engine, header.recencyHints);
     const { control } = header;
@@ -304,7 +312,7 @@ export class Store implements StateMachine {
       if (opRule(op.kind).isRange || heldKeys.has(key)) return true;
     }
     const atMs = heldKeys === undefined ? clusterTimeMs : Math.max(clusterTimeMs, engine.nowMs);
-    if (engine.nextExpiryMs() > atMs) return false;
+    if (nextExpiryMs(engine) > atMs) return false;
     if (opRule(op.kind).isRange) return heldKeys !== undefined || engine.nowMs < clusterTimeMs;
     const record = engine.stored(op);
     if (record === NONE || !engine.isExpired(record, atMs)) return false;
@@ -312,7 +320,7 @@ export class Store implements StateMachine {
   }
 
   nextExpiryMs(): number {
-    return this.engine.nextExpiryMs();
+    return nextExpiryMs(this.engine);
   }
 
   needsClock(): boolean {

@@ -24,13 +24,7 @@ import { layoutOf, runOf } from '../collections/layouts.js';
 import type { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
-import {
-  FLUSH_VISITS_PER_ENTRY_MAX,
-  FREE_RECORDS_MIN,
-  PINNED_SKIPS_PER_ENTRY_MAX,
-  PRE_IMAGES_PER_ENTRY_MAX,
-  VALUES_MOVED_PER_ENTRY_MAX,
-} from '../limits.js';
+import { FREE_RECORDS_MIN } from '../limits.js';
 import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
 import { KeySlots } from '../slots/key-slots.js';
@@ -305,19 +299,6 @@ export class Engine {
     return record === NONE || this.isExpired(record, atMs) ? NONE : record;
   }
 
-  /**
-   * Returns the time at which a log entry is next needed to expire keys, or Infinity. Returns the
-   * current time while background cleanup is pending, because that only runs when an entry is
-   * applied.
-   */
-  nextExpiryMs(): number {
-    const isShrinking = this.capacity.isShrinking || this.tags.areInvalid;
-    if (this.restart.isInProgress || isShrinking || this.databases.isFlushing) return this.nowMs;
-    const first = this.ttlTable.first();
-    const fieldMs = this.fieldTtls.firstMs(this.fieldTtls.first());
-    return first === NONE ? fieldMs : Math.min(fieldMs, this.expiryOf(first));
-  }
-
   /** Writes a key. With `content`, which only Redis commands use, the key becomes a collection. */
   set(write: Write, content?: Content, event: KeyEvent = 'set'): Code {
     const { capacity } = this;
@@ -501,47 +482,10 @@ export class Engine {
   }
 
   /** Returns the next logically deleted record to reclaim, earliest expiry first, or NONE. */
-  private nextExpired(): number {
+  nextExpired(): number {
     const record = this.ttlTable.first();
     if (record !== NONE && this.expiryOf(record) <= this.nowMs) return record;
     return this.tags.areInvalid ? this.tags.nextInvalid() : NONE;
-  }
-
-  /**
-   * Removes up to `recordsMax` expired records in order, all under one new revision. A record with
-   * many tags counts as several.
-   */
-  expireBatch(recordsMax: number): void {
-    let removed = 0;
-    const weightMax = this.tags.releasedWeight + recordsMax;
-    for (; removed + this.tags.releasedWeight < weightMax; removed++) {
-      const record = this.nextExpired();
-      if (record === NONE) break;
-      if (removed === 0) this.revision++;
-      this.expire(record);
-    }
-    const { databases } = this;
-    for (let left = FLUSH_VISITS_PER_ENTRY_MAX; databases.isFlushing && left > 0; left--) {
-      if (removed + this.tags.releasedWeight >= weightMax) break;
-      const record = databases.visit();
-      if (record === NONE) continue;
-      if (removed++ === 0) this.revision++;
-      this.expire(record);
-    }
-  }
-
-  /**
-   * After a limit was lowered, evicts up to `recordsMax` records under one new revision. It is
-   * called once per log entry, before its ops, which spreads the evictions over many entries.
-   */
-  shrinkBatch(recordsMax: number): void {
-    let removed = 0;
-    const weightMax = this.tags.releasedWeight + recordsMax;
-    for (; removed + this.tags.releasedWeight < weightMax && this.capacity.isShrinking; removed++) {
-      if (removed === 0) this.revision++;
-      this.evictOne();
-    }
-    this.capacity.settle();
   }
 
   /**
@@ -577,45 +521,6 @@ export class Engine {
   forget(key: KeySpan): void {
     const record = this.stored(key);
     if (record !== NONE) this.remove(record, 'delete');
-  }
-
-  /**
-   * Resets TTLs to their full length after all nodes have restarted, when the downtime is known
-   * only from a wall clock that may be wrong. Locks must never expire early, so theirs are always
-   * reset. Other keys follow the `ttlAfterRestart` setting.
-   */
-  restartLeases(): void {
-    if (this.capacity.settings.ttlAfterRestart === 'continue') {
-      this.restartLocks();
-      return;
-    }
-    if (!this.hasTtls) return;
-    if (this.walk !== undefined) this.walk.isBroken = true;
-    this.restart.begin(this.nowMs);
-  }
-
-  private restartLocks(): void {
-    const { ttlTable, records } = this;
-    const stampOf = (record: number): number => records.counter(record, Counter.stamp);
-    const locks = this.locks
-      .records()
-      .filter((record) => !this.tags.isInvalid(record) && !this.databases.isFlushed(record));
-    // Renew the locks in LRU order, which is the same on every replica. Record numbers are not.
-    for (const record of locks.sort((a, b) => stampOf(a) - stampOf(b))) {
-      this.renew(record, ttlTable.ttlMs(records.ttlIdOf(record)));
-    }
-  }
-
-  /**
-   * Does a bounded amount of housekeeping per log entry: resetting TTLs after a restart, finding
-   * the next eviction victim ahead of need, freeing what snapshots retained, and compacting pages.
-   */
-  maintain(): void {
-    if (this.restart.isInProgress) this.restart.walk();
-    if (this.capacity.evictsOnlyTtls) this.list.coldest(true, PINNED_SKIPS_PER_ENTRY_MAX);
-    this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
-    this.pages.clean(VALUES_MOVED_PER_ENTRY_MAX);
-    this.collections.reclaim();
   }
 
   /** Does one step of presizing the index for a restore. Returns true when finished. */
@@ -666,7 +571,7 @@ export class Engine {
   }
 
   /** Marks the record as most recently used. Keeps its TTL if `ttlMs` is undefined. */
-  private renew(record: number, ttlMs: number | undefined): void {
+  renew(record: number, ttlMs: number | undefined): void {
     this.digests.subtract(record);
     const awaited = this.restart.awaits(record);
     this.list.detach(record);
@@ -796,7 +701,7 @@ export class Engine {
    * `Capacity` has checked that it fits. An op evicts only to make room for what it adds, so
    * the size limit of a log entry also bounds this work.
    */
-  private evictOne(): void {
+  evictOne(): void {
     const gone = this.nextExpired();
     if (gone !== NONE) {
       this.expire(gone);

@@ -2,6 +2,7 @@ import { type Bytes, bytesOfBinary, COMPACT_MARK, decodeEffects } from '@cashe/c
 import { expect, it, jest } from '@jest/globals';
 import { applyChanges } from '../../src/engine/effects.js';
 import { Engine } from '../../src/engine/engine.js';
+import { maintain } from '../../src/engine/upkeep.js';
 import { defaultSettings } from '../support/driver.js';
 import { EffectModel } from '../support/effect-model.js';
 import { effectFor, numbered } from '../support/effects.js';
@@ -74,6 +75,6 @@ it('frees the leaves of a collection that grows and is deleted in one round', ()
   const engine = newEngine();
   const growth = putElement('h', 'a', 'v'.repeat(5000));
   apply(engine, [[create('h', 'hash')], [growth], [effectFor.delete('h')]]);
-  engine.maintain();
+  maintain(engine);
   expect(engine.collections.memory.usedBytes).toBe(0);
 });

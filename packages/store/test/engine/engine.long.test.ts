@@ -1,8 +1,10 @@
 /** Tests the engine directly: copy-on-write snapshots, page management and prefetching. */
+
 import { DecodedOp, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Engine } from '../../src/engine/engine.js';
 import { NONE } from '../../src/engine/records.js';
+import { expireBatch, maintain, nextExpiryMs, restartLeases } from '../../src/engine/upkeep.js';
 import { defaultSettings, setOp } from '../support/driver.js';
 
 function put(engine: Engine, key: string, value = 'v', ttlMs = 0): void {
@@ -46,10 +48,10 @@ describe('pre-images of an aborted snapshot', () => {
     for (const key of keys) engine.use(DecodedOp.of(opFor.get(key)));
     expect(engine.list.preImageCount).toBe(20_000);
     engine.list.endSnapshot();
-    engine.maintain();
+    maintain(engine);
     expect(engine.list.preImageCount).toBe(20_000 - 8192);
-    engine.maintain();
-    engine.maintain();
+    maintain(engine);
+    maintain(engine);
     expect(engine.list.preImageCount).toBe(0);
   });
 
@@ -85,14 +87,14 @@ describe('a TTL restart during a snapshot', () => {
     const engine = engineOf(['a', 'b', 'c']);
     engine.list.beginSnapshot();
     engine.nowMs = 40;
-    engine.restartLeases();
-    engine.maintain();
+    restartLeases(engine);
+    maintain(engine);
     const lease = ({ ttlTable, records }: Engine, record: number): number =>
       ttlTable.expireAtMs(records.ttlIdOf(record));
     expect(snapshotOf(engine, lease)).toEqual([100, 100, 100]);
     engine.list.beginSnapshot();
     expect(snapshotOf(engine, keyOf)).toEqual(['a', 'b', 'c']);
-    expect(engine.nextExpiryMs()).toBe(140);
+    expect(nextExpiryMs(engine)).toBe(140);
   });
 });
 
@@ -105,7 +107,7 @@ describe('many keys expiring at once', () => {
     engine.nowMs = 100;
     const { revision } = engine;
     for (let done = portion; done <= count; done += portion) {
-      engine.expireBatch(portion);
+      expireBatch(engine, portion);
       if (engine.entries !== count - done) throw new Error(`${engine.entries} left after ${done}`);
     }
     expect(engine).toMatchObject({ entries: 0, expiries: count, hasTtls: false });
@@ -158,7 +160,7 @@ describe('pages', () => {
     for (let at = 0; at < count; at++) {
       if (at % 5 !== 1) engine.delete(DecodedOp.of(opFor.delete(`k${at}`)));
     }
-    for (let round = 0; round < 10; round++) engine.maintain();
+    for (let round = 0; round < 10; round++) maintain(engine);
     expect(engine.pages.allocated).toBeLessThan(before / 2);
     for (let at = 1; at < count; at += 5) {
       const found = contentOf(engine, find(engine, `k${at}`));
@@ -174,11 +176,11 @@ describe('pages', () => {
     engine.list.beginSnapshot();
     for (let at = 0; at < count; at++) engine.use(DecodedOp.of(opFor.get(`k${at}`)));
     for (let at = 1; at < count; at++) engine.delete(DecodedOp.of(opFor.delete(`k${at}`)));
-    for (let round = 0; round < 10; round++) engine.maintain();
+    for (let round = 0; round < 10; round++) maintain(engine);
     expect(snapshotOf(engine, contentOf)).toEqual(
       Array.from({ length: count }, (_, at) => `value${at}`.padEnd(200)),
     );
-    engine.maintain();
+    maintain(engine);
     expect(engine.pages.allocated).toBeLessThan(before / 2);
     expect(contentOf(engine, find(engine, 'k0'))).toBe('value0'.padEnd(200));
   });
@@ -197,7 +199,7 @@ describe('pages', () => {
       const length = random() % (isTiny ? 20 : valueBytesMax);
       engine.set(DecodedOp.of(opFor.set(`k${random() % keys}`, value.subarray(0, length))));
       if (sets % perEntry !== 0) continue;
-      engine.maintain();
+      maintain(engine);
       excess = Math.max(excess, engine.pages.allocated - 1.15 * engine.capacity.bytes);
     }
     expect(engine.evictions).toBeGreaterThan(0);

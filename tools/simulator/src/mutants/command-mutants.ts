@@ -49,8 +49,8 @@ export const commandMutants: readonly Mutant[] = [
     breaks: "a round's effects are applied after the entry has expired and evicted keys",
     test: 'edits a key that the same entry would evict after a limit was lowered',
     find: 'const round = decoded.outcomes &&',
-    put: `engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
-      engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);
+    put: `expireBatch(engine, EXPIRE_PER_ENTRY_MAX);
+      shrinkBatch(engine, EVICTIONS_PER_ENTRY_MAX);
       const round = decoded.outcomes &&`,
   },
   {

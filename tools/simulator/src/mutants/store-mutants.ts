@@ -41,8 +41,8 @@ export const storeMutants: readonly Mutant[] = [
     name: 'follower-expires-more',
     breaks: 'a follower removes fewer expired keys per entry than the leader',
     test: 'are equal after the same log, also when restored in the middle of it',
-    find: 'engine.expireBatch(EXPIRE_PER_ENTRY_MAX);',
-    put: 'engine.expireBatch(known === undefined ? 1 : EXPIRE_PER_ENTRY_MAX);',
+    find: 'expireBatch(engine, EXPIRE_PER_ENTRY_MAX);',
+    put: 'expireBatch(engine, known === undefined ? 1 : EXPIRE_PER_ENTRY_MAX);',
   },
   {
     name: 'hints-ignored',
