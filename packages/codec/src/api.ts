@@ -18,6 +18,7 @@ export {
   type LockFlagged,
   lockFlag,
   lockQuotaErrors,
+  missedRead,
   type Op,
   opFor,
   opRule,

@@ -413,6 +413,7 @@ export {
   type LockFlagged,
   lockFlag,
   lockQuotaErrors,
+  missedRead,
   type Op,
   type OpField,
   type OpKind,

@@ -13,6 +13,7 @@ import {
   formatVersionOf,
   initialSettings,
   isCommandWait,
+  missedRead,
   Outcome,
   openPolicy,
   opRule,
@@ -50,7 +51,6 @@ const BATCHES_MAX = 256;
 const BYTES_MAX = 16 * 1024 * 1024;
 /** All clients share this principal. */
 const PRINCIPAL = '';
-const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
  * The longest delay that Node.js timers support. Later expiries are handled when the test advances
@@ -261,28 +261,18 @@ export class TestNode {
     }
     const results = decoded.ops.map((op) => this.#result(op));
     for (const { index, code, message } of decoded.rejections) {
-      results[index] = { ...nothing, code, message };
+      results[index] = { ...missedRead, code, message };
     }
     const { revision } = this.#store.stats();
     return [{ ...response, code: Code.OK, revision, results }];
   }
 
   #result(op: DecodedOp | undefined): ReadResult {
-    if (op === undefined) return nothing;
+    if (op === undefined) return missedRead;
     if (op.kind === 'query') {
-      return { ...nothing, found: true, value: this.#commands.query(op, this.#clusterTimeMs()) };
+      return { ...missedRead, found: true, value: this.#commands.query(op, this.#clusterTimeMs()) };
     }
     while (opRule(op.kind).isRange && !this.#store.order()) {}
     return this.#store.read(op, this.#clusterTimeMs(), this.#hints);
   }
 }
-
-const nothing: ReadResult = {
-  found: false,
-  value: NO_BYTES,
-  revision: 0,
-  version: 0,
-  ttlMs: undefined,
-  code: Code.UNSPECIFIED,
-  message: '',
-};

@@ -1,4 +1,4 @@
-import { Code, type OpPayload, type ReadResult } from '@cashe/codec/api';
+import { missedRead, type OpPayload, type ReadResult } from '@cashe/codec/api';
 import { CasheError } from '../core/error.js';
 import type { AnnouncedPauses, Caller, CallTrace } from '../core/index.js';
 
@@ -41,16 +41,6 @@ export interface CallPolicy {
 export function isUnavailable({ code }: CasheError): boolean {
   return code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED' || code === 'RESOURCE_EXHAUSTED';
 }
-
-export const absent: ReadResult = {
-  found: false,
-  value: new Uint8Array(0),
-  revision: 0,
-  version: 0,
-  ttlMs: undefined,
-  code: Code.UNSPECIFIED,
-  message: '',
-};
 
 /**
  * Settles the promise of a single-op call. It is on the hot path, so it allocates no closure or
@@ -121,7 +111,7 @@ export class SingleCaller<T> implements Caller {
     this.unwatch?.();
     this.trace?.ended(error);
     if (this.#failsOpen && isUnavailable(error))
-      this.#resolve(this.#conversion.read(this.#key, absent));
+      this.#resolve(this.#conversion.read(this.#key, missedRead));
     else this.#reject(error);
   }
 }

@@ -1,14 +1,8 @@
-import type { Op, OpPayload, ReadResult } from '@cashe/codec';
+import { missedRead, type Op, type OpPayload, type ReadResult } from '@cashe/codec/api';
 import { CasheError, type CasheOutcome } from '../core/error.js';
 import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
-import {
-  absent,
-  type CallPolicy,
-  type CallSpan,
-  type Conversion,
-  isUnavailable,
-} from './callers.js';
+import { type CallPolicy, type CallSpan, type Conversion, isUnavailable } from './callers.js';
 
 /**
  * Maximum ops submitted to the core per event-loop iteration, so that a large call does not block
@@ -127,7 +121,7 @@ export class ManyCaller<T> implements Caller {
 
   onFailed(index: number, error: CasheError): void {
     if (this.#failsOpen && isUnavailable(error)) {
-      this.onRead(index, absent);
+      this.onRead(index, missedRead);
       return;
     }
     this.#errors ??= new Array<CasheError | undefined>(this.#ops.length).fill(undefined);

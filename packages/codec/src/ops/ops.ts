@@ -4,10 +4,12 @@
  * extend `opRules` and `opFor`; the compiler then reports the remaining places.
  */
 
+import { Code } from '../code.js';
 import type { Bytes } from '../commands/binary.js';
 import { COMMANDS_FORMAT } from '../commands/effects.js';
 import type { CommandRequest } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
+import type { ReadResult } from '../types.js';
 import { encodeStep } from './gen/values.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { exceedsOldTagLimits } from './key.js';
@@ -413,3 +415,14 @@ export const opFor: OpMakers = {
   execute: (key, request) => opOf('execute', key, request),
   query: (key, request) => opOf('query', key, request),
 };
+
+/** The result of reading a key that does not exist. */
+export const missedRead: ReadResult = Object.freeze({
+  found: false,
+  value: new Uint8Array(0),
+  revision: 0,
+  version: 0,
+  ttlMs: undefined,
+  code: Code.UNSPECIFIED,
+  message: '',
+});

@@ -17,6 +17,7 @@ import {
   encodeScanPage,
   isWide,
   type KeySpan,
+  missedRead,
   type ReadKind,
   type ReadResult,
   type ScanPage,
@@ -151,17 +152,17 @@ export function serveRead(
   switch (op.kind) {
     case 'get': {
       const record = engine.find(op, atMs);
-      if (record === NONE) return miss;
+      if (record === NONE) return missedRead;
       if (engine.records.typeOf(record) !== STRING_TYPE) return notAValue;
       const result = hit(engine, record, atMs);
       hints?.note(record, result.revision);
       return result;
     }
     case 'has':
-      return engine.find(op, atMs) === NONE ? miss : present;
+      return engine.find(op, atMs) === NONE ? missedRead : present;
     case 'ttl': {
       const record = engine.find(op, atMs);
-      if (record === NONE) return miss;
+      if (record === NONE) return missedRead;
       // The revision lets a lock's holder check that it still has the lock, without a get that
       // would count as a cache hit.
       const revision = engine.records.counter(record, Counter.revision);
@@ -249,21 +250,12 @@ function rejectWrite(_kind: WriteKind): ReadResult {
 }
 
 const everyKey = { end: new Uint8Array(0), delimiter: new Uint8Array(0), keysOnly: true };
-const miss: ReadResult = Object.freeze({
-  found: false,
-  value: new Uint8Array(0),
-  revision: 0,
-  version: 0,
-  ttlMs: undefined,
-  code: Code.UNSPECIFIED,
-  message: '',
-});
-const present: ReadResult = Object.freeze({ ...miss, found: true });
+const present: ReadResult = Object.freeze({ ...missedRead, found: true });
 const notARead: ReadResult = rejection(Code.INVALID_ARGUMENT, 'the op is not a read');
 const notAlone: ReadResult = rejection(Code.INVALID_ARGUMENT, 'a changes op needs its own batch');
 const notAValue: ReadResult = rejection(Code.INVALID_ARGUMENT, wrongType);
 const notARange: ReadResult = rejection(Code.INVALID_ARGUMENT, 'malformed scan range');
 
 function rejection(code: Code, message: string): ReadResult {
-  return Object.freeze({ ...miss, code, message });
+  return Object.freeze({ ...missedRead, code, message });
 }

@@ -7,6 +7,7 @@ import {
   decodeCommandRequest,
   encodeCommandResult,
   encodeReply,
+  missedRead,
   type Op,
   OpsEncoder,
   type Origin,
@@ -38,11 +39,7 @@ const REPLY_START = 2;
 const CROSS_SLOT = '-CROSSSLOT';
 
 const retry: ReadResult = {
-  found: false,
-  value: new Uint8Array(0),
-  revision: 0,
-  version: 0,
-  ttlMs: undefined,
+  ...missedRead,
   code: Code.RETRY,
   message: 'the read needs another shard: retry this op',
 };
