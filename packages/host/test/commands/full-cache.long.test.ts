@@ -1,3 +1,4 @@
+import { asLock, Code, encodeTransaction, opFor, tagged } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { multi, startCommands } from '../support/command-client.js';
 
@@ -77,5 +78,63 @@ describe.each(['noeviction', 'volatile-lru'])('a cache that is full under %s', (
     await sim.converge();
     const digests = sim.nodes.map(({ replica }) => JSON.stringify(replica.store.digest()));
     expect(new Set(digests).size).toBe(1);
+  });
+});
+
+describe.each([
+  ['bytes', { bytesMax: BYTES_MAX }],
+  ['entries', { entriesMax: 64 }],
+])('key-value ops in a volatile-lru cache whose %s a queue has used up', (_, limits) => {
+  const value = new Uint8Array(100);
+  const set = (key) => opFor.set(key, value, 60_000);
+  const transact = (key, ops) =>
+    opFor.transaction(key, encodeTransaction({ conditions: [], ops, elseOps: [] }));
+
+  async function start() {
+    const started = await startCommands({ settings: { ...limits, eviction: 'volatile-lru' } });
+    for (const size of [2000, 100, 1]) {
+      const push = (n) => `RPUSH jobs${'entriesMax' in limits ? n : 0} ${'x'.repeat(size)}`;
+      for (let n = 0; !/^OOM/.test((await started.write(push(n)))[0]); ) n++;
+    }
+    const codeOf = async (op) =>
+      (await started.client.write(started.leader, [op])).exceptions[0]?.code ?? Code.OK;
+    return { ...started, codeOf };
+  }
+
+  it.each([
+    ['set', set],
+    ['tagged set', (key) => tagged(set(key), ['users'])],
+    ['increment', (key) => opFor.increment(key, { by: 1 }, 60_000)],
+    ['transaction', (key) => transact(key, [set(key), opFor.delete(`{${key}}old`)])],
+  ])('stores each %s with a TTL, and evicts older ones for it', async (_, opOf) => {
+    const { codeOf, read } = await start();
+    for (let n = 0; n < 200; n++) {
+      expect(await codeOf(opOf(`session${n}`))).toBe(Code.OK);
+      expect(await read(`EXISTS session${n}`)).toEqual([1]);
+    }
+    expect(await read('EXISTS session198', 'EXISTS session0')).toEqual([1, 0]);
+  });
+
+  it('rejects writes without a TTL, and those that would evict themselves', async () => {
+    const { codeOf } = await start();
+    const lasting = opFor.set('{a}lasting', value);
+    const large = new Uint8Array(1000);
+    const many = Array.from({ length: 10 }, (_, n) => opFor.set(`{a}${n}`, large, 60_000));
+    for (const op of [lasting, transact('{a}', [set('{a}'), lasting]), transact('{a}', many)]) {
+      expect(await codeOf(op)).toBe(Code.RESOURCE_EXHAUSTED);
+    }
+  });
+
+  it('keeps the locks that it grants, and leaves room for the consumers', async () => {
+    const { codeOf, read, write } = await start();
+    const granted = [];
+    while (granted.length < 1_000) {
+      const key = `lock${granted.length}`;
+      if ((await codeOf(asLock(set(key)))) !== Code.OK) break;
+      granted.push(key);
+    }
+    expect(granted.length).toBeGreaterThan(1);
+    expect(await read(`EXISTS ${granted.join(' ')}`)).toEqual([granted.length]);
+    expect(await write('LMOVE jobs0 working LEFT LEFT')).toEqual([expect.stringMatching(/^x/)]);
   });
 });

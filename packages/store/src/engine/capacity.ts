@@ -155,20 +155,23 @@ export class Capacity {
   }
 
   private get sparesBytes(): boolean {
-    if (!this.hasTtlShare || !this.evictsOnlyTtls) return false;
-    return this.bytes - this.pinnedBytes <= this.reserveBytes / 2;
+    return this.share > 0 && this.bytes - this.pinnedBytes <= this.share * this.reserveBytes;
   }
 
   private get sparesEntries(): boolean {
-    if (!this.hasTtlShare || !this.evictsOnlyTtls) return false;
-    return this.entries - this.pinnedEntries <= this.reserveEntries / 2;
+    return this.share > 0 && this.entries - this.pinnedEntries <= this.share * this.reserveEntries;
+  }
+
+  /** The share of the keys with a TTL, as a fraction of the consumers' reserve. */
+  private get share(): number {
+    return this.hasTtlShare && this.evictsOnlyTtls ? 1 / 2 : 0;
   }
 
   /**
    * Whether `volatile-lru` keeps a key that took `pinnedBytes`, and takes `bytes` with its new TTL.
    */
   keepsWithTtl(bytes: number, pinnedBytes: number): boolean {
-    const share = this.hasTtlShare ? 1 / 2 : 0;
+    const { share } = this;
     const bytesLeft = this.current.bytesMax - this.pinnedBytes + pinnedBytes;
     if (bytes > Math.max(bytesLeft, share * this.reserveBytes)) return false;
     return this.pinnedEntries <= entriesMaxOf(this.current) || share * this.reserveEntries >= 1;
@@ -257,13 +260,28 @@ export class Capacity {
    * new key, and `oldPinnedBytes` is its part of `pinnedBytes`.
    */
   admits(dataBytes: number, hasTtl: boolean, oldBytes: number, oldPinnedBytes: number): boolean {
-    const { bytesMax, entriesMax } = this.current;
     const bytes = recordBytes(this.current, dataBytes, hasTtl);
-    if (bytes > bytesMax) return false;
+    if (bytes > this.current.bytesMax) return false;
     if (bytes <= oldBytes) return true;
-    if (this.pinnedBytes - oldPinnedBytes + bytes > bytesMax) return false;
-    return oldBytes > 0 || entriesMax === 0 || this.pinnedEntries < entriesMax;
+    if (bytes > this.bytesRoom(oldPinnedBytes, hasTtl)) return false;
+    return oldBytes > 0 || this.entriesRoom(0, hasTtl) >= 1;
   }
+
+  /** The bytes that writes may take if they replace `freed` of the pinned ones. */
+  bytesRoom(freed: number, haveTtls: boolean): number {
+    const left = this.current.bytesMax - this.pinnedBytes + freed;
+    return roomOf(left, haveTtls ? this.share * this.reserveBytes : 0);
+  }
+
+  entriesRoom(freed: number, haveTtls: boolean): number {
+    const left = entriesMaxOf(this.current) - this.pinnedEntries + freed;
+    return roomOf(left, haveTtls ? this.share * this.reserveEntries : 0);
+  }
+}
+
+/** A write that needed both what is left and the share would evict itself. */
+function roomOf(left: number, share: number): number {
+  return Math.max(left, Math.min(0, left) + share);
 }
 
 /** The consumers' reserve is 1/32 of a limit, and up to a quarter of a small one. */

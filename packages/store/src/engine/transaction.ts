@@ -122,6 +122,7 @@ interface Change {
   readonly after: number;
   /** The part of `before` that `Capacity.pinnedBytes` includes and that the write replaces. */
   readonly pinned: number;
+  readonly hasTtl: boolean;
 }
 
 function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'index'> {
@@ -129,20 +130,20 @@ function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'inde
   const record = engine.find(write, engine.nowMs);
   // An expired record still occupies memory, which overwriting it frees.
   const old = kind === 'set' || kind === 'increment' ? engine.stored(write) : record;
-  const sizeOf = (dataBytes: number, hasTtl: boolean): number =>
-    recordBytes(capacity.settings, dataBytes, hasTtl);
+  const hasTtl = kind === 'touch' ? write.ttlMs > 0 : engine.willExpire(record, write);
+  const sizeOf = (dataBytes: number): number => recordBytes(capacity.settings, dataBytes, hasTtl);
   const before = engine.bytesOf(old);
   const pinned = capacity.evictsAnyKey ? 0 : engine.pinnedBytesOf(old);
-  if (kind === 'delete' || (kind === 'touch' && old === NONE)) return { before, pinned, after: 0 };
+  const change = { before, pinned, hasTtl, after: 0 };
+  if (kind === 'delete' || (kind === 'touch' && old === NONE)) return change;
   if (kind === 'touch') {
     // Only `lru` rejects a touch for lack of space.
     const oldBytes = engine.dataBytesOf(old) + tags.bytesOfRecord(old);
-    const after = capacity.evictsAnyKey ? sizeOf(oldBytes, write.ttlMs > 0) : before;
-    return { before, pinned, after };
+    return { ...change, after: capacity.evictsAnyKey ? sizeOf(oldBytes) : before };
   }
   const { keyStart, keyEnd, valueStart, valueEnd } = write;
   const bytes = keyEnd - keyStart + valueEnd - valueStart + engine.tagBytes(record, write);
-  return { before, pinned, after: sizeOf(bytes, engine.willExpire(record, write)) };
+  return { ...change, after: sizeOf(bytes) };
 }
 
 /**
@@ -153,17 +154,17 @@ function capacityRejection(
   { capacity }: Engine,
   changes: readonly Change[],
 ): StepRejection | undefined {
-  const { bytesMax, entriesMax } = capacity.settings;
   const [before, after] = [tallyOf(changes, 'before'), tallyOf(changes, 'after')];
   const grows = after.entries > before.entries || after.bytes > before.bytes;
   if (!capacity.evictsAnyKey && !grows) return undefined;
   const replaced = tallyOf(changes, 'pinned');
-  let bytes = capacity.pinnedBytes - replaced.bytes;
-  let entries = capacity.pinnedEntries - replaced.entries;
+  const haveTtls = changes.every((change) => change.hasTtl || change.after === 0);
+  let bytes = capacity.bytesRoom(replaced.bytes, haveTtls);
+  let entries = capacity.entriesRoom(replaced.entries, haveTtls);
   const last = changes.find((change) => {
-    bytes += change.after;
-    if (change.after > 0) entries++;
-    return bytes > bytesMax || (entriesMax > 0 && entries > entriesMax);
+    bytes -= change.after;
+    if (change.after > 0) entries--;
+    return bytes < 0 || entries < 0;
   });
   if (last === undefined) return undefined;
   return { index: last.index, code: Code.RESOURCE_EXHAUSTED, why: noRoomIn(capacity.settings) };

@@ -414,7 +414,7 @@ export class ReferenceCache {
    * be evicted. Otherwise, any growth must fit alongside the keys that cannot be evicted.
    */
   #hasRoomFor(ops: readonly Op[]): boolean {
-    const { bytesMax, entriesMax, eviction } = this.settings;
+    const { eviction } = this.settings;
     const writes = ops.filter(({ kind }) => kind !== 'get');
     const sizes = (records: readonly (ReferenceRecord | undefined)[]): readonly number[] =>
       records.flatMap((record) => (record === undefined ? [] : [this.#bytesOf(record)]));
@@ -422,15 +422,33 @@ export class ReferenceCache {
       kind === 'set' ? this.#records.get(key) : this.recordOf(key),
     );
     const before = sizes(replaced);
-    const after = sizes(writes.map((op) => (op.kind === 'set' ? this.#written(op) : undefined)));
+    const written = writes.filter(({ kind }) => kind === 'set').map((op) => this.#written(op));
+    const after = sizes(written);
     const sum = (list: readonly number[]): number => list.reduce((all, one) => all + one, 0);
     const isEvicting = eviction === 'lru';
     const grows = after.length > before.length || sum(after) > sum(before);
     if (!isEvicting && !grows) return true;
     const staying = isEvicting ? this.#reserved() : this.#staying(replaced);
-    const bytes = sum(after) + staying.bytes;
-    const entries = after.length + staying.entries;
-    return bytes <= bytesMax && (entriesMax === 0 || entries <= entriesMax);
+    return (
+      this.#fits('bytes', sum(after), staying, written) &&
+      this.#fits('entries', after.length, staying, written)
+    );
+  }
+
+  /** Records with a TTL may exceed a limit by their share, unless they alone are larger than it. */
+  #fits(
+    unit: keyof Size,
+    added: number,
+    staying: Size,
+    records: readonly ReferenceRecord[],
+  ): boolean {
+    const { bytesMax, entriesMax, eviction } = this.settings;
+    const limit = unit === 'bytes' ? bytesMax : entriesMax || Number.POSITIVE_INFINITY;
+    if (staying[unit] + added <= limit) return true;
+    if (!this.hasTtlShare || eviction !== 'volatile-lru') return false;
+    const share = ttlShareOf(limit, unit === 'bytes' ? 256 * 1024 : 1024);
+    const haveTtls = records.every(({ ttlMs }) => ttlMs > 0);
+    return haveTtls && added <= share && staying[unit] + added <= limit + share;
   }
 
   get records(): ReadonlyMap<string, ReferenceRecord> {
@@ -642,7 +660,7 @@ export class ReferenceCache {
   }
 
   #admits(old: ReferenceRecord | undefined, record: ReferenceRecord): boolean {
-    const { bytesMax, entriesMax, eviction } = this.settings;
+    const { bytesMax, eviction } = this.settings;
     const bytes = this.#bytesOf(record);
     const isLock = record.lockHolder !== undefined;
     if (isLock && !this.#isWithinQuota(old, record)) return false;
@@ -651,8 +669,8 @@ export class ReferenceCache {
     const oldBytes = old === undefined ? 0 : this.#bytesOf(old);
     if (bytes <= oldBytes) return true;
     const staying = this.#staying([old]);
-    if (staying.bytes + bytes > bytesMax) return false;
-    return old !== undefined || entriesMax === 0 || staying.entries < entriesMax;
+    if (!this.#fits('bytes', bytes, staying, [record])) return false;
+    return old !== undefined || this.#fits('entries', 1, staying, [record]);
   }
 
   #evict(): void {
