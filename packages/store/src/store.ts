@@ -50,7 +50,7 @@ import { expireFields } from './engine/field-expiry.js';
 import type { KeyListener } from './engine/key-listener.js';
 import { createKeyView } from './engine/key-view.js';
 import { keyspaceOf } from './engine/keyspace.js';
-import { serveRead, useAll } from './engine/ops.js';
+import { serveRead } from './engine/ops.js';
 import type { PageMemory } from './engine/page-memory.js';
 import { rewritesString, rewrittenBytes } from './engine/patches.js';
 import { compactRecords } from './engine/record-compaction.js';
@@ -220,7 +220,7 @@ export class Store implements StateMachine {
     expireFields(engine, EXPIRE_PER_ENTRY_MAX);
     shrinkBatch(engine, EVICTIONS_PER_ENTRY_MAX);
     this.sessions.trim(engine.nowMs);
-    useAll(engine, header.recencyHints);
+    this.ages.useReads(engine, payload);
     const { control } = header;
     const response =
       control === undefined ? undefined : applyControl(this, control, index, payload);

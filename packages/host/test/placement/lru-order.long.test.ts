@@ -87,6 +87,34 @@ it.each([
   }
 });
 
+it.each([
+  ['split', 1, (sim) => split(sim, sim.nodes[0], 0, 2)],
+  ['merge', 3, (sim) => merge(sim, sim.nodes[0], groupsOf(sim).slots[0])],
+])('keeps an order that only reads have set through a %s', async (_, groups, reshard) => {
+  const sim = await HostCluster.start({ nodes: 1, groups, config: { splitAfterMs: Infinity } });
+  await sim.waitForLeader();
+  const client = new ShardedClient(sim);
+  for (let at = 0; at < KEYS; at++) {
+    for (let one = 0; one < GENERATIONS; one++) await client.run(`SET key:${one}:${at} ${one}`);
+  }
+  for (let generation = 0; generation < GENERATIONS; generation++) {
+    for (let at = 0; at < KEYS; at++) await client.read(`GET key:${generation}:${at}`);
+    await sim.time.run(200);
+  }
+  await reshard(sim);
+  await untilShards(sim, 2);
+  await sim.time.run(1_500);
+  // A shard that took no part has not logged its reads yet.
+  const importers = replicasOf(sim).filter(({ store }) => store.slots.count >= 512);
+  expect(importers).not.toEqual([]);
+  for (const { store } of importers) {
+    const found = generationsOf(store);
+    const sorted = found.toSorted();
+    const misplaced = found.filter((generation, at) => generation !== sorted[at]);
+    expect(misplaced.length).toBeLessThanOrEqual(found.length / 4);
+  }
+});
+
 it('evicts the keys that were not read before a merge and a split', async () => {
   const sim = await HostCluster.start({
     nodes: 1,

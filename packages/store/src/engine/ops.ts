@@ -16,7 +16,6 @@ import {
   encodeCountPage,
   encodeScanPage,
   isWide,
-  type KeySpan,
   missedRead,
   type ReadKind,
   type ReadResult,
@@ -52,17 +51,6 @@ export function executeWrite(engine: Engine, op: DecodedOp): Code {
       return engine.invalidateTag(op.key);
     default:
       return rejectRead(op.kind);
-  }
-}
-
-/**
- * Marks the keys that the leader has read as recently used, in order, so that replicas share its
- * LRU order.
- */
-export function useAll(engine: Engine, keys: readonly KeySpan[]): void {
-  for (let at = 0, prefetched = 0; at < keys.length; at++) {
-    if (at === prefetched) prefetched = engine.prefetch.next(keys, at, true);
-    engine.use(keys[at]!);
   }
 }
 

@@ -3,6 +3,7 @@
  * store notes the times that some of those numbers stand for. None of this is replicated state. See
  * docs/internals/sharding.md#lru-order.
  */
+import type { EntryPayload } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
 import { Counter } from '../engine/records.js';
 import { sampleRecords } from './key-sample.js';
@@ -21,6 +22,8 @@ const MARKS_MIN = 2048;
 const MARKS_MAX = 131_072;
 /** Thinning keeps ages exact to this fraction, unless that would leave too many marks. */
 const AGE_ERROR = 1 / 64;
+/** Reads have no time in the log, so they are spread over at most this time before their entry. */
+const READS_MS_MAX = 5_000;
 const SAMPLES_MAX = 1024;
 /** The fraction of the evictable keys that count as cold. */
 const COLD_PART = 1 / 8;
@@ -30,6 +33,8 @@ export class KeyAges {
   misplaced = 0;
   #marks: Mark[] = [];
   #thinAt: number = MARKS_MIN;
+  /** The time of the last entry that took the leader's reads with it. */
+  #readsAtMs = 0;
 
   /** Notes the age of the keys that move to the end of the LRU order from now on. */
   note({ list, nowMs }: Engine, ageMs: number = 0): void {
@@ -46,6 +51,21 @@ export class KeyAges {
       error *= 2;
     } while (this.#marks.length > MARKS_MAX / 2);
     this.#thinAt = Math.max(MARKS_MIN, 2 * this.#marks.length);
+  }
+
+  /**
+   * Marks the keys that the leader has read as recently used, in order, so that replicas share its
+   * LRU order. They get different ages, or a migration would forget that order.
+   */
+  useReads(engine: Engine, { batches, header }: EntryPayload): void {
+    const keys = header.recencyHints;
+    const elapsedMs = Math.min(engine.nowMs - this.#readsAtMs, READS_MS_MAX);
+    if (keys.length + batches.length > 0) this.#readsAtMs = engine.nowMs;
+    for (let at = 0, prefetched = 0; at < keys.length; at++) {
+      if (at === prefetched) prefetched = engine.prefetch.next(keys, at, true);
+      if (elapsedMs > MARK_INTERVAL_MS) this.note(engine, elapsedMs * (1 - (at + 1) / keys.length));
+      engine.use(keys[at]!);
+    }
   }
 
   #thin(nowMs: number, error: number): void {

@@ -48,7 +48,7 @@ export const storeMutants: readonly Mutant[] = [
     name: 'hints-ignored',
     breaks: 'reads do not update the LRU order',
     test: 'follows hints, in order, before the entry’s ops',
-    find: 'useAll(engine, header.recencyHints);',
+    find: 'this.ages.useReads(engine, payload);',
     put: '',
   },
   {
