@@ -35,6 +35,8 @@ const FORGET_MS = 10_000;
 const WANT_MS = 1_000;
 /** Other shards get this long to report what they have freed, before they evict for a write. */
 const REPORT_DELAY_MS = 200;
+/** An empty shard may just have been flushed, which the others' reports show this much later. */
+const FLUSH_LAG_MS = 500;
 
 export class LoanWait {
   reach: Reach = noReach;
@@ -50,6 +52,7 @@ export class LoanWait {
   #highest = 0;
   #waitedMs = 0;
   #heldAtMs: number | undefined;
+  #emptyAtMs = Number.NEGATIVE_INFINITY;
 
   /** The budgets for which other shards should evict, and give up their free memory. */
   demand(
@@ -80,8 +83,9 @@ export class LoanWait {
    */
   holds(store: StoreView<'hasRoomFor'>, added: Usage, required: number, nowMs: number): boolean {
     const { budget } = store.slots;
-    const { evictable, free, perNode, unclaimed } = this.reach;
+    const { evictable, perNode, unclaimed } = this.reach;
     this.#update(store, nowMs);
+    const free = nowMs - this.#emptyAtMs < FLUSH_LAG_MS ? evictable : this.reach.free;
     const fits = store.hasRoomFor(added);
     // Other shards must not evict for a write that cannot fit anyway. Nor may it wait, or the
     // shards of a full node would pass their last free slots around, once for each such write.
@@ -110,6 +114,7 @@ export class LoanWait {
 
   #update(store: StoreView<'hasRoomFor'>, nowMs: number): void {
     const { budget } = store.slots;
+    if (this.#heldAtMs === undefined && store.slotsNeeded() === 0) this.#emptyAtMs = nowMs;
     const idleMs = nowMs - this.#wantedAtMs;
     const hasGrown = Math.min(budget, store.slotsNeeded()) > this.#mark;
     // Only progress restarts the time, because shards that compete for too little memory can pass

@@ -55,6 +55,16 @@ describe('a write that does not fit', () => {
     expect(overdue).toEqual([false, false, mayTake]);
   });
 
+  it.each([
+    ['has just been flushed', [50, 0, 90], true],
+    ['was flushed long ago', [50, 0, 0, 0, 0, 90], false],
+    ['has kept its keys', [50, 50, 90], false],
+  ])('waits for newer reports of a full node if its shard %s: %j, %s', (_, used, waits) => {
+    const wait = Object.assign(new LoanWait(), { reach: full });
+    const results = used.map((slots, at) => wait.holds(shard(100, slots), added, 1, 200 * at));
+    expect(results.at(-1)).toBe(waits);
+  });
+
   it('waits again after a timeout once the budget has reached a new high', () => {
     expect(waitsAt([100, 100, 100, 100, 100, 110]).slice(-2)).toEqual([false, true]);
   });
