@@ -140,3 +140,22 @@ it('redirects a whole pipeline by one map, unless its client could not follow', 
   lead('aaaa');
   expect([send('incr'), burst()('incr')]).toEqual([moved, undefined]);
 });
+
+it('lets no pipeline of ioredis overtake a command that it has redirected', async () => {
+  const { lead, maps } = await cluster('bbbb');
+  const redirects = new Redirects(maps.a, { database: 0, replyMode: 'on', libraryName: 'ioredis' });
+  const redirected = (...keys) => {
+    redirects.startBurst();
+    return keys.filter((key, at) =>
+      redirects.errorFor(commandNamed('incr'), ['incr', key], at === keys.length - 1),
+    );
+  };
+  expect(redirected('k')).toEqual(['k']);
+  expect(redirected('k', 'other', '{k}2')).toEqual(['k', '{k}2']);
+  // The client's map may name this node again once it has led the slot.
+  lead('aaaa');
+  expect(redirected('other')).toEqual([]);
+  lead('bbbb');
+  await pass(2_000);
+  expect([redirected('k', 'k'), redirected('k')]).toEqual([[], ['k']]);
+});

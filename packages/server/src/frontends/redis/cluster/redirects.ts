@@ -13,6 +13,9 @@ interface Redirected extends Pick<Client, 'database' | 'libraryName' | 'replyMod
   readonly watches: Watches | undefined;
 }
 
+/** With this many redirected slots, an ioredis connection has its other slots forwarded. */
+const MOVED_SLOTS_MAX = 1024;
+
 export class Redirects {
   /** Set by READONLY. */
   servesAllReads = false;
@@ -22,6 +25,8 @@ export class Redirects {
   readonly #client: Redirected;
   #targets: Targets = [];
   #commandCount = 0;
+  /** The slots for which ioredis has got MOVED. Later commands must not overtake its resend. */
+  readonly #moved = new Set<number>();
 
   constructor(map: Pick<ClusterMap, 'targets'>, client: Redirected) {
     this.#map = map;
@@ -35,6 +40,8 @@ export class Redirects {
   startBurst(): void {
     this.#targets = this.#map.targets();
     this.#commandCount = 0;
+    for (const slot of this.#moved)
+      if (this.#targets[slot >> REDIS_SLOT_SHIFT] === undefined) this.#moved.delete(slot);
   }
 
   /** `isLast` is true if no input follows the command. */
@@ -47,20 +54,24 @@ export class Redirects {
     const slot = redisSlotOf(key);
     const target = this.#targets[slot >> REDIS_SLOT_SHIFT];
     if (target === undefined || this.#mustRun(command, args, isLast)) return undefined;
+    if (this.#client.libraryName.startsWith('ioredis') && !this.#moved.has(slot)) {
+      // ioredis passes MOVED on to the application if a pipeline has keys of several slots.
+      const isPipelined = !isLast || this.#commandCount > 1;
+      if (isPipelined || this.#moved.size >= MOVED_SLOTS_MAX) return undefined;
+      this.#moved.add(slot);
+    }
     this.isReloadDue = false;
     return `MOVED ${slot} ${target.host}:${target.port}`;
   }
 
   #mustRun(command: Command, args: CommandArgs, isLast: boolean): boolean {
-    const { database, libraryName, replyMode, transaction, watches } = this.#client;
+    const { database, replyMode, transaction, watches } = this.#client;
     // The client would miss the redirect, or lose state of this connection by following it.
     if (replyMode !== 'on' || database !== 0 || watches !== undefined) return true;
     // The first key decides for a whole transaction.
     if (transaction && (!transaction.unit || transaction.unit.key !== undefined)) return true;
     // A transaction behind a redirected WATCH would run without its condition.
     if (command.name === 'watch' && !isLast) return true;
-    // ioredis passes MOVED on to the application if a pipeline has keys of several slots.
-    if (libraryName.startsWith('ioredis') && (!isLast || this.#commandCount > 1)) return true;
     if (command.group === 'pubsub') return true;
     return this.servesAllReads && !this.isReloadDue && !isWrite(command, args);
   }
