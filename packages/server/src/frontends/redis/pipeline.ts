@@ -111,8 +111,12 @@ export class Pipeline implements RequestListener {
       this.#inputBytes -= unit.heldBytes;
       unit.done?.(CLOSED);
     }
-    for (const unit of units)
-      if (!unit.isSent && unit.reply === undefined) this.#keep(unit, CLOSED);
+    this.failUnsent(CLOSED);
+  }
+
+  failUnsent(error: Bytes): void {
+    const units = this.#units;
+    for (const unit of units) if (!unit.isSent && unit.reply === undefined) this.#keep(unit, error);
     if (units[0]?.reply !== undefined) this.#deliver();
   }
 

@@ -39,6 +39,7 @@ const SWEEP_MS = 1_000;
 /** How long a stopping node still sends MOVED. A closed port leaves go-redis with its old map. */
 const REDIRECT_MS = 2_000;
 const DRAIN_POLL_MS = 5;
+const ISOLATED = encodeError('TRYAGAIN this node cannot reach a leader: use another node');
 
 export class RedisServer {
   /** Runs INFO for a script, which has no connection. */
@@ -227,7 +228,10 @@ export class RedisServer {
     const connections = this.#connections.size;
     if (!wasShedding) log.warn('closing Redis connections: no leader', { connections });
     for (const connection of this.#connections) {
-      if (nowMs - connection.openedMs > limits.isolationMs) connection.retire();
+      if (nowMs - connection.openedMs <= limits.isolationMs) continue;
+      connection.retire();
+      // Otherwise its waiting commands would time out one after another.
+      connection.guarded<void>(() => connection.pipeline.failUnsent(ISOLATED))();
     }
   }
 

@@ -22,6 +22,24 @@ it('rejects a huge command that the node would run without a work budget', async
 });
 
 describe('a pipeline', () => {
+  it('has its waiting commands rejected on a node that is cut off, and is closed', async () => {
+    const client = await start({ limits: { isolationMs: 1 } });
+    client.write(encodeCommand(['SET', 'a', '1']));
+    const request = await leader.next();
+    client.write([['SET', 'b', '1'], ['NOPE'], ['GET', 'b']].map(encodeCommand).join(''));
+    const observer = leader.connect();
+    while (!(await observer.call('CLIENT', 'LIST')).includes('cmd=get'));
+    leader.calls.serving = () => false;
+    await until(() => JSON.stringify(leader.log.lines).includes('no leader'), 'the warning');
+    request.response([OK]);
+    const rejected = expect.stringMatching(/^-TRYAGAIN this node cannot reach a leader/);
+    for (const reply of ['+OK', rejected, expect.stringMatching(/^-ERR unknown/), rejected]) {
+      expect(await client.read()).toEqual(reply);
+    }
+    await client.closed;
+    expect(leader.requests).toEqual([]);
+  });
+
   it('is one request, and keeps local replies and errors in their places', async () => {
     const client = await start();
     const replies = client.pipeline('SET a 1', 'PING', 'NOPE', 'GET', 'MULTI', 'GET a', 'EXEC');

@@ -104,6 +104,7 @@ export async function scriptedLeader({
     port,
     requests,
     rejections,
+    calls: dispatcher.calls,
     log,
     unsent: output.quotas,
     connect: (secure = undefined) =>
