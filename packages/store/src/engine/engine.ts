@@ -52,7 +52,6 @@ import { addSum, StringEdits } from './string-edits.js';
 import { Tags } from './tags.js';
 import { later, TtlRestart } from './ttl-restart.js';
 import { TtlTable } from './ttl-table.js';
-import { Victims } from './victims.js';
 import { type Content, hashContent, type RestoredRecord, type Write } from './written.js';
 
 const TRACES = 16_384;
@@ -105,7 +104,6 @@ export class Engine {
   /** Each database has its own index, so that a scan does not pass the keys of the others. */
   private readonly indexes: (KeyIndex | undefined)[];
   private readonly hashes: KeyHashes;
-  private readonly victims: Victims;
   private readonly hash: Hash64 = new Hash64();
   /** True during a transaction, whose changes share one revision. */
   private inTransaction = false;
@@ -162,7 +160,6 @@ export class Engine {
     this.restoreOrder = new RestoreOrder(this);
     this.hashes = new KeyHashes(seed);
     this.prefetch = new Prefetch(this.hashes, this.index, this.records, this.pages);
-    this.victims = new Victims(this.hashes, this.index, this.records, this.pages);
   }
 
   /** Includes the idempotency records. */
@@ -718,7 +715,7 @@ export class Engine {
     if (this.records.typeOf(victim) !== STRING_TYPE && !this.hasTtl(victim)) {
       this.evictedCollections++;
     }
-    this.removeAt(victim, this.victims.hashOf(victim), 'evict');
+    this.removeAt(victim, this.prefetch.victimHash(victim), 'evict');
   }
 
   /** Reclaims a record that is logically deleted. */

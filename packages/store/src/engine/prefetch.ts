@@ -8,7 +8,7 @@ import type { KeySpan } from '@cashe/codec';
 import { CACHED_MAX, type KeyHashes } from './key-hashes.js';
 import type { KeyIndex } from './key-index.js';
 import type { Pages } from './pages.js';
-import type { Records } from './records.js';
+import { Counter, NONE, type Records, Word } from './records.js';
 
 /** Keys that are prefetched at a time, chosen so that their data fits in the L2 cache. */
 const PREFETCHED_MAX = CACHED_MAX;
@@ -21,6 +21,9 @@ const ENTRIES_MIN = 64;
  * this many further sets, since new keys have no records to load.
  */
 const UNKNOWN_ROUNDS = 7;
+const VICTIMS_MAX = 32;
+const { stamp: STAMP } = Counter;
+const { next: NEXT } = Word;
 
 export class Prefetch {
   /** Accumulates the loaded values, so that the compiler cannot optimize the loads away. */
@@ -33,6 +36,14 @@ export class Prefetch {
   private readonly found = new Int32Array(PREFETCHED_MAX);
   private readonly places = new Int32Array(PREFETCHED_MAX);
   private readonly offsets = new Int32Array(PREFETCHED_MAX);
+  /**
+   * The LRU sequence numbers of the next victims, in eviction order. They are unique, so each
+   * identifies a key.
+   */
+  private readonly stamps: Float64Array = new Float64Array(VICTIMS_MAX);
+  private readonly known: Int32Array = new Int32Array(VICTIMS_MAX);
+  private victimCount = 0;
+  private nextVictim = 0;
 
   constructor(hashes: KeyHashes, index: KeyIndex, records: Records, pages: Pages) {
     this.hashes = hashes;
@@ -75,5 +86,35 @@ export class Prefetch {
     this.read ^= this.records.places(found, places, offsets, count);
     this.read ^= this.pages.read(places, offsets, count);
     return first + count;
+  }
+
+  /**
+   * Returns the index hash of the record about to be evicted, and prefetches the buckets of the
+   * next victims. A full cache evicts for every new key, and a victim is never in the CPU cache.
+   */
+  victimHash(record: number): number {
+    const stamp = this.records.counter(record, STAMP);
+    // Skip prefetched victims that have since been used or removed.
+    while (this.nextVictim < this.victimCount) {
+      const at = this.nextVictim++;
+      if (this.stamps[at] === stamp) return this.known[at]!;
+    }
+    this.lookAhead(record);
+    return this.known[0]!;
+  }
+
+  private lookAhead(first: number): void {
+    const { hashes, known, pages, records, stamps } = this;
+    let count = 0;
+    let record = first;
+    do {
+      const { bytes, keyEnd, keyStart } = pages.peek(record);
+      stamps[count] = records.counter(record, STAMP);
+      known[count++] = hashes.at(bytes, keyStart, keyEnd);
+      record = records.word(record, NEXT);
+    } while (count < VICTIMS_MAX && record !== NONE && records.snapshotNumberOf(record) === 0);
+    this.read ^= this.index.read(known, count);
+    this.victimCount = count;
+    this.nextVictim = 1;
   }
 }
