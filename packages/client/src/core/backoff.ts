@@ -1,5 +1,5 @@
 import { BATCH_BYTES_TARGET, transferMs } from '@cashe/codec/api';
-import type { Clock, Random, Scheduler, TimerHandle } from './ports.js';
+import type { Random, Scheduler, TimerHandle } from './ports.js';
 
 /** Exponential backoff with jitter. Each delay is 50 to 100 % of the current step. */
 export class Backoff {
@@ -25,7 +25,7 @@ export class Backoff {
 }
 
 interface PausePorts {
-  readonly clock: Clock;
+  readonly options: { readonly resendMinMs: number; readonly resendMaxMs: number };
   readonly scheduler: Scheduler;
   readonly random: Random;
 }
@@ -39,14 +39,10 @@ export class ResendPause {
   #timer: TimerHandle | undefined;
   #reason = '';
 
-  constructor(
-    ports: PausePorts,
-    bounds: { readonly minMs: number; readonly maxMs: number },
-    onEnd: () => void,
-  ) {
-    this.#scheduler = ports.scheduler;
-    this.#backoff = new Backoff(bounds.minMs, bounds.maxMs, ports.random);
-    this.#random = ports.random;
+  constructor({ options, random, scheduler }: PausePorts, onEnd: () => void) {
+    this.#scheduler = scheduler;
+    this.#backoff = new Backoff(options.resendMinMs, options.resendMaxMs, random);
+    this.#random = random;
     this.#onEnd = onEnd;
   }
 

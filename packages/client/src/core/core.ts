@@ -416,11 +416,13 @@ class ClientCore implements Core {
         if (lane !== undefined) this.#wakeLane(lane);
       },
       moved: (redirects, from) => this.#lanes.moved(redirects, from),
-      blocked: (group) => {
+      hasRoom: (group, link, bytes) => {
+        if (link.hasRoom(bytes)) return true;
         const lane = this.#lanes.at(group);
-        if (lane === undefined || lane.isBlocked) return;
+        if (lane === undefined || lane.isBlocked) return false;
         lane.isBlocked = true;
         this.#blocked.push(lane);
+        return false;
       },
     };
   }

@@ -36,8 +36,8 @@ export interface LaneContext {
   wake(group: number): void;
   /** Hands back the calls of one response that must be routed again. */
   moved(redirects: readonly Redirect[], from: number): void;
-  /** Reports that the group's connection is full. Sending resumes when it has capacity again. */
-  blocked(group: number): void;
+  /** If the connection is full, the group's sending resumes when it has capacity again. */
+  hasRoom(group: number, link: NodeLink, bytes: number): boolean;
 }
 
 /** Number of retries that are sent without a pause. */

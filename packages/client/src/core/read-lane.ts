@@ -35,10 +35,7 @@ export class ReadLane implements TransmissionOwner {
     this.#late = new LateCalls(context);
     this.#writes = writes;
     this.#consistency = writes === undefined ? Consistency.STALE : Consistency.LINEARIZABLE;
-    const { resendMinMs, resendMaxMs } = context.options;
-    this.#pause = new ResendPause(context, { minMs: resendMinMs, maxMs: resendMaxMs }, () =>
-      this.#wake(),
-    );
+    this.#pause = new ResendPause(context, () => this.#wake());
   }
 
   push(call: OpCall): void {
@@ -65,7 +62,7 @@ export class ReadLane implements TransmissionOwner {
     if (link === undefined) return;
     for (const batch of this.#outstanding) {
       if (!batch.needsSend || !this.#mayRead(batch.calls.at(-1))) continue;
-      if (!this.#hasRoom(link, batch.ops.length)) return;
+      if (!this.#context.hasRoom(this.#group, link, batch.ops.length)) return;
       this.#transmit(batch, link, nowMs);
     }
     this.#sendNew(link, nowMs);
@@ -78,7 +75,7 @@ export class ReadLane implements TransmissionOwner {
       const first = this.#queue.peek();
       if (first === undefined || !this.#mayRead(first)) return;
       const link = this.#replicaFor(first.bytes) ?? fallback;
-      if (!this.#hasRoom(link, first.bytes)) return;
+      if (!this.#context.hasRoom(this.#group, link, first.bytes)) return;
       const bytesMax = Math.min(this.#context.batchBytesMax(), link.roomBytes);
       const position = this.#writes?.numberedBefore() ?? Infinity;
       const deadlines = this.#late.rulesFor(this.#queue, nowMs);
@@ -110,7 +107,7 @@ export class ReadLane implements TransmissionOwner {
   }
 
   #transmit(batch: ReadBatchCalls, link: NodeLink, nowMs: number): void {
-    if (!this.#hasRoom(link, batch.ops.length)) return;
+    if (!this.#context.hasRoom(this.#group, link, batch.ops.length)) return;
     const id = this.#context.nextTransmission();
     batch.needsSend = false;
     if (batch.transmission > 0) batch.deadlineMs = latestDeadline(batch.calls);
@@ -272,12 +269,6 @@ export class ReadLane implements TransmissionOwner {
       this.#context.ledger.failed(call, { code, message, outcome: 'notCommitted' });
     }
     for (const batch of this.#outstanding) this.#fail(batch, code, message);
-  }
-
-  #hasRoom(link: NodeLink, bytes: number): boolean {
-    const hasRoom = link.hasRoom(bytes);
-    if (!hasRoom) this.#context.blocked(this.#group);
-    return hasRoom;
   }
 
   #wake(): void {

@@ -51,10 +51,7 @@ export class WriteLane implements TransmissionOwner {
     this.#group = group;
     this.unconfirmed = new UnconfirmedCommands(group);
     this.#late = new LateCalls(context);
-    const { resendMinMs, resendMaxMs } = context.options;
-    this.#pause = new ResendPause(context, { minMs: resendMinMs, maxMs: resendMaxMs }, () =>
-      this.#wake(),
-    );
+    this.#pause = new ResendPause(context, () => this.#wake());
   }
 
   push(call: OpCall): void {
@@ -154,7 +151,7 @@ export class WriteLane implements TransmissionOwner {
     if (session.isEvicted) return;
     this.#shedRejected(session, nowMs);
     for (const batch of session.toSend()) {
-      if (!this.#hasRoom(link, batch.ops.length)) return;
+      if (!this.#context.hasRoom(this.#group, link, batch.ops.length)) return;
       this.#transmit(session, batch, link, nowMs);
     }
     if (session.isBlocked) return;
@@ -184,7 +181,7 @@ export class WriteLane implements TransmissionOwner {
       // Assign a sequence number only when the batch can be sent. Until then, a timeout can safely
       // be reported as "not committed".
       const estimate = batch?.ops.length ?? (first?.bytes ?? 0) + 8;
-      if (!this.#hasRoom(link, Math.min(estimate, bytesMax))) return;
+      if (!this.#context.hasRoom(this.#group, link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
         if (first?.isEvaluated && alternatesTooOften(session.outstanding)) return;
         batch = this.#seal(Math.min(bytesMax, link.roomBytes), nowMs);
@@ -216,7 +213,7 @@ export class WriteLane implements TransmissionOwner {
   }
 
   #transmit(session: WriteSession, batch: NumberedBatch, link: NodeLink, nowMs: number): void {
-    if (!this.#hasRoom(link, batch.ops.length)) return;
+    if (!this.#context.hasRoom(this.#group, link, batch.ops.length)) return;
     const id = this.#context.nextTransmission();
     batch.needsSend = false;
     batch.pending += 1;
@@ -246,7 +243,7 @@ export class WriteLane implements TransmissionOwner {
   #open(link: NodeLink, nowMs: number): void {
     const first = this.#carried[0]?.calls[0] ?? this.#queue.peek();
     if (first === undefined || this.#opening !== undefined) return;
-    if (!this.#hasRoom(link, bareMessageBytes)) return;
+    if (!this.#context.hasRoom(this.#group, link, bareMessageBytes)) return;
     const id = this.#context.nextTransmission();
     const { deadlineMs } = first.caller;
     this.#opening = { id, owner: this, batch: undefined, bytes: bareMessageBytes, sentMs: nowMs };
@@ -515,7 +512,7 @@ export class WriteLane implements TransmissionOwner {
     const isBusy = !this.#queue.isEmpty || this.#carried.length > 0;
     const isLarge = session.payloadBytes > payloadBytesKept && this.#closing === undefined;
     if (!(this.#isClosing || isLarge) || isBusy || session.outstanding.length > 0) return;
-    if (!this.#hasRoom(link, bareMessageBytes)) return;
+    if (!this.#context.hasRoom(this.#group, link, bareMessageBytes)) return;
     const id = this.#context.nextTransmission();
     this.#session = undefined;
     this.#closing = { id, owner: this, batch: undefined, bytes: bareMessageBytes, sentMs: nowMs };
@@ -544,12 +541,6 @@ export class WriteLane implements TransmissionOwner {
     }
     for (const batch of this.#carried) this.#giveUp(batch, code, message);
     this.#carried = [];
-  }
-
-  #hasRoom(link: NodeLink, bytes: number): boolean {
-    const hasRoom = link.hasRoom(bytes);
-    if (!hasRoom) this.#context.blocked(this.#group);
-    return hasRoom;
   }
 
   #wake(): void {
