@@ -175,31 +175,27 @@ export function movesFieldTtls(bytes: Uint8Array): boolean {
 
 /** Whether the chunk has a key that needs `FeatureFormat.manyTags`. */
 export function movesManyTags(bytes: Uint8Array): boolean {
-  const reader = createReader(bytes);
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag !== 0x12) reader.skip(tag);
-    else {
-      const fields = createReader(bytes, reader.start(), reader.pos);
-      const tags: string[] = [];
-      for (let field = fields.next(); field !== 0; field = fields.next()) {
-        if (field === 0x3a) tags.push(fields.string());
-        else fields.skip(field);
-      }
-      if (exceedsOldTagLimits(tags)) return true;
+  return someKey(bytes, (fields) => {
+    const tags: string[] = [];
+    for (let field = fields.next(); field !== 0; field = fields.next()) {
+      if (field === 0x3a) tags.push(fields.string());
+      else fields.skip(field);
     }
-  }
-  return false;
+    return exceedsOldTagLimits(tags);
+  });
 }
 
 /** Whether the chunk sets a key that is longer than releases before LARGE_FORMAT can store. */
 export function movesLongKeys(bytes: Uint8Array): boolean {
+  const bytesMax = SHORT_KEY_BYTES_MAX + 2;
+  return someKey(bytes, (fields) => fields.next() === 0x0a && fields.view().length > bytesMax);
+}
+
+function someKey(bytes: Uint8Array, test: (fields: WireReader) => boolean): boolean {
   const reader = createReader(bytes);
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag !== 0x12) reader.skip(tag);
-    else {
-      const fields = createReader(bytes, reader.start(), reader.pos);
-      if (fields.next() === 0x0a && fields.view().length > SHORT_KEY_BYTES_MAX + 2) return true;
-    }
+    else if (test(createReader(bytes, reader.start(), reader.pos))) return true;
   }
   return false;
 }

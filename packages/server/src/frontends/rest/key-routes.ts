@@ -26,6 +26,7 @@ import type { Work } from './route-handlers.js';
 import {
   errorResponse,
   jsonResponse,
+  type KeyParams,
   keyParams,
   objectOf,
   otherErrors,
@@ -38,10 +39,6 @@ import {
 } from './schemas.js';
 import { rejectedByHttp } from './status.js';
 import { addTtlRoutes } from './ttl-routes.js';
-
-interface KeyParams {
-  readonly key: string;
-}
 
 interface PutQuery {
   readonly ttl?: number;

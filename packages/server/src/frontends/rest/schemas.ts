@@ -43,6 +43,8 @@ export function query(properties: Schema): Schema {
   return { type: 'object', additionalProperties: false, properties };
 }
 
+export type KeyParams = { readonly key: string };
+
 export const keyParams: Schema = {
   type: 'object',
   required: ['key'],

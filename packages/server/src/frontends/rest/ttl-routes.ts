@@ -9,6 +9,7 @@ import type { RouteHandlers, Work } from './route-handlers.js';
 import {
   errorResponse,
   jsonResponse,
+  type KeyParams,
   keyParams,
   objectOf,
   otherErrors,
@@ -19,10 +20,6 @@ import {
   timeout,
   ttl,
 } from './schemas.js';
-
-interface KeyParams {
-  readonly key: string;
-}
 
 interface TouchQuery {
   readonly ttl?: number;

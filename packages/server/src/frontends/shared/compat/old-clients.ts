@@ -3,7 +3,7 @@
  * sends every key to group 0. Its hello is identical to that of later releases, so only the user
  * agent identifies it. A false match only pauses automatic splits and rewords an error.
  */
-import { Code, type SessionResponse } from '@cashe/codec';
+import { Code, type OpRejection, type SessionResponse } from '@cashe/codec';
 
 const upgradeMessage =
   'this cluster is sharded and this client sent the key to the wrong shard: upgrade @cashe/client';
@@ -24,16 +24,11 @@ export function withUpgradeAdvice(response: SessionResponse): SessionResponse {
   return response;
 }
 
-interface Result {
-  readonly code: Code;
-  readonly message: string;
-}
-
-function hasWrongGroup(batch: Result, ops: readonly Result[]): boolean {
+function hasWrongGroup(batch: OpRejection, ops: readonly OpRejection[]): boolean {
   return batch.code === Code.WRONG_GROUP || ops.some(({ code }) => code === Code.WRONG_GROUP);
 }
 
-function advised<T extends Result>(result: T): T {
+function advised<T extends OpRejection>(result: T): T {
   if (result.code !== Code.WRONG_GROUP) return result;
   const detail = result.message === '' ? '' : ` (${result.message})`;
   return { ...result, message: upgradeMessage + detail };
