@@ -23,6 +23,7 @@ export {
   opFor,
   opRule,
   provided,
+  type ReadResult,
   returningPrevious,
   tagged,
 } from './ops/ops.js';
@@ -46,5 +47,5 @@ export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodeText, lineAt, TextInputError } from './text/text-input.js';
 export { checkJson, checkYamlDepth, decodeYaml, yamlError } from './text/text-syntax.js';
-export type { OpPayload, ReadResult } from './types.js';
+export type { OpPayload } from './types.js';
 export { ownedBytes } from './wire/memory.js';

@@ -8,11 +8,12 @@
 import type { AccessPolicy } from './access/access-policy.js';
 import type { SettingsChanges } from './cluster/settings.js';
 import type { Code, Consistency, Outcome } from './code.js';
-import type { CommandRequest, CommandResult } from './commands/request.js';
+import type { CommandRequest } from './commands/request.js';
 import type { SpanStep } from './log/span.js';
 import type { Count } from './ops/counter.js';
 import type { DecodedOp } from './ops/decoded-op.js';
 import type { KeySpan } from './ops/key-span.js';
+import type { ReadResult } from './ops/ops.js';
 
 /** The rejection of one op, decided by the leader before it proposes the batch. */
 export interface LoggedRejection {
@@ -280,24 +281,6 @@ export interface OpException extends OpPayload {
    * the id of the group believed to own the key's slot. Otherwise 0.
    */
   readonly revision: number;
-}
-
-export interface ReadResult {
-  /** In place of `value`, for a query among `ReadBatch.ownOps`. */
-  readonly commands?: CommandResult;
-  readonly found: boolean;
-  readonly value: Uint8Array;
-  /**
-   * The value's revision. With WRONG_GROUP, it is instead the id of the group believed to own the
-   * key.
-   */
-  readonly revision: number;
-  readonly version: number;
-  /** Undefined if the key does not expire. */
-  readonly ttlMs: number | undefined;
-  /** Code.UNSPECIFIED stands for OK. */
-  readonly code: Code;
-  readonly message: string;
 }
 
 export interface Limits {

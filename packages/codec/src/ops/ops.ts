@@ -7,9 +7,8 @@
 import { Code } from '../code.js';
 import type { Bytes } from '../commands/binary.js';
 import { COMMANDS_FORMAT } from '../commands/effects.js';
-import type { CommandRequest } from '../commands/request.js';
+import type { CommandRequest, CommandResult } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
-import type { ReadResult } from '../types.js';
 import { encodeStep } from './gen/values.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { exceedsOldTagLimits } from './key.js';
@@ -415,6 +414,24 @@ export const opFor: OpMakers = {
   execute: (key, request) => opOf('execute', key, request),
   query: (key, request) => opOf('query', key, request),
 };
+
+export interface ReadResult {
+  /** In place of `value`, for a query among `ReadBatch.ownOps`. */
+  readonly commands?: CommandResult;
+  readonly found: boolean;
+  readonly value: Uint8Array;
+  /**
+   * The value's revision. With WRONG_GROUP, it is instead the id of the group believed to own the
+   * key.
+   */
+  readonly revision: number;
+  readonly version: number;
+  /** Undefined if the key does not expire. */
+  readonly ttlMs: number | undefined;
+  /** Code.UNSPECIFIED stands for OK. */
+  readonly code: Code;
+  readonly message: string;
+}
 
 /** The result of reading a key that does not exist. */
 export const missedRead: ReadResult = Object.freeze({

@@ -1,5 +1,6 @@
 /** Upper bounds on the encoded sizes of the bodies of the Session and Forward streams. */
-import type { ReadResponse, ReadResult, WriteResponse } from '../types.js';
+import type { ReadResult } from '../ops/ops.js';
+import type { ReadResponse, WriteResponse } from '../types.js';
 import { utf8Bytes } from '../wire/utf8.js';
 import { varintBytes } from '../wire/varint.js';
 
