@@ -8,7 +8,9 @@ import { IoPool } from '../../../dist/net/threads/pool.js';
 
 const pool = new IoPool({ count: 1, log: console });
 const threaded = await pool.open({
-  module: new URL('data:text/javascript,export const serve = () => ({ accept: (s) => s.end() })'),
+  module: new URL(
+    'data:text/javascript,export const serve = () => ({ accept: (s) => s.destroy() })',
+  ),
   options: () => undefined,
   limits: defaultConnectionLimits,
   attach: () => ({ onExit: () => undefined }),
@@ -24,8 +26,11 @@ try {
 } catch {
   for (const fd of held.splice(-2)) closeSync(fd);
 }
-await once(connect(port, '127.0.0.1').resume(), 'close');
-while (threaded.connectionCount > 0) await new Promise(setImmediate);
+// A move succeeds after all if the main thread closes its copy before the other receives one.
+for (let attempt = 0; attempt < 20; attempt++) {
+  await once(connect(port, '127.0.0.1').resume(), 'close');
+  while (threaded.connectionCount > 0) await new Promise(setImmediate);
+}
 for (const fd of held) closeSync(fd);
 sockets[0].close();
 await pool.close();
