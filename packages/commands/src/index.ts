@@ -56,7 +56,7 @@ export {
   publishesEvents,
   type StoreEvent,
 } from './keyspace-events.js';
-export { LOGGED_READ_BYTES_MAX, STEPS_MAX, STEPS_PER_EDIT, STEPS_PER_MS } from './limits.js';
+export { STEPS_MAX, STEPS_PER_EDIT, STEPS_PER_MS } from './limits.js';
 export { Crc64 } from './rdb/crc64.js';
 export { PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
 export { openPayload } from './rdb/payload.js';

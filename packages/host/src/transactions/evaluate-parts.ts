@@ -1,11 +1,12 @@
 /** Evaluates a shard's parts of a span in order, each of which sees the writes of those before. */
 import { type CommandUnit, encodeEffectList, packSlots } from '@cashe/codec';
-import { type Evaluator, isReadOnlyUnit, LOGGED_READ_BYTES_MAX, StagedUnit } from '@cashe/commands';
+import { type Evaluator, isReadOnlyUnit, StagedUnit } from '@cashe/commands';
 import { Reservations } from '../commands/reservations.js';
 import { BatchBudget } from '../commands/work-budget.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { Division, type SlotOwners } from './division.js';
 import type { PartRequest, PartResult, Vote } from './messages.js';
+import { SPAN_READ_BYTES_MAX } from './shared-requests.js';
 import { ownersIn, type SpanReplica } from './span-role.js';
 
 interface EvaluatedParts extends Vote {
@@ -58,7 +59,7 @@ export function evaluateParts(
       if (used === undefined) break;
       // Large replies are not worth logging, because reads can be sent again as a query.
       budget.replyBytesLeft =
-        isPipelined && isReadOnlyUnit(unit) ? LOGGED_READ_BYTES_MAX - bytes : Infinity;
+        isPipelined && isReadOnlyUnit(unit) ? SPAN_READ_BYTES_MAX - bytes : Infinity;
       budget.bytesLeft = shared.bytesLeft;
       const position = positions[at]!;
       const firstPublication = evaluator.publications.length;

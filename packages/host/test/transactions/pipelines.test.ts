@@ -23,15 +23,22 @@ it('commits only the start of a pipeline if a shard skips a unit, and that once'
 it.each([
   ['divided', `MSET ${IN_1} x ${IN_2} x`],
   ['gathered', `RENAME ${IN_1} ${IN_2}`],
-])('leaves a large read out of a %s span', async (_, write) => {
+])('a %s span goes on after the read of a page, but not after a huge one', async (_, write) => {
   const { sim, one } = await grouped({ hasLargeBlocks: true });
-  const large = `{${IN_1}}large`;
-  await one.write(await leaderOf(sim, 1), [execute(`SET ${IN_1} x`, `SETRANGE ${large} 70000 x`)]);
+  const page = `{${IN_1}}page`;
+  await one.write(await leaderOf(sim, 1), [execute(`SET ${IN_1} x`, `SETRANGE ${page} 99999 x`)]);
   const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
   await client.open(await leaderOf(sim, 0));
-  const commands = [write, `GET ${IN_2}`, `GET ${large}`, `DEL ${large}`];
+  const commands = [
+    write,
+    `GET ${page}`,
+    `GET ${IN_2}`,
+    `MGET${` ${page}`.repeat(6)}`,
+    `DEL ${page}`,
+  ];
   const ops = [{ ...execute(...commands), key: COORDINATOR_KEY }];
-  expect(repliesOf(await client.write(await leaderOf(sim, 0), ops))).toEqual(['OK', 'x']);
+  const replies = repliesOf(await client.write(await leaderOf(sim, 0), ops));
+  expect(replies.map(({ length }) => length)).toEqual([2, 100_000, 1]);
 });
 
 it("changes a key's version with each write to it, even if the next undoes it", async () => {

@@ -25,7 +25,6 @@ import {
   groupAdvice,
   isReadOnlyUnit,
   LimitError,
-  LOGGED_READ_BYTES_MAX,
   NeedsLongRun,
   type Publication,
   STEPS_MAX,
@@ -33,6 +32,7 @@ import {
 } from '@cashe/commands';
 import { BatchBudget } from '../../commands/work-budget.js';
 import type { LongRun } from '../../pauses/long-runs.js';
+import { SPAN_READ_BYTES_MAX } from '../shared-requests.js';
 import type { SpanReplica } from '../span-role.js';
 import { EffectRoutes } from './effect-routes.js';
 import { FETCH_BYTES_TARGET, sizeOf } from './fetch-items.js';
@@ -259,7 +259,7 @@ export class Pass {
     );
     // Every node logs the replies while the shards are held. A pipeline can send a read again.
     if (source.request.units.length > 1 && isReadOnlyUnit(unit)) {
-      budget.replyBytesLeft = LOGGED_READ_BYTES_MAX;
+      budget.replyBytesLeft = SPAN_READ_BYTES_MAX;
     }
     const savepoint = evaluator.savepoint();
     this.#current = current;
