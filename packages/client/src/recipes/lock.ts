@@ -70,8 +70,8 @@ const RETRY_FRACTION = 1 / 30;
  * much time, and an earlier attempt found the lock held, the error says that the lock is held.
  */
 const CONCLUSIVE_ATTEMPT_MS = 1_000;
-/** The timeout of a release in the background. An overloaded shard sheds short ones first. */
-const BACKGROUND_RELEASE_MS = 15_000;
+/** For a release in the background. An overloaded shard sheds calls with short timeouts first. */
+const BACKGROUND = { timeoutMs: 15_000 } as const;
 
 /** Retries until the lock is acquired. Rejects with DEADLINE_EXCEEDED at the deadline. */
 export async function acquire(
@@ -116,7 +116,7 @@ export async function tryToAcquire(
     const isUnknown = error.outcome === 'unknown';
     // The write may have acquired the lock, so release it in the background. The release first
     // reads the key; if that read does not see the write, the write will never be applied.
-    if (isUnknown) releaseIfOwner(client, key, owner).catch(() => false);
+    if (isUnknown) releaseIfOwner(client, key, owner, BACKGROUND).catch(() => false);
     if (error.code === 'CLOSED') throw error;
     const isTimeout = !signal?.aborted && (isUnknown || error.code === 'DEADLINE_EXCEEDED');
     if (isTimeout && wasHeld && deadlineMs - sentMs < CONCLUSIVE_ATTEMPT_MS) return undefined;
@@ -167,9 +167,14 @@ function isLockFlagUnsupported(error: unknown): boolean {
 }
 
 /** Deletes the key if this owner holds the lock. */
-async function releaseIfOwner(client: LockClient, key: string, owner: string): Promise<boolean> {
-  const entry = await client.getEntry(key, { as: 'string', failOpen: false });
-  return entry?.value === owner && client.delete(key, { ifRevision: entry.revision });
+async function releaseIfOwner(
+  client: LockClient,
+  key: string,
+  owner: string,
+  options?: typeof BACKGROUND,
+): Promise<boolean> {
+  const entry = await client.getEntry(key, { ...options, as: 'string', failOpen: false });
+  return entry?.value === owner && client.delete(key, { ...options, ifRevision: entry.revision });
 }
 
 class HeldLock implements Lock {
@@ -222,8 +227,7 @@ class HeldLock implements Lock {
 
   /** Spares the waiters the rest of the TTL. */
   #releaseInBackground(): void {
-    const options = { ifRevision: this.#revision, timeoutMs: BACKGROUND_RELEASE_MS };
-    this.#client.delete(this.key, options).catch(() => false);
+    releaseIfOwner(this.#client, this.key, this.#claim.owner, BACKGROUND).catch(() => false);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

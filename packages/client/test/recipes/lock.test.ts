@@ -169,6 +169,25 @@ describe('a caller that times out on a held lock', () => {
   });
 });
 
+it('a lock whose request got no response is released after a long outage', async () => {
+  const waiter = cluster.caller();
+  const { getEntry } = waiter;
+  const outageEndMs = time.nowMs() + 12_000;
+  waiter.getEntry = async (key, options) => {
+    await sleep(time, Math.min(options.timeoutMs ?? 5_000, outageEndMs - time.nowMs()), undefined);
+    if (time.nowMs() < outageEndMs) throw new CasheError('DEADLINE_EXCEEDED', 'no response', {});
+    return getEntry.call(waiter, key, options);
+  };
+  waiter.responsesToDrop = 1;
+  const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
+  const failure = acquire(waiter, 'other', 60_000, waiting, new LockWaitQueues(time)).catch(String);
+  await jest.advanceTimersByTimeAsync(11_000);
+  expect(await failure).toContain('the lock request got no response');
+  expect(cluster.at('other')).toBeDefined();
+  await jest.advanceTimersByTimeAsync(2_000);
+  expect(cluster.at('other')).toBeUndefined();
+});
+
 it.each([
   'node a does not know field 11 of set: it may run an older release',
   'node b runs a release that does not know this: upgrade it first',
