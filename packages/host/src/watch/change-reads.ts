@@ -13,6 +13,7 @@ import {
   decodeChangesQuery,
   encodeWatchPart,
   type GapReason,
+  missedRead,
   type Origin,
   type ReadResult,
   unlessMalformed,
@@ -417,18 +418,9 @@ function queryOf(op: DecodedOp | undefined): ChangesQuery | undefined {
   return unlessMalformed(() => decodeChangesQuery(op.value));
 }
 
-const done: ReadResult = Object.freeze({
-  found: true,
-  value: new Uint8Array(0),
-  revision: 0,
-  version: 0,
-  ttlMs: undefined,
-  code: Code.UNSPECIFIED,
-  message: '',
-});
+const done: ReadResult = Object.freeze({ ...missedRead, found: true });
 const rejected: ReadResult = Object.freeze({
-  ...done,
-  found: false,
+  ...missedRead,
   code: Code.RESOURCE_EXHAUSTED,
   message: 'the memory quota for watch history is exhausted',
 });
