@@ -18,10 +18,8 @@ interface ConnectionGuardOptions {
   readonly keepalive: KeepaliveTimes | undefined;
   /** Receives the reason for which a connection is closed. */
   readonly onClosing: (rejection: Rejection) => void;
-  /**
-   * Called when a connection reaches its maximum age; the owner should end its long-lived streams.
-   */
-  readonly onAged: (session: ServerHttp2Session) => void;
+  /** The connection is too old or revoked, so its owner should end its long-lived streams. */
+  readonly onAged: (session: ServerHttp2Session, isRevoked: boolean) => void;
 }
 
 /**
@@ -61,7 +59,7 @@ export class ConnectionGuard {
   endSoon(socket: Socket): boolean {
     const session = this.#sessions.get(socket);
     if (session === undefined || session.destroyed) return false;
-    this.#options.onAged(session);
+    this.#options.onAged(session, true);
     this.#closeWithin(session, socket, REVOKED_GRACE_MS);
     return true;
   }
@@ -124,7 +122,7 @@ export class ConnectionGuard {
     if (session.destroyed) return;
     session.goaway(constants.NGHTTP2_NO_ERROR, LAST_STREAM_MAX, Buffer.from('max_age'));
     this.#report(session, 'aged', 'limits.connection_age_ms');
-    onAged(session);
+    onAged(session, false);
     const crossingMs = Math.min(CROSSING_MS, limits.connectionAgeGraceMs);
     this.#after(session, crossingMs, () => {
       this.#closeWithin(session, socket, limits.connectionAgeGraceMs - crossingMs);

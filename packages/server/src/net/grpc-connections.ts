@@ -30,7 +30,7 @@ export interface ConnectionOptions {
   /** Called when a connection is rejected or closed. */
   readonly onRejected: (rejection: Rejection) => void;
   /** TLS only: called when a connection reaches its maximum age, to end its long-lived streams. */
-  readonly onAged?: (session: RpcConnection) => void;
+  readonly onAged?: (session: RpcConnection, isRevoked: boolean) => void;
 }
 
 export class GrpcConnections {
@@ -56,7 +56,7 @@ export class GrpcConnections {
       hasAge: tls !== undefined,
       keepalive: options.keepalive,
       onClosing: onRejected,
-      onAged: (session) => onAged?.(session),
+      onAged: (session, isRevoked) => onAged?.(session, isRevoked),
     });
     for (const http2Server of http2ServersOf(server)) {
       endOutsideParser(http2Server);

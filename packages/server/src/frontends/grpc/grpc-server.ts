@@ -160,7 +160,7 @@ export class GrpcServer {
       windowBytes,
       keepalive: { intervalMs: limits.keepaliveMs, timeoutMs: limits.keepaliveTimeoutMs },
       onRejected: (rejection) => rejections.note(rejection),
-      onAged: (connection) => this.#retire(connection),
+      onAged: (connection, isRevoked) => this.#retire(connection, isRevoked),
       onRefused: (address) => {
         this.#dispatcher.reporters?.rejected('connections');
         this.#log.warn('a connection was refused', { address, connectionsMax });
@@ -176,8 +176,8 @@ export class GrpcServer {
     return this.#listener.port;
   }
 
-  #retire(connection: object): void {
-    this.#sessions.retire(connection);
+  #retire(connection: object, isRevoked: boolean): void {
+    this.#sessions.retire(connection, isRevoked);
     for (const guard of this.#guards) guard.endOn(connection, aged);
   }
 

@@ -178,9 +178,9 @@ export class SessionService {
   }
 
   /** Ends the streams of a connection at its maximum age, once their in-flight batches complete. */
-  retire(connection: object): void {
+  retire(connection: object, isRevoked: boolean): void {
     for (const [stream, opened] of [...this.#streams]) {
-      if (opened.connection === connection) stream.retire();
+      if (opened.connection === connection) stream.retire(isRevoked ? 0 : undefined);
     }
   }
 

@@ -115,6 +115,8 @@ export class SessionStream {
   /** Set if the node will end the stream once the in-flight batches complete. */
   #ending: Ending | undefined;
   #retireTimer: TimerHandle | undefined;
+  /** When a batch last ended that `retire` would not have awaited. */
+  #slowAtMs: number = Number.NEGATIVE_INFINITY;
   #unsubscribe: (() => void) | undefined;
 
   constructor(options: SessionStreamOptions) {
@@ -172,14 +174,19 @@ export class SessionStream {
 
   /**
    * Like `drain`, for a connection that has reached its maximum age. The client cannot reach this
-   * node's shards meanwhile, so a slow batch is not awaited: the client resends it.
+   * node's shards meanwhile, so a slow batch is not awaited: the client resends it. That doubles
+   * its wait in a long queue, so a stream whose batches are slow goes on for up to `delayMsMax`.
    */
-  retire(): void {
+  retire(delayMsMax: number = retireDelayMsMax): void {
     if (this.#state === 'closed') return;
-    this.#retireTimer ??= this.#options.scheduler.schedule(retireMsMax, () => {
-      this.fail('UNAVAILABLE', tooOld);
+    const { calls, scheduler } = this.#options;
+    const waits = delayMsMax > 0 && calls.unpausedClockMs() - this.#slowAtMs < slowForMs;
+    if (this.#retireTimer !== undefined) scheduler.cancel(this.#retireTimer);
+    this.#retireTimer = scheduler.schedule(retireMsMax, () => {
+      if (waits) this.retire(delayMsMax - retireMsMax);
+      else this.fail('UNAVAILABLE', tooOld);
     });
-    this.#endAfterResponses({ code: 'UNAVAILABLE', message: tooOld });
+    if (!waits) this.#endAfterResponses({ code: 'UNAVAILABLE', message: tooOld });
   }
 
   /**
@@ -353,7 +360,10 @@ export class SessionStream {
     const { calls, origin, observer } = this.#options;
     const observed = observer?.begin(received);
     const batch = observed?.batch ?? received;
+    const arrivedMs = calls.unpausedClockMs();
     const respond = (response: SessionResponse): void => {
+      const nowMs = calls.unpausedClockMs();
+      if (nowMs - arrivedMs > retireMsMax) this.#slowAtMs = nowMs;
       // Release the node-wide quota even if the stream has ended in the meantime.
       this.#release(bytes);
       try {
@@ -371,7 +381,6 @@ export class SessionStream {
     } else if (batch.kind === 'close') {
       calls.close(batch, origin, respond);
     } else {
-      const arrivedMs = calls.unpausedClockMs();
       this.#waitingReads.push({ batch: this.#withinDeadline(batch), arrivedMs, respond });
       this.#startReads();
     }
@@ -485,6 +494,9 @@ const resized = 'the size limits have changed: reconnect';
 const fullOutput = 'too many responses are unread: retry';
 const waitedTooLong = "the deadline passed behind the stream's earlier reads";
 const retireMsMax = 250;
+/** Less than the grace period of the connection. */
+const retireDelayMsMax = 25_000;
+const slowForMs = 2_000;
 const versionsShownMax = 8;
 
 /** The bytes that a batch counts against the flow-control window. */

@@ -30,7 +30,7 @@ export async function listenOnThreads(
     attach: (channel) => {
       const side: GrpcMainSide = new GrpcMainSide(channel, {
         onStream: (stream, headers) => http2Server.emit('stream', stream, headers),
-        onAged: (connection) => options.onAged?.(connection),
+        onAged: (connection, isRevoked) => options.onAged?.(connection, isRevoked),
         onExit: () => sides.delete(side),
       });
       sides.add(side);

@@ -9,7 +9,7 @@ import { ThreadConnection, ThreadStream } from './thread-stream.js';
 
 interface MainSideEvents {
   onStream(stream: RpcStream, headers: IncomingHttpHeaders): void;
-  onAged(connection: RpcConnection): void;
+  onAged(connection: RpcConnection, isRevoked: boolean): void;
   onExit(): void;
 }
 
@@ -56,7 +56,7 @@ export class GrpcMainSide implements MainSide {
         break;
       case ToMain.AGED: {
         const connection = this.#connections.get(id);
-        if (connection !== undefined) this.#events.onAged(connection);
+        if (connection !== undefined) this.#events.onAged(connection, data === true);
         break;
       }
       case ToMain.DISCONNECTED:

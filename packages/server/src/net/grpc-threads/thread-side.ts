@@ -55,7 +55,8 @@ class GrpcThreadSide implements ThreadSide {
       windowBytes: options.windowBytes,
       keepalive: options.keepalive,
       onRejected,
-      onAged: (session) => channel.send(ToMain.AGED, this.#sessionIds.get(session) ?? 0),
+      onAged: (session, isRevoked) =>
+        channel.send(ToMain.AGED, this.#sessionIds.get(session) ?? 0, isRevoked),
     });
     for (const http2Server of http2ServersOf(this.#server)) {
       http2Server.removeAllListeners('stream');

@@ -97,6 +97,52 @@ it('a stream at its maximum age ends although a batch is stuck', () => {
   expect(sink.ends).toMatchObject([{ code: 'UNAVAILABLE', outcome: 'unknown' }]);
 });
 
+describe('a stream whose batches are slow', () => {
+  function startSlow() {
+    const started = start();
+    const { calls, scheduler, stream } = started;
+    let nowMs = 0;
+    let transmission = 0;
+    calls.unpausedClockMs = () => nowMs;
+    stream.receive(clientHello);
+    const serve = async (latencyMs: number) => {
+      calls.hold();
+      stream.receive(write(++transmission));
+      nowMs += latencyMs;
+      calls.release();
+      await until(() => started.sink.sent.at(-1).transmission === transmission);
+      for (const run of [...scheduler.timers]) run();
+    };
+    return { ...started, serve };
+  }
+
+  it('outlives its maximum age until they are quick again', async () => {
+    const { serve, sink, stream } = startSlow();
+    await serve(3_000);
+    stream.retire();
+    await serve(3_000);
+    expect([sink.sent.at(-1).code, sink.ends]).toEqual([Code.OK, []]);
+    for (let count = 0; count < 30 && sink.ends.length === 0; count++) await serve(100);
+    expect(sink.ends).toMatchObject([{ code: 'UNAVAILABLE', outcome: 'notCommitted' }]);
+  });
+
+  it('ends although they stay slow', async () => {
+    const { serve, sink, stream } = startSlow();
+    await serve(300);
+    stream.retire();
+    for (let count = 0; count < 120 && sink.ends.length === 0; count++) await serve(300);
+    expect(sink.ends).toHaveLength(1);
+  });
+
+  it('ends at once if its certificate is revoked meanwhile', async () => {
+    const { serve, sink, stream } = startSlow();
+    await serve(3_000);
+    stream.retire();
+    stream.retire(0);
+    expect(sink.ends).toHaveLength(1);
+  });
+});
+
 describe('reads', () => {
   it('are served a few at a time while their response size is unknown', async () => {
     const { calls, stream, sink } = start({ readsInFlightMax: 2 });
