@@ -91,9 +91,9 @@ cluster:
   # leave: on, off, or auto, which holds the split of the only shard if it could break Redis
   # clients or old SDKs; replicated.
   auto_split: auto
-  # CASHE_CLUSTER_KEY_GROUPS: keys that stay in one shard: groups separated by commas, each with
-  # patterns (NAME, PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned
-  # groups; replicated.
+  # CASHE_CLUSTER_KEY_GROUPS: keys that stay in one shard: key groups separated by commas, each
+  # with patterns (NAME, PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the
+  # learned ones; replicated.
   key_groups: none
   # --pipeline-order, CASHE_CLUSTER_PIPELINE_ORDER: with several shards, which of a Redis
   # connection's pipelined commands take effect in order: connection (all, as in Redis) or key

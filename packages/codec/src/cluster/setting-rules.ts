@@ -433,8 +433,8 @@ export class SettingRules {
     about: 'Patterns of keys that stay in one shard, as if they had the same hash tag.',
     option: {
       help:
-        'keys that stay in one shard: groups separated by commas, each with patterns (NAME, ' +
-        'PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned groups',
+        'keys that stay in one shard: key groups separated by commas, each with patterns (NAME, ' +
+        'PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned ones',
     },
   };
   readonly nextKeyGroups: TextRule<'cluster.next_key_groups'> & { readonly isOwn: true } = {

@@ -22,9 +22,9 @@ export type EmbeddedSettings = {
    */
   readonly autoSplit?: EmbeddedValue<'cluster.auto_split'>;
   /**
-   * `cluster.key_groups`: keys that stay in one shard: groups separated by commas, each with
+   * `cluster.key_groups`: keys that stay in one shard: key groups separated by commas, each with
    * patterns (NAME, PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned
-   * groups. Default: none.
+   * ones. Default: none.
    */
   readonly keyGroups?: EmbeddedValue<'cluster.key_groups'>;
   /**
