@@ -66,7 +66,7 @@ export class KeyvCashe extends EventEmitter {
   async get<Value = string>(key: string): Promise<Value | undefined> {
     const stored = this.#prefix() + key;
     try {
-      return (await (await this.#connect()).get(stored, readText)) as Value | undefined;
+      return unexpired(await (await this.#connect()).get(stored, readText)) as Value | undefined;
     } catch (error) {
       // Keyv 5 emits `error` for failed writes but not for failed reads, so emit it here.
       if (!this.#isKeyv6) this.emit('error', error);
@@ -76,7 +76,8 @@ export class KeyvCashe extends EventEmitter {
 
   async getMany<Value = string>(keys: readonly string[]): Promise<(Value | undefined)[]> {
     const stored = this.#storedKeys(keys);
-    return (await (await this.#connect()).getMany(stored, readText)) as (Value | undefined)[];
+    const values = await (await this.#connect()).getMany(stored, readText);
+    return values.map(unexpired) as (Value | undefined)[];
   }
 
   async has(key: string): Promise<boolean> {
@@ -129,7 +130,7 @@ export class KeyvCashe extends EventEmitter {
   async *iterator<Value = string>(): AsyncGenerator<[string, Awaited<Value>], void> {
     const prefix = this.#prefix();
     for await (const { key, value } of (await this.#connect()).scan({ prefix, as: 'string' })) {
-      yield [key.slice(prefix.length), value as Awaited<Value>];
+      if (unexpired(value) !== undefined) yield [key.slice(prefix.length), value as Awaited<Value>];
     }
   }
 
@@ -174,6 +175,15 @@ export class KeyvCashe extends EventEmitter {
     });
     return this.#client;
   }
+}
+
+/**
+ * Keyv's own expiry comes just before the cluster's, which counts from the commit. If Keyv saw an
+ * expired entry, it would delete the key, and with it any value that has been set since the read.
+ */
+function unexpired(entry: string | undefined): string | undefined {
+  const expiry = entry?.startsWith('{"value":') && /,"expires":([\d.]+)}$/.exec(entry.slice(-40));
+  return expiry && Number(expiry[1]) <= Date.now() ? undefined : entry;
 }
 
 /** Keyv allows fractions, and uses 0 and Infinity for "no TTL". */

@@ -54,6 +54,23 @@ it('lets the cluster expire entries, whatever number the TTL is', async () => {
   expect(await keyv.hasMany(['fraction', 'zero'])).toEqual([false, true]);
 });
 
+it.each([
+  ['get', (keyv) => keyv.get('k')],
+  ['getMany', async (keyv) => (await keyv.getMany(['k']))[0]],
+  ['iterator', async (keyv) => (await keyv.iterator().next()).value],
+])('%s of an expired entry sends no delete, which could remove a newer one', async (_, read) => {
+  const keyv = createKeyv(client);
+  await keyv.store.set('k', await keyv.serializeData({ value: 'old', expires: 1 }), 60_000);
+  expect(await read(keyv)).toBeUndefined();
+  expect(await client.has('keyv:keyv:k')).toBe(true);
+});
+
+it("ignores an `expires` among the user's own fields", async () => {
+  const keyv = createKeyv(client);
+  await keyv.set('k', { value: 0, expires: 1 });
+  expect(await keyv.get('k')).toEqual({ value: 0, expires: 1 });
+});
+
 it('handles more keys than fit in one batch', async () => {
   const keyv = createKeyv(client);
   const keys = Array.from({ length: 3_000 }, (_, index) => `k${index}`);
