@@ -13,6 +13,7 @@ import type { World } from '../run/world.js';
 
 /** The planner's 15/16, less what the other shards keep for one value each and for rounding. */
 const NEARLY_FULL = 7 / 8;
+const OVERFULL = 9 / 8;
 /** Decisions rest on reports, which may be this old. */
 const REPORT_MS = 1_500;
 const SAMPLE_MS = 20;
@@ -85,9 +86,15 @@ export class MemoryCheck {
     const leader = currentLeader(nodes);
     if (leader !== undefined) {
       const hosts = groups.all.map(({ group }) => hostsAt(leader, group));
+      const before = this.#nodes;
       this.#nodes = nodes.map(({ nodeUid }) =>
         [...hosts.keys()].filter((group) => hosts[group]?.some((one) => one.nodeUid === nodeUid)),
       );
+      // Regrouped keys move through a node with both shards. If those overfill it, the limits fall.
+      const gaining = this.#nodes.filter((own, at) => own.length > (before[at]?.length ?? 0));
+      const isRegrouping = Boolean(groups.meta.ledger.settings.nextKeyGroups);
+      if (isRegrouping && gaining.some((own) => this.#loadOf(own, nothing) > OVERFULL))
+        this.#latest.clear();
     }
     for (const own of this.#nodes) {
       if (this.#loadOf(own, this.#pending) < NEARLY_FULL) continue;
