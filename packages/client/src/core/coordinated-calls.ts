@@ -12,6 +12,8 @@ interface CoordinatedCallsPorts {
   pendingWrites(): readonly OpCall[];
   /** Whether calls on one of its slots are being redirected or resent. */
   isMoving(call: OpCall): boolean;
+  nowMs(): number;
+  shed(call: OpCall): void;
 }
 
 export class CoordinatedCalls {
@@ -21,6 +23,8 @@ export class CoordinatedCalls {
   #released: OpCall[] = [];
   /** The keys of the released calls and of the held writes. */
   #uses = new KeyUses();
+  /** When a held write has used half of its time. Kept after its release only if that has passed. */
+  readonly #lateAtMs = new WeakMap<OpCall, number>();
 
   constructor(ports: CoordinatedCallsPorts) {
     this.#ports = ports;
@@ -41,7 +45,9 @@ export class CoordinatedCalls {
       return false;
     }
     this.#held.push(call);
-    if (call.isWrite) this.#uses.add(call);
+    if (!call.isWrite) return true;
+    this.#uses.add(call);
+    this.#lateAtMs.set(call, (this.#ports.nowMs() + call.caller.deadlineMs) / 2);
     return true;
   }
 
@@ -49,6 +55,11 @@ export class CoordinatedCalls {
   take(): OpCall[] {
     const released = this.#released.filter(isPending);
     if (this.#held.isEmpty && released.length === this.#released.length) return [];
+    const nowMs = this.#ports.nowMs();
+    const isLate = (call: OpCall): boolean => (this.#lateAtMs.get(call) ?? Infinity) < nowMs;
+    // Once the backlog has failed a call, each later one would also be released too late.
+    if (this.#released.some((call) => hasFailed(call) && isLate(call)))
+      this.#held.all.filter(isLate).forEach(this.#ports.shed);
     this.#released = released;
     const uses = new KeyUses(released);
     const held = new KeyUses();
@@ -64,6 +75,7 @@ export class CoordinatedCalls {
     for (const call of this.#held.takeAll().filter(isPending)) {
       const isHeld = waits(call);
       (isHeld ? this.#held : calls).push(call);
+      if (!isHeld && !isLate(call)) this.#lateAtMs.delete(call);
       if (!call.isWrite || call.isForAll) continue;
       if (isHeld) held.add(call);
       else if (call.isCoordinated) released.push(call);
@@ -83,6 +95,10 @@ export class CoordinatedCalls {
   takeAll(): OpCall[] {
     return this.#held.takeAll();
   }
+}
+
+function hasFailed({ isSettled, outcome }: OpCall): boolean {
+  return isSettled && outcome !== 'committed';
 }
 
 function isPending({ isSettled }: OpCall): boolean {

@@ -34,6 +34,8 @@ export class Lanes {
   readonly #coordinated = new CoordinatedCalls({
     pendingWrites: () => this.#lanes.flatMap(({ writes }) => [...writes.queued, ...writes.sent]),
     isMoving: (call) => this.#moved.blocks(call),
+    nowMs: () => this.#context.clock.nowMs(),
+    shed: (call) => this.#laneOf(0).writes.late.shed(call),
   });
   #isClosing = false;
 

@@ -33,11 +33,11 @@ const payloadBytesKept = 16 * 1024;
  */
 export class WriteLane implements TransmissionOwner {
   readonly unconfirmed: UnconfirmedCommands;
+  readonly late: LateCalls;
   readonly #context: LaneContext;
   readonly #group: number;
   readonly #queue = new CallQueue();
   readonly #pause: ResendPause;
-  readonly #late: LateCalls;
   #session: WriteSession | undefined;
   /** Batches of an evicted session that certainly never executed. They move to the next session. */
   #carried: NumberedBatch[] = [];
@@ -50,7 +50,7 @@ export class WriteLane implements TransmissionOwner {
     this.#context = context;
     this.#group = group;
     this.unconfirmed = new UnconfirmedCommands(group);
-    this.#late = new LateCalls(context);
+    this.late = new LateCalls(context);
     this.#pause = new ResendPause(context, () => this.#wake());
   }
 
@@ -164,9 +164,9 @@ export class WriteLane implements TransmissionOwner {
     for (;;) {
       const batch = session.outstanding[0];
       if (batch?.state !== 'live' || !batch.isEveryTransmissionRejected) return;
-      if (!this.#late.isTooLateToResend(latestDeadline(batch.calls), nowMs)) return;
+      if (!this.late.isTooLateToResend(latestDeadline(batch.calls), nowMs)) return;
       batch.state = 'dead';
-      batch.calls.forEach(this.#late.shed);
+      batch.calls.forEach(this.late.shed);
       session.advance();
     }
   }
@@ -203,8 +203,8 @@ export class WriteLane implements TransmissionOwner {
     const calls = queue.length > 2 ? queue.front(LOOKAHEAD_CALLS) : [];
     const isMixed = alternates(calls);
     if (isMixed) queue.reorder(nextBatchFirst(calls, mustWait));
-    this.#late.batching(queue, this.#session?.outstanding.length !== 0, nowMs);
-    const deadlines = this.#late.rulesFor(queue, nowMs);
+    this.late.batching(queue, this.#session?.outstanding.length !== 0, nowMs);
+    const deadlines = this.late.rulesFor(queue, nowMs);
     const bounds = { limits: limits(), bytesMax, position: Infinity, mustWait, deadlines };
     const sealed = batcher.seal(queue, bounds, () => random.bytes8());
     // Reads rely on the oldest call being first.
@@ -237,7 +237,7 @@ export class WriteLane implements TransmissionOwner {
     const { traceparent } = batch;
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
     const traced = traceparent === undefined ? message : { ...message, traceparent };
-    link.send(withRequests(this.#late.withReport(traced), batch.calls), transmission);
+    link.send(withRequests(this.late.withReport(traced), batch.calls), transmission);
   }
 
   #open(link: NodeLink, nowMs: number): void {
@@ -330,7 +330,7 @@ export class WriteLane implements TransmissionOwner {
     if (batch.state === 'executed') return;
     if (fate === 'executed') {
       this.#pause.succeeded();
-      this.#late.served(transmission, batch.calls.length, skippedCount(batch, response));
+      this.late.served(transmission, batch.calls.length, skippedCount(batch, response));
       const redirects: Redirect[] = [];
       const { ledger } = this.#context;
       const payloadBytes = settleWritten(ledger, batch, response, this.#group, redirects);
@@ -372,9 +372,9 @@ export class WriteLane implements TransmissionOwner {
       return;
     } else if (
       batch.isEveryTransmissionRejected &&
-      this.#late.isShedByNode(transmission, response.code)
+      this.late.isShedByNode(transmission, response.code)
     ) {
-      for (const call of batch.calls) this.#late.missed(call);
+      for (const call of batch.calls) this.late.missed(call);
       this.#giveUp(batch, 'DEADLINE_EXCEEDED', batch.rejection);
       batch.state = 'shed';
       session.advance();
@@ -440,7 +440,7 @@ export class WriteLane implements TransmissionOwner {
   sweep(nowMs: number, hasAborted: boolean): void {
     this.#queue.sweep(nowMs, hasAborted, (call) => {
       const message = withReason('the deadline passed before the write was sent', this.rejection);
-      this.#late.missed(call);
+      this.late.missed(call);
       this.#context.ledger.failed(call, {
         code: 'DEADLINE_EXCEEDED',
         message,
@@ -474,7 +474,7 @@ export class WriteLane implements TransmissionOwner {
     );
     const late = 'no response before the deadline';
     if (!isWaitedFor) {
-      for (const call of batch.calls) this.#late.missed(call);
+      for (const call of batch.calls) this.late.missed(call);
       this.#giveUp(batch, 'DEADLINE_EXCEEDED', withAttempts(late, batch, this.rejection));
       return;
     }
@@ -483,7 +483,7 @@ export class WriteLane implements TransmissionOwner {
     for (const call of batch.calls) {
       if (call.caller.deadlineMs > nowMs || awaitsOutcome(call)) continue;
       const outcome = 'unknown' as const;
-      this.#late.missed(call);
+      this.late.missed(call);
       this.#context.ledger.failed(call, { code: 'UNKNOWN_OUTCOME', message, outcome });
     }
     batch.earliestMs = earliestDeadline(batch.calls);

@@ -31,6 +31,8 @@ export interface Traffic {
   readonly scriptMs: number;
   /** Default 2,000. */
   readonly keyCount?: number;
+  /** An SDK keeps each `mset` in order with its other calls on these slots. */
+  readonly orderedSlots?: readonly number[];
 }
 
 export interface Arrival {
@@ -42,6 +44,7 @@ export interface Arrival {
 }
 
 type Done = (outcome: CasheOutcome) => void;
+type Terms = Pick<Caller, 'deadlineMs' | 'slots'>;
 
 const KEY_COUNT = 2_000;
 
@@ -111,7 +114,8 @@ export class Arrivals {
     const { op, writes } = this.#command(type, id);
     const { spans } = this.#world.groups;
     const call = spans.begin({ id, writes, isTransaction: true });
-    send(core, op, time.nowMs + timeoutMs, sdk !== undefined, (outcome) => {
+    const slots = sdk && type === 'mset' ? this.#traffic.orderedSlots : undefined;
+    send(core, op, { deadlineMs: time.nowMs + timeoutMs, slots }, sdk !== undefined, (outcome) => {
       spans.end(call, outcome);
       done(outcome);
     });
@@ -150,7 +154,7 @@ function requestOf(args: CommandArgs): Uint8Array {
 }
 
 /** The SDK has its core resend a skipped command in order, whereas a frontend submits it again. */
-function send(core: Core, op: Op, deadlineMs: number, isSdk: boolean, done: Done): void {
+function send(core: Core, op: Op, terms: Terms, isSdk: boolean, done: Done): void {
   const replyIn = (result: Uint8Array): string | undefined =>
     decodeCommandResult(result).replies[0];
   const onResult = (result: Uint8Array = new Uint8Array(0)): void => {
@@ -159,7 +163,7 @@ function send(core: Core, op: Op, deadlineMs: number, isSdk: boolean, done: Done
     else done(reply.startsWith('-') ? 'notCommitted' : 'committed');
   };
   const caller: Caller = {
-    deadlineMs,
+    ...terms,
     isStale: false,
     isUnordered: !isSdk,
     resendAfter: isSdk ? (result) => (replyIn(result) === undefined ? op : undefined) : undefined,

@@ -1,3 +1,4 @@
+import { slotOfKey } from '@cashe/codec';
 import { type Arrival, Arrivals, type Traffic } from '../../src/clients/arrivals.js';
 import { checkRecovery } from '../../src/run/recovery.js';
 import { lineOf, runPlan } from '../../src/run/run.js';
@@ -14,8 +15,8 @@ function links(ms: number) {
   return { latencyMinMs: ms, latencyMaxMs: ms, loss: 0, duplication: 0, delay: 0, delayMaxMs: 0 };
 }
 
-async function start(traffic: Partial<Traffic>) {
-  const scenario = await Scenario.start({ network: links(0.5) });
+async function start(traffic: Partial<Traffic>, cluster = {}) {
+  const scenario = await Scenario.start({ network: links(0.5), ...cluster });
   const { simulation } = scenario;
   const arrivals = new Arrivals(simulation, {
     perSecond: CAPACITY * (traffic.types?.length ?? 1),
@@ -92,6 +93,24 @@ it(
     expect(Math.max(...reports.map(({ overload }) => overload))).toBeGreaterThan(0.3);
     const failed = count(arrivals.calls, 'notCommitted');
     expect(Math.max(...reports.map(({ shedOps }) => shedOps))).toBeGreaterThan(failed / 2);
+  },
+  TEST_MS,
+);
+
+it(
+  'keeps serving an SDK whose transactions and sets wait for each other',
+  async () => {
+    const calls = { types: ['mset', 'set'], keyCount: 1, orderedSlots: [slotOfKey('k0')] };
+    const { finish, offer } = await start(
+      { ...calls, ways: ['sdk'], perSecond: 60, timeoutsMs: [3_000] },
+      { shardCount: 2, network: links(10) },
+    );
+    await offer(3, 6_000);
+    const spike = await offer(3, 6_000);
+    await offer(3, 3_000);
+    await finish();
+    expect(count(spike, 'committed')).toBeGreaterThan(0.4 * spike.length);
+    expect(count(spike, 'unknown')).toBeLessThan(0.1 * count(spike, 'notCommitted'));
   },
   TEST_MS,
 );
