@@ -45,10 +45,12 @@ export class SplitBudget {
   #view: MemoryView | undefined;
   /** The pair releases memory once for each view of the nodes' memory. */
   #hasResized = false;
+  /** The view may lack the keys that the source has just given to its previous partner. */
+  #isViewOld = false;
 
   observe(view: MemoryView | undefined): void {
     this.#view = view;
-    this.#hasResized = false;
+    this.#hasResized = this.#isViewOld = false;
   }
 
   /**
@@ -84,6 +86,7 @@ export class SplitBudget {
       // A source that has given up everything gets slots back if that is cancelled.
       const control = setBudget(Math.max(1, slots), target.group, pool);
       if (outdatedMember(members, control) !== undefined) return true;
+      this.#isViewOld = true;
       this.#propose(source, control);
       return false;
     }
@@ -121,7 +124,7 @@ export class SplitBudget {
 
   #resized(source: Party, target: Party, total: number, need: number): number {
     const mayRelease = need + FREE_SLOTS_MIN <= total;
-    if (this.#view === undefined || (mayRelease && this.#hasResized)) return total;
+    if (!this.#view || this.#isViewOld || (mayRelease && this.#hasResized)) return total;
     this.#hasResized = true;
     const groups = [source.group, target.group];
     return this.#view.resize(groups, total, need + FREE_SLOTS_MIN, source.store.slotsPerNode());

@@ -99,6 +99,24 @@ it('keeps the share of an overfull target whose split began before budgets exist
   expect(drivers.map(({ machine }) => machine.slots.state.grant?.slots)).toEqual([512, 512]);
 });
 
+it('takes no memory for a new partner by a view from before their partnership', () => {
+  const [source, target] = [1, 2].map((groupId) => ({
+    ...leaderOf(new Driver({}, { groupId, groupCount: 5 })),
+    memory: { waitingSlots: 300 },
+  }));
+  const view = { resize: (_groups, _budget, need) => need };
+  const budget = new SplitBudget();
+  const nextPool = () => {
+    budget.prepare(source, target, []);
+    for (const leader of [source, target]) leader.settle();
+    return source.store.slots.state.grant.pool;
+  };
+  budget.observe(view);
+  expect([nextPool(), nextPool()]).toEqual([512, 512]);
+  budget.observe(view);
+  expect(nextPool()).toBeGreaterThanOrEqual(600);
+});
+
 it.each([
   ['1 soft 1=10', 20],
   ['1 soft 1=10-4', 16],
