@@ -29,6 +29,7 @@ import { Evaluation, type KeyChange, OutputTooLarge, type RequestContext } from 
 import { runOnce } from './idempotent-unit.js';
 import { Overlay, type Savepoint } from './overlay.js';
 import { ForeignKey, misrouted, ownedBounds } from './owned-slots.js';
+import { StagedUnit } from './staged-unit.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 
 export interface RequestBudget {
@@ -206,7 +207,8 @@ export class Evaluator {
         overlay.rollBack(savepoint);
         break;
       }
-      const outOfMemory = this.#evaluation.memory.reserve(savepoint, isPart);
+      const mayMove = isPart && unit instanceof StagedUnit;
+      const outOfMemory = this.#evaluation.memory.reserve(savepoint, isPart, mayMove);
       if (outOfMemory !== undefined) {
         overlay.rollBack(savepoint);
         // More memory is about to be free, so the caller sends the unit again.

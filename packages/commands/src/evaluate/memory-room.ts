@@ -16,7 +16,7 @@ const RESERVE_USED =
   'delete finished jobs, or raise cache.max_bytes.';
 const KEYS_TOO_LARGE =
   "OOM the keys would not fit their shard's memory together (cache.max_bytes, cache.capacity)";
-/** Above this part of a node, evictable keys of a unit across shards get only free memory. */
+/** Above this part of a node, keys that may come from another shard get only free memory. */
 const MOVED_PART_MAX = 1 / 8;
 /** A larger string is data, not the token of a lock. */
 const LOCK_BYTES_MAX = 1024;
@@ -169,7 +169,7 @@ export class MemoryRoom {
    * Reserves the memory for the writes since the savepoint, or returns the error reply's text.
    * If they may still abort, later writes cannot use the memory that they free.
    */
-  reserve(savepoint: Savepoint, mayAbort = false): Bytes | undefined {
+  reserve(savepoint: Savepoint, mayAbort: boolean, mayMove: boolean): Bytes | undefined {
     const overlay = this.#overlay;
     this.errorUnlessTaken = '';
     const effectCount = overlay.effects.length - savepoint.effectCount;
@@ -189,7 +189,7 @@ export class MemoryRoom {
       bytes: this.#total.bytes + growth.netBytes,
       entries: this.#total.entries + growth.netEntries,
     };
-    if (this.#awaitsLoan(growth, total, mayAbort)) {
+    if (this.#awaitsLoan(growth, total, mayMove)) {
       this.hasWithheld = true;
       return OUT_OF_MEMORY;
     }
@@ -198,12 +198,12 @@ export class MemoryRoom {
     return error;
   }
 
-  #awaitsLoan(growth: Growth, total: Usage, isPart: boolean): boolean {
+  #awaitsLoan(growth: Growth, total: Usage, mayMove: boolean): boolean {
     if (this.#overlay.borrowableBytes === 0 || !growth.needsRoom) return false;
     // A large key may come from another shard, which must not evict it to make room for the copy.
     const { borrowableBytes, view } = this.#overlay;
     const mayBeMoving =
-      isPart && growth.ownBytes > (view.chargeMax + borrowableBytes) * MOVED_PART_MAX;
+      mayMove && growth.ownBytes > (view.chargeMax + borrowableBytes) * MOVED_PART_MAX;
     return this.#backlog.loans!.holdsRound(total, {
       bytes: this.#addedBytes + growth.bytes + (mayBeMoving ? 0 : growth.ownBytes),
       entries: this.#addedEntries + growth.entries + growth.ownEntries,
@@ -224,8 +224,10 @@ export class MemoryRoom {
     const { hasTaken, isRestoring, mayTakeElsewhere } = this.#evaluation;
     const { bytes, entries } = growth;
     this.#need(bytes + growth.ownBytes, entries + growth.ownEntries);
-    const isWorker = this.#backlog.fillsCache && growth.isBookkeeping;
-    const share = hasTaken || isRestoring ? 1 : isWorker ? 1 / 2 : 0;
+    const hasOnlyTtls = view.evictsOnlyTtls && this.#isNearlyFull && Math.max(bytes, entries) <= 0;
+    const isSpared = hasOnlyTtls && this.#evaluation.tryFormat(FeatureFormat.ttlShare);
+    const getsHalf = (this.#backlog.fillsCache || isSpared) && growth.isBookkeeping;
+    const share = hasTaken || isRestoring ? 1 : getsHalf ? 1 / 2 : 0;
     if (!this.#fits(growth, share)) {
       if (growth.pushes && this.#isNearlyFull) this.#backlog.fillsCache = true;
       const error = view.evictsOnlyTtls ? NOTHING_TO_EVICT : OUT_OF_MEMORY;

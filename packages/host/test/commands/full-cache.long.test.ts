@@ -138,3 +138,17 @@ describe.each([
     expect(await write('LMOVE jobs0 working LEFT LEFT')).toEqual([expect.stringMatching(/^x/)]);
   });
 });
+
+it('a volatile-lru cache that strings have filled takes only keys with a TTL', async () => {
+  const settings = { bytesMax: BYTES_MAX, eviction: 'volatile-lru' };
+  const { read, write } = await startCommands({ settings });
+  for (const size of [2000, 100, 1]) {
+    for (let n = 0; (await write(`SET ${size}:${n} ${'x'.repeat(size)}`))[0] === 'OK'; ) n++;
+  }
+  expect(await write('SET session ann EX 600')).toEqual(['OK']);
+  for (const count of [1, 2, 3]) {
+    expect(await write(multi(['INCR logins', 'EXPIRE logins 60']))).toEqual([[count, 1]]);
+  }
+  expect(await read('GET session')).toEqual(['ann']);
+  expect(await write('HSET lasting name ann')).toEqual([expect.stringMatching(/^OOM/)]);
+});
