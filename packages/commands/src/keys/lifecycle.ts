@@ -6,14 +6,16 @@ import { CommandError } from '../errors.js';
 
 const SAME_OBJECT = 'ERR source and destination objects are the same';
 
+const read = { group: 'generic', access: 'read', keys: ONE_KEY } as const;
+const write = { group: 'generic', access: 'write', keys: ONE_KEY } as const;
+
 export const lifecycleCommands: readonly Command[] = [
   {
+    ...write,
     name: 'del',
-    group: 'generic',
     summary: 'Deletes keys and returns how many existed.',
     syntax: 'key [key ...]',
     arity: -2,
-    access: 'write',
     keys: ALL_KEYS,
     reply: 'integer',
     isBlind: () => true,
@@ -21,12 +23,11 @@ export const lifecycleCommands: readonly Command[] = [
     run: deleteKeys,
   },
   {
+    ...write,
     name: 'unlink',
-    group: 'generic',
     summary: 'Deletes keys, exactly as DEL does.',
     syntax: 'key [key ...]',
     arity: -2,
-    access: 'write',
     keys: ALL_KEYS,
     reply: 'integer',
     isBlind: () => true,
@@ -34,12 +35,11 @@ export const lifecycleCommands: readonly Command[] = [
     run: deleteKeys,
   },
   {
+    ...read,
     name: 'exists',
-    group: 'generic',
     summary: 'Returns how many of the keys exist.',
     syntax: 'key [key ...]',
     arity: -2,
-    access: 'read',
     keys: ALL_KEYS,
     reply: 'integer',
     fansOut: true,
@@ -47,35 +47,31 @@ export const lifecycleCommands: readonly Command[] = [
       args.slice(1).filter((key) => keyspace.type(key) !== undefined).length,
   },
   {
+    ...read,
     name: 'touch',
-    group: 'generic',
     summary: 'Marks keys as recently used and returns how many exist.',
     syntax: 'key [key ...]',
     arity: -2,
-    access: 'read',
     keys: ALL_KEYS,
     reply: 'integer',
     fansOut: true,
     run: ({ keyspace }, args) => args.slice(1).filter((key) => keyspace.touch(key)).length,
   },
   {
+    ...read,
     name: 'type',
-    group: 'generic',
     summary: "Returns the type of a key's value.",
     syntax: 'key',
     arity: 2,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'status',
     run: ({ keyspace }, args) => statusReply(keyspace.type(args[1]!) ?? 'none'),
   },
   {
+    ...write,
     name: 'rename',
-    group: 'generic',
     summary: 'Renames a key, replacing the destination.',
     syntax: 'key newkey',
     arity: 3,
-    access: 'write',
     keys: TWO_KEYS,
     reply: 'status',
     run(context, args) {
@@ -84,23 +80,21 @@ export const lifecycleCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'renamenx',
-    group: 'generic',
     summary: 'Renames a key if the destination does not exist.',
     syntax: 'key newkey',
     arity: 3,
-    access: 'write',
     keys: TWO_KEYS,
     reply: 'integer',
     run: (context, args) => (rename(context, args[1]!, args[2]!, false) ? 1 : 0),
   },
   {
+    ...write,
     name: 'copy',
-    group: 'generic',
     summary: 'Copies a key with its expiry.',
     syntax: 'source destination [DB database] [REPLACE]',
     arity: -3,
-    access: 'write',
     keys: TWO_KEYS,
     reply: 'integer',
     run(context, args) {
@@ -124,13 +118,11 @@ export const lifecycleCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'move',
-    group: 'generic',
     summary: 'Moves a key to another database, unless it exists there.',
     syntax: 'key database',
     arity: 3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'integer',
     run(context, args) {
       const { keyspace } = context;

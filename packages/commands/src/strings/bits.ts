@@ -11,15 +11,16 @@ const OFFSET_MAX = 2 ** 32 - 1;
 /** Examining this many bytes of a string costs one step of the work budget. */
 const EXAMINED_BYTES_PER_STEP = 32;
 
+const read = { group: 'bitmap', access: 'read', keys: ONE_KEY } as const;
+const write = { group: 'bitmap', access: 'write', keys: ONE_KEY } as const;
+
 export const bitCommands: readonly Command[] = [
   {
+    ...read,
     name: 'getbit',
-    group: 'bitmap',
     summary: 'Returns one bit of a string.',
     syntax: 'key offset',
     arity: 3,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'integer',
     run(context, args) {
       const offset = offsetOf(args[2]!);
@@ -27,13 +28,11 @@ export const bitCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'setbit',
-    group: 'bitmap',
     summary: 'Sets one bit of a string and returns the previous bit.',
     syntax: 'key offset value',
     arity: 4,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'integer',
     run(context, args) {
       const [key, offset, bit] = [args[1]!, offsetOf(args[2]!), args[3]!];
@@ -49,34 +48,29 @@ export const bitCommands: readonly Command[] = [
     },
   },
   {
+    ...read,
     name: 'bitcount',
-    group: 'bitmap',
     summary: 'Counts the set bits of a string.',
     syntax: 'key [start end [BYTE | BIT]]',
     arity: -2,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'integer',
     run: bitCount,
   },
   {
+    ...read,
     name: 'bitpos',
-    group: 'bitmap',
     summary: 'Returns the position of the first set or clear bit.',
     syntax: 'key bit [start [end [BYTE | BIT]]]',
     arity: -3,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'integer',
     run: bitPosition,
   },
   {
+    ...write,
     name: 'bitop',
-    group: 'bitmap',
     summary: 'Combines strings bitwise, stores the result and returns its length.',
     syntax: '<AND | OR | XOR | NOT> destination key [key ...]',
     arity: -4,
-    access: 'write',
     keys: { first: 2, last: -1, step: 1 },
     reply: 'integer',
     run: bitOperation,

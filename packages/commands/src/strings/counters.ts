@@ -5,48 +5,42 @@ import { type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError } from '../errors.js';
 import { additionSteps, addLongDoubles } from '../long-double.js';
 
+const write = { group: 'string', access: 'write', keys: ONE_KEY } as const;
+
 export const counterCommands: readonly Command[] = [
   {
+    ...write,
     name: 'incr',
-    group: 'string',
     summary: 'Adds 1 to an integer.',
     syntax: 'key',
     arity: 2,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'long',
     run: (context, args) => add(context, args[1]!, 1),
   },
   {
+    ...write,
     name: 'decr',
-    group: 'string',
     summary: 'Subtracts 1 from an integer.',
     syntax: 'key',
     arity: 2,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'long',
     run: (context, args) => add(context, args[1]!, -1),
   },
   {
+    ...write,
     name: 'incrby',
-    group: 'string',
     summary: 'Adds to an integer.',
     syntax: 'key increment',
     arity: 3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'long',
     run: (context, args) => add(context, args[1]!, exactIntegerOf(args[2]!)),
   },
   {
+    ...write,
     name: 'decrby',
-    group: 'string',
     summary: 'Subtracts from an integer.',
     syntax: 'key decrement',
     arity: 3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'long',
     run(context, args) {
       const delta = exactIntegerOf(args[2]!);
@@ -55,13 +49,11 @@ export const counterCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'incrbyfloat',
-    group: 'string',
     summary: 'Adds to a floating-point number.',
     syntax: 'key increment',
     arity: 3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'string',
     run(context, args) {
       const key = args[1]!;

@@ -5,26 +5,25 @@ import { type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError } from '../errors.js';
 import { BYTES_PER_STEP } from '../limits.js';
 
+const read = { group: 'string', access: 'read', keys: ONE_KEY } as const;
+const write = { group: 'string', access: 'write', keys: ONE_KEY } as const;
+
 export const rangeCommands: readonly Command[] = [
   {
+    ...read,
     name: 'strlen',
-    group: 'string',
     summary: 'Returns the length of a string.',
     syntax: 'key',
     arity: 2,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'integer',
     run: (context, args) => context.keyspace.parts(args[1]!).length,
   },
   {
+    ...write,
     name: 'append',
-    group: 'string',
     summary: 'Appends to a string and returns its new length.',
     syntax: 'key value',
     arity: 3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'integer',
     run(context, args) {
       const [key, value] = [args[1]!, args[2]!];
@@ -35,35 +34,29 @@ export const rangeCommands: readonly Command[] = [
     },
   },
   {
+    ...read,
     name: 'getrange',
-    group: 'string',
     summary: 'Returns part of a string.',
     syntax: 'key start end',
     arity: 4,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'string',
     run: getRange,
   },
   {
+    ...read,
     name: 'substr',
-    group: 'string',
     summary: 'Returns part of a string, exactly as GETRANGE does.',
     syntax: 'key start end',
     arity: 4,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'string',
     run: getRange,
   },
   {
+    ...write,
     name: 'setrange',
-    group: 'string',
     summary: 'Overwrites part of a string and returns its new length.',
     syntax: 'key offset value',
     arity: 4,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'integer',
     run(context, args) {
       const [key, offset, value] = [args[1]!, integerOf(args[2]!), args[3]!];

@@ -15,26 +15,25 @@ import { expireKey, persistKey } from '../keys/expiry.js';
 
 const KEY_VALUE_PAIRS: KeySpec = { first: 1, last: -1, step: 2 };
 
+const read = { group: 'string', access: 'read', keys: ONE_KEY } as const;
+const write = { group: 'string', access: 'write', keys: ONE_KEY } as const;
+
 export const valueCommands: readonly Command[] = [
   {
+    ...read,
     name: 'get',
-    group: 'string',
     summary: 'Returns the string at a key.',
     syntax: 'key',
     arity: 2,
-    access: 'read',
-    keys: ONE_KEY,
     reply: 'string?',
     run: (context, args) => context.keyspace.get(args[1]!) ?? null,
   },
   {
+    ...write,
     name: 'set',
-    group: 'string',
     summary: 'Stores a string, optionally with a condition or an expiry.',
     syntax: 'key value [NX | XX] [GET] [EX seconds | PX ms | EXAT time | PXAT time-ms | KEEPTTL]',
     arity: -3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'status?',
     replyWith: { get: 'string?' },
     isBlind: (args) => !args.some((arg, at) => at > 2 && arg.toLowerCase() === 'get'),
@@ -45,13 +44,11 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'setnx',
-    group: 'string',
     summary: 'Stores a string if the key does not exist.',
     syntax: 'key value',
     arity: 3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'integer',
     isBlind: () => true,
     run(context, args) {
@@ -61,13 +58,11 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'setex',
-    group: 'string',
     summary: 'Stores a string with a TTL in seconds.',
     syntax: 'key seconds value',
     arity: 4,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'status',
     isBlind: () => true,
     run(context, args) {
@@ -76,13 +71,11 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'psetex',
-    group: 'string',
     summary: 'Stores a string with a TTL in milliseconds.',
     syntax: 'key milliseconds value',
     arity: 4,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'status',
     isBlind: () => true,
     run(context, args) {
@@ -91,13 +84,11 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'getset',
-    group: 'string',
     summary: 'Stores a string and returns the previous one.',
     syntax: 'key value',
     arity: 3,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'string?',
     run(context, args) {
       const old = context.keyspace.get(args[1]!) ?? null;
@@ -106,13 +97,11 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'getdel',
-    group: 'string',
     summary: 'Returns a string and deletes its key.',
     syntax: 'key',
     arity: 2,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'string?',
     run(context, args) {
       const key = args[1]!;
@@ -122,13 +111,11 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'getex',
-    group: 'string',
     summary: 'Returns a string and changes its expiry.',
     syntax: 'key [EX seconds | PX ms | EXAT time | PXAT time-ms | PERSIST]',
     arity: -2,
-    access: 'write',
-    keys: ONE_KEY,
     reply: 'string?',
     run(context, args) {
       const key = args[1]!;
@@ -143,24 +130,22 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...read,
     name: 'mget',
-    group: 'string',
     summary: 'Returns the strings at several keys.',
     syntax: 'key [key ...]',
     arity: -2,
-    access: 'read',
     keys: ALL_KEYS,
     reply: 'strings?[]',
     fansOut: true,
     run: ({ keyspace }, args) => args.slice(1).map((key) => stringOrNull(keyspace, key)),
   },
   {
+    ...write,
     name: 'mset',
-    group: 'string',
     summary: 'Stores several strings.',
     syntax: 'key value [key value ...]',
     arity: -3,
-    access: 'write',
     keys: KEY_VALUE_PAIRS,
     reply: 'status',
     isBlind: () => true,
@@ -172,12 +157,11 @@ export const valueCommands: readonly Command[] = [
     },
   },
   {
+    ...write,
     name: 'msetnx',
-    group: 'string',
     summary: 'Stores several strings if none of the keys exists.',
     syntax: 'key value [key value ...]',
     arity: -3,
-    access: 'write',
     keys: KEY_VALUE_PAIRS,
     reply: 'integer',
     isBlind: () => true,
