@@ -23,7 +23,7 @@ export class CoordinatedCalls {
   #released: OpCall[] = [];
   /** The keys of the released calls and of the held writes. */
   #uses = new KeyUses();
-  /** When a held write has used half of its time. Kept after its release only if that has passed. */
+  /** When a held write has used half of its time. It is forgotten if it is released earlier. */
   readonly #lateAtMs = new WeakMap<OpCall, number>();
 
   constructor(ports: CoordinatedCallsPorts) {
