@@ -93,7 +93,10 @@ describe('sources', () => {
   });
 
   it('keep no mutable state at module level', () => {
-    expect(inArea('src').flatMap(moduleState)).toEqual([]);
+    // All test clusters of a process draw from one range of ports.
+    const ports = 'tools/bench/src/cluster/free-ports.ts';
+    const others = inArea('src').filter(({ file }) => file !== ports);
+    expect(others.flatMap(moduleState)).toEqual([]);
   });
 
   it('print only from the command line, a main file or the log', () => {

@@ -1,5 +1,5 @@
 /** Finds free loopback ports for child processes to bind later. */
-import { createServer, type Server } from 'node:net';
+import { createServer } from 'node:net';
 
 // Stay below the ephemeral range (from 32768 on Linux, 49152 elsewhere). An outgoing connection
 // could otherwise take a node's port while the node is down.
@@ -14,36 +14,29 @@ const rangeSize = 4_400;
 const worker = Number(process.env['JEST_WORKER_ID'] ?? 0);
 const rangeMin = portMin + (worker % rangeCount) * rangeStep;
 
-/** Returns `count` distinct loopback ports that are currently unused. */
+// Each call continues where the last one stopped, because the ports of that call may still look
+// free. The random start keeps separate processes apart.
+let nextOffset = Math.floor(Math.random() * rangeSize);
+
+/** Returns `count` unused loopback ports. None repeats until the range wraps around. */
 export async function freePorts(count: number): Promise<number[]> {
-  const held: { readonly port: number; readonly server: Server }[] = [];
-  // Scan consecutive ports from a random start, which collides less often than random picks.
-  const start = Math.floor(Math.random() * rangeSize);
-  try {
-    // Keep every port bound until all are found, so that concurrent calls get different ports.
-    for (let step = 0; held.length < count; step += 1) {
-      if (step === rangeSize) throw new Error(`could not find ${count} free ports`);
-      const port = rangeMin + ((start + step) % rangeSize);
-      const server = await tryListen(port);
-      if (server !== undefined) held.push({ port, server });
-    }
-    return held.map(({ port }) => port);
-  } finally {
-    await Promise.all(held.map(({ server }) => closed(server)));
+  const ports: number[] = [];
+  for (let step = 0; ports.length < count; step += 1) {
+    if (step === rangeSize) throw new Error(`could not find ${count} free ports`);
+    const port = rangeMin + nextOffset;
+    nextOffset = (nextOffset + 1) % rangeSize;
+    if (await isFree(port)) ports.push(port);
   }
+  return ports;
 }
 
-function tryListen(port: number): Promise<Server | undefined> {
+function isFree(port: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => {
-      if (error.code === 'EADDRINUSE') resolve(undefined);
+      if (error.code === 'EADDRINUSE') resolve(false);
       else reject(error);
     });
-    server.listen({ host: '127.0.0.1', port }, () => resolve(server));
+    server.listen({ host: '127.0.0.1', port }, () => server.close(() => resolve(true)));
   });
-}
-
-function closed(server: Server): Promise<void> {
-  return new Promise((resolve) => server.close(() => resolve()));
 }
