@@ -1,6 +1,7 @@
 import { BATCH_BYTES_TARGET, type OpPayload, type ReadResult } from '@cashe/codec';
 import { CasheError, type CasheOutcome, type Failure } from './error.js';
 import type { OpCall } from './op-call.js';
+import type { LinkFailure } from './ports.js';
 
 /**
  * Settles each call exactly once, and counts the unsettled calls for backpressure. `waitingOps` and
@@ -14,9 +15,11 @@ export class CallLedger {
   waitingOps = 0;
   waitingBytes = 0;
   readonly #onRoom: () => void;
+  readonly #outage: () => LinkFailure | undefined;
 
-  constructor(onRoom: () => void) {
+  constructor(onRoom: () => void, outage: () => LinkFailure | undefined) {
     this.#onRoom = onRoom;
+    this.#outage = outage;
   }
 
   accept(call: OpCall): void {
@@ -61,8 +64,12 @@ export class CallLedger {
   failed(call: OpCall, failure: Failure): void {
     if (!this.#settle(call, failure.outcome)) return;
     const { code, message, outcome } = failure;
+    const isTimeout = code === 'DEADLINE_EXCEEDED' || code === 'UNKNOWN_OUTCOME';
+    const outage = isTimeout ? this.#outage() : undefined;
+    // Unlike other outages, this one does not end by itself.
+    const cause = outage?.code === 'CLUSTER_MISMATCH' ? ` (${outage.message})` : '';
     call.circuit?.failed(code);
-    const error = new CasheError(code, message, { outcome, key: call.op.key });
+    const error = new CasheError(code, message + cause, { outcome, key: call.op.key });
     call.caller.onFailed(call.index, error);
   }
 

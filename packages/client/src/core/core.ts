@@ -148,7 +148,8 @@ class ClientCore implements Core {
     this.#options = options;
     this.#roomWaiters = new CapacityWaiters(ports.scheduler);
     this.#circuits = new CircuitBreakers(options.breakAfterMs);
-    this.#ledger = new CallLedger(() => this.#releaseRoom());
+    const outage = () => (this.#links.ready.length > 0 ? undefined : this.#lastFailure);
+    this.#ledger = new CallLedger(() => this.#releaseRoom(), outage);
     this.keyGroups = new KnownKeyGroups(this.#ledger, ports);
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);

@@ -302,6 +302,40 @@ describe('the nodes of a cluster', () => {
   });
 });
 
+describe('a call that times out', () => {
+  function timedOut(fault) {
+    harness.start([nodes[0].address]);
+    const options = { waitMs: 400 };
+    const sent = [harness.set('a', 'v', options), harness.get('b', options)];
+    harness.time.settle();
+    fault(nodes[0]);
+    harness.time.settle();
+    const calls = [...sent, harness.set('c', 'v', options), harness.get('d', options)];
+    harness.time.advance(600);
+    return calls.map(({ error }) => `${error.code}: ${error.message}`);
+  }
+
+  it('names the cause if the cluster was rebuilt, and keeps its code', () => {
+    const errors = timedOut((node) => {
+      node.down();
+      node.hello = { ...node.hello, clusterId: 'c2' };
+      node.up();
+    });
+    const codes = ['UNKNOWN_OUTCOME', ...Array(3).fill('DEADLINE_EXCEEDED')];
+    const cause = 'belongs to cluster c2, this client to c1';
+    expect(errors).toEqual(codes.map((code) => expect.stringMatching(`^${code}: .*${cause}`)));
+  });
+
+  it('does not blame a node of another cluster while its own cluster is connected', () => {
+    const errors = timedOut((node) => {
+      nodes[1].hello = { ...nodes[1].hello, clusterId: 'c2' };
+      node.reply(leaderOf(nodes[1], 1));
+    });
+    expect(harness.core.lastFailure().code).toBe('CLUSTER_MISMATCH');
+    expect(errors.join()).not.toContain('belongs to cluster');
+  });
+});
+
 describe('status events', () => {
   it('report connections and leaders until the listener unsubscribes', () => {
     harness.start([nodes[0].address]);

@@ -252,7 +252,8 @@ export class SessionStream {
       this.fail('INVALID_ARGUMENT', message);
     } else if (client.clusterId !== '' && client.clusterId !== hello.clusterId) {
       const message = `this node belongs to cluster ${hello.clusterId}, not ${client.clusterId}`;
-      this.fail('CLUSTER_MISMATCH', message);
+      // Released SDKs recognize this error by its prefix.
+      this.fail('CLUSTER_MISMATCH', `CLUSTER_MISMATCH: ${message}`);
     } else if (Buffer.byteLength(client.clientName) > CLIENT_NAME_BYTES_MAX) {
       const message = `clientName is longer than ${CLIENT_NAME_BYTES_MAX} bytes`;
       this.fail('INVALID_ARGUMENT', message);
