@@ -18,4 +18,10 @@ export const exceptions = {
       reason: 'It expects CROSSSLOT from RENAME, which now works across shards.',
     },
   ],
+  '0.7.0': [
+    {
+      title: 'does not tell a read that it may take effect',
+      reason: 'It expects TRYAGAIN before an INCR that may have run, which go-redis would repeat.',
+    },
+  ],
 };

@@ -35,7 +35,7 @@ export {
   type RequestBudget,
   type ReserveClaim,
 } from './evaluate/evaluator.js';
-export { groupAdvice } from './evaluate/key-scope.js';
+export { groupAdvice, REGROUPING } from './evaluate/key-scope.js';
 export { fansOut, firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
 export { STALE_EFFECTS, StagedUnit, type Staging } from './evaluate/staged-unit.js';

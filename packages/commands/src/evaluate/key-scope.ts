@@ -19,7 +19,7 @@ import { ForeignKey, misrouted, otherShardsError } from './owned-slots.js';
 
 /** Limit on the keys that are recorded per call. Further keys are learned from later calls. */
 const APART_KEYS_MAX = 128;
-const REGROUPING = 'TRYAGAIN the key is joining or leaving a key group';
+export const REGROUPING = 'TRYAGAIN the key is joining or leaving a key group';
 
 export class KeyScope {
   /** Whether the last command or transaction was atomic across several slots. */

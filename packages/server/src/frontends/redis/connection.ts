@@ -8,7 +8,7 @@ import {
   type Protocol,
   type Reply,
 } from '@cashe/codec';
-import { CommandError, resolveCommand, unknownCommand, wrongArity } from '@cashe/commands';
+import { CommandError, isWrite, resolveCommand, unknownCommand, wrongArity } from '@cashe/commands';
 import { ANONYMOUS } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
 import { errorText } from '../../system/errors.js';
@@ -31,6 +31,7 @@ import { PendingUnit } from './pending-unit.js';
 import { Pipeline } from './pipeline.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import type { PortState } from './port-state.js';
+import { resentBy, withoutResend } from './resends.js';
 import type { Route, Routes } from './routes.js';
 import type { SharedBulk } from './shared-bulk.js';
 import { SocketOutput } from './socket-output.js';
@@ -109,6 +110,8 @@ export class Connection implements Client, PipelineOwner {
   /** An upper bound on the part of the unsent output that came from `push`. */
   #pushedBytes = 0;
   #isOverQuota = false;
+  /** The error of a partly received command. The writes that follow it without a pause get it too. */
+  #uploadError: Bytes | undefined;
   #work = 0;
   #isScheduled = false;
   #isRunning = false;
@@ -174,6 +177,11 @@ export class Connection implements Client, PipelineOwner {
 
   get hasRequestInFlight(): boolean {
     return this.pipeline.hasRequestInFlight;
+  }
+
+  get hasMoreCommands(): boolean {
+    if (!this.#acceptsCommands) return false;
+    return !this.#parser.isIdle || this.#held !== undefined || this.transaction !== undefined;
   }
 
   get outputBytes(): number {
@@ -322,6 +330,7 @@ export class Connection implements Client, PipelineOwner {
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
     if (this.redirects !== undefined && this.#parser.heldBytes === 0) this.redirects.startBurst();
+    if (this.#uploadError !== undefined && this.#parser.isIdle) this.#uploadError = undefined;
     this.#parser.push(typeof chunk === 'string' ? chunk : chunk.toString('latin1'));
     this.#run(true);
   }
@@ -426,6 +435,9 @@ export class Connection implements Client, PipelineOwner {
     if (!this.isAuthenticated && !local?.isAllowedUnauthenticated) {
       return 'NOAUTH Authentication required.';
     }
+    if (this.#uploadError !== undefined && command !== undefined) {
+      if (isWrite(command, args) || command.group === 'pubsub') return this.#uploadError;
+    }
     const isLocalOnly = command === undefined || name === 'pubsub';
     if (isLocalOnly && this.#parser.lastBytes > LOCAL_BYTES_MAX) {
       return `ERR the arguments of '${name}' may have at most ${LOCAL_BYTES_MAX} bytes`;
@@ -463,11 +475,14 @@ export class Connection implements Client, PipelineOwner {
   readonly #onLocalReply = (replies: Bytes): void => {
     this.#isWaiting = false;
     this.#work += replies.length / WORK_BYTES;
-    if (replies.startsWith('-')) {
+    const isError = replies.startsWith('-');
+    if (isError) {
       this.port.statistics.countError(replies);
       if (this.#running !== undefined) this.#running.failed += 1;
     }
-    this.pipeline.append(replies);
+    // After a failed WATCH, the transaction that follows does not run.
+    const isFollowed = isError && this.hasMoreCommands && this.lastCommand !== 'watch';
+    this.pipeline.append(isFollowed ? withoutResend(replies, this) : replies);
     this.resume();
   };
 
@@ -559,9 +574,17 @@ export class Connection implements Client, PipelineOwner {
     // Waiting cannot help, so fail the partly received command and any open transaction.
     dispatcher.reporters?.rejected('bytesInFlight');
     const error = `TRYAGAIN ${input.rejection}`;
-    if (this.#parser.skip()) this.#reject(error, this.#parser.skipped);
+    if (this.#parser.skip()) this.#rejectUpload(error);
     else this.transaction?.abort(error);
     this.resume();
+  }
+
+  /** What follows the command is not known yet, but must not run if the client resends it. */
+  #rejectUpload(error: Bytes): void {
+    const resent = resentBy(this);
+    const isSafe = resent === 'nothing' || (resent === 'pipelines' && this.watches === undefined);
+    if (isSafe && resent === 'pipelines') this.#uploadError = error;
+    this.#reject(isSafe ? error : `NOTRUN ${error}`, this.#parser.skipped);
   }
 
   #finish(hasHooks: boolean): void {

@@ -91,6 +91,11 @@ export class RequestParser {
     return this.#takenBytes + heapBytes + this.#input.length - this.#pos;
   }
 
+  /** All input so far has ended with a whole command, and is parsed. */
+  get isIdle(): boolean {
+    return this.#argumentsLeft === 0 && this.heldBytes === 0;
+  }
+
   /** By how much `heldBytes` will grow, as far as the current command has announced it. */
   get expectedBytes(): number {
     if (this.#isSkipping || this.#argumentsLeft === 0) return 0;

@@ -63,6 +63,10 @@ export class PendingUnit implements CommandUnit {
   isSent = false;
   /** The reply, while it waits for those of earlier units. */
   reply: Bytes | undefined = undefined;
+  /** The reply is an error of this node, and no result of the commands. */
+  hasFailed = false;
+  /** How often this node has resent the unit in its client's place; see resends.ts. */
+  resendCount = 0;
   /** Cached by `Lanes`. */
   lane: number | undefined = undefined;
 

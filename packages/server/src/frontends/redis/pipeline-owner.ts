@@ -3,7 +3,7 @@ import type { ClusterMap } from './cluster/cluster-map.js';
 import type { PortState } from './port-state.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
 
-/** The connection. Its properties change only while the pipeline is empty. */
+/** The connection. Its settings change only while the pipeline is empty. */
 export interface PipelineOwner {
   readonly id: number;
   readonly port: PortState;
@@ -11,6 +11,10 @@ export interface PipelineOwner {
   readonly database: number;
   readonly protocol: Protocol;
   readonly name: Bytes;
+  readonly libraryName: Bytes;
+  readonly isClosing: boolean;
+  /** Commands have arrived that may run, but are not in the pipeline yet. */
+  readonly hasMoreCommands: boolean;
   readonly tracking: ClientTracking | undefined;
   /** Set on the cluster port. */
   readonly clusterMap: ClusterMap | undefined;

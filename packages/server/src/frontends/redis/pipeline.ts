@@ -15,6 +15,7 @@ import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import { reportReply, reportRequest } from './request-reports.js';
 import { malformedResult, type RequestListener, RequestSender } from './request-sender.js';
+import { isRejected, RESEND_DELAY_MS, replaceUnsafeErrors, takeResend } from './resends.js';
 
 /** Reads are repeated later if more replies than this would wait for those of other lanes. */
 const WAITING_REPLY_BYTES_MAX = 8 * 1024 * 1024;
@@ -116,7 +117,11 @@ export class Pipeline implements RequestListener {
 
   failUnsent(error: Bytes): void {
     const units = this.#units;
-    for (const unit of units) if (!unit.isSent && unit.reply === undefined) this.#keep(unit, error);
+    for (const unit of units) {
+      if (unit.isSent || unit.reply !== undefined) continue;
+      unit.hasFailed = true;
+      this.#keep(unit, error);
+    }
     if (units[0]?.reply !== undefined) this.#deliver();
   }
 
@@ -207,8 +212,22 @@ export class Pipeline implements RequestListener {
       this.#end(request, [], failure.code);
       return;
     }
+    if (takeResend(units, failure, this.#owner)) {
+      setTimeout(() => this.#resend(request, failure), RESEND_DELAY_MS);
+      return;
+    }
+    for (const unit of units) unit.hasFailed = true;
     const errors = units.map((unit) => encodeError(failureText(failure, !unit.isReadOnly)));
     this.#end(request, errors, failure.code);
+  }
+
+  #resend(request: RequestSender, failure: CallFailure): void {
+    try {
+      if (this.#owner.isClosing) this.onFailure(request, failure);
+      else this.#end(request, [], failure.code);
+    } catch (error) {
+      this.#owner.crash(error);
+    }
   }
 
   /** A unit that needs other shards has changed nothing, and was the last to be evaluated. */
@@ -310,14 +329,18 @@ export class Pipeline implements RequestListener {
     if (this.#gatherTimer !== undefined) clearTimeout(this.#gatherTimer);
     this.#gatherTimer = undefined;
     let count = 0;
-    while (count < units.length && units[count]!.reply !== undefined) count++;
+    let hasRejected = false;
+    for (; count < units.length && units[count]!.reply !== undefined; count++) {
+      this.#replyBytes -= units[count]!.reply!.length;
+      hasRejected ||= isRejected(units[count]!);
+    }
+    if (hasRejected) replaceUnsafeErrors(units, count, owner);
     // A `done` callback may start the next request, so the state changes first.
     if (count > 0) this.#units = count === units.length ? [] : units.slice(count);
     for (let at = 0; at < count; at++) {
       const unit = units[at]!;
       const reply = unit.reply!;
       this.#inputBytes -= unit.heldBytes;
-      this.#replyBytes -= reply.length;
       if (unit.before !== '') owner.write(unit.before);
       if (unit.done === undefined) owner.write(reply + unit.after);
       else unit.done(reply);

@@ -75,6 +75,8 @@ export class PortState {
   /** Whether a member's release is from before log format 17. Undefined until that is known. */
   hasOldMember: boolean | undefined = undefined;
   isSharded = false;
+  /** ioredis or redis-py has used this node's ordinary port as a Redis Cluster; see resends.ts. */
+  hasClusterClients = false;
   /** Anonymous clients have no permission, so they must send AUTH first. */
   needsAuthentication = false;
   readonly tracking: TrackingTable;

@@ -386,7 +386,10 @@ describe('an error', () => {
       'unknown',
       'late; the write may still take effect',
     );
-    expect(await replies).toEqual(['-TRYAGAIN late', expect.stringMatching(/^-UNKNOWN .*: late$/)]);
+    expect(await replies).toEqual([
+      '-NOTRUN TRYAGAIN late',
+      expect.stringMatching(/^-UNKNOWN .*: late$/),
+    ]);
   });
 
   it('tells a client over the connection limit why it is closed', async () => {

@@ -17,6 +17,7 @@ import { whenSettled } from '../client.js';
 import type { Layout, Primary } from '../cluster/layout.js';
 import type { Connection } from '../connection.js';
 import type { RedisMember, RedisMembers } from '../members.js';
+import { resendsInClusterMode } from '../resends.js';
 import { textReply } from './clients.js';
 import { runIdOf } from './info/source.js';
 import { type PortCommand, quoted, type Subcommand, withSubcommands } from './subcommands.js';
@@ -96,6 +97,8 @@ export function clusterCommands(
       inTransaction: 'queue',
       run: (client, args) => {
         check(client);
+        client.port.hasClusterClients ||=
+          client.clusterMap === undefined && resendsInClusterMode(client.libraryName);
         return cluster.run(client, args);
       },
     },

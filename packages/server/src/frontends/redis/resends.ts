@@ -1,0 +1,111 @@
+/**
+ * Many clients resend by themselves after TRYAGAIN. A connection gets that error only if its
+ * client's resend can neither repeat a write, nor change the order on a key, nor drop a WATCH.
+ * See docs/internals/commands.md#errors-that-clients-retry.
+ */
+import { type Bytes, encodeReply, NULL_ARRAY } from '@cashe/codec';
+import { listedKeys, REGROUPING } from '@cashe/commands';
+import type { CallFailure } from '../shared/failure.js';
+import type { PendingUnit } from './pending-unit.js';
+import type { PipelineOwner } from './pipeline-owner.js';
+
+/** The defaults of the ioredis cluster client, in whose place the node resends. */
+const RESENDS_MAX = 16;
+export const RESEND_DELAY_MS = 100;
+
+const RETRIED = /^-(?:TRYAGAIN|LOADING) /;
+const IOREDIS = /^io(redis|valkey)/;
+
+/** Whether the library resends single commands in cluster mode, and otherwise nothing. */
+export function resendsInClusterMode(libraryName: Bytes): boolean {
+  return IOREDIS.test(libraryName) || /^(redis|valkey)-py/.test(libraryName);
+}
+
+/** What the client resends. An unknown one may be go-redis, which resends whole pipelines. */
+export function resentBy(owner: PipelineOwner): 'nothing' | 'commands' | 'pipelines' {
+  const { clusterMap, libraryName, port } = owner;
+  if (libraryName.startsWith('node-redis')) return 'nothing';
+  if (!resendsInClusterMode(libraryName)) return 'pipelines';
+  return clusterMap !== undefined || port.hasClusterClients ? 'commands' : 'nothing';
+}
+
+/** Turns an error that the client would retry into one that it reports. Other replies stay. */
+export function withoutResend(reply: Bytes, owner: PipelineOwner): Bytes {
+  if (!RETRIED.test(reply) || resentBy(owner) === 'nothing') return reply;
+  return `-NOTRUN ${reply.slice(1)}`;
+}
+
+/** Whether the unit has a TRYAGAIN of this cluster. A script's own keeps the script's writes. */
+export function isRejected({ hasFailed, isScripting, reply }: PendingUnit): boolean {
+  if (!reply?.startsWith('-TRYAGAIN ')) return false;
+  return hasFailed || !isScripting || reply.startsWith(REGROUPING, 1);
+}
+
+/** Replaces each unsafe TRYAGAIN among the first `count` units, whose replies are due. */
+export function replaceUnsafeErrors(
+  units: readonly PendingUnit[],
+  count: number,
+  owner: PipelineOwner,
+): void {
+  const resendsPipelines = resentBy(owner) === 'pipelines';
+  // The keys of the later units that have run or still may.
+  const [used, written] = [new KeySet(), new KeySet()];
+  for (let at = units.length - 1; at >= 0; at--) {
+    const unit = units[at]!;
+    if (!isRejected(unit)) {
+      used.add(unit);
+      if (unit.isReadOnly && !unit.mayPublish) continue;
+      written.add(unit);
+      written.hasAll ||= resendsPipelines;
+    } else if (at < count && unit.watches.length > 0) {
+      unit.reply = encodeReply(NULL_ARRAY, owner.protocol);
+    } else if (at < count && unit.done === undefined) {
+      const isOvertaken = written.overlaps(unit) || (!unit.isReadOnly && used.overlaps(unit));
+      const isUnsafe = isOvertaken || owner.hasMoreCommands || unit.resendCount >= RESENDS_MAX;
+      if (isUnsafe) unit.reply = withoutResend(unit.reply!, owner);
+    }
+  }
+}
+
+/**
+ * Whether the node resends a shed request itself, and counts that. While ioredis waits to resend a
+ * command it sends newer ones, which no reply can hold back.
+ */
+export function takeResend(
+  units: readonly PendingUnit[],
+  { code, outcome }: CallFailure,
+  owner: PipelineOwner,
+): boolean {
+  if (code !== 'DEADLINE_EXCEEDED' && code !== 'RESOURCE_EXHAUSTED') return false;
+  if (outcome !== 'notCommitted' && units.some((unit) => !unit.isReadOnly)) return false;
+  if (owner.isClosing || !IOREDIS.test(owner.libraryName)) return false;
+  if (resentBy(owner) === 'nothing' || units[0]!.done !== undefined) return false;
+  // A shard that is down must not hold back the replies of the others.
+  const { calls } = owner.port.dispatcher;
+  const isDown = calls.leaders().some((one) => !one.nodeId || !calls.seemsAvailable(one.group));
+  if (isDown) return false;
+  const isLast = units[0]!.resendCount >= RESENDS_MAX;
+  for (const unit of units) {
+    unit.resendCount = isLast ? RESENDS_MAX : unit.resendCount + 1;
+    unit.deadline = undefined;
+  }
+  return !isLast;
+}
+
+/** The keys of some units. A unit that lists no key may use any. */
+class KeySet {
+  hasAll = false;
+  readonly #keys = new Set<Bytes>();
+
+  add({ commands, key }: PendingUnit): void {
+    this.hasAll ||= key === undefined;
+    if (this.hasAll) return;
+    for (const args of commands) for (const one of listedKeys(args)) this.#keys.add(one);
+  }
+
+  overlaps({ commands, key }: PendingUnit): boolean {
+    if (this.hasAll || this.#keys.size === 0) return this.hasAll;
+    if (key === undefined) return true;
+    return commands.some((args) => listedKeys(args).some((one) => this.#keys.has(one)));
+  }
+}
