@@ -371,7 +371,7 @@ export type AdminCall =
    */
   | { readonly kind: 'holdSplits'; readonly holds: number }
   | { readonly kind: 'transferLeadership'; readonly group: number; readonly nodeId: string }
-  | { readonly kind: 'getAccess' }
+  | { readonly kind: 'getAccess'; readonly withHashes?: boolean | undefined }
   /** A token with an empty hash keeps its stored hash. */
   | {
       readonly kind: 'setAccess';

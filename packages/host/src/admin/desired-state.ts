@@ -214,17 +214,18 @@ export class DesiredState {
   }
 
   #executeNow(call: DesiredStateCall, caller: AdminContext, done: Done): void {
-    if (call.kind === 'getAccess') done(this.#accessResponse());
+    if (call.kind === 'getAccess') done(this.#accessResponse(call.withHashes));
     else if (call.kind === 'getSettings') done(this.#settingsResponse());
     else if (call.kind === 'setAccess') this.#setAccess(call, caller, done);
     else this.#changeSettings(call.changes, caller, done);
   }
 
-  #accessResponse(): AdminResponse {
+  #accessResponse(withHashes = false): AdminResponse {
     const { store } = this.#meta;
     const { roles, bindings, tokens } = store.access();
-    // Never return token hashes: a weak token could be brute-forced from its hash.
-    const policy = { roles, bindings, tokens: tokens.map(({ name }) => ({ name, sha256: '' })) };
+    // Only a backup needs the hashes, and a weak token could be brute-forced from its hash.
+    const shown = withHashes ? tokens : tokens.map(({ name }) => ({ name, sha256: '' }));
+    const policy = { roles, bindings, tokens: shown };
     return { kind: 'admin', result: 'access', policy, revision: store.accessRevision() };
   }
 

@@ -162,7 +162,7 @@ function adminKind(call: AdminCall): AdminKind {
       return { $case: 'transferLeadership', value: { group, nodeId } };
     }
     case 'getAccess':
-      return { $case: 'getAccess', value: {} };
+      return { $case: 'getAccess', value: { withHashes: call.withHashes } };
     case 'setAccess': {
       const { policy, expectedRevision } = call;
       return { $case: 'setAccess', value: { policy: policyMessage(policy), expectedRevision } };
@@ -207,7 +207,7 @@ function adminCall(kind: AdminKind): AdminCall {
     case 'transferLeadership':
       return { kind: 'transferLeadership', group: kind.value.group, nodeId: kind.value.nodeId };
     case 'getAccess':
-      return { kind: 'getAccess' };
+      return { kind: 'getAccess', withHashes: kind.value.withHashes };
     case 'setAccess': {
       const { policy, expectedRevision } = kind.value;
       return { kind: 'setAccess', policy: policyOf(present(policy)), expectedRevision };

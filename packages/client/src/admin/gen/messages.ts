@@ -897,13 +897,15 @@ export interface TransferLeadershipResponse {
 }
 
 export interface GetAccessRequest {
+  /** Includes the hashes of the tokens, for a backup. A leader before release 0.8.0 ignores this. */
+  withHashes?: boolean | undefined;
 }
 
 /** GetAccessResponse is the current policy. */
 export interface GetAccessResponse {
   /** 1 at bootstrap; every change adds 1. */
   revision: number;
-  /** The policy, without the hashes of its tokens. */
+  /** The policy, without the hashes of its tokens unless they were requested. */
   policy: AccessPolicy | undefined;
 }
 
@@ -958,7 +960,7 @@ export interface AccessToken {
   /** 1 to 64 characters of A-Z a-z 0-9 . _ - */
   name: string;
   /**
-   * SHA-256 of the token, as 64 lowercase hex digits. Responses never include it. If a request
+   * SHA-256 of the token, as 64 lowercase hex digits. Responses omit it by default. If a request
    * leaves it empty, the token of that name keeps its current hash, or the newer of two.
    */
   sha256: string;
@@ -1195,6 +1197,8 @@ export interface BackupStart {
   timeMs: number;
   /** See BackupRequest.cut. Absent if no transaction can span shards. */
   cut?: string | undefined;
+  /** Only in files of `cashe backup --with-access`: the policy, with the hashes of its tokens. */
+  access?: AccessPolicy | undefined;
   /** The cluster's settings at that time. Absent before release 0.5.0. */
   cache?: CacheSettings | undefined;
 }

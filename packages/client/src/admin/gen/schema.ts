@@ -350,6 +350,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":1,"name":"leader","kind":"message","message":"GroupLeader","isOptional":true},
   ],
   GetAccessRequest: [
+    {"number":1,"name":"withHashes","kind":"bool","isOptional":true},
   ],
   GetAccessResponse: [
     {"number":1,"name":"revision","kind":"uint64"},
@@ -473,6 +474,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":5,"name":"timeMs","kind":"uint64"},
     {"number":6,"name":"cache","kind":"message","message":"CacheSettings","isOptional":true},
     {"number":7,"name":"cut","kind":"string","isOptional":true},
+    {"number":8,"name":"access","kind":"message","message":"AccessPolicy","isOptional":true},
   ],
   BackupEntries: [
     {"number":1,"name":"entries","kind":"message","message":"BackupEntry","isRepeated":true},

@@ -52,7 +52,9 @@ export interface ClusterApi {
   mergeGroup(request: MergeGroupRequest): Promise<MergeGroupResponse>;
   /** Returns the shard that gets its slots back. */
   cancelReshard(): Promise<number>;
-  getAccess(): Promise<{ readonly revision: number; readonly policy: AccessPolicy }>;
+  getAccess(
+    withHashes?: true,
+  ): Promise<{ readonly revision: number; readonly policy: AccessPolicy }>;
   /** Resolves to the new revision. A token without a hash keeps its current hash. */
   setAccess(policy: AccessPolicy, expectedRevision: number): Promise<number>;
   getSettings(): Promise<RevisedSettings>;
@@ -116,8 +118,8 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
     cancelReshard: async () => (await call((admin) => admin.cancelReshard({}, once))).group,
     transferLeadership: async (nodeId, group) =>
       (await call((admin) => admin.transferLeadership({ group, nodeId }, once))).leader,
-    getAccess: async () => {
-      const { revision, policy } = await call((admin) => admin.getAccess({}, once));
+    getAccess: async (withHashes) => {
+      const { revision, policy } = await call((admin) => admin.getAccess({ withHashes }, once));
       return { revision, policy: policyOf(policy ?? emptyPolicy) };
     },
     setAccess: async (policy, expectedRevision) => {

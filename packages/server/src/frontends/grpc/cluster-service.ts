@@ -243,10 +243,10 @@ export class ClusterService {
   };
 
   readonly #getAccess: UnaryHandler<GetAccessRequest, GetAccessResponse> = async (
-    _request,
+    { withHashes },
     call,
   ) => {
-    const { revision, policy } = await call.send({ kind: 'getAccess' }, 'access');
+    const { revision, policy } = await call.send({ kind: 'getAccess', withHashes }, 'access');
     return { revision, policy: policyMessage(policy) };
   };
 

@@ -681,7 +681,11 @@ export interface BackupStart {
   /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
   /** See BackupRequest.cut. Absent if no transaction can span shards. */
-  cut?: string | undefined;
+  cut?:
+    | string
+    | undefined;
+  /** Only in files of `cashe backup --with-access`: the policy, with the hashes of its tokens. */
+  access?: AccessPolicy | undefined;
   /** The cluster's settings at that time. Absent before release 0.5.0. */
   cache?: | CacheSettings
     | undefined;
@@ -796,13 +800,15 @@ export interface WatchTopologyResponse {
 }
 
 export interface GetAccessRequest {
+  /** Includes the hashes of the tokens, for a backup. A leader before release 0.8.0 ignores this. */
+  withHashes?: boolean | undefined;
 }
 
 /** GetAccessResponse is the current policy. */
 export interface GetAccessResponse {
   /** 1 at bootstrap; every change adds 1. */
   revision: number;
-  /** The policy, without the hashes of its tokens. */
+  /** The policy, without the hashes of its tokens unless they were requested. */
   policy: AccessPolicy | undefined;
 }
 
@@ -5711,7 +5717,16 @@ export const BackupResponse: MessageFns<BackupResponse> = {
 };
 
 function createBaseBackupStart(): BackupStart {
-  return { clusterId: "", group: 0, revision: 0, held: 0, timeMs: 0, cache: undefined, cut: undefined };
+  return {
+    clusterId: "",
+    group: 0,
+    revision: 0,
+    held: 0,
+    timeMs: 0,
+    cache: undefined,
+    cut: undefined,
+    access: undefined,
+  };
 }
 
 export const BackupStart: MessageFns<BackupStart> = {
@@ -5736,6 +5751,9 @@ export const BackupStart: MessageFns<BackupStart> = {
     }
     if (message.cut !== undefined) {
       writer.uint32(58).string(message.cut);
+    }
+    if (message.access !== undefined) {
+      AccessPolicy.encode(message.access, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -5809,6 +5827,14 @@ export const BackupStart: MessageFns<BackupStart> = {
             message.cut = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.access = AccessPolicy.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5838,6 +5864,7 @@ export const BackupStart: MessageFns<BackupStart> = {
         : 0,
       cache: isSet(object.cache) ? CacheSettings.fromJSON(object.cache) : undefined,
       cut: isSet(object.cut) ? globalThis.String(object.cut) : undefined,
+      access: isSet(object.access) ? AccessPolicy.fromJSON(object.access) : undefined,
     };
   },
 
@@ -5864,6 +5891,9 @@ export const BackupStart: MessageFns<BackupStart> = {
     if (message.cut !== undefined) {
       obj.cut = message.cut;
     }
+    if (message.access !== undefined) {
+      obj.access = AccessPolicy.toJSON(message.access);
+    }
     return obj;
   },
 
@@ -5881,6 +5911,9 @@ export const BackupStart: MessageFns<BackupStart> = {
       ? CacheSettings.fromPartial(object.cache)
       : undefined;
     message.cut = object.cut ?? undefined;
+    message.access = (object.access !== undefined && object.access !== null)
+      ? AccessPolicy.fromPartial(object.access)
+      : undefined;
     return message;
   },
 };
@@ -6828,11 +6861,14 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
 };
 
 function createBaseGetAccessRequest(): GetAccessRequest {
-  return {};
+  return { withHashes: undefined };
 }
 
 export const GetAccessRequest: MessageFns<GetAccessRequest> = {
-  encode(_: GetAccessRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GetAccessRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.withHashes !== undefined) {
+      writer.uint32(8).bool(message.withHashes);
+    }
     return writer;
   },
 
@@ -6849,6 +6885,14 @@ export const GetAccessRequest: MessageFns<GetAccessRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.withHashes = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6861,20 +6905,30 @@ export const GetAccessRequest: MessageFns<GetAccessRequest> = {
     }
   },
 
-  fromJSON(_: any): GetAccessRequest {
-    return {};
+  fromJSON(object: any): GetAccessRequest {
+    return {
+      withHashes: isSet(object.withHashes)
+        ? globalThis.Boolean(object.withHashes)
+        : isSet(object.with_hashes)
+        ? globalThis.Boolean(object.with_hashes)
+        : undefined,
+    };
   },
 
-  toJSON(_: GetAccessRequest): unknown {
+  toJSON(message: GetAccessRequest): unknown {
     const obj: any = {};
+    if (message.withHashes !== undefined) {
+      obj.withHashes = message.withHashes;
+    }
     return obj;
   },
 
   create(base?: DeepPartial<GetAccessRequest>): GetAccessRequest {
     return GetAccessRequest.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<GetAccessRequest>): GetAccessRequest {
+  fromPartial(object: DeepPartial<GetAccessRequest>): GetAccessRequest {
     const message = createBaseGetAccessRequest();
+    message.withHashes = object.withHashes ?? undefined;
     return message;
   },
 };

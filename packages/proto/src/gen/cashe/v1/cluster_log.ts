@@ -508,7 +508,7 @@ export interface AccessToken {
   /** 1 to 64 characters of A-Z a-z 0-9 . _ - */
   name: string;
   /**
-   * SHA-256 of the token, as 64 lowercase hex digits. Responses never include it. If a request
+   * SHA-256 of the token, as 64 lowercase hex digits. Responses omit it by default. If a request
    * leaves it empty, the token of that name keeps its current hash, or the newer of two.
    */
   sha256: string;

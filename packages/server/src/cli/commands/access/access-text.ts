@@ -22,7 +22,7 @@ export function policyJson(revision: number, policy: AccessPolicy): string {
   return `${JSON.stringify(policyValue(revision, policy), null, 2)}\n`;
 }
 
-/** The server never returns token hashes, so the field is omitted instead of shown empty. */
+/** The token hashes are not requested, so the field is omitted instead of shown empty. */
 function policyValue(revision: number, { roles, bindings, tokens }: AccessPolicy): object {
   return { revision, roles, bindings, tokens: tokens.map(({ name }) => ({ name })) };
 }

@@ -447,10 +447,11 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"leader","jsonName":"leader","kind":"message","type":"GroupLeader","isOptional":true,"description":"The new leader."},
   ],
   GetAccessRequest: [
+    {"name":"withHashes","jsonName":"with_hashes","kind":"bool","isOptional":true,"description":"Includes the hashes of the tokens, for a backup. A leader before release 0.8.0 ignores this."},
   ],
   GetAccessResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64","description":"1 at bootstrap; every change adds 1."},
-    {"name":"policy","jsonName":"policy","kind":"message","type":"AccessPolicy","isOptional":true,"description":"The policy, without the hashes of its tokens."},
+    {"name":"policy","jsonName":"policy","kind":"message","type":"AccessPolicy","isOptional":true,"description":"The policy, without the hashes of its tokens unless they were requested."},
   ],
   AccessPolicy: [
     {"name":"roles","jsonName":"roles","kind":"message","type":"AccessRole","isRepeated":true,"description":"At most 256."},
@@ -471,7 +472,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
   ],
   AccessToken: [
     {"name":"name","jsonName":"name","kind":"string","description":"1 to 64 characters of A-Z a-z 0-9 . _ -"},
-    {"name":"sha256","jsonName":"sha256","kind":"string","description":"SHA-256 of the token, as 64 lowercase hex digits. Responses never include it. If a request leaves it empty, the token of that name keeps its current hash, or the newer of two."},
+    {"name":"sha256","jsonName":"sha256","kind":"string","description":"SHA-256 of the token, as 64 lowercase hex digits. Responses omit it by default. If a request leaves it empty, the token of that name keeps its current hash, or the newer of two."},
   ],
   SetAccessRequest: [
     {"name":"policy","jsonName":"policy","kind":"message","type":"AccessPolicy","isOptional":true,"description":"The complete new policy."},
