@@ -97,4 +97,9 @@ export const FeatureFormat = {
   keyAges: 20,
   /** Keys can be placed by the slots of Redis Cluster. */
   slotHash: 20,
+
+  // Release 0.8.0
+
+  /** A request may be a dry run, list held replies, and mix databases and commands on all keys. */
+  mixedRequests: 21,
 } as const;
