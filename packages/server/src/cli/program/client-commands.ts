@@ -55,6 +55,15 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
     .option('--watch', 'refresh on every change, until interrupted', false)
     .option('--json', 'print JSON; with --watch, one document per line', false)
     .option('--ignore-health', 'exit with 0 even if a running node is degraded or not ready', false)
+    .addOption(
+      new Option(
+        '--wait [SECONDS]',
+        'first wait until every member serves and the voters are ready; exit code 0 once they are',
+      )
+        .preset('600')
+        .argParser((word) => integerWord(word, 0, 86_400))
+        .conflicts('watch'),
+    )
     .action((options: Listing & StatusFlags) => finish(actions.status(callOptions(options))));
   withCallOptions(program.command('groups'), callTimeoutMs)
     .description(

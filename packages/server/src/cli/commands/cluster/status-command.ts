@@ -27,6 +27,7 @@ import {
 } from './outages.js';
 import { movesText, snapshotsText } from './progress-text.js';
 import { heldSplits } from './split-hold-text.js';
+import { waitForCluster } from './status-wait.js';
 
 /** ANSI (ECMA-48) control sequences. */
 const CLEAR = '\x1b[2J';
@@ -42,6 +43,8 @@ export interface StatusFlags {
   readonly watch: boolean;
   /** The exit code ignores what the nodes report about their health, as in release 0.5.0. */
   readonly ignoreHealth?: boolean | undefined;
+  /** Waits up to this many seconds for the cluster to be ready. */
+  readonly wait?: number | undefined;
 }
 
 export async function showStatus(
@@ -50,12 +53,22 @@ export async function showStatus(
   options: CallOptions & StatusFlags,
 ): Promise<number> {
   if (options.watch) return watchStatus(open, io, options);
-  const reports = await collectStatus(open, options);
-  const availability = await availabilityOf(open, options, reports);
+  const poll = async (): Promise<Availability & { readonly reports: NodeReport[] }> => {
+    const reports = await collectStatus(open, options);
+    return { reports, ...(await availabilityOf(open, options, reports)) };
+  };
+  const waited =
+    options.wait === undefined ? undefined : await waitForCluster(poll, io, options.wait);
+  const { reports, ...availability } = waited?.seen ?? (await poll());
   const text = options.json
     ? `${JSON.stringify(documentOf(reports, availability), null, 2)}\n`
     : await textOf(open, options, reports, availability);
   await io.write(text);
+  if (waited !== undefined) {
+    if (waited.pending === undefined) return exitCodes.ok;
+    io.printError(`the cluster is not ready after ${options.wait} s: ${waited.pending}`);
+    return exitCodes.negative;
+  }
   const isHealthy = options.ignoreHealth || responsesOf(reports).every(({ health }) => !health);
   const isOk = isHealthy && availability.outages.length === 0 && allServe(reports);
   return isOk ? exitCodes.ok : exitCodes.negative;

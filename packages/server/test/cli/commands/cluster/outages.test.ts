@@ -2,6 +2,7 @@ import { packSlots, SLOT_COUNT } from '@cashe/codec';
 import { AutoSplit, MemberRole, ReplicaPlace, Role, StatusResponse } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import { clusterActions } from '../../../../src/cli/commands/cluster/cluster-commands.js';
+import { CommandError, exitCodes } from '../../../../src/cli/program/exit-codes.js';
 import { fakeIo } from '../../support/io.js';
 
 /**
@@ -18,6 +19,7 @@ function cluster({
   later,
   health = {},
   learners = '',
+  onConnect = () => undefined,
   waitsFor = ['replicas wait for nodes'],
 }) {
   const replicas = voters.flatMap((nodeIds, group) =>
@@ -32,7 +34,7 @@ function cluster({
   });
   const metaLeader = Object.keys(roles).find((nodeId) => roles[nodeId][0] === Role.LEADER);
   const open = (nodeId) => ({
-    ready: async () => undefined,
+    ready: async () => onConnect(),
     close: () => undefined,
     status: async () => {
       if (!(nodeId in roles)) throw new Error('connection refused');
@@ -62,7 +64,7 @@ function cluster({
     const io = fakeIo();
     const options = { endpoints: ['a'], timeoutMs: 60_000, json, replicas: false, watch: false };
     const code = await clusterActions(open, io)[command]({ ...options, ...flags });
-    return { code, out: io.out.join('') };
+    return { code, out: [...io.out, ...io.errorLines].join('') };
   };
 }
 
@@ -222,4 +224,41 @@ it.each([
   const { out } = await run('groups');
   expect(out).toContain(`\n${text}`);
   expect(out.includes('balanced')).toBe(learners === '');
+});
+
+describe('status --wait', () => {
+  const cache = { replicationFactor: 3 };
+  const waitFor = ({ down, ...state }, wait = 0) =>
+    cluster({ cache, roles: rolesIn(state.voters, down), ...state })('status', false, { wait });
+
+  it.each([
+    ['c does not respond', { voters: ['abc'], down: 'c' }],
+    ['4 of 5 voters are ready', { voters: ['abcde'], health: { c: { problems: ['behind'] } } }],
+    ['group 0 has fewer than 3 voters', { voters: ['a'], learners: 'bc', roles: rolesIn(['abc']) }],
+    ['group 0 has no leader', { voters: ['a'], roles: { a: [PRE_CANDIDATE] } }],
+  ])('gives up, and says that %s', async (text, state) => {
+    const out = expect.stringContaining(`not ready after 0 s: ${text}`);
+    expect(await waitFor(state)).toEqual({ code: 1, out });
+  });
+
+  it.each([
+    ['a single node', { voters: ['a'] }],
+    ['a degraded node', { voters: ['abc'], health: { c: { warnings: ['cache full'] } } }],
+  ])('accepts %s', async (_, state) => {
+    expect((await waitFor(state)).code).toBe(0);
+  });
+
+  it('outlasts nodes that are starting, and prints one status', async () => {
+    const roles = {};
+    const steps = [{}, rolesIn(['abc'], 'c'), rolesIn(['abc'])];
+    const onConnect = () => void Object.assign(roles, steps.shift());
+    const { code, out } = await waitFor({ voters: ['abc'], roles, onConnect }, 600);
+    expect([code, out.match(/^survives \d/gm)]).toEqual([0, ['survives 1']]);
+  });
+
+  it('does not wait with the wrong TLS flags', async () => {
+    const error = new CommandError(exitCodes.unavailable, 'the server speaks TLS');
+    const waiting = waitFor({ voters: ['a'], onConnect: () => Promise.reject(error) }, 600);
+    await expect(waiting).rejects.toThrow('speaks TLS');
+  });
 });
