@@ -14,7 +14,8 @@ import {
 import { cacheLimitText } from '../../compat/cache-limit-text.js';
 import { table } from '../../io/table.js';
 import { type Tolerance, toleranceText } from './failure-tolerance.js';
-import { heldSplits, heldSplitsText } from './split-hold-text.js';
+import type { Layout } from './outages.js';
+import { heldSplits, heldSplitsText, unusedNodes } from './split-hold-text.js';
 
 /** A member's status response, or the error that prevented one. */
 export interface NodeReport {
@@ -42,6 +43,7 @@ const nodesHead = ['NODE', 'CLIENTS', 'STATE', 'GROUPS', 'LEADS', 'ENTRIES', 'BY
 interface Shown {
   /** Text about rebalancing progress or unavailable shards; may be empty. */
   readonly moves: string;
+  readonly layout?: Layout | undefined;
   readonly tolerance?: Tolerance | undefined;
   /** In a sharded cluster, prints one line per replica instead of one per node. */
   readonly showsReplicas: boolean;
@@ -49,12 +51,12 @@ interface Shown {
 
 export function statusText(
   reports: readonly NodeReport[],
-  { moves, showsReplicas, tolerance }: Shown,
+  { layout, moves, showsReplicas, tolerance }: Shown,
 ): string {
   const survival = tolerance && toleranceText(tolerance, hasSeveralGroups(reports));
   const start = [summary(reports), survival, moves].filter(Boolean).join('\n');
   const isShort = hasSeveralGroups(reports) && !showsReplicas;
-  return `${start}\n\n${isShort ? nodesTable(reports) : replicasTable(reports)}`;
+  return `${start}\n\n${isShort ? nodesTable(reports) : replicasTable(reports, layout)}`;
 }
 
 export function responsesOf(reports: readonly NodeReport[]): readonly StatusResponse[] {
@@ -95,14 +97,14 @@ function nodesTable(reports: readonly NodeReport[]): string {
   return table(nodesHead, rows);
 }
 
-function replicasTable(reports: readonly NodeReport[]): string {
+function replicasTable(reports: readonly NodeReport[], layout: Layout | undefined): string {
   const severalGroups = hasSeveralGroups(reports);
   const rows = reports.flatMap((report) => {
     const groups = groupsOf(report);
     const named = (group: GroupStatus): string =>
       severalGroups ? `${report.nodeId}/${group.group}` : report.nodeId;
     if (groups.length === 0) return [[report.nodeId, report.clientAddress, idleState(report)]];
-    return groups.map((group) => [named(group), ...groupCells(report, group)]);
+    return groups.map((group) => [named(group), ...groupCells(report, group, layout)]);
   });
   return table(statusHead, rows);
 }
@@ -125,7 +127,7 @@ function isUnready({ response }: NodeReport): boolean {
   return !('error' in response) && (response.health?.problems.length ?? 0) > 0;
 }
 
-function groupCells(report: NodeReport, group: GroupStatus): string[] {
+function groupCells(report: NodeReport, group: GroupStatus, layout: Layout | undefined): string[] {
   const numbers = [
     group.term,
     group.commitIndex,
@@ -135,7 +137,12 @@ function groupCells(report: NodeReport, group: GroupStatus): string[] {
     group.evictions,
     group.expiries,
   ];
-  const state = waitingOf(report) === '' ? word(roleToJSON(group.role), 'ROLE_') : 'waiting';
+  const place = layout?.replicas.find(
+    (one) => one.group === group.group && one.nodeId === report.nodeId,
+  );
+  const isLearner = group.role === Role.FOLLOWER && place?.role === MemberRole.LEARNER;
+  const role = isLearner ? 'learner' : word(roleToJSON(group.role), 'ROLE_');
+  const state = waitingOf(report) === '' ? role : 'waiting';
   return [report.clientAddress, state, ...numbers.map(String), group.digest];
 }
 
@@ -153,7 +160,7 @@ function summary(reports: readonly NodeReport[]): string {
     const raise = cacheLimitText(responses);
     if (raise !== '') lines.push(raise);
     const held = heldSplits(best, hasSeveralShards(reports));
-    if (held !== undefined) lines.push(heldSplitsText(held));
+    if (held !== undefined && unusedNodes(best, 1) > 0) lines.push(heldSplitsText(held));
     const suggested = best.cache?.suggestedKeyGroups;
     if (suggested && hasSeveralShards(reports)) {
       lines.push(

@@ -8,7 +8,7 @@ import {
   Role,
   type StatusResponse,
 } from '@cashe/proto';
-import { heldSplits } from './split-hold-text.js';
+import { heldSplits, unusedNodes } from './split-hold-text.js';
 
 type Moves = Pick<ListMembersResponse, 'progress' | 'replicas' | 'waitsFor'>;
 
@@ -45,8 +45,7 @@ function settledText(
   if (node?.cache === undefined) return balanced;
   const shards = new Set(replicas.flatMap(({ group }) => (group > 0 ? group : []))).size;
   const held = heldSplits(node, shards > 1);
-  const usable = node.members.filter(({ cordoned, leaving }) => !cordoned && !leaving).length;
-  const unused = usable - Math.max(1, shards) * node.cache.replicationFactor;
+  const unused = unusedNodes(node, shards);
   if (held === undefined || unused <= 0) return balanced;
   const effect = `${quantity(unused, 'node adds', 'nodes add')} no capacity`;
   return `held: ${effect} until the cluster splits; ${held.release}`;

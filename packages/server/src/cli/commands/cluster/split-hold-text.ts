@@ -27,3 +27,9 @@ export function heldSplits({ cache }: StatusResponse, isSharded: boolean): HeldS
 export function heldSplitsText({ reasons, release }: HeldSplits): string {
   return `splitting is held: ${reasons.join('; ')}\nto release it, ${release}`;
 }
+
+/** The nodes that this many shards leave without data. Only for those is a split worth its cost. */
+export function unusedNodes({ cache, members }: StatusResponse, shardCount: number): number {
+  const usable = members.filter(({ cordoned, leaving }) => !cordoned && !leaving).length;
+  return usable - Math.max(1, shardCount) * (cache?.replicationFactor ?? 0);
+}

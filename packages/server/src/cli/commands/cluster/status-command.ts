@@ -20,6 +20,7 @@ import { type Tolerance, toleranceOf } from './failure-tolerance.js';
 import {
   confirmedOutages,
   findOutages,
+  type Layout,
   localLayout,
   metaLayout,
   type Outage,
@@ -189,6 +190,7 @@ async function memberStatus(
 interface Availability {
   readonly outages: readonly Outage[];
   readonly tolerance: Tolerance | undefined;
+  readonly layout?: Layout;
 }
 
 async function availabilityOf(
@@ -199,7 +201,11 @@ async function availabilityOf(
   const responses = responsesOf(reports);
   if (!hasSeveralGroups(reports)) {
     const layout = metaLayout(responses);
-    return { outages: findOutages(responses, layout), tolerance: toleranceOf(responses, layout) };
+    return {
+      outages: findOutages(responses, layout),
+      tolerance: toleranceOf(responses, layout),
+      layout,
+    };
   }
   // If the replica placement cannot be fetched, the table of nodes is still worth showing.
   const layout = await localLayout(open, options).catch(() => undefined);
@@ -210,29 +216,30 @@ async function availabilityOf(
     replicas.filter(({ role }) => role === Role.LEADER).map(({ group }) => group),
   );
   if (responses.length === reports.length && replicas.every(({ group }) => led.has(group))) {
-    return { outages: [], tolerance };
+    return { outages: [], tolerance, layout };
   }
   const outages = await confirmedOutages(responses, layout, async () =>
     responsesOf(await collectStatus(open, options)),
   );
-  return { outages, tolerance };
+  return { outages, tolerance, layout };
 }
 
 async function textOf(
   open: OpenCluster,
   options: CallOptions & Pick<StatusFlags, 'replicas'>,
   reports: readonly NodeReport[],
-  { outages, tolerance }: Availability,
+  { layout, outages, tolerance }: Availability,
 ): Promise<string> {
+  const shown = { layout, showsReplicas: options.replicas };
   if (outages.length > 0) {
-    return statusText(reports, { moves: outagesText(outages), showsReplicas: options.replicas });
+    return statusText(reports, { ...shown, moves: outagesText(outages) });
   }
   const isLeaving = responsesOf(reports).some(({ members }) => members.some((one) => one.leaving));
   const moves =
     hasSeveralGroups(reports) || isLeaving
       ? await rebalancingText(open, options, reports)
       : snapshotsText(responsesOf(reports));
-  return statusText(reports, { moves, tolerance, showsReplicas: options.replicas });
+  return statusText(reports, { ...shown, moves, tolerance });
 }
 
 /**

@@ -262,3 +262,14 @@ describe('status --wait', () => {
     await expect(waiting).rejects.toThrow('speaks TLS');
   });
 });
+
+it.each(['', 'de'])(
+  'status names the learners "%s", and advises a split for them',
+  async (learners) => {
+    const cache = { autoSplit: AutoSplit.AUTO, splitHolds: 4, replicationFactor: 3 };
+    const roles = rolesIn([`abc${learners}`]);
+    const { out } = await cluster({ voters: ['abc'], roles, learners, cache })('status');
+    expect(out.match(/^\w(?= +\w +learner )/gm) ?? []).toEqual([...learners]);
+    expect(out.includes('split')).toBe(learners !== '');
+  },
+);
