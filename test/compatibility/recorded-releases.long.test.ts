@@ -16,6 +16,7 @@ const releases = {
   'release-691a5c2f': ['sharded', 'evicting'],
   'release-a15bd812': ['sharded', 'evicting', 'prepared', 'decided'],
   'release-71560b3b': ['budgets', 'keyed', 'moving'],
+  'release-a877ebb6': ['soft-budgets', 'redis-slots'],
 };
 
 let directory = '';
@@ -45,7 +46,7 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     expect(await withNode(pathOf(name), contentsOf)).toEqual(contents);
   });
 
-  for (const name of names.filter((one) => ['keyed', 'moving'].includes(one))) {
+  for (const name of names.filter((one) => ['keyed', 'moving', 'redis-slots'].includes(one))) {
     it(`keeps the idempotency records and the tags of the ${name} data directory`, async () => {
       const { contents, responses } = await recordingOf(name);
       await withNode(pathOf(name), async (client, endpoint) => {
@@ -69,11 +70,11 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     });
   }
 
-  if (names.includes('keyed')) {
+  for (const name of names.filter((one) => ['keyed', 'redis-slots'].includes(one))) {
     it('restores a backup whose keys have many tags', async () => {
-      const { backup } = await recordingOf('keyed');
+      const { backup } = await recordingOf(name);
       await withNode(pathOf('tagged'), async (client, endpoint) => {
-        cashe('restore', pathOf('keyed.backup'), endpoint);
+        cashe('restore', pathOf(`${name}.backup`), endpoint);
         expect(await contentsOf(client)).toEqual(backup);
         await client.invalidateTag(ownTag('early', 0));
         expect(await client.count({ prefix: 'early:tagged:' })).toBe(TAGGED_KEYS - 1);

@@ -25,7 +25,10 @@ export interface Recording {
 }
 
 /** A group's last step of two-phase commit, and its last control op. */
-type LastSteps = Partial<Pick<ReturnType<typeof decodeEntry>['header'], 'span' | 'control'>>;
+type LastSteps = Partial<Pick<ReturnType<typeof decodeEntry>['header'], 'span' | 'control'>> & {
+  /** Whether any entry has set a soft budget. */
+  hasSoftBudget?: boolean;
+};
 
 interface Scenario {
   /** Calls `backUp` at most once. Later writes are only in the log. The node is then killed. */
@@ -130,6 +133,23 @@ const scenarios: Record<string, Scenario> = {
       await churn(client, 1000, 20);
     },
   },
+  'soft-budgets': {
+    async write(client, run, backUp, endpoint) {
+      await scenarios['budgets'].write(client, run, backUp, endpoint);
+      run('config', 'set', 'cache.eviction', 'lru');
+      run('split', '1', '--into=2');
+      await migrated(client);
+      await churn(client, 1100, 300);
+    },
+    isWanted: (steps) => steps.some(({ hasSoftBudget }) => hasSoftBudget),
+  },
+  'redis-slots': {
+    async write(client, run, backUp, endpoint) {
+      await writeEverything(client, 'murmur');
+      run('config', 'set', 'cluster.slot_hash', 'redis');
+      return scenarios['keyed'].write(client, run, backUp, endpoint);
+    },
+  },
   keyed: {
     async write(client, run, backUp, endpoint) {
       splitWithLastingRecords(run);
@@ -178,7 +198,8 @@ async function lastSteps(dataDir: string): Promise<LastSteps[]> {
       );
       if (kind !== 'normal') continue;
       const { span = steps[group].span, control = steps[group].control } = decodeEntry(data).header;
-      steps[group] = { span, control };
+      const isSoft = control?.kind === 'setBudget' && control.isSoft;
+      steps[group] = { span, control, hasSoftBudget: steps[group].hasSoftBudget || isSoft };
     }
   }
   await storage.close();
