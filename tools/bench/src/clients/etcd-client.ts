@@ -4,7 +4,7 @@
  */
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Client, credentials } from '@grpc/grpc-js';
-import { unaryCall } from './unary-call.js';
+import { channelOptions, unaryCall } from './unary-call.js';
 
 interface Put {
   readonly key: string;
@@ -23,8 +23,7 @@ export class EtcdClient {
   readonly #client: Client;
 
   constructor(endpoint: string) {
-    const options = { 'grpc.enable_http_proxy': 0, 'grpc.use_local_subchannel_pool': 1 };
-    this.#client = new Client(endpoint, credentials.createInsecure(), options);
+    this.#client = new Client(endpoint, credentials.createInsecure(), channelOptions);
   }
 
   set(key: string, value: Uint8Array): Promise<unknown> {

@@ -7,7 +7,7 @@ import { sdkOf } from '../common/checkout.js';
 import type { ClientKind, ConnectOptions } from '../load/load-messages.js';
 import { EtcdClient } from './etcd-client.js';
 import { connectRedis, connectRedisCluster, connectReplicatedRedis } from './redis-client.js';
-import { unaryCall } from './unary-call.js';
+import { channelOptions, unaryCall } from './unary-call.js';
 
 export interface LoadClient {
   set(key: string, value: Uint8Array): Promise<unknown>;
@@ -56,9 +56,7 @@ class GrpcLoadClient implements LoadClient {
   readonly #client: KVClient;
 
   constructor(endpoint: string, certsDir: string | undefined) {
-    // With the shared pool, all clients of the process would use one connection.
-    const options = { 'grpc.enable_http_proxy': 0, 'grpc.use_local_subchannel_pool': 1 };
-    this.#client = new KVClient(endpoint, clientCredentialsOf(certsDir), options);
+    this.#client = new KVClient(endpoint, clientCredentialsOf(certsDir), channelOptions);
   }
 
   set(key: string, value: Uint8Array): Promise<unknown> {

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { runtimeForNode, type Subprocess } from '@cashe/server/runtime';
 import type { Redis } from 'ioredis';
 import { EtcdClient } from '../clients/etcd-client.js';
-import { hostAndPort, infoField, openRedis } from '../clients/redis-client.js';
+import { hostAndPort, openRedis } from '../clients/redis-client.js';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
 import { allThreadsMicros, type HasPid } from '../common/thread-time.js';
@@ -113,7 +113,10 @@ export class RivalServer {
 
   /** Starts a primary and two replicas, and returns the primary's endpoint. */
   async #startReplicatedRedis(): Promise<string> {
-    const endpoint = await this.#startRedis('primary', { 'repl-diskless-sync-delay': '0' });
+    const endpoint = await this.#startRedis('primary', {
+      'repl-diskless-sync-delay': '0',
+      'client-output-buffer-limit': 'replica 0 0 0',
+    });
     const { host, port } = hostAndPort(await this.#delays.linkTo(endpoint));
     for (let replica = 0; replica < redisReplicas; replica += 1) {
       await this.#startRedis(`replica${replica}`, {});
@@ -156,6 +159,8 @@ export class RivalServer {
       mkdirSync(dataDir, { mode: 0o700 });
       const args = [
         ...[`--name=${name}`, `--data-dir=${dataDir}`, '--logger=zap', '--log-level=warn'],
+        // etcd keeps every revision, so large values would soon fill the default 2 GiB.
+        `--quota-backend-bytes=${8 * 2 ** 30}`,
         `--listen-client-urls=http://${client}`,
         `--advertise-client-urls=http://${client}`,
         `--listen-peer-urls=${peer}`,
@@ -207,8 +212,8 @@ export function hasWaitAof(version: string): boolean {
   return major > 7 || (major === 7 && minor >= 2);
 }
 
+/** Includes the finished children, which rewrite the AOF. */
 async function cpuMicrosOf(server: Redis): Promise<number> {
-  const user = await infoField(server, 'cpu', 'used_cpu_user');
-  const system = await infoField(server, 'cpu', 'used_cpu_sys');
-  return (Number(user) + Number(system)) * 1e6;
+  const times = (await server.info('cpu')).matchAll(/^used_cpu_(?:user|sys)(?:_children)?:(.+)/gm);
+  return [...times].reduce((sum, [, seconds]) => sum + Number(seconds) * 1e6, 0);
 }

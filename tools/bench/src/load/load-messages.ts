@@ -30,7 +30,21 @@ export interface ConnectOptions {
   readonly checkout?: string | undefined;
 }
 
+export interface ApplicationRun {
+  readonly workload: 'pages' | 'requests';
+  readonly perSecond: number;
+  readonly seconds: number;
+}
+
 export type LoadRequest =
+  | {
+      readonly kind: 'startApplication';
+      readonly client: ClientKind;
+      readonly endpoint: string;
+      readonly checkout: string | undefined;
+    }
+  | { readonly kind: 'fillPages'; readonly bytes: number }
+  | (ApplicationRun & { readonly kind: 'serve' })
   | (ConnectOptions & {
       readonly kind: 'connect';
       readonly client: ClientKind;

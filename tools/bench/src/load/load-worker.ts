@@ -2,7 +2,9 @@
  * The load generator. It runs in its own process, so that its CPU use can be measured separately.
  */
 
+import { openApplicationClient } from '../clients/application-clients.js';
 import { type LoadClient, openClient } from '../clients/load-clients.js';
+import { Application } from './application.js';
 import { filled } from './filled.js';
 import { type LoadResult, runLoad } from './load.js';
 import type { ClientKind, LoadRequest } from './load-messages.js';
@@ -15,8 +17,11 @@ type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
 type ConnectRequest = Extract<LoadRequest, { kind: 'connect' }>;
 
 const keyCount = 10_000;
+/** Large values get fewer keys, so that they stay below this total. */
+const dataBytesMax = 64 * 2 ** 20;
+const fillBytesInFlightMax = 8 * 2 ** 20;
 /** Concurrent sets while filling the keys. */
-const fillers = 100;
+const fillersMax = 100;
 /** Clients that connect at the same time. */
 const connectsMax = 50;
 const mixedReadShare = 0.9;
@@ -30,6 +35,7 @@ const ownClients: Readonly<Partial<Record<RunRequest['op'], ClientKind>>> = {
 class LoadWorker {
   readonly #keys: readonly string[] = Array.from({ length: keyCount }, (_, i) => `bench:${i}`);
   readonly #clients: LoadClient[] = [];
+  #application: Application | undefined;
 
   async handle(request: LoadRequest): Promise<LoadResult | undefined> {
     switch (request.kind) {
@@ -39,17 +45,33 @@ class LoadWorker {
         return this.#fill(filled(request.valueBytes));
       case 'run':
         return this.#run(request);
+      case 'startApplication': {
+        const { client, endpoint, checkout } = request;
+        this.#application = new Application(
+          await openApplicationClient(client, endpoint, checkout),
+        );
+        return undefined;
+      }
+      case 'fillPages':
+        return this.#application!.fill(request.bytes);
+      case 'serve':
+        return this.#application!.run(request);
     }
+  }
+
+  #keysFor(valueBytes: number): readonly string[] {
+    return this.#keys.slice(0, Math.max(1, dataBytesMax / valueBytes));
   }
 
   async #fill(value: Uint8Array): Promise<undefined> {
     const client = this.#connected()[0] as LoadClient;
-    for (let at = 0; at < this.#keys.length; at += fillers) {
-      const keys = this.#keys.slice(at, at + fillers);
-      await Promise.all(keys.map((key) => client.set(key, value)));
+    const keys = this.#keysFor(value.length);
+    const fillers = Math.min(fillersMax, Math.ceil(fillBytesInFlightMax / value.length));
+    for (let at = 0; at < keys.length; at += fillers) {
+      await Promise.all(keys.slice(at, at + fillers).map((key) => client.set(key, value)));
     }
     // Verify the fill, because misses are cheaper than hits and would inflate the get results.
-    const found = await client.get(this.#keys.at(-1) as string);
+    const found = await client.get(keys.at(-1) as string);
     if (found?.length !== value.length) throw new Error('a filled key has the wrong value');
   }
 
@@ -67,7 +89,7 @@ class LoadWorker {
 
   #runWith(clients: readonly LoadClient[], { op, valueBytes, callers, seconds }: RunRequest) {
     const value = filled(valueBytes);
-    const options = { callers, seconds, keys: this.#keys };
+    const options = { callers, seconds, keys: this.#keysFor(valueBytes) };
     const clientOf = (caller: number) => clients[caller % clients.length] as LoadClient;
     const get = (key: string, caller: number) => clientOf(caller).get(key);
     const set = (key: string, caller: number) => clientOf(caller).set(key, value);

@@ -65,6 +65,34 @@ export function costTable(all: readonly Series[]): string {
   );
 }
 
+const peerColumns = [
+  ['rate', 'Per second', 0],
+  ['p50Ms', 'p50 ms', 1],
+  ['p99Ms', 'p99 ms', 1],
+  ['hitRatio', 'Hit ratio', 3],
+  ['clientMicros', 'Client µs/op', 0],
+  ['serversMicros', 'Servers µs/op', 0],
+] as const;
+
+/** One row per case and system. Each `compared` column is followed by its ratio to the peer's. */
+export function peerTable(
+  all: readonly Series[],
+  peer: string,
+  compared: readonly (keyof Sample)[],
+): string {
+  const rows = all.map((series) => {
+    const { caseName, system } = series;
+    const theirs = all.find((one) => one.caseName === caseName && one.system === peer);
+    const cells = peerColumns.flatMap(([field, , digits]) => [
+      medianText(series, field, (value) => (digits === 0 ? grouped(value) : value.toFixed(digits))),
+      compared.includes(field) && system !== peer ? ratioText(series, theirs, field) : '',
+    ]);
+    return [caseName, system, ...cells];
+  });
+  const titles = peerColumns.flatMap(([, title]) => [title, `: ${peer}`]);
+  return filledColumns(['Case', 'System', ...titles], rows);
+}
+
 /** The main threads' CPU time per op, and its ratio to that of the `reference` system. */
 export function mainThreadTable(all: readonly Series[], reference: string): string {
   const rows = all.map((series) => {

@@ -19,6 +19,7 @@ export interface Work {
   readonly seconds: number;
   readonly p50Ms?: number;
   readonly p99Ms?: number;
+  readonly hitRatio?: number;
 }
 
 export interface Trial {
@@ -36,6 +37,9 @@ export interface Sample {
   readonly rate: number;
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
+  readonly hitRatio?: number | undefined;
+  /** CPU time per op of all servers together. */
+  readonly serversMicros?: number | undefined;
   /** CPU time per op. */
   readonly clientMicros: number | undefined;
   readonly leaderMicros: number | undefined;
@@ -58,7 +62,7 @@ export async function sampleOf(trial: Trial, seconds: number): Promise<Sample> {
   };
   const before = await read();
   const mainBefore = timed.map(mainThreadMicros);
-  const { ops, p50Ms, p99Ms, seconds: elapsed } = await trial.run(seconds);
+  const { ops, p50Ms, p99Ms, hitRatio, seconds: elapsed } = await trial.run(seconds);
   const main = timed.map((one, at) => (mainThreadMicros(one) - mainBefore[at]!) / ops);
   const [clientMicros, leaderMicros, ...others] = (await read()).map((micros, index) =>
     micros === undefined ? undefined : (micros - (before[index] ?? 0)) / ops,
@@ -68,6 +72,8 @@ export async function sampleOf(trial: Trial, seconds: number): Promise<Sample> {
     rate: ops / elapsed,
     p50Ms,
     p99Ms,
+    hitRatio,
+    serversMicros: leaderMicros && followers.reduce((a, b) => a + b, leaderMicros),
     clientMicros,
     leaderMicros,
     followerMicros: meanOf(followers),
