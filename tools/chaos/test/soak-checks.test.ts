@@ -1,7 +1,9 @@
 import { describe, expect, it, jest } from '@jest/globals';
+import { Archive } from '../src/soak/application/archive.js';
 import { Ledger } from '../src/soak/application/ledger.js';
 import { Load } from '../src/soak/application/load.js';
-import { violationsOf } from '../src/soak/results.js';
+import { PageHistory } from '../src/soak/application/page-history.js';
+import { tableOf, violationsOf } from '../src/soak/results.js';
 
 describe('the ledger', () => {
   /** Write 0 succeeds, 1 is rejected, 2 has an unknown outcome, and 3 succeeds after a resend. */
@@ -38,21 +40,87 @@ describe('the ledger', () => {
   });
 });
 
-it('the load keeps its rate while no call returns, and counts those calls as failed', () => {
-  jest.useFakeTimers();
-  try {
-    const run = jest.fn(() => new Promise(() => undefined));
-    const load = new Load();
-    load.add([{ client: 'ioredis', name: 'read', weight: 1, run }]);
-    load.setRate(100);
-    jest.advanceTimersByTime(3_000);
-    expect(run).toHaveBeenCalledTimes(300);
-    load.setRate(0);
-    jest.advanceTimersByTime(60_000);
-    expect(load.endPeriod()).toMatchObject({ calls: 300, failures: [{ count: 300 }] });
-  } finally {
-    jest.useRealTimers();
+describe('the history of pages', () => {
+  async function written(pages: PageHistory, { isTagged = false, isFinal = true } = {}) {
+    let stored = 0;
+    await pages.write(1, isTagged, async (version) => {
+      stored = version;
+      return isFinal;
+    });
+    return stored;
   }
+  const read = (pages: PageHistory, ...versions: (number | undefined)[]) =>
+    Promise.all(versions.map((version) => pages.read(1, async () => version)));
+
+  it('finds a stale read, an invented version and a lost page', async () => {
+    const pages = new PageHistory(Infinity);
+    const versions = [await written(pages), await written(pages), 99, undefined];
+    expect(await read(pages, ...versions)).toEqual(['stale', 'hit', 'never written', 'miss']);
+  });
+
+  it('accepts either of two overlapping writes, and an earlier one that was resent', async () => {
+    const pages = new PageHistory(Infinity);
+    const resent = await written(pages, { isFinal: false });
+    const both = await Promise.all([written(pages), written(pages)]);
+    expect(await read(pages, resent, ...both)).toEqual(['hit', 'hit', 'hit']);
+  });
+
+  it.each([
+    [true, 'invalidated'],
+    [false, 'may miss'],
+  ])('judges a page after an invalidation (tagged: %s)', async (isTagged, result) => {
+    const pages = new PageHistory(Infinity);
+    const version = await written(pages, { isTagged });
+    await pages.invalidate(1, async () => undefined);
+    expect(await read(pages, version, undefined)).toEqual([result, 'may miss']);
+  });
+});
+
+it.each([
+  [10, []],
+  [11, ['the cache was never full']],
+])('judges a cache that holds %d of 11 articles', async (left, violations) => {
+  const count = jest.fn().mockReturnValueOnce(10).mockReturnValue(left);
+  const archive = new Archive({ sdk: { count, set() {}, setMany() {} } });
+  await archive.fill();
+  await archive.run(1);
+  expect((await archive.audit()).violations).toEqual(violations);
+});
+
+it.each([
+  ['SDK', ['E: a call failed 40.0 s after its end'], /40\.0 s \| +0\.0 s \|$/],
+  ['ioredis', [], / 0\.0 s \| +40\.0 s \|$/],
+])(
+  'keeps its rate while no %s call returns, and dates them by their end',
+  async (client, violations, row) => {
+    jest.useFakeTimers();
+    try {
+      const response = new Promise((resolve) => setTimeout(resolve, 43_000));
+      const load = new Load();
+      load.add([{ client, name: 'read', weight: 1, run: () => response }]);
+      load.setRate(100);
+      jest.advanceTimersByTime(3_000);
+      const endMs = Date.now();
+      load.setRate(0);
+      jest.advanceTimersByTime(40_000);
+      await response;
+      const result = { ...load.endPeriod(), event: { title: 'E', kind: 'fault' }, endMs };
+      expect(result).toMatchObject({ calls: 300, failures: [{ count: 300 }] });
+      expect(violationsOf(result, false)).toEqual(violations);
+      expect(tableOf([result])).toMatch(row);
+    } finally {
+      jest.useRealTimers();
+    }
+  },
+);
+
+it('fails a short run for a failed call in a planned event, and for a low hit ratio', () => {
+  const result = { event: { title: 'E', kind: 'planned' }, failures: [], hits: 95, misses: 5 };
+  expect(violationsOf(result, true)).toEqual([]);
+  expect(violationsOf({ ...result, failures: [{ count: 1 }], misses: 6 }, true)).toEqual([
+    'E: failed calls: 1',
+    'E: 6 of 101 reads missed a key in use',
+  ]);
 });
 
 it.each([
@@ -67,5 +135,5 @@ it.each([
     endMs: 0,
     failures: [{ client, lastMs, count: 1 }],
   };
-  expect(violationsOf(result)).toEqual(texts.map((text) => `E: ${text}`));
+  expect(violationsOf(result, false)).toEqual(texts.map((text) => `E: ${text}`));
 });

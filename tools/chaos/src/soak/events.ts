@@ -33,6 +33,7 @@ export interface SoakEvent {
   readonly kind: 'planned' | 'node loss' | 'fault';
   /** This node is made the meta group's leader first. */
   readonly victim?: number;
+  readonly needsShards?: true;
   /** Resolves when the event has ended. */
   run(stage: Stage): Promise<void>;
 }
@@ -152,6 +153,7 @@ export const repeatedEvents: readonly SoakEvent[] = [
   {
     name: 'resize',
     title: 'From three nodes to five and back',
+    needsShards: true,
     kind: 'planned',
     async run({ cluster, build }) {
       await cluster.grow(build);
@@ -162,6 +164,7 @@ export const repeatedEvents: readonly SoakEvent[] = [
   {
     name: 'regroup',
     title: 'A key group is added and removed',
+    needsShards: true,
     kind: 'planned',
     async run({ cluster }) {
       await cluster.cashe('config', 'set', 'cluster.key_groups', '--add', 'tally:* session:*');

@@ -25,15 +25,18 @@ const compatibility = new URL('../../../../test/compatibility/', import.meta.url
 
 const usage = `usage: npm run chaos -- soak [options]
 
-Runs an application at a fixed rate on three nodes with mutual TLS. Planned events may fail no
-call, and ten seconds after a fault no call may fail. All counts must be exact at the end, and the
-nodes' resources must level off. Needs Linux, openssl, cc and the git history.
+Runs an application at a fixed rate on three full nodes with mutual TLS. Planned events may fail no
+call, and ten seconds after a fault no call may fail. No read may be stale, keys in use must stay,
+all counts must be exact at the end, and the nodes' resources must level off.
+Needs Linux, openssl, cc and the git history.
 
   --minutes N      repeat the events for this long; each runs at least once (default 60)
   --rate N         calls per second (default: a third of the measured capacity)
   --events LIST    some of ${eventNames.slice(0, 7).join(', ')},
                    ${eventNames.slice(7).join(', ')}
-  --ci             one round of short events, which checks only results and eventual recovery
+  --ci             one round of short events at a low rate; recovery may take two minutes
+  --one-shard      the default setup: one shard and the default pipeline order; has no resize
+                   and no regroup
   --cluster-port   send ioredis's single commands to the Redis Cluster port; has no upgrade
   --release NAME   test the server and SDK of an earlier release, such as 0.6.0
   --libraries DIR  an npm project with bullmq and ioredis (default test/system/redis-libraries)
@@ -60,6 +63,7 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
       rate: { type: 'string' },
       events: { type: 'string', default: eventNames.join() },
       ci: { type: 'boolean', default: false },
+      'one-shard': { type: 'boolean', default: false },
       'cluster-port': { type: 'boolean', default: false },
       release: { type: 'string' },
       libraries: { type: 'string', default: librariesDir },
@@ -70,8 +74,12 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
   if (values.help) return undefined;
   const { ci: isCi, 'cluster-port': hasClusterPort, release, libraries } = values;
   const names = listOf('events', values.events, eventNames);
-  const events = repeatedEvents.filter(({ name }) => names.includes(name));
-  if (events.length === 0) throw new UsageError('--events needs an event besides upgrade');
+  const isSharded = !values['one-shard'];
+  const events = repeatedEvents.filter(
+    ({ name, needsShards }) => names.includes(name) && (isSharded || !needsShards),
+  );
+  if (events.length === 0)
+    throw new UsageError('--events needs an event of this setup besides upgrade');
   if (!existsSync(join(libraries, 'node_modules/bullmq'))) {
     throw new UsageError(`BullMQ is missing; run npm ci --prefix ${libraries}`);
   }
@@ -83,6 +91,7 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
     rate: rate === undefined ? undefined : wholeNumber('rate', rate, 10, 100_000),
     checkout: release === undefined ? undefined : builtRelease(release),
     hasClusterPort,
+    isSharded,
     previous: upgrades ? builtRelease() : undefined,
     libraries: resolve(libraries),
     events,

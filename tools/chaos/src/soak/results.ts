@@ -11,28 +11,37 @@ export interface EventResult extends Period {
 }
 
 const recoveryMsMax = 10_000;
+const hitRatioMin = 0.95;
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const countOf = (failures: readonly Failures[]): number => sum(failures.map(({ count }) => count));
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
-/** The time from the end of the event to the last failed call. */
+/** The time from the end of the event to the last failed call, apart from a backlog's. */
 function recoveryMsOf({ failures, endMs }: EventResult): number {
-  return Math.max(0, ...failures.map(({ lastMs }) => lastMs - endMs));
+  return Math.max(0, ...failures.map(({ lastMs, isBacklog }) => (isBacklog ? 0 : lastMs - endMs)));
 }
 
-/** The rules of availability that an event broke. */
-export function violationsOf(result: EventResult): string[] {
+/** A client without a deadline cannot shed its backlog, so this time has no limit of its own. */
+const drainMsOf = ({ drainedMs, endMs }: EventResult): number => Math.max(0, drainedMs - endMs);
+const hitRatioOf = ({ hits, misses }: Period): number =>
+  misses === 0 ? 1 : hits / (hits + misses);
+
+/** The rules that an event broke. With `isCi`, a fault may fail any call until the cluster recovers. */
+export function violationsOf(result: EventResult, isCi: boolean): string[] {
   const { event, failures } = result;
   const violations: string[] = [];
   const ofGrpc = failures.filter(({ client }) => client === 'gRPC');
   if (event.kind === 'planned' && failures.length > 0) {
     violations.push(`failed calls: ${grouped(countOf(failures))}`);
   }
-  if (event.kind === 'node loss' && ofGrpc.length > 0) {
+  if (hitRatioOf(result) < hitRatioMin) {
+    violations.push(`${result.misses} of ${result.hits + result.misses} reads missed a key in use`);
+  }
+  if (!isCi && event.kind === 'node loss' && ofGrpc.length > 0) {
     violations.push(`failed gRPC calls: ${grouped(countOf(ofGrpc))}`);
   }
-  if (event.kind !== 'planned' && recoveryMsOf(result) > recoveryMsMax) {
+  if (!isCi && event.kind !== 'planned' && recoveryMsOf(result) > recoveryMsMax) {
     violations.push(`a call failed ${seconds(recoveryMsOf(result))} after its end`);
   }
   return violations.map((text) => `${event.title}: ${text}`);
@@ -62,8 +71,12 @@ export function tableOf(results: readonly EventResult[]): string {
       grouped(sum(runs.map(({ calls }) => calls))),
       grouped(countOf(runs.flatMap(({ failures }) => failures))),
       `${grouped(Math.max(...runs.map(({ p99Ms }) => p99Ms)))} ms`,
-      event.kind === 'planned' ? '' : seconds(Math.max(...runs.map(recoveryMsOf))),
+      Math.min(...runs.map(hitRatioOf)).toFixed(3),
+      ...[recoveryMsOf, drainMsOf].map((msOf) =>
+        event.kind === 'planned' ? '' : seconds(Math.max(...runs.map(msOf))),
+      ),
     ];
   });
-  return markdownTable([['Event', 'Times', 'Calls', 'Failed', 'p99', 'Recovery'], ...rows]);
+  const head = ['Event', 'Times', 'Calls', 'Failed', 'p99', 'Hit ratio', 'Recovery', 'Backlog'];
+  return markdownTable([head, ...rows]);
 }

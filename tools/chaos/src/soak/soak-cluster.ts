@@ -21,7 +21,7 @@ import {
 import { ExitWatcher } from '../check/exit-watcher.js';
 import { Network } from '../proxy/network.js';
 import { writeJson } from '../run/run-files.js';
-import type { Target } from './application/messages.js';
+import { cacheBytes, type Target } from './application/messages.js';
 import { issueCertificates } from './certificates.js';
 
 export const initialNodes: readonly number[] = [0, 1, 2];
@@ -75,6 +75,7 @@ export class SoakCluster {
   static async run<T>(
     dir: string,
     build: Build,
+    isSharded: boolean,
     work: (cluster: SoakCluster) => Promise<T>,
   ): Promise<T> {
     mkdirSync(dir, { recursive: true });
@@ -82,10 +83,10 @@ export class SoakCluster {
     const cluster = new SoakCluster(dir, await freePorts(portCount));
     try {
       await cluster.renewCertificates();
-      writeJson(dir, 'cashe.json', cluster.#config());
+      writeJson(dir, 'cashe.json', cluster.#config(isSharded));
       await cluster.network.open();
       await Promise.all(initialNodes.map((node) => cluster.start(node, build)));
-      await cluster.waitUntilBalanced(initialNodes.length);
+      if (isSharded) await cluster.waitUntilBalanced(initialNodes.length);
       return await work(cluster);
     } finally {
       await Promise.all([...cluster.#nodes.keys()].map((node) => cluster.#destroy(node)));
@@ -229,22 +230,19 @@ export class SoakCluster {
     });
   }
 
-  #config(): object {
+  #config(isSharded: boolean): object {
     const genesis = initialNodes.map((node) => ({
       id: idOf(node),
       client: this.#address(node, 'client'),
       raft: this.#address(node, 'raft'),
     }));
     const grants = ['read', 'write'].map((verb) => ({ verb, prefix: '' }));
+    const sharding = { groups: initialNodes.length, key_groups: 'bull:*', pipeline_order: 'key' };
     return {
       node: { memory_bytes: '4GiB' },
-      cluster: {
-        genesis,
-        groups: initialNodes.length,
-        key_groups: 'bull:*',
-        pipeline_order: 'key',
-      },
-      cache: { eviction: 'volatile-lru' },
+      cluster: { genesis, ...(isSharded && sharding) },
+      // The counters and queues have no TTL, and must not be evicted.
+      cache: { eviction: 'volatile-lru', max_bytes: cacheBytes },
       tls: tlsFilesOf(this.#certs, '<id>'),
       access: {
         roles: [{ name: 'app', grants }],

@@ -16,12 +16,14 @@ export interface SoakOptions {
   readonly previous: string | undefined;
   readonly libraries: string;
   readonly hasClusterPort: boolean;
+  /** False for the default setup, which has one shard and the default pipeline order. */
+  readonly isSharded: boolean;
   /** These repeat until `minutes` have passed, and each runs at least once. */
   readonly events: readonly SoakEvent[];
   readonly minutes: number;
   /** Calls per second, or undefined for a third of the measured capacity. */
   readonly rate: number | undefined;
-  /** Short events, and no check that depends on the machine's speed. */
+  /** Short events and long deadlines, and no limit on the time to recover. */
   readonly isCi: boolean;
 }
 
@@ -77,6 +79,7 @@ export class SoakRun {
     const build = { checkout, hasClusterPort };
     return this.#withApplication(join(dir, 'capacity'), build, async (cluster, application) => {
       const three = await application.call('measureCapacity');
+      if (!this.#options.isSharded) return [three];
       await cluster.grow(build);
       const five = await application.call('measureCapacity');
       say(`capacity: ${grouped(three)} calls per second on three nodes, ${grouped(five)} on five`);
@@ -89,12 +92,13 @@ export class SoakRun {
     build: Build,
     work: (cluster: SoakCluster, application: ApplicationProcess) => Promise<T>,
   ): Promise<T> {
-    const { checkout, hasClusterPort, libraries } = this.#options;
-    const clients = { checkout, hasClusterPort, libraries };
-    return SoakCluster.run(dir, build, (cluster) =>
-      ApplicationProcess.run({ ...cluster.target, ...clients }, (application) =>
-        work(cluster, application),
-      ),
+    const { checkout, hasClusterPort, libraries, isSharded, isCi } = this.#options;
+    const clients = { checkout, hasClusterPort, libraries, hasLongDeadlines: isCi };
+    return SoakCluster.run(dir, build, isSharded, (cluster) =>
+      ApplicationProcess.run({ ...cluster.target, ...clients }, async (application) => {
+        await application.call('fillCache');
+        return work(cluster, application);
+      }),
     );
   }
 
@@ -134,7 +138,7 @@ export class SoakRun {
       this.#results.push(result);
       writeJson(this.#options.dir, 'events.json', this.#results);
       say(describeEvent(result));
-      if (!this.#options.isCi) this.#violations.push(...violationsOf(result));
+      this.#violations.push(...violationsOf(result, this.#options.isCi));
     }
   }
 

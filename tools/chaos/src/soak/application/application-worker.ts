@@ -1,10 +1,11 @@
 /** The process of the soak test's application. Its argument has the options, as JSON. */
 import { sdkOf, tlsFilesOf, waitUntil } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
+import { Archive } from './archive.js';
 import { cacheCalls } from './cache-calls.js';
 import type { Context, CountedCall } from './context.js';
 import { countedCalls } from './counted-calls.js';
-import { GrpcClient } from './grpc-client.js';
+import { deadlineMs, GrpcClient } from './grpc-client.js';
 import { Load } from './load.js';
 import { lockCalls } from './lock-calls.js';
 import type { ApplicationCalls, ApplicationOptions, Audit, Period, Progress } from './messages.js';
@@ -21,6 +22,7 @@ const drainMsMax = 180_000;
 class Application implements ApplicationCalls {
   readonly #load = new Load();
   readonly #wrongResults: Set<string> = new Set();
+  readonly #archive: Archive;
   readonly #queues: readonly JobQueue[];
   readonly #counted: readonly CountedCall[];
   #workerStops: (() => Promise<unknown>)[] = [];
@@ -36,9 +38,15 @@ class Application implements ApplicationCalls {
         if (!holds) this.#wrongResults.add(otherwise);
       },
     };
+    this.#archive = new Archive(context);
     this.#queues = jobQueues(context);
-    this.#counted = [...countedCalls(context), ...this.#queues];
+    this.#counted = [...countedCalls(context), ...this.#queues, this.#archive];
     this.#load.add([...cacheCalls(context), ...lockCalls(context), ...this.#counted]);
+    this.#load.add([this.#archive.menuRead]);
+  }
+
+  fillCache(): Promise<void> {
+    return this.#archive.fill();
   }
 
   async measureCapacity(): Promise<number> {
@@ -87,7 +95,9 @@ async function start(options: ApplicationOptions): Promise<Application> {
   const { connect } = await sdkOf(options.checkout);
   const { endpoints, certs } = options;
   const tls = tlsFilesOf(certs, 'client');
-  return new Application(options, await connect({ endpoints, tls, connectTimeoutMs: 60_000 }));
+  const deadline = options.hasLongDeadlines ? { timeoutMs: deadlineMs } : {};
+  const sdk = await connect({ endpoints, tls, connectTimeoutMs: 60_000, ...deadline });
+  return new Application(options, sdk);
 }
 
 interface Request {

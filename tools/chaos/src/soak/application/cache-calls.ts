@@ -4,6 +4,7 @@ import { GetRequest, KVService, SetRequest } from '@cashe/proto';
 import type { Context } from './context.js';
 import type { Call } from './load.js';
 import type { ClientName } from './messages.js';
+import { PageHistory, type ReadResult, tagOf } from './page-history.js';
 
 interface Store {
   readonly client: ClientName;
@@ -14,15 +15,25 @@ interface Store {
 
 const ttlMs = 120_000;
 const pageCount = 20_000;
-const tagCount = 500;
 const userCount = 1_000;
 const largeCount = 4;
 const largeBytes = 3_000_000;
 
+const wrongReads: Readonly<Partial<Record<ReadResult, string>>> = {
+  stale: 'a page that had been overwritten',
+  invalidated: 'a page whose tag had been invalidated',
+  'never written': 'a page that nobody wrote',
+};
+
+/** Half of the calls follow Zipf's law, so that reads meet recent writes even at a low rate. */
+function pickPage(): number {
+  return Math.random() < 0.5 ? randomInt(pageCount) : Math.floor(pageCount ** Math.random());
+}
+
 /** Nine of ten pages have 50 to 500 bytes, most others 4 KB, and one in 500 has 100 KB. */
-function pageOf(number: number): string {
+function pageOf(number: number, version: number): string {
   const ordinaryBytes = number % 10 === 0 ? 4_000 : 50 + (number % 450);
-  return `page ${number}`.padEnd(number % 500 === 0 ? 100_000 : ordinaryBytes, '.');
+  return `${version} page ${number}`.padEnd(number % 500 === 0 ? 100_000 : ordinaryBytes, '.');
 }
 
 function storesOf({ sdk, redis, grpc }: Context): Store[] {
@@ -52,7 +63,7 @@ function storesOf({ sdk, redis, grpc }: Context): Store[] {
   ];
 }
 
-function callsOf(store: Store, { sdk, expect }: Context): Call[] {
+function callsOf(store: Store, pages: PageHistory, { sdk, redis, load, expect }: Context): Call[] {
   const { client, weight } = store;
   return [
     {
@@ -60,9 +71,16 @@ function callsOf(store: Store, { sdk, expect }: Context): Call[] {
       name: 'cache read',
       weight: 500 * weight,
       async run() {
-        const number = randomInt(pageCount);
-        const value = await store.get(`page:${number}`);
-        expect(value === undefined || value === pageOf(number), `${client} read a wrong page`);
+        const number = pickPage();
+        const result = await pages.read(number, async () => {
+          const value = await store.get(`page:${number}`);
+          if (value === undefined) return undefined;
+          const version = Number.parseInt(value, 10);
+          expect(value === pageOf(number, version), `${client} read a wrong page`);
+          return version;
+        });
+        expect(!(result in wrongReads), `${client} read ${wrongReads[result]}`);
+        if (result === 'hit' || result === 'miss') load.noteRead(result === 'hit');
       },
     },
     {
@@ -70,8 +88,12 @@ function callsOf(store: Store, { sdk, expect }: Context): Call[] {
       name: 'cache write',
       weight: 150 * weight,
       run() {
-        const number = randomInt(pageCount);
-        return store.set(`page:${number}`, pageOf(number));
+        const number = pickPage();
+        const resends = redis.resends();
+        return pages.write(number, false, async (version) => {
+          await store.set(`page:${number}`, pageOf(number, version));
+          return client !== 'ioredis' || redis.resends() === resends;
+        });
       },
     },
     {
@@ -106,18 +128,22 @@ function largeValueCall(store: Store, { expect }: Context): Call {
 
 export function cacheCalls(context: Context): Call[] {
   const { sdk, redis, expect } = context;
+  const pages = new PageHistory(ttlMs);
   const stores = storesOf(context);
   return [
-    ...stores.flatMap((store) => callsOf(store, context)),
+    ...stores.flatMap((store) => callsOf(store, pages, context)),
     ...stores.filter(({ client }) => client !== 'gRPC').map((one) => largeValueCall(one, context)),
     {
       client: 'SDK',
       name: 'tagged write',
       weight: 400,
       run() {
-        const number = randomInt(pageCount);
-        const tags = [`section:${number % tagCount}`];
-        return sdk.set(`page:${number}`, pageOf(number), { ttlMs, tags });
+        const number = pickPage();
+        const tags = [tagOf(number)];
+        return pages.write(number, true, async (version) => {
+          await sdk.set(`page:${number}`, pageOf(number, version), { ttlMs, tags });
+          return true;
+        });
       },
     },
     {
@@ -125,9 +151,10 @@ export function cacheCalls(context: Context): Call[] {
       name: 'invalidation',
       weight: 20,
       async run(serial) {
-        const tag = `section:${randomInt(tagCount)}`;
+        const number = pickPage();
+        const tag = tagOf(number);
         await sdk.set(`draft:${serial}`, 'old', { ttlMs, tags: [tag] });
-        await sdk.invalidateTag(tag);
+        await pages.invalidate(number, () => sdk.invalidateTag(tag));
         expect(!(await sdk.has(`draft:${serial}`)), 'a key survived the invalidation of its tag');
       },
     },

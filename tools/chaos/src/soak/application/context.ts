@@ -11,7 +11,7 @@ export interface Context {
   readonly sdk: Cashe;
   readonly redis: RedisClient;
   readonly grpc: GrpcClient;
-  readonly load: Pick<Load, 'noteFailure'>;
+  readonly load: Pick<Load, 'noteFailure' | 'noteRead'>;
   /** Records a wrong result, which no fault excuses. */
   readonly expect: (holds: boolean, otherwise: string) => void;
 }

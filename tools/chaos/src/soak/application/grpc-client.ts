@@ -8,7 +8,7 @@ import type { Target } from './messages.js';
 
 const serviceConfig = new URL('../../../../../proto/grpc-service-config.json', import.meta.url);
 /** Shorter than the loss of a node lasts, so that a call cannot simply wait for its end. */
-const deadlineMs = 20_000;
+export const deadlineMs = 20_000;
 
 export class GrpcClient implements Outcomes {
   readonly #client: Client;

@@ -11,25 +11,30 @@ export interface Call {
   run(serial: number): Promise<unknown>;
 }
 
-/** The application gives up on a call after this time, because ioredis has no deadline. */
+/** A call that succeeds after this time still counts as failed. */
 const callMsMax = 25_000;
+const tooLate = `succeeded after more than ${callMsMax} ms`;
+/** A call without a deadline that takes this long was part of a backlog. */
+const backlogMsMin = 2_000;
 const inFlightMax = 100_000;
 const tickMs = 5;
 /** The golden ratio, whose multiples spread the calls of one kind evenly between the others. */
 const stride = (1 + Math.sqrt(5)) / 2;
+
+const hasDeadline = (client: ClientName): boolean => client !== 'ioredis';
 
 export class Load {
   #mix: readonly Call[] = [];
   /** In the order in which they were due. */
   readonly #inFlight: Set<{ readonly call: Call; readonly dueMs: number }> = new Set();
   #serial = 0;
-  /** Includes the calls that have been given up. */
-  #unfinished = 0;
   #timer: NodeJS.Timeout | undefined;
   #latencies = new Latencies();
   readonly #latenciesByCall: Map<Call, Latencies> = new Map();
   #failures: Map<string, Failures> = new Map();
   #lastFailureMs = 0;
+  #drainedMs = 0;
+  #reads = { hits: 0, misses: 0 };
 
   add(calls: readonly Call[]): void {
     this.#mix = [...this.#mix, ...calls.flatMap((call) => Array<Call>(call.weight).fill(call))];
@@ -42,7 +47,6 @@ export class Load {
     this.#timer = setInterval(() => {
       const nowMs = Date.now();
       for (; dueMs <= nowMs; dueMs += intervalMs) void this.#runNext(dueMs);
-      this.#giveUpBefore(nowMs - callMsMax);
     }, tickMs);
   }
 
@@ -59,20 +63,22 @@ export class Load {
     return (1000 * successes) / (Date.now() - startMs);
   }
 
-  noteFailure(
-    { client, name }: Pick<Call, 'client' | 'name'>,
-    error: unknown,
-    atMs: number = Date.now(),
-  ): void {
+  noteFailure({ client, name }: Pick<Call, 'client' | 'name'>, error: unknown): void {
+    const atMs = Date.now();
     const text = error instanceof Error ? error.message : String(error);
     const kind = `${client} ${text.replace(/\d+/g, '').slice(0, 40)}`;
     const example = `${name}: ${JSON.stringify(text.slice(0, 200))}`;
     const known = this.#failures.get(kind);
-    const failures = known ?? { client, example, firstMs: atMs, lastMs: atMs, count: 0 };
+    const isBacklog = error === tooLate && !hasDeadline(client);
+    const failures = known ?? { client, example, isBacklog, firstMs: atMs, lastMs: atMs, count: 0 };
     failures.count += 1;
     failures.lastMs = atMs;
     this.#failures.set(kind, failures);
-    this.#lastFailureMs = Date.now();
+    this.#lastFailureMs = atMs;
+  }
+
+  noteRead(isHit: boolean): void {
+    this.#reads[isHit ? 'hits' : 'misses'] += 1;
   }
 
   progress(): Progress {
@@ -81,7 +87,7 @@ export class Load {
   }
 
   get isIdle(): boolean {
-    return this.#unfinished === 0;
+    return this.#inFlight.size === 0;
   }
 
   endPeriod(): Period {
@@ -91,12 +97,16 @@ export class Load {
       `${client} ${name}`,
       [own.percentileMs(50), own.maxMs].map(Math.round),
     ]);
+    const reads = this.#reads;
+    this.#reads = { hits: 0, misses: 0 };
     this.#latenciesByCall.clear();
     this.#latencies = new Latencies();
     this.#failures = new Map();
     return {
       calls: latencies.count,
       failures,
+      drainedMs: this.#drainedMs,
+      ...reads,
       p50Ms: latencies.percentileMs(50),
       p99Ms: latencies.percentileMs(99),
       byCall: Object.fromEntries(byCall.sort()),
@@ -109,17 +119,17 @@ export class Load {
     const call = this.#mix[Math.floor(((this.#serial * stride) % 1) * this.#mix.length)] as Call;
     const flight = { call, dueMs };
     this.#inFlight.add(flight);
-    this.#unfinished += 1;
     try {
       if (this.#inFlight.size > inFlightMax) throw new Error('too many calls are in flight');
       await call.run(this.#serial);
+      if (Date.now() - dueMs > callMsMax) this.noteFailure(call, tooLate);
       return true;
     } catch (error) {
-      if (this.#inFlight.has(flight)) this.noteFailure(call, error);
+      this.noteFailure(call, error);
       return false;
     } finally {
-      this.#unfinished -= 1;
-      if (this.#inFlight.delete(flight)) this.#noteLatency(call, Date.now() - dueMs);
+      this.#inFlight.delete(flight);
+      this.#noteLatency(call, Date.now() - dueMs);
     }
   }
 
@@ -128,14 +138,6 @@ export class Load {
     this.#latenciesByCall.set(call, own);
     own.note(ms);
     this.#latencies.note(ms);
-  }
-
-  #giveUpBefore(limitMs: number): void {
-    for (const flight of this.#inFlight) {
-      if (flight.dueMs >= limitMs) return;
-      this.#inFlight.delete(flight);
-      this.#noteLatency(flight.call, callMsMax);
-      this.noteFailure(flight.call, `no response within ${callMsMax} ms`, flight.dueMs);
-    }
+    if (ms >= backlogMsMin && !hasDeadline(call.client)) this.#drainedMs = Date.now();
   }
 }

@@ -1,5 +1,8 @@
 /** What the soak test and its application's process exchange. Points in time are Unix times. */
 
+/** Each node's `cache.max_bytes`. */
+export const cacheBytes: number = 128 * 2 ** 20;
+
 export interface Target {
   readonly endpoints: readonly string[];
   readonly redisPorts: readonly number[];
@@ -11,6 +14,8 @@ export interface ApplicationOptions extends Target {
   readonly checkout: string | undefined;
   readonly libraries: string;
   readonly hasClusterPort: boolean;
+  /** Gives the SDK's calls the deadline of the gRPC client's, for a slow machine. */
+  readonly hasLongDeadlines: boolean;
 }
 
 export type ClientName = 'SDK' | 'ioredis' | 'gRPC';
@@ -19,6 +24,8 @@ export type ClientName = 'SDK' | 'ioredis' | 'gRPC';
 export interface Failures {
   readonly client: ClientName;
   readonly example: string;
+  /** The calls had no deadline, and succeeded too late. */
+  readonly isBacklog: boolean;
   readonly firstMs: number;
   lastMs: number;
   count: number;
@@ -27,6 +34,11 @@ export interface Failures {
 export interface Period {
   readonly calls: number;
   readonly failures: readonly Failures[];
+  /** When the last slow call without a deadline ended, or 0. */
+  readonly drainedMs: number;
+  /** Of the reads of keys that only an eviction could have removed. */
+  readonly hits: number;
+  readonly misses: number;
   /** From when a call was due until it succeeded or failed. */
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -46,6 +58,7 @@ export interface Audit {
 }
 
 export interface ApplicationCalls {
+  fillCache(): Promise<void>;
   /** Successful calls per second, if each new call waits for an earlier one. */
   measureCapacity(): Promise<number>;
   setRate(perSecond: number): void;
