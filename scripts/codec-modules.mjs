@@ -252,7 +252,10 @@ const peerMessages = {
       heldIndexes: { ...absentIfZero, max: 'HELD_INDEXES_MAX' },
       servesReadIndex: absentIfZero,
     }),
-    HeartbeatResponse: groupMessage('heartbeatResponse', { rolledBack: absentIfZero }),
+    HeartbeatResponse: groupMessage('heartbeatResponse', {
+      rolledBack: absentIfZero,
+      stopping: absentIfZero,
+    }),
     ReadIndexRequest: groupMessage('readIndexRequest', {
       recencyHints: { max: 'RECENCY_HINTS_MAX', decode: 'binaryOf', encode: 'bytesOfBinary' },
     }),

@@ -117,6 +117,8 @@ export interface RaftCore {
   isThrottled(replicaId: ReplicaId): boolean;
   /** While false, election timeouts do not start a campaign and TimeoutNow is ignored. */
   setMayCampaign(may: boolean): void;
+  /** From its next heartbeat on, no leader picks this replica to succeed it. It campaigns late. */
+  announceStop(): void;
   /** Sets the replicas that should lead only if no other replica can. May include this replica. */
   setCordoned(replicas: ReadonlySet<ReplicaId>): void;
   /**

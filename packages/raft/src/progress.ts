@@ -61,6 +61,8 @@ export class Progress {
   lacksSnapshot = false;
   /** The follower's last reported applied index, or undefined if it never reported one. */
   appliedIndex: LogIndex | undefined;
+  /** From the last heartbeat response. */
+  isStopping = false;
   /** Ticks since the last response of any kind, or since the start of the term. */
   silentTicks = 0;
   /** Ticks since the last acknowledged append. */

@@ -211,6 +211,10 @@ export class Raft implements RaftCore {
     return this.#state.progress.get(replicaId)?.isThrottled(this.#state.config) === true;
   }
 
+  announceStop(): void {
+    this.#state.isStopping = true;
+  }
+
   setMayCampaign(may: boolean): void {
     setMayCampaign(this.#state, may);
   }

@@ -99,6 +99,7 @@ export function handleHeartbeatResponse(state: RaftState, message: HeartbeatResp
   if (state.role !== 'leader' || progress === undefined) return;
   progress.recordResponse();
   progress.appliedIndex = message.appliedIndex;
+  progress.isStopping = message.stopping === true;
   resumeReplication(state, message.from);
   if (progress.repair !== undefined) return;
   const { reads } = state;

@@ -2,6 +2,7 @@
  * Keeps leadership away from replicas that could not serve requests. A replica that is restoring a
  * snapshot or has a large apply backlog would make its group unavailable as leader. Such a replica
  * is not promoted, is not a transfer target, and campaigns only after the others have had time to.
+ * The same holds for a replica whose node is stopping.
  * A cordoned replica also campaigns late, and receives leadership only if no other replica can take
  * it.
  */
@@ -32,7 +33,7 @@ export function isResponsive({ config, adaptiveTimeout }: RaftState, progress: P
 }
 
 export function isReadyToLead(state: RaftState, progress: Progress): boolean {
-  if (!isResponsive(state, progress)) return false;
+  if (!isResponsive(state, progress) || progress.isStopping) return false;
   if (progress.state === 'snapshot' || progress.repair !== undefined) return false;
   return isNearCommit(state, progress.appliedIndex ?? progress.matchIndex);
 }
@@ -66,7 +67,7 @@ export function postponesCampaign(state: RaftState): boolean {
   const { config, cordoned, log } = state;
   if (state.role !== 'follower' || state.campaignPostponed) return false;
   if (isLoneVoter(log.configuration, config.replicaId)) return false;
-  if (couldServe(state) && !cordoned.has(config.replicaId)) return false;
+  if (couldServe(state) && !cordoned.has(config.replicaId) && !state.isStopping) return false;
   state.campaignPostponed = true;
   state.leaderId = 0;
   state.electionTimeout =

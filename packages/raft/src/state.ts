@@ -154,6 +154,7 @@ export interface RaftState {
    */
   readonly votes: Map<ReplicaId, boolean>;
   mayCampaign: boolean;
+  isStopping: boolean;
   cordoned: ReadonlySet<ReplicaId>;
   /** The peers that have announced a pause, and whose silence is therefore no failure. */
   paused: ReadonlySet<ReplicaId>;
@@ -254,6 +255,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     preVoteRound: 0,
     votes: new Map(),
     mayCampaign: true,
+    isStopping: false,
     cordoned: new Set(),
     paused: new Set(),
     gone: false,

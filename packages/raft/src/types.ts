@@ -180,6 +180,8 @@ export interface HeartbeatResponse extends MessageBase {
    * grant.
    */
   readonly promisedMs: number;
+  /** See `RaftCore.announceStop`. */
+  readonly stopping?: boolean | undefined;
   /** The sender has lost entries that it acknowledged, and has not caught up yet. */
   readonly rolledBack?: boolean | undefined;
 }

@@ -27,6 +27,21 @@ describe('transferLeadership (thesis 3.10)', () => {
     expect(ofKind(node.settle(), 'timeoutNowRequest')).toMatchObject([{ to: 2, term: 1 }]);
   });
 
+  it('passes over a replica that is stopping, until it has restarted', () => {
+    const node = leader();
+    const successors = (isStopping: boolean) => {
+      const follower = new Single(raftConfig(2), restored(members));
+      if (isStopping) follower.raft.announceStop();
+      const sent = follower.step({ ...heartbeat(1, 1), from: 1, to: 2, term: 1 });
+      const [response] = ofKind(sent, 'heartbeatResponse');
+      node.step(response);
+      return node.raft.ablePeers().map(({ replicaId }) => replicaId);
+    };
+    expect(successors(true)).toEqual([3]);
+    expect(node.raft.transferLeadership(2)).not.toBe('started');
+    expect(successors(false)).toEqual([2, 3]);
+  });
+
   it('accepts proposals until the target has caught up, then blocks them', () => {
     const node = leader();
     expect(node.raft.transferLeadership(3)).toBe('started');

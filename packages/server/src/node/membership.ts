@@ -1,6 +1,13 @@
 /** A node's own membership tasks: updating its record, and leader transfer at shutdown. */
 import { FORMAT_VERSION } from '@cashe/codec';
-import { byNode, knowZones, type Logger, type NodeCalls, type ReplicaAddress } from '@cashe/host';
+import {
+  byNode,
+  knowZones,
+  type Logger,
+  type NodeCalls,
+  type ReplicaAddress,
+  type TimerHandle,
+} from '@cashe/host';
 import type { RaftCore, RaftStatus, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { LocalIdentity } from '../rpc/index.js';
@@ -114,6 +121,18 @@ export async function transferLeaderships(
   if (!led.some(isTransferred)) return;
   const restMs = Math.min(SUCCESSOR_MS, options.deadlineMs - realClock.nowMs());
   if (restMs > 0) await new Promise<void>((resolve) => realScheduler.after(restMs, resolve));
+}
+
+/**
+ * Gives away each leadership that a stopping node still gets, until the timer is cancelled. A leader
+ * may not have heard of the stop yet, and one of release 0.7.0 ignores it.
+ */
+export function returnLeaderships(host: LeadingHost, options: LeaderTransferOptions): TimerHandle {
+  return realScheduler.every(LEADER_TRANSFER_STEP_MS, () => {
+    for (const replica of host.replicas.values()) {
+      if (replica.leads && startTransfer(replica, options)) host.wake();
+    }
+  });
 }
 
 /** Whether another replica is now the leader. */

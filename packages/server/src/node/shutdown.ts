@@ -2,7 +2,7 @@
 import type { Cluster } from '@cashe/host';
 import type { ExitReason } from '../config/options.js';
 import { realClock, realScheduler } from '../system/real-time.js';
-import { transferLeaderships } from './membership.js';
+import { returnLeaderships, transferLeaderships } from './membership.js';
 import type { NodeServices } from './services.js';
 import { attemptStop } from './stop-steps.js';
 
@@ -19,12 +19,15 @@ export async function shutDown(node: NodeServices, reason: ExitReason): Promise<
   state.stopping.abort();
   // Report NOT_SERVING so that clients move away, but keep serving during leader transfer.
   node.grpc.announceStop();
-  if (!failed && state.cluster !== undefined) {
-    const isConnected = node.transport.isConnected.bind(node.transport);
-    await transferLeaderships(state.cluster.host, { isConnected, deadlineMs, log: node.log });
-  }
+  const host = failed ? undefined : state.cluster?.host;
+  const isConnected = node.transport.isConnected.bind(node.transport);
+  const transfer = { isConnected, deadlineMs, log: node.log };
+  for (const { raft } of host?.replicas.values() ?? []) raft.announceStop();
+  if (host !== undefined) await transferLeaderships(host, transfer);
+  const returning = host && returnLeaderships(host, transfer);
   // Every step runs even if an earlier step fails, so `closed` always resolves.
   await attemptStop(node.log, 'calls', () => drainClients(node, deadlineMs));
+  returning?.cancel();
   await attemptStop(node.log, 'replicas', () => stopHost(node, reason));
   await attemptStop(node.log, 'ports', () => node.closePorts(PEER_GRACE_MS));
   await attemptStop(node.log, 'storage', () => node.storage.close());

@@ -7,7 +7,11 @@ import type { NodeRecord } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import type { ExitReason } from '../../src/config/options.js';
 import { leaveCluster } from '../../src/node/leave.js';
-import { keepRecordCurrent, transferLeaderships } from '../../src/node/membership.js';
+import {
+  keepRecordCurrent,
+  returnLeaderships,
+  transferLeaderships,
+} from '../../src/node/membership.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { HeldPauses } from '../support/held-pauses.js';
 
@@ -63,6 +67,19 @@ async function ended(
 }
 
 describe('a leader that stops', () => {
+  it('gives away a leadership that it gets while it drains', async () => {
+    const replica = new Leading();
+    replica.followedBy(2);
+    const host = { replicas: new Map([[0, replica]]), wake: () => undefined };
+    const timer = returnLeaderships(host, { isConnected: () => true });
+    replica.leads = true;
+    const successor = await new Promise((resolve) => {
+      replica.onOffer = resolve;
+    });
+    timer.cancel();
+    expect(successor).toBe(3);
+  });
+
   it('transfers leadership to the most up-to-date voter', async () => {
     const replica = new Leading();
     replica.onOffer = (to) => setImmediate(() => replica.followedBy(to));

@@ -149,6 +149,7 @@ export function readHeartbeatResponse(reader: WireReader, parent: Pick<Heartbeat
   let appliedIndex$: number | undefined;
   let promisedMs$: number = 0;
   let rolledBack$: boolean | undefined;
+  let stopping$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -162,6 +163,9 @@ export function readHeartbeatResponse(reader: WireReader, parent: Pick<Heartbeat
         break;
       case 32:
         rolledBack$ = reader.bool();
+        break;
+      case 40:
+        stopping$ = reader.bool();
         break;
       default:
         reader.skip(tag);
@@ -177,6 +181,7 @@ export function readHeartbeatResponse(reader: WireReader, parent: Pick<Heartbeat
     appliedIndex: appliedIndex$,
     promisedMs: promisedMs$,
     rolledBack: rolledBack$ ? rolledBack$ : undefined,
+    stopping: stopping$ ? stopping$ : undefined,
   };
 }
 
@@ -188,6 +193,9 @@ export function writeHeartbeatResponse(writer: WireWriter, message: HeartbeatRes
   writer.uint(3, message.promisedMs);
   if (message.rolledBack !== undefined) {
     writer.bool(4, message.rolledBack);
+  }
+  if (message.stopping !== undefined) {
+    writer.bool(5, message.stopping);
   }
 }
 
@@ -670,6 +678,7 @@ interface HeartbeatResponse {
   readonly appliedIndex: number | undefined;
   readonly promisedMs: number;
   readonly rolledBack: boolean | undefined;
+  readonly stopping: boolean | undefined;
 }
 
 interface HeartbeatResponseInput {
@@ -677,6 +686,7 @@ interface HeartbeatResponseInput {
   readonly appliedIndex?: number | undefined;
   readonly promisedMs: number;
   readonly rolledBack?: boolean | undefined;
+  readonly stopping?: boolean | undefined;
 }
 
 interface EntryTrace {

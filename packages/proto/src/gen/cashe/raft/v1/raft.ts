@@ -351,7 +351,11 @@ export interface HeartbeatResponse {
    */
   promisedMs: number;
   /** As in AppendResponse. */
-  rolledBack?: boolean | undefined;
+  rolledBack?:
+    | boolean
+    | undefined;
+  /** The sender's node is shutting down, so it should not become the leader. */
+  stopping?: boolean | undefined;
 }
 
 /** GoneNotice notifies a replica that it has been removed from its group. */
@@ -3200,7 +3204,7 @@ export const HeldIndex: MessageFns<HeldIndex> = {
 };
 
 function createBaseHeartbeatResponse(): HeartbeatResponse {
-  return { readRound: 0, appliedIndex: undefined, promisedMs: 0, rolledBack: undefined };
+  return { readRound: 0, appliedIndex: undefined, promisedMs: 0, rolledBack: undefined, stopping: undefined };
 }
 
 export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
@@ -3216,6 +3220,9 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     }
     if (message.rolledBack !== undefined) {
       writer.uint32(32).bool(message.rolledBack);
+    }
+    if (message.stopping !== undefined) {
+      writer.uint32(40).bool(message.stopping);
     }
     return writer;
   },
@@ -3265,6 +3272,14 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
             message.rolledBack = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.stopping = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3299,6 +3314,7 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
         : isSet(object.rolled_back)
         ? globalThis.Boolean(object.rolled_back)
         : undefined,
+      stopping: isSet(object.stopping) ? globalThis.Boolean(object.stopping) : undefined,
     };
   },
 
@@ -3316,6 +3332,9 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     if (message.rolledBack !== undefined) {
       obj.rolledBack = message.rolledBack;
     }
+    if (message.stopping !== undefined) {
+      obj.stopping = message.stopping;
+    }
     return obj;
   },
 
@@ -3328,6 +3347,7 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     message.appliedIndex = object.appliedIndex ?? undefined;
     message.promisedMs = object.promisedMs ?? 0;
     message.rolledBack = object.rolledBack ?? undefined;
+    message.stopping = object.stopping ?? undefined;
     return message;
   },
 };
