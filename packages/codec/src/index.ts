@@ -201,6 +201,16 @@ export {
   valueTypes,
 } from './commands/key-view.js';
 export {
+  binaryOfReply,
+  type EncodedReply,
+  encodeLargeReply,
+  isSmallReply,
+  type LentReply,
+  type LentValue,
+  lentValue,
+  type ReplyMemory,
+} from './commands/large-reply.js';
+export {
   decodeLibraries,
   encodeLibraries,
   LIBRARIES_FORMAT,
@@ -240,6 +250,8 @@ export {
   decodeCommandResult,
   encodeCommandRequest,
   encodeCommandResult,
+  encodeQueryResult,
+  type QueryResult,
   unitOf,
 } from './commands/request.js';
 export {
@@ -281,6 +293,7 @@ export {
   INTEGER_MAX,
   KEY_BYTES_MAX,
   LARGE_FORMAT,
+  LARGE_VALUE_BYTES_MIN,
   limitSource,
   MESSAGE_BYTES_LIMIT,
   NODE_ID_BYTES_MAX,

@@ -225,3 +225,6 @@ export function shardBytesMin(valueBytesMax: number): number {
   // Room for a very large value in each of many shards would exceed the node's memory.
   return (valueBytesMax > WHOLE_VALUE_BYTES_MAX ? MIB : valueBytesMax) + OP_OVERHEAD_BYTES;
 }
+
+/** From this size on, passing a value as a view costs less than copying it. */
+export const LARGE_VALUE_BYTES_MIN: number = 8 * 1024;

@@ -6,6 +6,8 @@ import type {
   Bytes,
   CollectionType,
   CommandArgs,
+  LentReply,
+  LentValue,
   LibraryTable,
   Protocol,
   ReadonlyOrderedMap,
@@ -68,7 +70,7 @@ export interface Command {
    * `args[0]` is the name as the client wrote it, and the arity has been checked. Throws a
    * CommandError to reply with an error, which discards the command's writes.
    */
-  run(context: CommandContext, args: CommandArgs): Reply;
+  run(context: CommandContext, args: CommandArgs): LentReply;
 }
 
 type CommandGroup =
@@ -229,6 +231,8 @@ export interface Keyspace {
   /** Marks the key as recently used. Returns whether it exists. */
   touch(key: Bytes): boolean;
   get(key: Bytes): Bytes | undefined;
+  /** Like `get`, for a value that goes into the reply unchanged. */
+  lend(key: Bytes): LentValue | undefined;
   /** Like `get`, in constant time and valid until the next write. A missing key counts as ''. */
   parts(key: Bytes): StringParts;
   /** Stores a string, replacing a key of any type. An expiry in the past deletes the key. */
@@ -270,6 +274,7 @@ export interface Keyspace {
 }
 
 export interface Collection extends ReadonlyOrderedMap {
+  lend(element: Bytes): LentValue | undefined;
   /** Like `range`, but keeps no copy of the whole range. `visit` must not change the collection. */
   forEach(start: number, end: number, visit: (element: Bytes, value: Bytes) => void): void;
   /** Like `range`, but charges less work: for elements that are only compared, not returned. */

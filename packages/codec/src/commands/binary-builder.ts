@@ -27,9 +27,12 @@ export class BinaryBuilder {
     else this.#used = writeBinary(text, this.#buffer, this.#used);
   }
 
+  /** Leaves the builder empty. */
   finish(): Bytes {
     this.#flush();
-    return this.#text;
+    const text = this.#text;
+    this.#text = '';
+    return text;
   }
 
   #flush(): void {

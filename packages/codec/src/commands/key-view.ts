@@ -3,6 +3,7 @@
 import type { ReadStamp } from '../log/span.js';
 import type { RecordPool } from '../ops/idempotency-pools.js';
 import type { Bytes } from './binary.js';
+import type { LentValue } from './large-reply.js';
 import type { LibraryTable } from './libraries.js';
 
 /** Indexed by the type's number in log entries, snapshots and backups. */
@@ -18,6 +19,8 @@ export interface ReadonlyOrderedMap {
   readonly size: number;
   /** Returns the element's value, or undefined if the map does not have the element. */
   get(element: Bytes): Bytes | undefined;
+  /** Like `get`, for a value that goes into a reply unchanged. */
+  lend?(element: Bytes): LentValue | undefined;
   /** Returns the number of elements that are less than `element`, which need not exist. */
   rank(element: Bytes): number;
   /**

@@ -14,6 +14,7 @@ import {
 import { allocate, pushed } from '../wire/memory.js';
 import { type Bytes, binaryOf, writeBinary } from './binary.js';
 import { bytesField, FieldReader, fieldBytes, uintField, writeHead } from './binary-fields.js';
+import type { ReplyMemory } from './large-reply.js';
 import type { Protocol } from './reply.js';
 import { DATABASE_COUNT } from './stored-key.js';
 
@@ -37,6 +38,8 @@ export interface CommandRequest {
   readonly protocol: Protocol;
   /** The commands and transactions, which are evaluated in order. */
   readonly units: readonly CommandUnit[];
+  /** Within one process only: where a query encodes its replies that have large values. */
+  readonly replyMemory?: ReplyMemory | undefined;
   /** Script sources that the leader loads first. */
   readonly scripts: readonly Bytes[];
   /**
@@ -51,17 +54,20 @@ export interface CommandRequest {
   readonly connection?: number | undefined;
 }
 
-export interface CommandResult extends MarkedFields {
+export interface CommandResult<Large extends Uint8Array = never> extends MarkedFields {
   /**
    * One RESP-encoded reply per evaluated command or transaction, in order. If there are fewer
    * replies than the request has `units`, the caller sends the rest again in a new request.
    */
-  readonly replies: readonly Bytes[];
+  readonly replies: readonly (Bytes | Large)[];
   /**
    * SHA-1 digests of the unknown scripts that the first unevaluated command or transaction needs.
    */
   readonly missingScripts: readonly Bytes[];
 }
+
+/** A result in which replies with large values may be bytes. */
+export type QueryResult = CommandResult<Uint8Array>;
 
 const none: readonly Bytes[] = Object.freeze([]);
 
@@ -212,12 +218,33 @@ function readCommand(reader: FieldReader): CommandArgs {
 }
 
 export function encodeCommandResult(result: CommandResult): Bytes {
-  const { replies, missingScripts } = result;
   let message = '';
-  for (const reply of replies) message += bytesField(1, reply);
-  for (const digest of missingScripts) message += bytesField(2, digest);
+  for (const reply of result.replies) message += bytesField(1, reply);
+  return message + resultTailOf(result);
+}
+
+function resultTailOf(result: QueryResult): Bytes {
+  let message = '';
+  for (const digest of result.missingScripts) message += bytesField(2, digest);
   const mark = encodeMark(result);
   return mark === undefined ? message : message + bytesField(2, mark);
+}
+
+/** Returns the bytes of `encodeCommandResult`. */
+export function encodeQueryResult(result: QueryResult): Uint8Array {
+  const tail = resultTailOf(result);
+  let size = tail.length;
+  for (const reply of result.replies) size += fieldBytes(reply.length);
+  const bytes = allocate(size);
+  let pos = 0;
+  for (const reply of result.replies) {
+    pos = writeHead(1, reply.length, bytes, pos);
+    if (typeof reply === 'string') writeBinary(reply, bytes, pos);
+    else bytes.set(reply, pos);
+    pos += reply.length;
+  }
+  writeBinary(tail, bytes, pos);
+  return bytes;
 }
 
 /** The result shares no memory with `bytes`. Throws a CodecError if they are malformed. */

@@ -7,7 +7,7 @@
 import { Code } from '../code.js';
 import type { Bytes } from '../commands/binary.js';
 import { COMMANDS_FORMAT } from '../commands/effects.js';
-import type { CommandRequest, CommandResult } from '../commands/request.js';
+import type { CommandRequest, QueryResult } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
@@ -417,7 +417,7 @@ export const opFor: OpMakers = {
 
 export interface ReadResult {
   /** In place of `value`, for a query among `ReadBatch.ownOps`. */
-  readonly commands?: CommandResult;
+  readonly commands?: QueryResult;
   readonly found: boolean;
   readonly value: Uint8Array;
   /**

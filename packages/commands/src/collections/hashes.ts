@@ -1,5 +1,12 @@
 /** The hash commands, except for those about the TTLs of fields. */
-import { type Bytes, type CommandArgs, mapReply, OK_REPLY, type Reply } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandArgs,
+  type LentValue,
+  mapReply,
+  OK_REPLY,
+  type Reply,
+} from '@cashe/codec';
 import { INT64_MAX, INT64_MIN, int64Of } from '../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError, wrongArity } from '../errors.js';
@@ -17,8 +24,8 @@ function open(context: CommandContext, args: CommandArgs): Hash {
   return new Hash(context, args[1]!);
 }
 
-function getField(context: CommandContext, args: CommandArgs): Bytes | undefined {
-  return open(context, args).find(args[2]!).value;
+function getField(context: CommandContext, args: CommandArgs): LentValue | undefined {
+  return open(context, args).lend(args[2]!);
 }
 
 /** Lists the hash's fields, its values, or each field followed by its value. */
@@ -183,9 +190,9 @@ export const hashCommands: readonly Command[] = [
     reply: 'strings?[]',
     run(context, args) {
       const hash = open(context, args);
-      const values: Reply[] = [];
+      const values: (LentValue | null)[] = [];
       for (let at = 2; at < args.length; at++) {
-        values.push(hash.find(args[at]!).value ?? null);
+        values.push(hash.lend(args[at]!) ?? null);
       }
       return values;
     },

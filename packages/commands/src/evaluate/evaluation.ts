@@ -18,6 +18,7 @@ import {
   isArrayReply,
   KEY_BYTES_MAX,
   keyOfStored,
+  type LentReply,
   type LibraryTable,
   NULL_ARRAY,
   type Protocol,
@@ -106,6 +107,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   hasUntried = false;
   /** Whether it restores a backup, and may use the reserve for that. */
   isRestoring = false;
+  /** Whether its reply may contain views of the store. That ends when it runs a script. */
+  lendsValues = false;
   /** Whether its new collections get the plain layout. */
   isPlain = false;
   /** The number of the overlay's effects when the current unit began. */
@@ -233,7 +236,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
    * Runs one command or transaction. If it throws, the caller must roll back the writes in the
    * overlay.
    */
-  runUnit(unit: CommandUnit): Reply {
+  runUnit(unit: CommandUnit): Reply;
+  runUnit(unit: CommandUnit, lendsValues: true): LentReply;
+  runUnit(unit: CommandUnit, lendsValues = false): LentReply {
+    this.lendsValues = lendsValues;
     const { commands, isTransaction, watches } = unit;
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
     this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
@@ -333,6 +339,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   call(args: CommandArgs, options: CallOptions, isProtected = false): Reply {
     const { protocol, isReadOnly } = options;
+    this.lendsValues = false;
     if (commandNamed(args[0] ?? '') === undefined) {
       return errorReply('ERR Unknown Redis command called from script');
     }
@@ -391,7 +398,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const scriptCheckedMs = this.#checkedMs;
     this.#checkedMs = undefined;
     try {
-      const reply = command.run(this, args);
+      // It has views only with `lendsValues`, and then goes unread to the caller of `runUnit`.
+      const reply = command.run(this, args) as Reply;
       if (this.#edited.length > 0) this.#finishCollections();
       const { effectCount } = savepoint;
       if (this.overlay.effects.length > effectCount) {

@@ -10,12 +10,15 @@ import {
   type CommandUnit,
   type Crossing,
   type EffectList,
+  type EncodedReply,
+  encodeLargeReply,
   encodeReply,
   errorReply,
   FeatureFormat,
-  isArrayReply,
+  isSmallReply,
+  type LentReply,
   limitSource,
-  type Reply,
+  type ReplyMemory,
   type ScriptWrites,
 } from '@cashe/codec';
 import { isWrite } from '../command.js';
@@ -52,7 +55,7 @@ export interface RequestBudget {
   isOverdue(): boolean;
 }
 
-export interface EvaluatedRequest extends CommandResult {
+export interface EvaluatedRequest<Large extends Uint8Array = never> extends CommandResult<Large> {
   /** The writes of each command or transaction that wrote. Each item gets one revision. */
   readonly changes: readonly EffectList[];
   /** An upper bound on the encoded size of the replies and changes. */
@@ -145,17 +148,19 @@ export class Evaluator {
   /**
    * Evaluates as many of the request's commands and transactions as the budget allows, each of them
    * atomically. `isPart` marks one shard's part of a transaction, which cannot be sent again as a
-   * query, and which another shard may still abort.
+   * query, and which another shard may still abort. With `memory`, which only a read-only caller
+   * may pass, replies that have large values are bytes.
    */
-  evaluate(
+  evaluate<Large extends Uint8Array = never>(
     request: CommandRequest,
     caller: RequestContext,
     budget: RequestBudget,
     isPart = false,
-  ): EvaluatedRequest {
+    memory?: ReplyMemory<Large>,
+  ): EvaluatedRequest<Large> {
     const overlay = this.#overlay;
     const { protocol, units } = request;
-    const replies: Bytes[] = [];
+    const replies: (Bytes | Large)[] = [];
     const changes: EffectList[] = [];
     let missingScripts = none;
     let bytes = 0;
@@ -179,15 +184,15 @@ export class Evaluator {
       // registered now, applying the earlier writes of this log entry would count as a change.
       if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
       const savepoint = overlay.savepoint();
-      let reply = this.#run(unit, caller, savepoint, budget);
+      let reply = this.#run(unit, caller, savepoint, budget, memory);
       if (reply instanceof NeedsLongRun) {
         needsLongRun = waitsForLongRun(unit, units.length, caller);
         break;
       }
       if (reply === misrouted && replies.length > 0) break;
       if (reply === misrouted && !mayRunAcross(unit)) this.#environment.onCrossSlot?.();
-      const isForeign = typeof reply !== 'string';
-      if (typeof reply !== 'string') reply = encodeReply(errorReply(reply.message), protocol);
+      const isForeign = reply instanceof ForeignKey;
+      if (reply instanceof ForeignKey) reply = encodeReply(errorReply(reply.message), protocol);
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
       const isDeferred = isLarge && !caller.isReadOnly && !isPart && isReadOnlyUnit(unit);
@@ -249,7 +254,7 @@ export class Evaluator {
   /** Returns `CommandResult.scriptWrites` for a request with this encoded reply. */
   scriptWrites(
     { units }: CommandRequest,
-    reply: Bytes,
+    reply: EncodedReply,
     hasWritten: boolean,
   ): ScriptWrites | undefined {
     if (units.length > 1 || !isScript(units[0]!) || reply[0] !== '-') return undefined;
@@ -287,12 +292,13 @@ export class Evaluator {
   }
 
   /** Returns the encoded reply of a command or transaction, or what has stopped it. */
-  #run(
+  #run<Large extends Uint8Array>(
     unit: CommandUnit,
     caller: RequestContext,
     savepoint: Savepoint,
     budget: RequestBudget,
-  ): Bytes | NeedsLongRun | ForeignKey {
+    memory: ReplyMemory<Large> | undefined,
+  ): Bytes | Large | NeedsLongRun | ForeignKey {
     const bytesMax = budget.unitBytesMax;
     const evaluation = this.#evaluation;
     const { keyspace, protocol } = evaluation;
@@ -302,14 +308,14 @@ export class Evaluator {
       this.#isReplayed = true;
       const reply =
         unit.idempotency === undefined
-          ? this.#replyTo(unit)
+          ? memory === undefined
+            ? this.#replyTo(unit)
+            : this.#lentReplyTo(unit, memory, budget)
           : runOnce(evaluation, caller, unit, this.#replyTo.bind(this, unit));
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
       if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax, this.#environment));
-      if (bytes > REQUEST_BYTES_TARGET && budget.workLimit !== undefined) {
-        evaluation.charge(bytes / ENCODED_BYTES_PER_STEP);
-      }
+      if (typeof reply === 'string') this.#chargeCopies(bytes, budget);
       if (evaluation.wasChecked) budget.workLimit?.finished?.();
       return reply;
     } catch (error) {
@@ -338,12 +344,36 @@ export class Evaluator {
     const { protocol } = evaluation;
     this.#isReplayed = false;
     const result = evaluation.runUnit(unit);
-    if (evaluation.wasChecked) {
-      // Encoding cannot be interrupted, so it must not begin too close to the time limit.
-      const count = itemCountOf(result);
-      if (count > STEPS_MAX) evaluation.charge(count / ENCODED_ITEMS_PER_STEP);
-    }
+    this.#chargeEncoding(result);
     return encodeReply(result, protocol);
+  }
+
+  #lentReplyTo<Large extends Uint8Array>(
+    unit: CommandUnit,
+    memory: ReplyMemory<Large>,
+    budget: RequestBudget,
+  ): Bytes | Large {
+    const { protocol } = this.#evaluation;
+    this.#isReplayed = false;
+    const result = this.#evaluation.runUnit(unit, true);
+    this.#chargeEncoding(result);
+    if (isSmallReply(result)) return encodeReply(result, protocol);
+    return encodeLargeReply(result, protocol, (bytes) => {
+      if (bytes > budget.unitBytesMax) throw new OutputTooLarge();
+      this.#chargeCopies(FRAMING_BYTES + bytes, budget);
+      return memory(bytes);
+    });
+  }
+
+  #chargeCopies(bytes: number, { workLimit }: RequestBudget): void {
+    if (bytes <= REQUEST_BYTES_TARGET || workLimit === undefined) return;
+    this.#evaluation.charge(bytes / ENCODED_BYTES_PER_STEP);
+  }
+
+  /** Encoding cannot be interrupted, so it must not begin too close to the time limit. */
+  #chargeEncoding(reply: LentReply): void {
+    const count = this.#evaluation.wasChecked ? itemCountOf(reply) : 0;
+    if (count > STEPS_MAX) this.#evaluation.charge(count / ENCODED_ITEMS_PER_STEP);
   }
 
   #isAdmitted(
@@ -434,8 +464,8 @@ function waitsForLongRun(unit: CommandUnit, unitCount: number, caller: RequestCo
   return caller.isReadOnly || unitCount === 1 || !isReadOnlyUnit(unit);
 }
 
-function itemCountOf(reply: Reply): number {
+function itemCountOf(reply: LentReply): number {
   if (reply === null || typeof reply !== 'object') return 0;
-  if (isArrayReply(reply)) return reply.length;
+  if (Array.isArray(reply)) return reply.length;
   return 'items' in reply ? reply.items.length : 0;
 }

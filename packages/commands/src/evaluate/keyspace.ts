@@ -3,6 +3,7 @@
  * the log.
  */
 import {
+  BinaryParts,
   type Bytes,
   type CollectionType,
   chargeOfTags,
@@ -15,6 +16,8 @@ import {
   KEY_BYTES_MAX,
   keyOfStored,
   LARGE_FORMAT,
+  LARGE_VALUE_BYTES_MIN,
+  type LentValue,
   noKeyGroups,
   SHORT_KEY_BYTES_MAX,
   type StoredValue,
@@ -66,10 +69,20 @@ export class OverlayKeyspace implements Keyspace {
   }
 
   get(key: Bytes): Bytes | undefined {
-    const found = this.#use(this.#stored(key), 'string');
+    return this.#read(key)?.value;
+  }
+
+  lend(key: Bytes): LentValue | undefined {
+    const found = this.#read(key);
     if (found === undefined) return undefined;
-    this.#user.charge(found.dataBytes / BYTES_PER_STEP);
-    return found.value;
+    const parts = this.#user.lendsValues && found.dataBytes >= LARGE_VALUE_BYTES_MIN && found.parts;
+    return parts instanceof BinaryParts ? parts.bytes : found.value;
+  }
+
+  #read(key: Bytes): StoredValue | undefined {
+    const found = this.#use(this.#stored(key), 'string');
+    if (found !== undefined) this.#user.charge(found.dataBytes / BYTES_PER_STEP);
+    return found;
   }
 
   parts(key: Bytes): StringParts {

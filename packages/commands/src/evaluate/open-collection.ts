@@ -5,6 +5,7 @@ import {
   type CollectionType,
   EffectKind,
   FeatureFormat,
+  type LentValue,
   type OrderedMap,
   type StoredValue,
   valueTypes,
@@ -29,6 +30,8 @@ import { checkCharge, checkSize, expiryAfter } from './write-limits.js';
 
 /** What a keyspace and its collections need from the evaluation that uses them. */
 export interface KeyspaceUser {
+  /** Whether `lend` may return views of the store. */
+  readonly lendsValues: boolean;
   readonly environment: Environment;
   readonly overlay: Overlay;
   /** Whether new collections get the plain layout, even if the cluster knows the compact one. */
@@ -86,7 +89,21 @@ export class OpenCollection implements Collection {
 
   get(element: Bytes): Bytes | undefined {
     const elements = this.#value()?.elements;
-    const value = elements?.get(element);
+    return this.#charged(elements, element, elements?.get(element));
+  }
+
+  lend(element: Bytes): LentValue | undefined {
+    const elements = this.#value()?.elements;
+    const value =
+      this.#user.lendsValues && elements?.lend ? elements.lend(element) : elements?.get(element);
+    return this.#charged(elements, element, value);
+  }
+
+  #charged<Value extends LentValue>(
+    elements: OrderedMap | undefined,
+    element: Bytes,
+    value: Value | undefined,
+  ): Value | undefined {
     const isDeep = elements !== undefined && elements.size >= DEEP_LOOKUP_ELEMENTS_MIN;
     const steps = STEPS_PER_ACCESS + (isDeep ? STEPS_PER_DEEP_LOOKUP : 0) + searchSteps(element);
     this.#user.charge(steps + (value?.length ?? 0) / BYTES_PER_STEP);

@@ -1,5 +1,5 @@
 /** Commands that read or replace whole strings. */
-import { type Bytes, type CommandArgs, OK_REPLY, type Reply } from '@cashe/codec';
+import { type Bytes, type CommandArgs, type LentValue, OK_REPLY, type Reply } from '@cashe/codec';
 import { type ExpiryUnit, expiryOf, invalidExpiry, SYNTAX_ERROR } from '../arguments.js';
 import {
   ALL_KEYS,
@@ -26,7 +26,7 @@ export const valueCommands: readonly Command[] = [
     syntax: 'key',
     arity: 2,
     reply: 'string?',
-    run: (context, args) => context.keyspace.get(args[1]!) ?? null,
+    run: (context, args) => context.keyspace.lend(args[1]!) ?? null,
   },
   {
     ...write,
@@ -251,9 +251,9 @@ function positiveExpiryOf(
   return atMs;
 }
 
-function stringOrNull(keyspace: Keyspace, key: Bytes): Bytes | null {
+function stringOrNull(keyspace: Keyspace, key: Bytes): LentValue | null {
   try {
-    return keyspace.get(key) ?? null;
+    return keyspace.lend(key) ?? null;
   } catch (error) {
     if (error instanceof CommandError && error.message === WRONG_TYPE) return null;
     throw error;

@@ -1,13 +1,15 @@
 /** Evaluates the read-only Redis commands of one read, which need no log entry. */
 import {
-  bytesOfBinary,
+  allocate,
+  binaryOfReply,
   Code,
   type CommandRequest,
-  type CommandResult,
   type DecodedOp,
-  encodeCommandResult,
+  encodeQueryResult,
   type Origin,
+  type QueryResult,
   type ReadResult,
+  type ReplyMemory,
 } from '@cashe/codec';
 import { type Evaluator, firstKeyOf, type RequestContext } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
@@ -80,8 +82,8 @@ export class Queries {
     return this.#evaluator.metUnloggedExpiry;
   }
 
-  #evaluate(request: CommandRequest): CommandResult {
-    const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
+  #evaluate(request: CommandRequest, memory: ReplyMemory | undefined): QueryResult {
+    const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget, false, memory);
     // The node starts a long run only if no unit has a reply and this read has not had one yet.
     // Otherwise the client resends the remaining units.
     const isStuck = evaluated.needsLongRun && evaluated.replies.length === 0;
@@ -90,7 +92,8 @@ export class Queries {
     this.#commands.evaluated(request, evaluated.replies.length);
     if (this.#evaluator.publications.length > 0) this.#showCalls();
     if (!usesVersions(request) || this.metUnloggedExpiry) return evaluated;
-    return this.#commands.versions.serve(request, evaluated, this.#commands.nowMs());
+    const result = { ...evaluated, replies: evaluated.replies.map(binaryOfReply) };
+    return this.#commands.versions.serve(request, result, this.#commands.nowMs());
   }
 
   /** Sends MONITOR the calls of read-only scripts, unless the read will be evaluated again. */
@@ -105,7 +108,7 @@ export class Queries {
       const found = this.#commands.ownsKey(firstKeyOf(op.request), op.request.database);
       if (!found || this.#commands.postpones(op.request))
         return resultOf(Code.WRONG_GROUP, '', noValue, 0);
-      const commands = this.#evaluate(op.request);
+      const commands = this.#evaluate(op.request, op.request.replyMemory);
       return Object.assign(resultOf(Code.UNSPECIFIED, '', noValue, 0), { commands });
     }
     const owner = this.#commands.otherOwnerOf(op);
@@ -120,8 +123,8 @@ export class Queries {
     }
     const keyOwner = this.#commands.otherOwnerOf(op, request);
     if (keyOwner !== undefined) return resultOf(Code.WRONG_GROUP, '', noValue, keyOwner);
-    const result = encodeCommandResult(this.#evaluate(request));
-    return resultOf(Code.UNSPECIFIED, '', bytesOfBinary(result), 0);
+    const result = encodeQueryResult(this.#evaluate(request, allocate));
+    return resultOf(Code.UNSPECIFIED, '', result, 0);
   }
 }
 

@@ -6,13 +6,13 @@
 import {
   Code,
   type CommandRequest,
-  type CommandResult,
   DecodedOp,
   type KeyGroups,
   noKeyGroups,
   type Op,
   type Origin,
   opRule,
+  type QueryResult,
   type ReadBatch,
   type ReadResponse,
   type ReadResult,
@@ -35,7 +35,7 @@ interface LocalRead<Result> {
 export function queryLocally(
   node: Node,
   request: CommandRequest,
-  read: LocalRead<CommandResult>,
+  read: LocalRead<QueryResult>,
 ): void {
   const { count, slots } = node.slotHistory().groups;
   const key = count === 1 ? undefined : firstKeyOf(request);

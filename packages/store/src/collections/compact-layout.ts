@@ -18,6 +18,8 @@ import {
   COMPACT_NAME_BYTES_MAX,
   CodecError,
   type CollectionType,
+  type LentValue,
+  lentValue,
   writeBinary,
 } from '@cashe/codec';
 import { EntryBuilder, PARTS_START, Parts, pass } from './compact-entry.js';
@@ -163,6 +165,11 @@ export class CompactLayout implements Layout {
     if (this.hasTextValue) return binaryOf(run, middle, end);
     const length = this.unpackValue(run, 0);
     return length === 0 ? '' : binaryOf(unpacked, 0, length);
+  }
+
+  lentValueAt(run: Uint8Array, entry: number): LentValue {
+    const { end, middle } = parts.read(run, entry);
+    return this.hasTextValue ? lentValue(run, middle, end) : this.valueAt(run, entry);
   }
 
   unpack(run: Uint8Array, start: number, end: number, items: Bytes[]): void {

@@ -3,7 +3,7 @@
  * and whose leaves are byte buffers. Its size, accounted memory and digest depend only on its
  * content, so its shape may differ between replicas. See docs/internals/store.md#collections.
  */
-import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
+import { allocate, type Bytes, type LentValue, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';
 import { Branch, type Node } from './branch.js';
 import type { Layout, NewEntry } from './layout.js';
@@ -81,6 +81,14 @@ export class ElementTree implements OrderedMap {
     while (node instanceof Branch) node = node.children[node.route(layout, element)]!;
     const { isFound, offset } = node.seek(layout, element);
     return isFound ? layout.valueAt(node.run, offset) : undefined;
+  }
+
+  lend(element: Bytes): LentValue | undefined {
+    const { layout } = this;
+    let node = this.root;
+    while (node instanceof Branch) node = node.children[node.route(layout, element)]!;
+    const { isFound, offset } = node.seek(layout, element);
+    return isFound ? layout.lentValueAt(node.run, offset) : undefined;
   }
 
   /** Every command on a hash or a stream looks up the empty element, which can only be first. */

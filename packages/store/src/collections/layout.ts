@@ -4,7 +4,7 @@
  * neighbours, so runs can be cut, joined, compared and hashed without decoding them. See
  * docs/internals/store.md#collections.
  */
-import { type Bytes, writeBinary } from '@cashe/codec';
+import { type Bytes, type LentValue, writeBinary } from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 
@@ -26,6 +26,7 @@ export interface Layout {
   /** Returns at most `bytesMax` leading bytes of the entry's element. */
   elementAt(run: Uint8Array, entry: number, bytesMax?: number): Bytes;
   valueAt(run: Uint8Array, entry: number): Bytes;
+  lentValueAt(run: Uint8Array, entry: number): LentValue;
   /** Appends the element and the value of each entry between two offsets to `items`. */
   unpack(run: Uint8Array, start: number, end: number, items: Bytes[]): void;
   /** Throws a CodecError unless `run` is a sorted sequence of well-formed entries. */

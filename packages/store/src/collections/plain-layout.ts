@@ -2,7 +2,7 @@
  * The layout of collections that were created before log format 18. An entry consists of the
  * lengths of its element and its value as varints, then the element, then the value.
  */
-import { type Bytes, binaryOf, CodecError } from '@cashe/codec';
+import { type Bytes, binaryOf, CodecError, type LentValue, lentValue } from '@cashe/codec';
 import { type Layout, LOOPED_BYTES_MAX, NewEntry } from './layout.js';
 import { checkedLengthEnd, LENGTH_BYTES_MAX, lengthAt, lengthEnd, writeLength } from './lengths.js';
 
@@ -52,6 +52,10 @@ class PlainLayout implements Layout {
 
   valueAt(run: Uint8Array, entry: number): Bytes {
     return binaryOf(run, valueStart(run, entry), this.skip(run, entry, 1));
+  }
+
+  lentValueAt(run: Uint8Array, entry: number): LentValue {
+    return lentValue(run, valueStart(run, entry), this.skip(run, entry, 1));
   }
 
   unpack(run: Uint8Array, start: number, end: number, items: Bytes[]): void {

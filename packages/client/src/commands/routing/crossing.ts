@@ -1,5 +1,5 @@
 /** The outcome of a unit that has changed nothing, because it needs keys of other shards. */
-import type { Bytes, CommandResult, CommandUnit, Crossing, Reply } from '@cashe/codec';
+import type { Bytes, CommandUnit, Crossing, QueryResult, Reply } from '@cashe/codec';
 import { crossingInText } from '../../compat/text-crossing.js';
 
 /** As a reply, it is the error for a caller that cannot run the unit across shards. */
@@ -20,9 +20,12 @@ export function isCrossing(reply: Reply): reply is CrossingReply {
 
 /** `unit` is the one that has the result's last reply. */
 export function crossingOf(
-  { crossing, replies }: Pick<CommandResult, 'crossing' | 'replies'>,
+  { crossing, replies }: Pick<QueryResult, 'crossing' | 'replies'>,
   unit: CommandUnit,
 ): Crossing | undefined {
   const reply = replies[replies.length - 1];
-  return crossing ?? (reply?.[0] === '-' ? crossingInText(reply, unit) : undefined);
+  return (
+    crossing ??
+    (typeof reply === 'string' && reply[0] === '-' ? crossingInText(reply, unit) : undefined)
+  );
 }

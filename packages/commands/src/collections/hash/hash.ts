@@ -14,6 +14,7 @@ import {
   firstUnexpired,
   HASH_CLOCK,
   indexedField,
+  type LentValue,
 } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';
 import { type Entry, elementOf, HASH_END, hashOf, nameOf } from '../shared/names.js';
@@ -59,6 +60,12 @@ export class Hash {
       this.#offsetMs === undefined ? undefined : this.#elements.get(EXPIRING_FIELD + element);
     if (stored !== undefined) return this.#expiringField(element, stored);
     return { element, value: this.#elements.get(element), expiresAtMs: NEVER, expiry: undefined };
+  }
+
+  /** Returns the field's value for a reply. */
+  lend(name: Bytes): LentValue | undefined {
+    if (this.#offsetMs !== undefined) return this.find(name).value;
+    return this.#elements.lend(elementOf(this.#context, name));
   }
 
   /** Sets a field without a TTL. Returns true if it is new. */

@@ -2,6 +2,7 @@
 import {
   type Bytes,
   type CommandArgs,
+  type EncodedReply,
   encodeReply,
   errorReply,
   type Origin,
@@ -201,7 +202,7 @@ export class Connection implements Client, PipelineOwner {
     return this.replyMode !== 'on' || this.#output.admit(replyBytes);
   }
 
-  write(replies: Bytes): void {
+  write(replies: EncodedReply): void {
     if (this.replyMode === 'on') this.#output.add(replies);
   }
 

@@ -5,16 +5,18 @@
 import { crossingOf, type Routing } from '@cashe/client/commands';
 import {
   type Bytes,
-  type CommandResult,
+  binaryOfReply,
   type CommandUnit,
   decodeReply,
+  type EncodedReply,
   isArrayReply,
+  type QueryResult,
   unitOf,
 } from '@cashe/codec';
 import { listedKeys, unchangedCommand } from '@cashe/commands';
 
 /** Evaluates the units against one state of the key's shard, and returns their first replies. */
-type Query = (units: readonly CommandUnit[], key: Bytes) => Promise<CommandResult>;
+type Query = (units: readonly CommandUnit[], key: Bytes) => Promise<QueryResult>;
 
 /** The reads of one shard. */
 interface Part {
@@ -23,7 +25,7 @@ interface Part {
   readonly units: CommandUnit[];
   /** `cashe.unchanged`, a state and the keys of the reads. */
   readonly check: Bytes[];
-  replies: readonly Bytes[];
+  replies: readonly EncodedReply[];
   /** The state that the shard was last seen in. */
   state: Bytes;
   /** The keys of `check` before this index have not changed between the last two states. */
@@ -51,7 +53,7 @@ export class OrderedReads {
     units: readonly CommandUnit[],
     routing: Pick<Routing, 'owners' | 'slotOf'>,
     query: Query,
-  ): Promise<Bytes[]> {
+  ): Promise<EncodedReply[]> {
     const { owners } = routing;
     const ask = async (
       part: Part,
@@ -62,7 +64,7 @@ export class OrderedReads {
       const { replies } = result;
       const crossing = replies.length === 1 ? crossingOf(result, sent[0]!) : undefined;
       if (crossing !== undefined) owners.learn(crossing);
-      const checked = replies.length > 0 ? decodeReply(replies[0]!) : null;
+      const checked = replies.length > 0 ? decodeReply(binaryOfReply(replies[0]!)) : null;
       part.unchangedEnd = 0;
       if (!isArrayReply(checked)) return;
       // A read that needs other shards is left to the driver.

@@ -2,7 +2,13 @@
  * A unit (one command or one MULTI transaction) on its way to the leader, with what the pipeline
  * needs to send it.
  */
-import { type Bytes, type CommandArgs, type CommandUnit, pushed } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandArgs,
+  type CommandUnit,
+  type EncodedReply,
+  pushed,
+} from '@cashe/codec';
 import { type Command, isWrite, keysOf } from '@cashe/commands';
 import { ARGUMENT_BYTES } from './parser.js';
 import type { Script, ScriptCache } from './script-cache.js';
@@ -62,7 +68,7 @@ export class PendingUnit implements CommandUnit {
   /** The unit is in a request in flight. */
   isSent = false;
   /** The reply, while it waits for those of earlier units. */
-  reply: Bytes | undefined = undefined;
+  reply: EncodedReply | undefined = undefined;
   /** The reply is an error of this node, and no result of the commands. */
   hasFailed = false;
   /** How often this node has resent the unit in its client's place; see resends.ts. */

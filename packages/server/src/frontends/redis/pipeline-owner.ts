@@ -1,4 +1,4 @@
-import type { Bytes, Origin, Protocol } from '@cashe/codec';
+import type { Bytes, EncodedReply, Origin, Protocol } from '@cashe/codec';
 import type { ClusterMap } from './cluster/cluster-map.js';
 import type { PortState } from './port-state.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
@@ -22,7 +22,7 @@ export interface PipelineOwner {
   readonly replyRoom: number;
   /** Whether a read's reply may be written. If not, the owner resumes once it may. */
   admit(replyBytes: number): boolean;
-  write(replies: Bytes): void;
+  write(replies: EncodedReply): void;
   /** Handles an exception, which must not reach the session or the replica that called back. */
   crash(error: unknown): void;
   /** Called after a request has ended. The owner must call `send` again. */

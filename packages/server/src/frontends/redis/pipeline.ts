@@ -5,7 +5,13 @@
  * See docs/internals/transactions.md#pipelines.
  */
 import { crossingOf } from '@cashe/client/commands';
-import { type Bytes, type CommandResult, pushed } from '@cashe/codec';
+import {
+  type Bytes,
+  binaryOfReply,
+  type EncodedReply,
+  pushed,
+  type QueryResult,
+} from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
 import { AcrossLimit } from './across-limit.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
@@ -170,7 +176,7 @@ export class Pipeline implements RequestListener {
     for (const request of wave) request.send();
   }
 
-  onResult(request: RequestSender, result: CommandResult): void {
+  onResult(request: RequestSender, result: QueryResult): void {
     const { replies, missingScripts } = result;
     const { to, units } = request;
     if (replies.length > units.length) {
@@ -231,7 +237,7 @@ export class Pipeline implements RequestListener {
   }
 
   /** A unit that needs other shards has changed nothing, and was the last to be evaluated. */
-  #withoutCrossing({ to, units }: Request, result: CommandResult): readonly Bytes[] {
+  #withoutCrossing({ to, units }: Request, result: QueryResult): readonly EncodedReply[] {
     const { replies } = result;
     const last = units[replies.length - 1];
     if (to !== 'shard' || last === undefined || !crossingOf(result, last)) return replies;
@@ -255,7 +261,7 @@ export class Pipeline implements RequestListener {
    * Returns the replies that there is memory for. The others belong to reads, which stay pending
    * and run again with a new deadline.
    */
-  #admitted({ lane, units }: Request, replies: readonly Bytes[]): readonly Bytes[] {
+  #admitted({ lane, units }: Request, replies: readonly EncodedReply[]): readonly EncodedReply[] {
     const owner = this.#owner;
     const { replyRoom } = owner;
     const bytesMax = lane === undefined ? replyRoom : Math.min(replyRoom, WAITING_REPLY_BYTES_MAX);
@@ -278,7 +284,7 @@ export class Pipeline implements RequestListener {
   }
 
   /** Ends the request. Its oldest units get the replies, and the others wait to be sent again. */
-  #end(request: RequestSender, replies: readonly Bytes[], code: string): void {
+  #end(request: RequestSender, replies: readonly EncodedReply[], code: string): void {
     const owner = this.#owner;
     const { to, units } = request;
     const durationMs = replies.length > 0 ? reportRequest(owner, request, code) : 0;
@@ -309,7 +315,7 @@ export class Pipeline implements RequestListener {
     return wave.length === 0;
   }
 
-  #keep(unit: PendingUnit, reply: Bytes): void {
+  #keep(unit: PendingUnit, reply: EncodedReply): void {
     unit.reply = reply;
     this.#replyBytes += reply.length;
   }
@@ -342,8 +348,10 @@ export class Pipeline implements RequestListener {
       const reply = unit.reply!;
       this.#inputBytes -= unit.heldBytes;
       if (unit.before !== '') owner.write(unit.before);
-      if (unit.done === undefined) owner.write(reply + unit.after);
-      else unit.done(reply);
+      if (unit.done === undefined) {
+        owner.write(reply);
+        if (unit.after !== '') owner.write(unit.after);
+      } else unit.done(binaryOfReply(reply));
       owner.tracking?.replied(unit);
     }
     owner.tracking?.flush();

@@ -25,6 +25,7 @@ import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
 import { Monitors } from './monitors.js';
 import { OrderedReads } from './ordered-reads.js';
+import { ReplyBuffers } from './reply-buffers.js';
 import { ScriptCache } from './script-cache.js';
 import { ScriptReach } from './script-reach.js';
 import { SlowLog } from './slow-log.js';
@@ -88,6 +89,7 @@ export class PortState {
   connectionCount = 0;
   readonly statistics: PortStatistics = new PortStatistics();
   readonly deferredWrites: DeferredWrites = new DeferredWrites();
+  readonly replyBuffers: ReplyBuffers = new ReplyBuffers();
   readonly monitors: Monitors = new Monitors();
   readonly clusterMode: ClusterMode;
   readonly isTls: boolean;

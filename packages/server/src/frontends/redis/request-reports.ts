@@ -1,5 +1,5 @@
 /** Reports a connection's requests and replies to the metrics, the statistics and the logs. */
-import type { Bytes } from '@cashe/codec';
+import type { EncodedReply } from '@cashe/codec';
 import { realClock } from '../../system/real-time.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
@@ -27,14 +27,14 @@ export function reportRequest(
 export function reportReply(
   owner: PipelineOwner,
   { isTransaction, commands, key, queued, statistics }: PendingUnit,
-  reply: Bytes,
+  reply: EncodedReply,
   durationMs: number,
   unitCount: number,
 ): void {
   if (statistics !== undefined) statistics.totalMs += durationMs / unitCount;
   if (queued === undefined) statistics?.addLatency(durationMs);
   else for (const one of queued) one.addLatency(durationMs);
-  if (reply.charCodeAt(0) !== MINUS) return;
+  if (typeof reply !== 'string' || reply.charCodeAt(0) !== MINUS) return;
   const command = isTransaction ? 'exec' : (statistics?.name ?? commands[0]?.[0]?.toLowerCase());
   owner.port.limitLog.failed(reply, { command, key }, owner.origin);
   if (statistics === undefined) return;

@@ -9,7 +9,6 @@ import {
   blankFor,
   COORDINATOR_KEY,
   type CommandRequest,
-  type CommandResult,
   type CommandUnit,
   decodeCommandResult,
   encodeCommandRequest,
@@ -17,6 +16,7 @@ import {
   type Op,
   type OpPayload,
   opFor,
+  type QueryResult,
   type ReadResult,
   STALLING_BYTES_MIN,
   transferMs,
@@ -38,7 +38,7 @@ export interface RequestListener {
   /** From its first script on, the connection's requests carry its id. */
   readonly usesScripts: boolean;
   /** The units without a reply have not run. */
-  onResult(request: RequestSender, result: CommandResult): void;
+  onResult(request: RequestSender, result: QueryResult): void;
   onFailure(request: RequestSender, failure: CallFailure): void;
 }
 
@@ -125,7 +125,7 @@ export class RequestSender implements Caller, Request {
   }
 
   /** Runs a request of several steps. */
-  #await(run: () => Promise<CommandResult>): void {
+  #await(run: () => Promise<QueryResult>): void {
     this.#cancels = [];
     run()
       .then(
@@ -135,7 +135,7 @@ export class RequestSender implements Caller, Request {
       .catch((error: unknown) => this.#owner.crash(error));
   }
 
-  async #drive(unit: PendingUnit): Promise<CommandResult> {
+  async #drive(unit: PendingUnit): Promise<QueryResult> {
     const shards = this.#shardsFor(unit);
     if (unit.isGlobal && !unit.isTransaction) {
       shards.coveredSlots = this.#owner.clusterMap?.slotsCoveredBy(unit.commands[0]!);
@@ -150,7 +150,7 @@ export class RequestSender implements Caller, Request {
     return { replies: [reply], missingScripts: [] };
   }
 
-  async #coordinate(units: readonly PendingUnit[]): Promise<CommandResult> {
+  async #coordinate(units: readonly PendingUnit[]): Promise<QueryResult> {
     const request = this.#requestOf(units);
     const op = { ...opFor.execute(COORDINATOR_KEY, blankFor(request)), request };
     const result = decodeCommandResult(resultOf(await this.#run(op)));
@@ -163,21 +163,21 @@ export class RequestSender implements Caller, Request {
     return result;
   }
 
-  async #readAll(units: readonly PendingUnit[]): Promise<CommandResult> {
+  async #readAll(units: readonly PendingUnit[]): Promise<QueryResult> {
     const { orderedReads, shards } = this.#port;
     const routing = shards.routing(this.#owner.database);
     const replies = await orderedReads.run(units, routing, (part, key) => this.#read(part, key));
     return { replies, missingScripts: none };
   }
 
-  #read(units: readonly CommandUnit[], key: Bytes): Promise<CommandResult> {
+  #read(units: readonly CommandUnit[], key: Bytes): Promise<QueryResult> {
     const request = this.#requestOf(units);
     return new Promise((resolve) => {
       this.#query(request, (local) => resolve(local ?? this.#forward(request, key)));
     });
   }
 
-  async #forward(request: CommandRequest, key: Bytes): Promise<CommandResult> {
+  async #forward(request: CommandRequest, key: Bytes): Promise<QueryResult> {
     const routingKey = this.#port.shards.routingKeyOf(key, request.database);
     const op = opFor.query(routingKey, encodeCommandRequest(request));
     return decodeCommandResult(resultOf(await this.#run(op)));
@@ -214,7 +214,17 @@ export class RequestSender implements Caller, Request {
     const writer = tracking === undefined || this.isQuery ? 0 : tracking.writer;
     const connection =
       this.#listener.usesScripts && this.#port.hasOldMember === false ? this.#owner.id : 0;
-    return { database, protocol, units, scripts: none, suppliesScripts: true, writer, connection };
+    const replyMemory = this.isQuery ? this.#port.replyBuffers.take : undefined;
+    return {
+      database,
+      protocol,
+      replyMemory,
+      units,
+      scripts: none,
+      suppliesScripts: true,
+      writer,
+      connection,
+    };
   }
 
   #readLocally(units: readonly PendingUnit[]): void {
@@ -227,7 +237,7 @@ export class RequestSender implements Caller, Request {
     });
   }
 
-  #query(request: CommandRequest, done: (result: CommandResult | undefined) => void): void {
+  #query(request: CommandRequest, done: (result: QueryResult | undefined) => void): void {
     const remainingMs = this.deadlineMs - realClock.nowMs();
     queryLocally(this.#port.dispatcher.calls, request, {
       origin: this.#owner.origin,
@@ -281,7 +291,7 @@ export class RequestSender implements Caller, Request {
   }
 
   #onEncoded(encoded: Uint8Array | undefined): void {
-    let result: CommandResult;
+    let result: QueryResult;
     try {
       result = decodeCommandResult(encoded ?? new Uint8Array(0));
     } catch (error) {
@@ -291,14 +301,14 @@ export class RequestSender implements Caller, Request {
     this.#succeed(result);
   }
 
-  #succeed(result: CommandResult): void {
+  #succeed(result: QueryResult): void {
     const { tracking } = this.#owner;
     this.#forgetRequest();
     if (tracking === undefined || this.isQuery) this.#report(result);
     else tracking.afterWrite(() => this.#report(result));
   }
 
-  #report(result: CommandResult): void {
+  #report(result: QueryResult): void {
     try {
       this.#listener.onResult(this, result);
     } catch (error) {

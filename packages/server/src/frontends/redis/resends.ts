@@ -3,7 +3,7 @@
  * client's resend can neither repeat a write, nor change the order on a key, nor drop a WATCH.
  * See docs/internals/commands.md#errors-that-clients-retry.
  */
-import { type Bytes, encodeReply, NULL_ARRAY } from '@cashe/codec';
+import { type Bytes, binaryOfReply, encodeReply, NULL_ARRAY } from '@cashe/codec';
 import { listedKeys, REGROUPING } from '@cashe/commands';
 import type { CallFailure } from '../shared/failure.js';
 import type { PendingUnit } from './pending-unit.js';
@@ -37,7 +37,7 @@ export function withoutResend(reply: Bytes, owner: PipelineOwner): Bytes {
 
 /** Whether the unit has a TRYAGAIN of this cluster. A script's own keeps the script's writes. */
 export function isRejected({ hasFailed, isScripting, reply }: PendingUnit): boolean {
-  if (!reply?.startsWith('-TRYAGAIN ')) return false;
+  if (typeof reply !== 'string' || !reply.startsWith('-TRYAGAIN ')) return false;
   return hasFailed || !isScripting || reply.startsWith(REGROUPING, 1);
 }
 
@@ -62,7 +62,7 @@ export function replaceUnsafeErrors(
     } else if (at < count && unit.done === undefined) {
       const isOvertaken = written.overlaps(unit) || (!unit.isReadOnly && used.overlaps(unit));
       const isUnsafe = isOvertaken || owner.hasMoreCommands || unit.resendCount >= RESENDS_MAX;
-      if (isUnsafe) unit.reply = withoutResend(unit.reply!, owner);
+      if (isUnsafe) unit.reply = withoutResend(binaryOfReply(unit.reply!), owner);
     }
   }
 }

@@ -1,10 +1,10 @@
 /** A connection's unsent replies: one socket write per batch, within the output limits. */
 import { Socket } from 'node:net';
-import type { Bytes, Origin } from '@cashe/codec';
+import type { Bytes, EncodedReply, Origin } from '@cashe/codec';
 import { FREE_BYTES, type OutputAccount, type OutputOwner } from '../shared/output-budget.js';
 import type { PortState } from './port-state.js';
 import type { SharedBulk } from './shared-bulk.js';
-import type { ClientSocket } from './sockets/client-socket.js';
+import type { ClientSocket, WriteDone } from './sockets/client-socket.js';
 
 export class SocketOutput {
   /** The client must read before the connection produces more replies. */
@@ -13,7 +13,10 @@ export class SocketOutput {
   readonly #port: PortState;
   readonly #account: OutputAccount;
   readonly #owner: OutputOwner;
+  /** The unflushed output is these pieces, which end with a large reply, and then the text. */
+  readonly #pieces: EncodedReply[] = [];
   #text: Bytes = '';
+  #unflushedBytes = 0;
   /** The socket's unsent shared buffers that count against other connections. */
   #exemptBytes = 0;
 
@@ -26,11 +29,11 @@ export class SocketOutput {
   }
 
   get bytes(): number {
-    return this.#text.length + this.#socket.writableLength;
+    return this.#unflushedBytes + this.#socket.writableLength;
   }
 
   get room(): number {
-    return Math.max(0, this.#account.room - this.#text.length);
+    return Math.max(0, this.#account.room - this.#unflushedBytes);
   }
 
   /** A dropped reply waits for memory, so repeating its read would not help yet. */
@@ -40,7 +43,7 @@ export class SocketOutput {
 
   /** There are new replies, but too few to count against the limits, so `flush` may come later. */
   get isDeferrable(): boolean {
-    return this.#text !== '' && this.bytes <= FREE_BYTES;
+    return this.#unflushedBytes > 0 && this.bytes <= FREE_BYTES;
   }
 
   admit(bytes: number): boolean {
@@ -52,8 +55,16 @@ export class SocketOutput {
     return false;
   }
 
-  add(text: Bytes): void {
-    this.#text += text;
+  /** Bytes must come from the port's `replyBuffers`, to which they return once they are sent. */
+  add(reply: EncodedReply): void {
+    this.#unflushedBytes += reply.length;
+    if (typeof reply === 'string') {
+      this.#text += reply;
+      return;
+    }
+    if (this.#text !== '') this.#pieces.push(this.#text);
+    this.#pieces.push(reply);
+    this.#text = '';
   }
 
   addShared(bulk: SharedBulk): void {
@@ -83,28 +94,60 @@ export class SocketOutput {
   flush(): void {
     const socket = this.#socket;
     const text = this.#text;
-    if (text === '') return;
+    const bytes = this.#unflushedBytes;
+    if (bytes === 0) return;
+    const pieces = this.#pieces.length === 0 ? undefined : this.#pieces.splice(0);
+    this.#unflushedBytes = 0;
     this.#text = '';
     if (!socket.writable) return;
-    this.#port.statistics.outputBytes += text.length;
+    this.#port.statistics.outputBytes += bytes;
     this.#port.statistics.writes += 1;
     const account = this.#account;
     // Small writes finish unobserved, so the account may be out of date.
     account.update(this.#chargedBytes);
-    account.update(this.#chargedBytes + text.length);
-    // A queued string would keep the larger one that it was sliced from in memory. An I/O
-    // thread gets a copy anyway.
-    const isQueued = socket.writableLength > 0 && socket instanceof Socket;
-    const isLarge = account.unsentBytes > FREE_BYTES;
-    socket.write(
-      isQueued ? Buffer.from(text, 'latin1') : text,
-      'latin1',
-      isLarge ? this.#onWritten : undefined,
-    );
+    account.update(this.#chargedBytes + bytes);
+    if (pieces !== undefined) this.#writePieces(text === '' ? pieces : [...pieces, text]);
+    else this.#writeText(text, account.unsentBytes > FREE_BYTES ? this.#onWritten : undefined);
     if (socket.writableLength === 0) account.update(0);
     if (account.unsentBytes <= FREE_BYTES) return;
     if (account.room === 0 || account.unsentBytes > this.#port.limits.outputPauseBytes)
       this.#pause();
+  }
+
+  #writeText(text: Bytes, done: WriteDone | undefined): void {
+    const socket = this.#socket;
+    // A queued string would keep the larger one that it was sliced from in memory. An I/O
+    // thread gets a copy anyway.
+    const isQueued = socket.writableLength > 0 && socket instanceof Socket;
+    socket.write(isQueued ? Buffer.from(text, 'latin1') : text, 'latin1', done);
+  }
+
+  #writePieces(pieces: EncodedReply[]): void {
+    const socket = this.#socket;
+    const last = pieces.length - 1;
+    const onSent: WriteDone = (error) => {
+      // After a failure, an earlier piece may still be in the hands of the system.
+      if (!error && socket.writable) this.#release(pieces);
+      this.#onWritten();
+    };
+    if (last > 0) socket.cork?.();
+    for (let at = 0; at <= last; at++) {
+      const piece = pieces[at]!;
+      const done = at === last ? onSent : undefined;
+      if (typeof piece === 'string') this.#writeText(piece, done);
+      else if (socket.writeCopy) socket.writeCopy(piece, done);
+      else socket.write(piece, 'latin1', done);
+    }
+    if (last > 0) socket.uncork?.();
+    // The next reply can then reuse memory that is still in the CPU's cache.
+    if (socket.writeCopy || socket.writableLength === 0) this.#release(pieces);
+  }
+
+  /** Empties the list, so that no buffer is released twice. */
+  #release(pieces: EncodedReply[]): void {
+    for (let piece = pieces.pop(); piece !== undefined; piece = pieces.pop()) {
+      if (typeof piece !== 'string') this.#port.replyBuffers.release(piece);
+    }
   }
 
   close(): void {

@@ -6,6 +6,10 @@ export interface ClientSocket {
   readonly writableEnded: boolean;
   readonly writableLength: number;
   write(data: string | Uint8Array, encoding: 'latin1', done?: WriteDone): void;
+  /** Only with an I/O thread: writes bytes that the caller may reuse at once. */
+  writeCopy?(bytes: Uint8Array, done?: WriteDone): void;
+  cork?(): void;
+  uncork?(): void;
   end(): void;
   destroy(): void;
   pause(): this;

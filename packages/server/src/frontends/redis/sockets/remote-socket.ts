@@ -74,6 +74,15 @@ export class RemoteSocket extends EventEmitter implements ClientSocket {
     }
   }
 
+  writeCopy(bytes: Uint8Array, done?: WriteDone): void {
+    if (this.writable) {
+      this.#await(bytes.length, done);
+      this.#channel.sendBytes(ToThread.WRITE_CONFIRMED, this.#id, bytes);
+    } else if (done !== undefined) {
+      process.nextTick(done, closedError());
+    }
+  }
+
   end(): void {
     if (!this.writable) return;
     this.writable = false;

@@ -47,7 +47,16 @@ class ThreadSockets implements ThreadSide {
       socket.write(data as string, 'latin1');
     } else if (kind === ToThread.WRITE_CONFIRMED) {
       const chunk = typeof data === 'number' ? this.#shared[data] : data;
-      socket.write(chunk as string | Buffer, 'latin1', served.onWritten);
+      // A queued view would keep its whole batch in memory.
+      const pins =
+        socket.writableLength > 0 &&
+        Buffer.isBuffer(chunk) &&
+        chunk.length < chunk.buffer.byteLength;
+      socket.write(
+        pins ? Buffer.from(chunk) : (chunk as string | Buffer),
+        'latin1',
+        served.onWritten,
+      );
     } else if (kind === ToThread.CONSUMED) {
       served.unconsumedBytes -= data as number;
       if (served.unconsumedBytes < INPUT_WINDOW_BYTES) socket.resume();
