@@ -18,10 +18,11 @@ import { casheErrorOf, isTransient, RpcError, writeOutcome } from './rpc-error.j
 import type { AdminCallOptions, AdminInvoker, MethodSchema } from './types.js';
 
 /**
- * How long to wait for a node's connection before trying the next node. The wait doubles after each
- * pass over all nodes.
+ * How long to wait for a node's connection before trying the next node, or a new connection. The
+ * wait starts at no more than half of the call's time, and doubles after each pass over all nodes.
  */
 const SILENCE_MS = 1_000;
+const CHANNELS_PER_ADDRESS_MAX = 4;
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 1_000;
 
@@ -56,7 +57,7 @@ export class AdminClient implements AdminInvoker {
   readonly #settings: AdminSettings;
   readonly #authorization: Authorization;
   readonly #codec = new MessageCodec(messageSchemas);
-  readonly #channels = new Map<string, NodeChannel>();
+  readonly #channels = new Map<string, NodeChannel[]>();
   readonly #closed = new AbortController();
   /** The node that served the last call. */
   #preferred: string | undefined;
@@ -139,7 +140,7 @@ export class AdminClient implements AdminInvoker {
 
   close(): void {
     this.#closed.abort();
-    for (const channel of this.#channels.values()) channel.close();
+    for (const channel of [...this.#channels.values()].flat()) channel.close();
     this.#channels.clear();
   }
 
@@ -155,10 +156,12 @@ export class AdminClient implements AdminInvoker {
     run: (attempt: Attempt) => Promise<T>,
   ): Promise<T> {
     let reported: RpcError | undefined;
+    const firstSilenceMs = Math.min(SILENCE_MS, context.remainingMs / 2);
     for (let round = 0; ; round += 1) {
-      const addresses = endpoint === undefined ? this.#addresses() : [endpoint];
+      const addresses = endpoint === undefined ? this.#addresses(retry) : [endpoint];
       const hasAlternatives = addresses.length > 1;
-      const silenceMs = hasAlternatives ? SILENCE_MS * 2 ** round : Number.POSITIVE_INFINITY;
+      const silenceMs =
+        hasAlternatives || retry ? firstSilenceMs * 2 ** round : Number.POSITIVE_INFINITY;
       for (const address of addresses) {
         context.throwIfCancelled();
         if (reported !== undefined && context.remainingMs <= 0) throw failureOf(reported, context);
@@ -173,6 +176,9 @@ export class AdminClient implements AdminInvoker {
           const failure = failureOf(error, context);
           if (failure.outcome !== 'notCommitted' || !isTransient(error)) throw failure;
           context.isWriteInFlight = false;
+          if (error.status === 'DEADLINE_EXCEEDED') {
+            for (const channel of this.#channels.get(address) ?? []) channel.isSuspect = true;
+          }
           // A timeout says little about the cause, so it never replaces an earlier attempt's error.
           if (reported === undefined || error.status !== 'DEADLINE_EXCEEDED') reported = error;
         }
@@ -184,19 +190,19 @@ export class AdminClient implements AdminInvoker {
   }
 
   /** All known nodes, starting with those most likely to serve. */
-  #addresses(): string[] {
+  #addresses(mayRepeat: boolean): string[] {
     const { nodes = [], leaders = [] } = this.#settings.status?.() ?? {};
     const leaderId = leaders.find(({ group }) => group === 0)?.nodeId;
     const ready = nodes.filter(({ state }) => state === 'ready');
     const ordered = [...ready.filter(({ nodeId }) => nodeId === leaderId), ...ready];
-    return [
-      ...new Set([
-        ...ordered.map(({ address }) => address),
-        ...(this.#preferred === undefined ? [] : [this.#preferred]),
-        ...this.#settings.endpoints,
-        ...nodes.map(({ address }) => address),
-      ]),
-    ];
+    const likely = new Set([
+      ...ordered.map(({ address }) => address),
+      ...(this.#preferred === undefined ? [] : [this.#preferred]),
+      ...this.#settings.endpoints,
+    ]);
+    const others = nodes.map(({ address }) => address).filter((address) => !likely.has(address));
+    // Behind a load balancer the others are unreachable, so a new connection to it comes first.
+    return [...likely, ...(mayRepeat && others.length > 0 ? likely : []), ...others];
   }
 
   async #connect(
@@ -206,7 +212,6 @@ export class AdminClient implements AdminInvoker {
   ): Promise<Attempt> {
     const authorization = await this.#readToken();
     const channel = await this.#channelTo(address, context);
-    await channel.responsive();
     const attempt = { address, channel, authorization, hasAlternatives };
     await this.#verifyCluster(attempt, context);
     return attempt;
@@ -221,19 +226,22 @@ export class AdminClient implements AdminInvoker {
     });
   }
 
+  /** Returns a connection that responds. A silent one may only be slow, so it races a new one. */
   async #channelTo(address: string, context: CallContext): Promise<NodeChannel> {
     const tls = await this.#settings.tls?.frame();
     context.throwIfCancelled();
-    const existing = this.#channels.get(address);
-    if (existing?.isUsable) return existing;
-    // The old connection may only be draining after an HTTP/2 GOAWAY, so let its calls in flight
-    // finish.
-    existing?.closeWhenIdle();
-    const endpoint = endpointOf(address);
-    if (endpoint === undefined) throw new RpcError(address, 'UNAVAILABLE', 'invalid address');
-    const channel = new NodeChannel(address, endpoint, tls);
-    this.#channels.set(address, channel);
-    return channel;
+    const existing = this.#channels.get(address) ?? [];
+    for (const channel of existing) if (!channel.isUsable) channel.abandon();
+    const channels = existing.filter(({ isUsable }) => isUsable);
+    if (channels.length < CHANNELS_PER_ADDRESS_MAX && channels.every((one) => one.isSuspect)) {
+      const endpoint = endpointOf(address);
+      if (endpoint === undefined) throw new RpcError(address, 'UNAVAILABLE', 'invalid address');
+      channels.push(new NodeChannel(address, endpoint, tls));
+    }
+    this.#channels.set(address, channels);
+    const first = await Promise.race(channels.map((one) => one.responsive().then(() => one)));
+    for (const channel of channels) if (channel !== first) channel.abandon();
+    return first;
   }
 
   /**

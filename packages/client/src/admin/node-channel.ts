@@ -22,11 +22,15 @@ export interface ResponseReader {
 export class NodeChannel {
   /** Set once the node is known to belong to the expected cluster. */
   isVerified = false;
+  /** A call has timed out since the last successful probe. */
+  isSuspect = false;
   readonly #address: string;
   readonly #isTls: boolean;
   readonly #connection: Connection;
   /** The handshake or ping in flight. */
   #probe: Promise<void> | undefined;
+  readonly #calls = new Set<GrpcCall<Uint8Array>>();
+  #isAbandoned = false;
 
   constructor(address: string, endpoint: Endpoint, tls: TlsSettings | undefined) {
     this.#address = address;
@@ -37,7 +41,7 @@ export class NodeChannel {
 
   get isUsable(): boolean {
     const { closed, destroyed } = this.#connection.session;
-    return !closed && !destroyed;
+    return !closed && !destroyed && !this.#isAbandoned;
   }
 
   /**
@@ -82,17 +86,23 @@ export class NodeChannel {
       const outcome = outcomes.get(call.header('cashe-outcome'));
       throw new RpcError(this.#address, statusName(end.status), end.message, outcome);
     };
-    return { next, cancel: () => call.cancel() };
+    this.#calls.add(call);
+    const cancel = (): void => {
+      call.cancel();
+      this.#calls.delete(call);
+      if (this.#isAbandoned && this.#calls.size === 0) this.close();
+    };
+    return { next, cancel };
+  }
+
+  /** Takes no new calls, and closes once the running ones have ended. */
+  abandon(): void {
+    this.#isAbandoned = true;
+    if (this.#calls.size === 0) this.close();
   }
 
   close(): void {
     this.#connection.close();
-  }
-
-  closeWhenIdle(): void {
-    const { session } = this.#connection;
-    if (session.destroyed) this.close();
-    else session.once('close', () => this.close());
   }
 
   #startProbe(start: (done: () => void) => void): Promise<void> {
@@ -105,6 +115,7 @@ export class NodeChannel {
       start(() => {
         session.off('error', fail).off('close', fail);
         this.#probe = undefined;
+        this.isSuspect = false;
         resolve();
       });
     });

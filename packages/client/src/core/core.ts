@@ -297,14 +297,14 @@ class ClientCore implements Core {
   }
 
   pausedUntilMs(address: string): number {
-    const link = this.#links.all.find((one) => one.address === address);
+    const link = this.#links.byAddress.find((one) => one.address === address);
     return link?.pausedUntilMs ?? Number.NEGATIVE_INFINITY;
   }
 
   status(): ClientStatus {
     return {
       clusterId: this.#links.clusterId === '' ? undefined : this.#links.clusterId,
-      nodes: this.#links.all.map((node) => ({
+      nodes: this.#links.byAddress.map((node) => ({
         address: node.address,
         state: node.kind,
         nodeId: node.hello?.nodeId,
@@ -565,9 +565,9 @@ class ClientCore implements Core {
     this.#lanes.sweep(nowMs, hasAborted, (call) => this.#expireUnrouted(call));
     this.#roomWaiters.expire(nowMs);
     this.#circuits.look(nowMs);
-    this.#links.sweep(nowMs);
+    const hasSpares = this.#links.sweep(nowMs, this.#ledger.openOps > 0);
     this.#maybeFinishClose();
-    if (this.#ledger.openOps > 0 || this.#hasAborted) this.#sweeper.start();
+    if (this.#ledger.openOps > 0 || this.#hasAborted || hasSpares) this.#sweeper.start();
   }
 
   #expireUnrouted(call: OpCall): void {

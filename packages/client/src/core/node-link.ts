@@ -30,6 +30,9 @@ const MANY_CALLS = 256;
  */
 const FORGOTTEN_PER_MS = 1 / 10_000;
 
+/** However near a deadline is, a connection gets this part of `silenceMs` to respond. */
+export const SILENCE_SHARE_MIN: number = 1 / 8;
+
 type State =
   | { readonly kind: 'idle' }
   | { readonly kind: 'backoff'; readonly timer: TimerHandle }
@@ -102,6 +105,10 @@ export class NodeLink {
   #receivedMs = 0;
   #isSilent = false;
   #isSilenceReported = false;
+  /** Since when the link has been connecting, or its node has been unable to serve. */
+  #uselessSinceMs = Infinity;
+  /** The deadline of the latest OpenSession, which has no batch to carry it. */
+  #openDeadlineMs = Infinity;
 
   constructor(address: string, isSeed: boolean, context: NodeLinkContext) {
     this.address = address;
@@ -133,6 +140,15 @@ export class NodeLink {
     return this.#state.kind === 'ready' && !this.#isSilent;
   }
 
+  get isBusy(): boolean {
+    return this.#inFlight.size > 0;
+  }
+
+  /** Whether a new connection to the address might do better than this one. */
+  isStuck(nowMs: number): boolean {
+    return this.#isSilent || nowMs - this.#uselessSinceMs >= this.#context.options.silenceMs;
+  }
+
   connect(): void {
     this.#leave();
     this.#attempt += 1;
@@ -144,6 +160,7 @@ export class NodeLink {
     });
     const state: State = { kind: 'connecting', link: undefined, timer };
     this.#state = state;
+    this.#uselessSinceMs = ports.clock.nowMs();
     // If the link calls its handler synchronously, the reentrancy guard defers the call.
     const link = ports.connector.connect(this.address, this.#handler(attempt));
     state.link = link;
@@ -188,6 +205,8 @@ export class NodeLink {
     if (this.#state.kind !== 'ready') throw new Error('a link that is not ready cannot send');
     this.#inFlight.set(transmission.id, transmission);
     this.#inFlightBytes += transmission.bytes;
+    this.#isSilenceReported = false;
+    if (request.kind === 'open') this.#openDeadlineMs = transmission.sentMs + request.remainingMs;
     this.#state.link.send(request);
   }
 
@@ -224,9 +243,9 @@ export class NodeLink {
     const since =
       lastActivityMs + transferMs(Math.max(0, this.#inFlightBytes - BATCH_BYTES_TARGET));
     const { silenceMs, silenceMaxMs } = this.#context.options;
-    this.#isSilent = oldest !== undefined && nowMs - since >= silenceMs;
+    this.#isSilent = oldest !== undefined && (this.#isSilent || this.#isOverdue(since, nowMs));
     if (!this.#isSilent) return;
-    if (nowMs - since >= silenceMaxMs) {
+    if (nowMs - since >= Math.max(silenceMs, silenceMaxMs)) {
       this.#fail({ code: 'UNAVAILABLE', message: `silent for ${silenceMaxMs} ms` });
     } else if (!this.#isSilenceReported && hasAlternative()) {
       this.#isSilenceReported = true;
@@ -236,12 +255,25 @@ export class NodeLink {
     }
   }
 
+  /** A connection may use `silenceMs`, or half of the time that one of its calls had left. */
+  #isOverdue(sinceMs: number, nowMs: number): boolean {
+    const { silenceMs } = this.#context.options;
+    const silentMs = nowMs - sinceMs;
+    if (silentMs < SILENCE_SHARE_MIN * silenceMs) return false;
+    if (silentMs >= silenceMs) return true;
+    return [...this.#inFlight.values()].some(
+      ({ batch }) => (batch?.earliestMs ?? this.#openDeadlineMs) - nowMs <= silentMs,
+    );
+  }
+
   #handler(attempt: number): LinkHandler {
     return {
       onMessage: (response) => this.#enter(attempt, () => this.#receive(response)),
       onDrain: () => this.#enter(attempt, () => this.#context.onRoom()),
       onReceiving: () => {
-        if (attempt === this.#attempt) this.#receivedMs = this.#context.ports.clock.nowMs();
+        if (attempt !== this.#attempt) return;
+        this.#receivedMs = this.#context.ports.clock.nowMs();
+        this.#isSilent = false;
       },
       onTopology: (topology) => this.#enter(attempt, () => this.#context.onTopology(topology)),
       onClosed: (failure) => this.#enter(attempt, () => this.#onClosed(failure)),
@@ -296,6 +328,7 @@ export class NodeLink {
       this.#backoff.reset();
       this.failure = undefined;
       this.#rejections = 0;
+      this.#uselessSinceMs = Infinity;
       this.#context.onReady(this);
     }
   }
@@ -314,6 +347,7 @@ export class NodeLink {
     if (!this.#inFlight.delete(transmission.id)) this.#polls.delete(transmission.id);
     this.#inFlightBytes -= transmission.bytes;
     const isUnable = response.code === Code.UNAVAILABLE || response.code === Code.NOT_LEADER;
+    this.#uselessSinceMs = isUnable ? Math.min(this.#uselessSinceMs, atMs) : Infinity;
     if (isUnable) this.#context.onUnable(this, transmission);
     const { batch, sentMs } = transmission;
     const isServed = batch !== undefined && response.code === Code.OK;
@@ -378,6 +412,7 @@ export class NodeLink {
     if (this.pausedUntilMs > nowMs) this.#setPause(nowMs);
     this.#isSilent = false;
     this.#isSilenceReported = false;
+    this.#uselessSinceMs = Infinity;
     if (state.kind === 'backoff' || state.kind === 'connecting') {
       this.#context.ports.scheduler.cancel(state.timer);
     }

@@ -4,6 +4,7 @@ import { NodeLink, type NodeLinkContext } from './node-link.js';
 import type { LinkFailure, Topology } from './ports.js';
 import { ReadReplicas } from './read-replicas.js';
 import type { LeaderTable } from './routing.js';
+import { isRedundant, SpareLinks } from './spare-links.js';
 
 /** Events that the links report to the core. */
 interface NodeLinksEvents {
@@ -21,10 +22,12 @@ type LinkBase = Pick<
 
 /**
  * The connections to the nodes, with one active connection per node. Discovered nodes are added
- * only up to `linksMax`.
+ * only up to `linksMax`. An address has several links only while some are stuck: see `SpareLinks`.
  */
 export class NodeLinks {
-  readonly #byAddress = new Map<string, NodeLink>();
+  /** Oldest first. The array is replaced rather than changed, so loops may add and remove links. */
+  #all: readonly NodeLink[] = [];
+  readonly #spares: SpareLinks;
   /** The ready connections, in the order in which they became ready. */
   #ready: NodeLink[] = [];
   readonly #leaders: LeaderTable;
@@ -47,6 +50,7 @@ export class NodeLinks {
   constructor(base: LinkBase, leaders: LeaderTable, events: NodeLinksEvents) {
     this.#leaders = leaders;
     this.#events = events;
+    this.#spares = new SpareLinks(base.options);
     this.#linksMax = base.options.linksMax;
     // Start at a random node, so that clients spread their stale reads.
     this.#staleReader = Math.floor(base.ports.random.fraction() * this.#linksMax);
@@ -78,7 +82,16 @@ export class NodeLinks {
   }
 
   get all(): readonly NodeLink[] {
-    return [...this.#byAddress.values()];
+    return this.#all;
+  }
+
+  /** One link for each address: a healthy one if possible. */
+  get byAddress(): readonly NodeLink[] {
+    const links = new Map<string, NodeLink>();
+    for (const node of this.#all) {
+      if (node.isHealthy || !links.has(node.address)) links.set(node.address, node);
+    }
+    return [...links.values()];
   }
 
   get ready(): readonly NodeLink[] {
@@ -93,7 +106,7 @@ export class NodeLinks {
   rejection(): LinkFailure | undefined {
     if (this.#ready.length > 0) return undefined;
     let rejection: LinkFailure | undefined;
-    for (const node of this.#byAddress.values()) {
+    for (const node of this.byAddress) {
       if (node.failure === undefined) return undefined;
       if (node.isRejected) rejection = node.failure;
       else if (node.failure.code === 'UNAUTHENTICATED') return undefined;
@@ -154,18 +167,48 @@ export class NodeLinks {
     if (!isConnected) this.#add(leader.clientAddress, false);
   }
 
-  sweep(nowMs: number): void {
-    for (const node of this.all) {
+  /** Returns whether further sweeps are needed to close spare links, even if no call waits. */
+  sweep(nowMs: number, hasCalls: boolean): boolean {
+    for (const node of this.#all) {
       node.sweep(nowMs, () => this.#ready.some((other) => other !== node && other.isHealthy));
     }
+    for (const node of hasCalls ? this.#spares.due(this.#all, nowMs) : []) {
+      if (node.kind === 'idle') node.connect();
+      else this.#dial(node.address, node.isSeed);
+    }
+    for (const node of this.#ready.toReversed()) {
+      if (!isRedundant(node, this.#ready, nowMs)) continue;
+      this.#withdraw(node);
+      this.#dropIfSpare(node);
+      node.stop();
+    }
+    return this.byAddress.length < this.#all.length;
   }
 
   #add(address: string, isSeed: boolean): void {
-    if (this.#isStopped || address === '' || this.#byAddress.has(address)) return;
-    if (!isSeed && this.#byAddress.size >= this.#linksMax) return;
+    if (address === '' || this.#all.some((node) => node.address === address)) return;
+    if (isSeed || this.byAddress.length < this.#linksMax) this.#dial(address, isSeed);
+  }
+
+  #dial(address: string, isSeed: boolean): void {
+    if (this.#isStopped) return;
     const node = new NodeLink(address, isSeed, this.#context);
-    this.#byAddress.set(address, node);
+    this.#all = [...this.#all, node];
     node.connect();
+  }
+
+  /** Removes a link that has ended, unless it is the last one of its address. */
+  #dropIfSpare(node: NodeLink): boolean {
+    const others = this.#all.filter((other) => other !== node);
+    const isSpare = others.some(({ address }) => address === node.address);
+    if (isSpare) this.#all = others;
+    return isSpare;
+  }
+
+  /** Stops routing through the link. */
+  #withdraw(node: NodeLink): void {
+    this.#ready = this.#ready.filter((other) => other !== node);
+    if (this.#topologySource === node) this.#watchTopology(this.#ready[0]);
   }
 
   /** Accepts a node only if it belongs to the expected cluster and is not connected already. */
@@ -183,24 +226,33 @@ export class NodeLinks {
     }
     this.#clusterId = hello.clusterId;
     this.#groupCount = hello.groupCount;
-    const twin = this.#ready.some((other) => other.nodeUid === hello.nodeUid);
-    return twin ? 'standBy' : undefined;
+    // If two connections to a node are silent, the node is slow, and a third would only add load.
+    const twins = this.#ready.filter((other) => other.nodeUid === hello.nodeUid);
+    if (twins.length < 2 && !twins[0]?.isHealthy) return undefined;
+    this.#dropIfSpare(node);
+    return 'standBy';
   }
 
   #onReady(node: NodeLink): void {
     const { hello } = node;
     if (hello === undefined) return;
     this.#ready.push(node);
+    // A spare is known to work, unlike the links that have had nothing to send.
+    if (this.#ready.some((other) => other !== node && other.address === node.address)) {
+      this.#forwarder = this.#ready.length - 1;
+      this.#staleReader = this.#forwarder;
+    }
     if (this.#topologySource === undefined) this.#watchTopology(node);
     this.#events.onReady(node, hello);
   }
 
   #onDown(node: NodeLink, failure: LinkFailure): void {
     const wasReady = this.#ready.includes(node);
-    this.#ready = this.#ready.filter((other) => other !== node);
-    if (this.#topologySource === node) this.#watchTopology(this.#ready[0]);
+    this.#withdraw(node);
+    if (this.#dropIfSpare(node)) node.stop();
     if (wasReady) this.#wakeStandBys(node.nodeUid);
-    this.#events.onDown(node, failure);
+    if (this.#ready.some(({ address }) => address === node.address)) this.#context.onRoom();
+    else this.#events.onDown(node, failure);
   }
 
   #watchTopology(node: NodeLink | undefined): void {
@@ -237,9 +289,8 @@ export class NodeLinks {
   }
 
   #forget(node: NodeLink): void {
-    this.#byAddress.delete(node.address);
-    this.#ready = this.#ready.filter((other) => other !== node);
-    if (this.#topologySource === node) this.#watchTopology(this.#ready[0]);
+    this.#all = this.#all.filter((other) => other !== node);
+    this.#withdraw(node);
     node.stop();
     // Reconnect to configured endpoints that were left unused as duplicate addresses of the removed
     // node. They may lead to another node now.

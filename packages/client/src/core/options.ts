@@ -30,7 +30,10 @@ export interface CoreOptions {
   readonly gatherMs: number;
   /** Interval between checks for expired deadlines and unresponsive connections. */
   readonly sweepMs: number;
-  /** Requests go to other nodes once a connection with requests in flight is silent this long. */
+  /**
+   * Requests go to another node, or to a new connection, once a connection with requests in flight
+   * is silent this long, or for half of the time that one of them had left.
+   */
   readonly silenceMs: number;
   /** A connection with requests in flight is closed and reopened once it is silent this long. */
   readonly silenceMaxMs: number;

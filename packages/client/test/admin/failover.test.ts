@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { StatusResponse, WatchTopologyResponse } from '@cashe/proto';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { connectAdmin } from '../../src/admin/gen/index.js';
@@ -44,6 +44,29 @@ describe('a write', () => {
     opened.push(admin, live, frozen);
     expect(await admin.cordonMember({ nodeId: 'a' })).toEqual({});
   });
+
+  it('gets a new connection to its only address if the old one has gone silent', async () => {
+    const live = await adminServer(succeed);
+    const sockets = [];
+    const balancer = createServer((near) => {
+      const far = connect(Number(live.address.split(':')[1]), '127.0.0.1');
+      for (const socket of [near, far]) {
+        sockets.push(socket.on('error', () => undefined));
+        opened.push({ close: () => socket.destroy() });
+      }
+      near.pipe(far).pipe(near);
+    });
+    await once(balancer.listen(0, '127.0.0.1'), 'listening');
+    // The keepalive would close the connection only after this timeout.
+    const admin = await connectAdmin(`cashe://127.0.0.1:${balancer.address().port}`, {
+      timeoutMs: 9_000,
+    });
+    opened.push(admin, live, balancer);
+    await admin.cordonMember({ nodeId: 'a' });
+    for (const socket of sockets) socket.unpipe();
+    await admin.splitGroup({ group: 1 });
+    expect(live.calls).toEqual(['CordonMember', 'SplitGroup']);
+  }, 30_000);
 
   it.each([
     ['the connection is lost', (call) => call.disconnect(), 'UNKNOWN_OUTCOME', 'unknown'],

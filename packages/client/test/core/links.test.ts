@@ -187,12 +187,14 @@ describe('a silent node', () => {
     expect(nodes[0].of('read')).toHaveLength(1);
   });
 
-  it('gets a new connection after five seconds', () => {
+  it('loses its connection after five seconds', () => {
     harness.start([nodes[0].address]);
     nodes[0].isSilent = true;
     harness.get('a', { waitMs: 60_000 });
-    harness.time.advance(5_100);
-    expect(nodes[0].connects).toBe(2);
+    harness.time.advance(4_900);
+    expect(nodes[0].links[0]?.isOver).toBe(false);
+    harness.time.advance(200);
+    expect(nodes[0].links[0]?.isOver).toBe(true);
   });
 });
 

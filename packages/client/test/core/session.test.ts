@@ -28,7 +28,8 @@ beforeEach(() => {
   other = harness.net.add('n2');
   openOnly(node);
   openOnly(other, 107);
-  harness.start([node.address, other.address]);
+  // The tests respond by hand and late, which must not count as silence.
+  harness.start([node.address, other.address], { silenceMs: 5_000 });
   lead(node, 1);
 });
 
