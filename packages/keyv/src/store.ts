@@ -165,10 +165,11 @@ export class KeyvCashe extends EventEmitter {
       return connection as Cashe<'string'>;
     // A lazy client keeps reconnecting, so a cluster that is down now is picked up later.
     const lazy = { values: 'string', lazy: true } as const;
+    const defaults = { followRebuilds: true };
     this.#client ??= (
       typeof connection === 'string'
-        ? connect(connection, lazy)
-        : connect({ ...connection, ...lazy })
+        ? connect(connection, { ...defaults, ...lazy })
+        : connect({ ...defaults, ...connection, ...lazy })
     ).catch((error) => {
       this.#client = undefined; // Retry on the next call: a missing file may exist by then.
       throw error;

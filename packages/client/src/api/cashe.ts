@@ -136,6 +136,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#values = settings.values;
     const ownWrites = new OwnWrites((scope, name) => this.#readThrough.written(scope, name));
     this.#ownWrites = ownWrites;
+    // For loads in flight and near caches, a rebuild is like a clear of all keys.
+    core.onRebuilt(() => ownWrites.started(opFor.clear('', undefined)));
     this.#calls = new Calls(core, { ...settings, ownWrites });
     this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
     // The lock monitor's background reads are not application calls, so they create no trace spans.
@@ -144,6 +146,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       set: (key, value, options) => this.set(key, value, options),
       getEntry: (key, options) => this.getEntry(key, options),
       delete: (key, options) => this.delete(key, options),
+      status: () => core.status(),
       monitor: new LockMonitor(settings.time, (key, timeoutMs) => {
         const options = { timeoutMs, failOpen: false };
         return untraced.single(

@@ -120,6 +120,11 @@ export class UnitRunner {
     this.#ports = ports;
     this.#ranges = ports.core.status().topology?.slots ?? [];
     this.#owners = ownersIn(this.#ranges);
+    ports.core.onRebuilt(() => {
+      this.#revisions.clear();
+      this.#ranges = [];
+      this.#owners = ownersIn([]);
+    });
     ports.core.onStatus((event) => {
       if (event.kind === 'leader') this.#loaded.clear();
       if (event.kind !== 'topology') return;

@@ -10,6 +10,8 @@ import type { LinkFailure } from './ports.js';
 export class CallLedger {
   /** Each is called with every write that has been applied. */
   readonly writeListeners: Set<(call: OpCall) => void> = new Set();
+  /** While set, a call does not fail if this returns true, and so takes it over. */
+  rescue: ((call: OpCall, failure: Failure) => boolean) | undefined;
   /** Number of unsettled calls. */
   openOps = 0;
   waitingOps = 0;
@@ -62,7 +64,7 @@ export class CallLedger {
   }
 
   failed(call: OpCall, failure: Failure): void {
-    if (!this.#settle(call, failure.outcome)) return;
+    if (this.rescue?.(call, failure) || !this.#settle(call, failure.outcome)) return;
     const { code, message, outcome } = failure;
     const isTimeout = code === 'DEADLINE_EXCEEDED' || code === 'UNKNOWN_OUTCOME';
     const outage = isTimeout ? this.#outage() : undefined;

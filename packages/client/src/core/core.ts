@@ -28,6 +28,7 @@ import { NodeLinks } from './node-links.js';
 import { type Caller, OpCall } from './op-call.js';
 import type { CoreOptions } from './options.js';
 import type { LinkFailure, Ports, Scheduler, TimerHandle, Topology } from './ports.js';
+import { evacuate } from './rebuild.js';
 import { ReentrancyGuard } from './reentrancy-guard.js';
 import { errorCodeOf } from './retry.js';
 import { LeaderTable } from './routing.js';
@@ -71,6 +72,8 @@ export interface Core {
   servesWaits(): boolean;
   /** Calls `run` when `close` is first called, while requests can still be sent. */
   onClosing(run: () => void): void;
+  /** Calls `run` whenever the client leaves its cluster for a rebuilt one, with other revisions. */
+  onRebuilt(run: () => void): void;
   /** Whether an op of this size can be submitted now. If not, wait with `onceRoom`. */
   hasRoom(bytes: number): boolean;
   /** Calls `run` once: with true when there is capacity again, or with false at the deadline. */
@@ -112,11 +115,11 @@ class ClientCore implements Core {
   readonly #ports: Ports;
   readonly #options: CoreOptions;
   readonly #reentrancyGuard = new ReentrancyGuard();
-  readonly #leaders = new LeaderTable();
-  readonly #links: NodeLinks;
+  #leaders = new LeaderTable();
+  #links: NodeLinks;
   readonly #ledger: CallLedger;
   readonly #context: LaneContext;
-  readonly #lanes: Lanes;
+  #lanes: Lanes;
   #woken: GroupLane[] = [];
   /** Per-group queues that cannot send until their connection has capacity again. */
   #blocked: GroupLane[] = [];
@@ -135,9 +138,10 @@ class ClientCore implements Core {
   #sequences = 0;
   #closeTimer: TimerHandle | undefined;
   readonly #onClosing: (() => void)[] = [];
+  readonly #onRebuilt: (() => void)[] = [];
   #onClosed: (() => void)[] = [];
   readonly #roomWaiters: CapacityWaiters;
-  readonly #circuits: CircuitBreakers;
+  #circuits: CircuitBreakers;
   readonly #onReady = new Set<() => void>();
   readonly #listeners = new Set<(event: StatusEvent) => void>();
   #lastFailure: LinkFailure | undefined;
@@ -157,16 +161,20 @@ class ClientCore implements Core {
     this.#sweeper = new Sweeper(ports, options.sweepMs, () => {
       this.#reentrancyGuard.run(() => this.#sweep());
     });
+    this.#links = this.#newLinks();
+  }
+
+  #newLinks(): NodeLinks {
     const base = {
-      ports,
-      options,
+      ports: this.#ports,
+      options: this.#options,
       reentrancyGuard: this.#reentrancyGuard,
       onPush: (push: GroupLeader) => this.#onPush(push),
       onRoom: () => this.#wakeBlocked(),
       onPause: () => this.pauses.set(Math.max(...this.#links.all.map((one) => one.pausedUntilMs))),
       onServed: (queuedMs: number) => this.#coalescer.responded(queuedMs),
     };
-    this.#links = new NodeLinks(base, this.#leaders, {
+    return new NodeLinks(base, this.#leaders, {
       onReady: (node, hello) => this.#onNodeReady(node, hello),
       onDown: (node, failure) => this.#onNodeDown(node, failure),
       onTopology: (topology) => this.#onTopology(topology),
@@ -271,6 +279,10 @@ class ClientCore implements Core {
 
   onClosing(run: () => void): void {
     this.#onClosing.push(run);
+  }
+
+  onRebuilt(run: () => void): void {
+    this.#onRebuilt.push(run);
   }
 
   hasRoom(bytes: number): boolean {
@@ -510,6 +522,29 @@ class ClientCore implements Core {
     this.#emit({ kind: 'disconnected', address: node.address, code, message });
     this.#failRejected();
     this.#wakeAll();
+    const { clusterId, followRebuilds } = this.#options;
+    const mayFollow = followRebuilds && !clusterId && this.#state === 'open';
+    if (mayFollow && this.#links.clusterId !== '' && this.#links.isClusterReplaced)
+      this.#startOver();
+  }
+
+  /** Forgets all about the cluster, including its sessions, and connects as a new client would. */
+  #startOver(): void {
+    this.keyGroups.release();
+    this.#links.stop();
+    const lanes = this.#lanes;
+    this.#lanes = new Lanes(this.#context);
+    this.#leaders = new LeaderTable();
+    this.#circuits = new CircuitBreakers(this.#options.breakAfterMs);
+    this.#links = this.#newLinks();
+    this.#woken = [];
+    this.#blocked = [];
+    this.#topology = undefined;
+    this.#lastFailure = undefined;
+    this.keyGroups.learn('');
+    for (const call of evacuate(lanes, this.#ledger)) this.#route(call);
+    for (const run of this.#onRebuilt) run();
+    this.#links.start(this.#options.endpoints);
   }
 
   /** Fails all waiting calls if no node accepts this client's credentials. */

@@ -114,6 +114,16 @@ export class NodeLinks {
     return rejection;
   }
 
+  /** Whether every address has failed, and a configured one leads to another cluster. */
+  get isClusterReplaced(): boolean {
+    const links = this.byAddress;
+    return (
+      this.#ready.length === 0 &&
+      links.every(({ failure }) => failure !== undefined) &&
+      links.some(({ failure, isSeed }) => isSeed && failure?.code === 'CLUSTER_MISMATCH')
+    );
+  }
+
   start(endpoints: readonly string[]): void {
     for (const address of endpoints) this.#add(address, true);
   }
@@ -250,6 +260,9 @@ export class NodeLinks {
     const wasReady = this.#ready.includes(node);
     this.#withdraw(node);
     if (this.#dropIfSpare(node)) node.stop();
+    for (const other of this.#all) {
+      if (other.address === node.address && other.kind === 'connecting') other.failure = failure;
+    }
     if (wasReady) this.#wakeStandBys(node.nodeUid);
     if (this.#ready.some(({ address }) => address === node.address)) this.#context.onRoom();
     else this.#events.onDown(node, failure);

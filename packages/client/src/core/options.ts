@@ -10,6 +10,8 @@ export interface CoreOptions {
    * first node that it reaches.
    */
   readonly clusterId: string | undefined;
+  /** See the option of `connect`. Default: false. */
+  readonly followRebuilds?: boolean | undefined;
   /** Free text for the server's log, at most 64 bytes. */
   readonly clientName: string;
   /** Default: `leader`. */

@@ -58,6 +58,7 @@ const connectRules: OptionRules<ConnectOptions> = {
   waitingOpsMax: limit,
   waitingBytesMax: limit,
   clusterId: text,
+  followRebuilds: flag,
   clientName: rule(
     `a string of at most ${CLIENT_NAME_BYTES_MAX} bytes`,
     (value) => typeof value === 'string' && Buffer.byteLength(value) <= CLIENT_NAME_BYTES_MAX,
@@ -157,6 +158,7 @@ export function coreOptionsOf(given: ConnectOptions, endpoints: readonly string[
     ...given.tuning,
     endpoints,
     clusterId: given.clusterId,
+    followRebuilds: given.followRebuilds,
     readFrom: given.readFrom,
     clientName: given.clientName ?? coreDefaults.clientName,
     waitingOpsMax: given.waitingOpsMax ?? coreDefaults.waitingOpsMax,

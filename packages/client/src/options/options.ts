@@ -46,6 +46,12 @@ export interface ConnectOptions<F extends ValueFormat = ValueFormat> {
    * the first node that responds.
    */
   readonly clusterId?: string | undefined;
+  /**
+   * If true, the client moves to a cluster that has replaced its own at the same addresses, as
+   * after the loss of all data directories. Its locks are then lost, and revisions and fencing
+   * tokens start again. It has no effect together with `clusterId`. Default: false.
+   */
+  readonly followRebuilds?: boolean | undefined;
   /** A name that identifies this client in the nodes' logs, at most 64 bytes. */
   readonly clientName?: string | undefined;
   /**

@@ -33,6 +33,7 @@ export interface LockClient {
     options: ReadOptions & { readonly as: 'string' },
   ): Promise<Entry<string> | undefined>;
   delete(key: string, options: DeleteOptions): Promise<boolean>;
+  status?(): { readonly clusterId: string | undefined };
   /** Without a monitor, a holder learns that its key was removed only at the next renewal. */
   readonly monitor?: LockMonitor;
 }
@@ -182,6 +183,7 @@ class HeldLock implements Lock {
   readonly token: number;
   readonly #client: LockClient;
   readonly #claim: Claim;
+  readonly #clusterId: string | undefined;
   readonly #lost: AbortController = new AbortController();
   /** The revision of this holder's last acknowledged write. */
   #revision: number;
@@ -204,6 +206,7 @@ class HeldLock implements Lock {
     this.token = revision;
     this.#client = client;
     this.#claim = claim;
+    this.#clusterId = client.status?.().clusterId;
     this.#isFlagged = isFlagged;
     this.#revision = revision;
     this.#stopMonitoring = client.monitor?.add(this.key, (seen) => this.#onRevision(seen));
@@ -219,10 +222,15 @@ class HeldLock implements Lock {
     this.#end('the lock was released');
     await this.#renewal;
     if (this.#hasLapsed) this.#releaseInBackground();
-    if (!wasHeld) return false;
+    if (!wasHeld || this.#isClusterGone) return false;
     const deletion = this.#client.delete(this.key, { ifRevision: this.#revision });
     deletion.catch(() => this.#releaseInBackground());
     return (await deletion) || releaseIfOwner(this.#client, this.key, this.#claim.owner);
+  }
+
+  /** In a rebuilt cluster, another holder's key can have this holder's revision. */
+  get #isClusterGone(): boolean {
+    return this.#client.status?.().clusterId !== this.#clusterId;
   }
 
   /** Spares the waiters the rest of the TTL. */
@@ -250,7 +258,7 @@ class HeldLock implements Lock {
   }
 
   #onRevision(revision: number | undefined): void {
-    if (revision === undefined) this.#end('the lock is gone');
+    if (revision === undefined || this.#isClusterGone) this.#end('the lock is gone');
     // The key has a newer revision. Renew now to find out whether another holder wrote it, or this
     // holder did in a write whose response was lost.
     else if (revision > this.#revision && !this.#isRenewing) this.#renewIn(0);
@@ -269,6 +277,7 @@ class HeldLock implements Lock {
   }
 
   async #renew(): Promise<void> {
+    if (this.#isClusterGone) return this.#end('the lock is gone');
     const { owner, tags, time, ttlMs } = this.#claim;
     const sentMs = time.nowMs();
     const timeoutMs = ttlMs * RENEWAL_FRACTION;

@@ -61,7 +61,7 @@ const repeated: ReadonlySet<CasheErrorCode> = new Set(['UNAUTHENTICATED', 'RESOU
 /** A buffered event, and the watch's position after it. */
 interface Waiting {
   readonly event: Change | Extract<WatchEvent<never>, { kind: 'gap' }>;
-  readonly position: GroupPosition;
+  readonly position: GroupPosition | undefined;
 }
 
 type Result<V> = IteratorResult<WatchEvent<V>, undefined>;
@@ -99,6 +99,11 @@ class KeyWatch<V> implements Watching<V> {
   #failure: CasheError | undefined;
   #isOver = false;
   #isPaused = false;
+  #clusterId: string | undefined;
+  /** The cluster was rebuilt, which is reported as a gap once the new stream is established. */
+  #owesGap = false;
+  /** Stands until that gap is consumed, so that a watch which resumes from it fails. */
+  #oldPosition: string | undefined;
   #silentLooks = 0;
   #lastActivityMs = Number.NEGATIVE_INFINITY;
   #rejections = 0;
@@ -129,7 +134,7 @@ class KeyWatch<V> implements Watching<V> {
   }
 
   get position(): string {
-    return resumeToken(this.#taken.values(), this.#ports.core.status().clusterId ?? '');
+    return this.#oldPosition ?? resumeToken(this.#taken.values(), this.#clusterId ?? '');
   }
 
   get silentMs(): number {
@@ -187,6 +192,20 @@ class KeyWatch<V> implements Watching<V> {
     this.#serve();
   }
 
+  /** Drops the events and positions of a cluster that has been rebuilt, and watches the new one. */
+  startOver(): void {
+    this.#cancelReconnect?.();
+    this.#stream?.close(true);
+    this.#stream = undefined;
+    this.#oldPosition = this.position;
+    this.#received.clear();
+    this.#taken.clear();
+    this.#waiting = [];
+    this.#isPaused = false;
+    this.#owesGap = true;
+    this.#connectWhenReady();
+  }
+
   #connectWhenReady(): void {
     this.#cancelReconnect = this.#ports.core.onceReady(() => this.#connect());
   }
@@ -196,6 +215,7 @@ class KeyWatch<V> implements Watching<V> {
     const { connector, core } = this.#ports;
     const query = { ...this.#keys, positions: [...this.#received.values()] };
     const { clusterId } = core.status();
+    this.#clusterId = clusterId;
     this.#silentLooks = 0;
     this.#stream = connector.open(
       () => this.#nextAddress(),
@@ -219,6 +239,9 @@ class KeyWatch<V> implements Watching<V> {
     this.#lastActivityMs = this.#time.nowMs();
     this.#rejections = 0;
     this.#backoff.reset();
+    if (this.#owesGap)
+      this.#waiting.push({ event: { kind: 'gap', reason: 'compacted' }, position: undefined });
+    this.#owesGap = false;
     for (const position of positions) {
       const { group } = position;
       this.#received.set(group, position);
@@ -226,7 +249,7 @@ class KeyWatch<V> implements Watching<V> {
         this.#waiting.push({ event: { kind: 'gap', reason: gap.reason }, position });
       }
       // If no events of the group await the application, the resume position can advance too.
-      const isTaken = !this.#waiting.some((one) => one.position.group === group);
+      const isTaken = !this.#waiting.some((one) => one.position?.group === group);
       if (isTaken && changes.length === 0) this.#taken.set(group, position);
     }
     const [{ group } = { group: 0 }] = positions;
@@ -286,7 +309,8 @@ class KeyWatch<V> implements Watching<V> {
   }
 
   #give({ position, event }: Waiting, taker: Taker<V>): void {
-    this.#taken.set(position.group, position);
+    if (position === undefined) this.#oldPosition = undefined;
+    else this.#taken.set(position.group, position);
     try {
       taker.resolve({ value: event.kind === 'gap' ? event : this.#eventOf(event), done: false });
     } catch (error) {
@@ -317,6 +341,9 @@ export class Watches {
   constructor(core: Core, ports: Omit<WatchPorts, 'core'> | undefined) {
     this.#core = core;
     this.#ports = ports;
+    core.onRebuilt(() => {
+      for (const watch of this.#open) watch.startOver();
+    });
   }
 
   open<V>(options: WatchOptions<ValueFormat>, convert: Convert<V>): Watching<V> {

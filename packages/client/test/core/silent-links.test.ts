@@ -76,7 +76,8 @@ describe('a call with direct connections', () => {
         harness.start(nodes.map(({ address }) => address));
         lead(nodes[leader % size], 1);
         for (const link of openLinks()) link.send = () => undefined;
-        expectServed(600 + extraMs);
+        // The call tries up to three old connections, each for at least 125 ms.
+        expectServed(1_000 + extraMs);
         expect(openLinks()).toHaveLength(size);
       }),
     );

@@ -9,6 +9,7 @@ import { globalTime } from '../support/global-time.js';
 let submitted = 0;
 const core: Partial<Core> = {
   hasRoom: () => true,
+  onRebuilt: () => undefined,
   submit: () => {
     submitted += 1;
     throw new Error('an op was submitted');

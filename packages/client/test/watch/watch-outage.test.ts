@@ -23,6 +23,8 @@ class Cluster {
     return { clusterId: 'c', nodes: [] };
   }
 
+  onRebuilt() {}
+
   onceReady(run) {
     if (this.state === 'down') this.waiters.add(run);
     else run();

@@ -11,7 +11,7 @@ import { type PageCache, pageCache } from './page-cache.js';
 export interface CacheHandlerOptions {
   /**
    * A URL, the options of `connect`, or a client. Default: `CASHE_URL`. The handler connects on
-   * first use, by default with `breakAfterMs: 1000`.
+   * first use, by default with `breakAfterMs: 1000` and `followRebuilds`.
    */
   readonly connection?: string | URL | ConnectOptions | ClientSource | undefined;
   /** Precedes every key. Give each application its own. Default: `next:`. */
@@ -61,7 +61,7 @@ export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache
 }
 
 function open(connection: NonNullable<CacheHandlerOptions['connection']>): ClientSource {
-  const defaults = { lazy: true, breakAfterMs: 1000 };
+  const defaults = { lazy: true, breakAfterMs: 1000, followRebuilds: true };
   if (typeof connection === 'string' || connection instanceof URL)
     return connect(connection, defaults);
   if ('then' in connection || 'getEntry' in connection) return connection;
