@@ -32,7 +32,7 @@ describe('transferLeadership (thesis 3.10)', () => {
     const successors = (isStopping: boolean) => {
       const follower = new Single(raftConfig(2), restored(members));
       if (isStopping) follower.raft.announceStop();
-      const sent = follower.step({ ...heartbeat(1, 1), from: 1, to: 2, term: 1 });
+      const sent = follower.step(heartbeat(1, { from: 1, to: 2 }));
       const [response] = ofKind(sent, 'heartbeatResponse');
       node.step(response);
       return node.raft.ablePeers().map(({ replicaId }) => replicaId);

@@ -40,6 +40,7 @@ import { HEALTH_SAMPLE_MS, NodeHealth } from '../telemetry/node-health.js';
 import { SATURATION_SAMPLE_MS, saturationCheck } from '../telemetry/saturation.js';
 import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
+import { isRecovered } from './bootstrap/former-members.js';
 import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
 import { MemoryLedger, ownMemory } from './memory-ledger.js';
@@ -202,7 +203,11 @@ export class NodeServices {
     const scripts = new ScriptReadiness({ calls: this.calls, relay, log, engine: this.scripts });
     const slowMs = tuning.redis?.slowMs ?? defaultRedisLimits.slowMs;
     this.commandLog = new CommandLog({ calls: this.calls, relay, slowMs });
-    this.transport.serveRelayed(this.commandLog.serving(scripts.serving(this.grpc.serveRelayed)));
+    const serveRelayed = this.commandLog.serving(scripts.serving(this.grpc.serveRelayed));
+    this.transport.serveRelayed((call, origin, from, sink) => {
+      if (call.$case === 'clientNote' && this.redis) this.redis.notes.serve(call.value, sink);
+      else serveRelayed(call, origin, from, sink);
+    });
     this.#facts = {
       version: packageVersion(),
       memoryBytes: memory.bytes,
@@ -272,6 +277,9 @@ export class NodeServices {
       io: this.io,
       portLimits: this.#limits,
       tuning,
+      isRecovered: () =>
+        this.state.admission !== undefined &&
+        isRecovered(this.state.admission, this.calls.topology().appliedIndex),
     });
   }
 

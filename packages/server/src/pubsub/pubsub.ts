@@ -19,7 +19,14 @@ import { type ChannelAccess, isSentinelTopic } from './channel-access.js';
 import { ITEM_BYTES, type PubSubLimits } from './limits.js';
 import { type MessageStream, messageBytes } from './message-stream.js';
 import { Peers } from './peers.js';
-import { literalPrefix, type Matches, subscriberCount, type Topic, Topics } from './topics.js';
+import {
+  type CountScope,
+  literalPrefix,
+  type Matches,
+  subscriberCount,
+  type Topic,
+  Topics,
+} from './topics.js';
 
 /** A Redis connection, or a stream of gRPC or REST. */
 export interface Subscriber {
@@ -291,11 +298,11 @@ export class PubSub {
     kind: SubscriptionKind,
     pattern: Bytes | undefined,
     done: (result: Bytes[] | Bytes) => void,
+    scope: CountScope = 'cluster',
   ): void {
     this.#inspect(done, () => {
       const { access, limits } = this.#options;
-      const names = [...this.#topics.of(kind).keys()];
-      this.#charge(names.length);
+      const names = this.#namesIn(scope, kind);
       let stepsLeft = limits.matchStepsMax + 2 * names.length;
       const charge = (steps: number): void => {
         this.#charge(steps);
@@ -319,6 +326,7 @@ export class PubSub {
     kind: SubscriptionKind,
     names: readonly Bytes[],
     done: (result: number[] | Bytes) => void,
+    scope: CountScope = 'cluster',
   ): void {
     this.#inspect(done, () => {
       this.#charge(names.length);
@@ -327,15 +335,23 @@ export class PubSub {
         const error = isSentinelTopic(name) ? undefined : this.#checkRead(origin, kind, name);
         if (error !== undefined) return error;
         const topic = this.#topics.of(kind).get(name);
-        counts.push(topic === undefined ? 0 : subscriberCount(topic));
+        counts.push(topic === undefined ? 0 : subscriberCount(topic, scope));
       }
       return counts;
     });
   }
 
   /** Counts the distinct patterns. */
-  patternCount(done: (result: number | Bytes) => void): void {
-    this.#inspect(done, () => this.#topics.of('pattern').size);
+  patternCount(done: (result: number | Bytes) => void, scope: CountScope = 'cluster'): void {
+    this.#inspect(done, () =>
+      scope === 'cluster' ? this.topicCount('pattern') : this.#namesIn(scope, 'pattern').length,
+    );
+  }
+
+  #namesIn(scope: CountScope, kind: SubscriptionKind): Bytes[] {
+    const topics = [...this.#topics.of(kind).values()];
+    this.#charge(topics.length);
+    return topics.flatMap(({ local, name }) => (scope === 'cluster' || local.size > 0 ? name : []));
   }
 
   #inspect<Result>(done: (result: Result | Bytes) => void, read: () => Result | Bytes): void {

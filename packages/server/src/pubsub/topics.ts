@@ -29,8 +29,15 @@ export function literalPrefix(pattern: Bytes): Bytes {
   return special < 0 ? pattern : pattern.slice(0, special);
 }
 
-export function subscriberCount({ local, remote }: Topic<unknown, unknown>): number {
+/** Whose subscribers count. */
+export type CountScope = 'cluster' | 'node';
+
+export function subscriberCount(
+  { local, remote }: Topic<unknown, unknown>,
+  scope: CountScope = 'cluster',
+): number {
   let count = local.size;
+  if (scope === 'node') return count;
   for (const subscribers of remote.values()) count += subscribers;
   return count;
 }

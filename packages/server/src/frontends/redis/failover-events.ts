@@ -8,6 +8,7 @@ import { type Bytes, detached } from '@cashe/codec';
 import type { Calls, Logger } from '@cashe/host';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import { realClock } from '../../system/real-time.js';
+import { type ClientNotes, type NotedClient, noteKey } from './client-notes.js';
 import type { RedisMember, RedisMembers } from './members.js';
 
 /** A node is down after this many failed probes in a row: 2 s after a crash, 4 s after a hang. */
@@ -17,12 +18,27 @@ const PROBE_MS = 500;
 const IDLE_PROBE_MS = 5000;
 /** A peer that started this much earlier may have led before this node could see it. */
 const ELDER_MS = 10_000;
+/** How long after an outage clients come back. By default, ioredis subscribes again every minute. */
+const RETURN_MS = 180_000;
+/** A client that has asked for the primary this shortly before it subscribes has missed nothing. */
+const QUERY_MS = 3_000;
+/** Lets the other processes of a host subscribe, before the first one's query would hide them. */
+const REPEAT_DELAY_MS = 1_000;
+const RETURNING_MAX = 16_384;
 const NAMES_MAX = 64;
+const UNKNOWN_ADDRESS = { host: '0.0.0.0', port: 0 } as const;
 const SWITCH = '+switch-master';
 /** node-redis listens for this event, and not for the switch. */
 const DOWN = '+odown';
 
+type Deliver = (channel: Bytes, message: Bytes) => void;
+
 interface FailoverEventsOptions {
+  readonly notes: Pick<ClientNotes, 'all' | 'set'>;
+  /** Whether this node closes its connections, because it has no leader. */
+  readonly isIsolated: () => boolean;
+  /** Whether `cashe recover` has ever run on this node. */
+  readonly isRecovered: () => boolean;
   readonly calls: Pick<Calls, 'leaders' | 'onLeader' | 'serving' | 'status'>;
   readonly members: RedisMembers;
   readonly pubsub: Pick<PubSub, 'hasLocalSubscribers' | 'publishLocally'>;
@@ -39,6 +55,12 @@ export class FailoverEvents {
   readonly #requestedNames = new Set<Bytes>();
   readonly #timer: NodeJS.Timeout;
   readonly #unsubscribe: () => void;
+  /** The subscribers that have come back after an outage, and when. */
+  readonly #returning = new Map<NotedClient, { deliver: Deliver; atMs: number }>();
+  /** When this node last could not keep its subscribers: it was starting or isolated. */
+  #outageMs: number = realClock.nowMs();
+  /** The primary that was lost around that time. */
+  #lost: Pick<RedisMember, 'host' | 'port'> | undefined;
   #hasMetPeers = false;
   #isChecking = false;
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -58,6 +80,22 @@ export class FailoverEvents {
     // A copy, because the argument is a slice of the client's input.
     names.add(detached(name));
     for (const oldest of names) if (names.size > NAMES_MAX) names.delete(oldest);
+  }
+
+  noteQuery(client: NotedClient): void {
+    this.#options.notes.set(noteKey(client, SWITCH), '');
+  }
+
+  /** A client that subscribes without asking for the primary may have missed the switch. */
+  onSubscribed(client: NotedClient, channels: ReadonlySet<Bytes>, deliver: Deliver): void {
+    const atMs = realClock.nowMs();
+    if (!channels.has(SWITCH) || atMs - this.#outageMs > RETURN_MS) return;
+    if (this.#hasMetPeers && this.#lost === undefined) return;
+    this.#run(async () => {
+      const [query] = await this.#options.notes.all(noteKey(client, SWITCH), { text: '', atMs });
+      if (query !== undefined && query.atMs > atMs - QUERY_MS) return;
+      if (this.#returning.size < RETURNING_MAX) this.#returning.set(client, { deliver, atMs });
+    });
   }
 
   close(): void {
@@ -84,6 +122,8 @@ export class FailoverEvents {
 
   #tick(): void {
     const { calls, pubsub } = this.#options;
+    if (this.#options.isIsolated()) this.#outageMs = realClock.nowMs();
+    if (realClock.nowMs() - this.#outageMs > RETURN_MS) this.#lost = undefined;
     if (this.#isChecking || !calls.serving()) return;
     const isWatched = pubsub.hasLocalSubscribers(SWITCH) || pubsub.hasLocalSubscribers(DOWN);
     const areAllDue = realClock.nowMs() - this.#checkedMs >= IDLE_PROBE_MS;
@@ -95,6 +135,7 @@ export class FailoverEvents {
         if (!this.#hasMetPeers) await this.#meetPeers();
         const due = [...this.#named].filter((nodeId) => areAllDue || this.#isInDoubt(nodeId));
         await Promise.all(due.map((nodeId) => this.#check(nodeId)));
+        if (this.#returning.size > 0) await this.#repeatSwitch();
       } finally {
         this.#isChecking = false;
       }
@@ -117,6 +158,35 @@ export class FailoverEvents {
     };
     await Promise.all(members.peerIds.map(meet));
     this.#hasMetPeers = true;
+    this.#outageMs = realClock.nowMs();
+    // Unless a peer has stayed up, nobody has announced the missing nodes or knows their addresses.
+    const peers = members.peerIds.map((nodeId) => members.lastKnown(nodeId));
+    if (peers.some(({ startedMs }) => startedMs < ownStartMs - ELDER_MS)) return;
+    if (this.#options.isRecovered() || peers.some(({ isReachable }) => !isReachable)) {
+      this.#lost = UNKNOWN_ADDRESS;
+    }
+  }
+
+  async #repeatSwitch(): Promise<void> {
+    const { isRecovered, members } = this.#options;
+    const primary = await members.primary();
+    if (primary === undefined) return;
+    const peers = await Promise.all(members.peerIds.map((nodeId) => members.recent(nodeId)));
+    const isMissing = isRecovered() || peers.some(({ failures }) => failures > 0);
+    const messages = isMissing && this.#lost ? this.#switches(this.#lost, primary) : [];
+    for (const [client, { deliver, atMs }] of this.#returning) {
+      if (realClock.nowMs() - atMs < REPEAT_DELAY_MS) continue;
+      this.#returning.delete(client);
+      for (const message of messages) deliver(SWITCH, message);
+    }
+  }
+
+  get #names(): Bytes[] {
+    return [...new Set([...this.#options.names, ...this.#requestedNames])];
+  }
+
+  #switches(from: Pick<RedisMember, 'host' | 'port'>, to: RedisMember): Bytes[] {
+    return this.#names.map((name) => `${name} ${from.host} ${from.port} ${to.host} ${to.port}`);
   }
 
   async #check(nodeId: string): Promise<void> {
@@ -130,12 +200,12 @@ export class FailoverEvents {
   }
 
   #publish(from: RedisMember, to: RedisMember): void {
-    const { pubsub, log, names } = this.#options;
-    const old = `${from.host} ${from.port}`;
-    for (const name of new Set([...names, ...this.#requestedNames])) {
-      pubsub.publishLocally(DOWN, `master ${name} ${old} #quorum 1/1`);
-      pubsub.publishLocally(SWITCH, `${name} ${old} ${to.host} ${to.port}`);
+    const { pubsub, log } = this.#options;
+    this.#lost = from;
+    for (const name of this.#names) {
+      pubsub.publishLocally(DOWN, `master ${name} ${from.host} ${from.port} #quorum 1/1`);
     }
+    for (const message of this.#switches(from, to)) pubsub.publishLocally(SWITCH, message);
     log.info('Sentinel clients were sent to another node', { from: from.nodeId, to: to.nodeId });
   }
 }

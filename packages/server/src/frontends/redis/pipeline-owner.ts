@@ -1,5 +1,6 @@
 import type { Bytes, EncodedReply, Origin, Protocol } from '@cashe/codec';
 import type { ClusterMap } from './cluster/cluster-map.js';
+import type { Redirects } from './cluster/redirects.js';
 import type { PortState } from './port-state.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
 
@@ -18,6 +19,7 @@ export interface PipelineOwner {
   readonly tracking: ClientTracking | undefined;
   /** Set on the cluster port. */
   readonly clusterMap: ClusterMap | undefined;
+  readonly redirects: Redirects | undefined;
   /** How many bytes of replies may be written now without asking `admit`. */
   readonly replyRoom: number;
   /** Whether a read's reply may be written. If not, the owner resumes once it may. */

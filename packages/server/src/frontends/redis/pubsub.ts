@@ -11,6 +11,7 @@ import {
 import { type ChannelMessage, CommandError, wrongArity } from '@cashe/commands';
 import { NO_POLICY } from '../../pubsub/channel-access.js';
 import type { PubSub, Subscriber } from '../../pubsub/pubsub.js';
+import type { CountScope } from '../../pubsub/topics.js';
 import { type SubscriptionKind, subscriptionKinds } from '../../wire/pubsub.js';
 import {
   type Client,
@@ -47,19 +48,31 @@ const HELP: readonly string[] = [
   '    Count the distinct patterns that have subscribers.',
 ];
 
+interface PubSubHooks {
+  scopeFor(client: Client): CountScope;
+  /** `deliver` sends a message to this client alone, if it still has that channel. */
+  onSubscribed(
+    client: Client,
+    channels: ReadonlySet<Bytes>,
+    deliver: (channel: Bytes, message: Bytes) => void,
+  ): void;
+}
+
 /** The subscriptions of one connection, from its first SUBSCRIBE until it closes or resets. */
 class ClientSubscriber implements Subscriber, ShardChannels {
   readonly mayUseSentinel = true;
   readonly #client: Client;
   readonly #pubsub: PubSub;
   readonly #bulks: SharedBulks;
+  readonly #hooks: PubSubHooks;
   origin: Origin;
   checkedSlots: Buffer | undefined;
   isConfirming = false;
   /** Messages must not overtake the confirmation of their subscription. */
   #held: Bytes | undefined;
 
-  constructor(client: Client, pubsub: PubSub, bulks: SharedBulks) {
+  constructor(client: Client, pubsub: PubSub, bulks: SharedBulks, hooks: PubSubHooks) {
+    this.#hooks = hooks;
     this.#bulks = bulks;
     this.#client = client;
     this.#pubsub = pubsub;
@@ -124,6 +137,11 @@ class ClientSubscriber implements Subscriber, ShardChannels {
     this.#held = '';
     this.checkedSlots = undefined;
     this.#confirm(replies, responder);
+    if (kind !== 'channel') return;
+    this.#hooks.onSubscribed(this.#client, added, (channel, message) => {
+      if (!pubsub.namesOf(this, kind).has(channel)) return;
+      this.deliver(kind, channel, { channel, message, isSharded: false, key: undefined });
+    });
   }
 
   unsubscribe(kind: SubscriptionKind, given: readonly Bytes[], responder: Responder): void {
@@ -178,13 +196,13 @@ class ClientSubscriber implements Subscriber, ShardChannels {
   }
 }
 
-export function pubsubCommands(pubsub: PubSub): ConnectionCommand[] {
+export function pubsubCommands(pubsub: PubSub, hooks: PubSubHooks): ConnectionCommand[] {
   const subscribers = new WeakMap<Client, ClientSubscriber>();
   const bulks: SharedBulks = new WeakMap();
   const subscriberOf = (client: Client): ClientSubscriber => {
     const known = subscribers.get(client);
     if (known !== undefined) return known;
-    const subscriber = new ClientSubscriber(client, pubsub, bulks);
+    const subscriber = new ClientSubscriber(client, pubsub, bulks, hooks);
     subscribers.set(client, subscriber);
     followSlots(client, subscriber);
     client.onClose(() => {
@@ -205,7 +223,7 @@ export function pubsubCommands(pubsub: PubSub): ConnectionCommand[] {
       syntax: 'CHANNELS | NUMSUB | NUMPAT | SHARDCHANNELS | SHARDNUMSUB [argument ...]',
       arity: -2,
       inTransaction: 'queue',
-      run: (client, args) => inspect(pubsub, client, args),
+      run: (client, args) => inspect(pubsub, client, args, hooks.scopeFor(client)),
     },
   ];
 }
@@ -260,7 +278,12 @@ function replyOf(result: Bytes | number | readonly Reply[]): Reply {
   return typeof result === 'string' ? errorReply(result) : result;
 }
 
-function inspect(pubsub: PubSub, client: Client, args: CommandArgs): Reply | Later {
+function inspect(
+  pubsub: PubSub,
+  client: Client,
+  args: CommandArgs,
+  scope: CountScope,
+): Reply | Later {
   const subcommand = args[1]!.toLowerCase();
   const rest = args.slice(2);
   const kind = subcommand.startsWith('shard') ? 'shard' : 'channel';
@@ -272,17 +295,30 @@ function inspect(pubsub: PubSub, client: Client, args: CommandArgs): Reply | Lat
     case 'shardchannels':
       allow(1);
       return (responder) =>
-        pubsub.channels(client.origin, kind, rest[0], (result) => responder.reply(replyOf(result)));
+        pubsub.channels(
+          client.origin,
+          kind,
+          rest[0],
+          (result) => responder.reply(replyOf(result)),
+          scope,
+        );
     case 'numsub':
     case 'shardnumsub':
       return (responder) =>
-        pubsub.counts(client.origin, kind, rest, (counts) => {
-          if (typeof counts === 'string') responder.reply(errorReply(counts));
-          else responder.reply(rest.flatMap((name, at) => [name, counts[at]!]));
-        });
+        pubsub.counts(
+          client.origin,
+          kind,
+          rest,
+          (counts) => {
+            if (typeof counts === 'string') responder.reply(errorReply(counts));
+            else responder.reply(rest.flatMap((name, at) => [name, counts[at]!]));
+          },
+          scope,
+        );
     case 'numpat':
       allow(0);
-      return (responder) => pubsub.patternCount((result) => responder.reply(replyOf(result)));
+      return (responder) =>
+        pubsub.patternCount((result) => responder.reply(replyOf(result)), scope);
     case 'help':
       return HELP.map(statusReply);
     default:

@@ -28,6 +28,7 @@ import { resultOf } from '../shared/commands/node-shards.js';
 import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
+import { changeOnEveryPrimary, changesFunctions } from './cluster/function-changes.js';
 import type { Request } from './next-request.js';
 import type { Deadline, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
@@ -137,13 +138,15 @@ export class RequestSender implements Caller, Request {
 
   async #drive(unit: PendingUnit): Promise<QueryResult> {
     const shards = this.#shardsFor(unit);
-    if (unit.isGlobal && !unit.isTransaction) {
-      shards.coveredSlots = this.#owner.clusterMap?.slotsCoveredBy(unit.commands[0]!);
-    }
-    const reply = encodeReply(
-      await (unit.crosses ? runAcrossShards : runUnit)(unit, shards),
-      this.#owner.protocol,
-    );
+    const owner = this.#owner;
+    const args = unit.commands[0]!;
+    const clusterMap = unit.isGlobal && !unit.isTransaction ? owner.clusterMap : undefined;
+    if (clusterMap) shards.coveredSlots = await owner.redirects?.heldMap.slotsCoveredBy(args);
+    const run = async (): Promise<Bytes> =>
+      encodeReply(await (unit.crosses ? runAcrossShards : runUnit)(unit, shards), owner.protocol);
+    const reply = await (clusterMap && changesFunctions(args)
+      ? changeOnEveryPrimary(clusterMap.notes, owner, args, run)
+      : run());
     // Invalidate the client's cache first. Shards report only what they have applied.
     if (this.#owner.tracking && !unit.isReadOnly && this.#port.isSharded)
       await awaitApplied(unit, shards);

@@ -5,6 +5,7 @@ import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { NodeOptions } from '../../config/options.js';
 import { serveBackup } from '../../frontends/grpc/backup-stream.js';
 import { blockingCommands } from '../../frontends/redis/blocking.js';
+import { ClientNotes } from '../../frontends/redis/client-notes.js';
 import { ClusterMap } from '../../frontends/redis/cluster/cluster-map.js';
 import type { NodeFacts } from '../../frontends/redis/commands/info/source.js';
 import { syncCommands } from '../../frontends/redis/commands/sync.js';
@@ -29,6 +30,7 @@ export interface RedisPort {
   readonly address: string | undefined;
   readonly cluster: Pick<ClusterMap, 'address' | 'status'> | undefined;
   readonly server: Pick<RedisServer, 'connectionCount' | 'info' | 'infoText' | 'drain'>;
+  readonly notes: Pick<ClientNotes, 'serve'>;
   close(): void;
 }
 
@@ -46,6 +48,7 @@ interface RedisWiring {
   readonly material: TlsMaterial | undefined;
   readonly io: IoPool | undefined;
   readonly portLimits: PortLimits;
+  readonly isRecovered: () => boolean;
   readonly tuning: Partial<RedisLimits> | undefined;
 }
 
@@ -60,9 +63,19 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
   const isIsolated = (): boolean => server.isIsolated;
   const members = new RedisMembers(dispatcher.calls, wiring.relay, () => address, isIsolated);
   const { calls } = dispatcher;
-  const events = new FailoverEvents({ calls, members, pubsub, log, names: sentinelNames });
+  const notes = new ClientNotes(calls, wiring.relay);
+  const events = new FailoverEvents({
+    calls,
+    members,
+    notes,
+    isIsolated,
+    isRecovered: wiring.isRecovered,
+    pubsub,
+    log,
+    names: sentinelNames,
+  });
   const cluster =
-    clusterListen && new ClusterMap({ dispatcher, facts: wiring.facts, log, members });
+    clusterListen && new ClusterMap({ dispatcher, facts: wiring.facts, log, members, notes });
   const server = new RedisServer({
     dispatcher,
     log,
@@ -72,7 +85,10 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     io: wiring.io,
     facts: wiring.facts,
     sentinelNames,
-    onSentinelName: (name) => events.noteName(name),
+    onSentinelName: (name, client) => {
+      events.noteName(name);
+      events.noteQuery(client);
+    },
     clusterMode,
     clusterMap: cluster,
     followedPrimary: followerRole === 'replica' ? () => members.otherLeader : undefined,
@@ -81,7 +97,12 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     commandLog: wiring.commandLog,
     members,
     commands: [
-      ...pubsubCommands(pubsub),
+      ...pubsubCommands(pubsub, {
+        // Beside a cluster port, the ordinary one serves standalone clients, which need the total.
+        scopeFor: ({ clusterMap }) =>
+          clusterMap === cluster ? options.redis.pubsubCounts : 'cluster',
+        onSubscribed: (client, channels, deliver) => events.onSubscribed(client, channels, deliver),
+      }),
       ...blockingCommands(dispatcher.blocking),
       ...syncCommands({
         dataDir: options.dataDir,
@@ -113,7 +134,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     if (listen) address = await bind('plain', listen, advertise);
     if (sentinelListen) await bind('sentinel', sentinelListen);
     if (cluster) cluster.address = await bind('cluster', clusterListen, clusterAdvertise);
-    return { address: address || undefined, cluster, server, close };
+    return { address: address || undefined, cluster, server, notes, close };
   } catch (error) {
     close();
     throw error;

@@ -1,7 +1,10 @@
 import { initialSlots, noKeyGroups, redisSlotOf } from '@cashe/codec';
 import { commandNamed } from '@cashe/commands';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import fc from 'fast-check';
+import { ClientNotes } from '../../../src/frontends/redis/client-notes.js';
 import { ClusterMap } from '../../../src/frontends/redis/cluster/cluster-map.js';
+import { HeldMap } from '../../../src/frontends/redis/cluster/held-map.js';
 import { Redirects } from '../../../src/frontends/redis/cluster/redirects.js';
 import { realClock } from '../../../src/system/real-time.js';
 
@@ -20,11 +23,19 @@ async function cluster(leaderIds: string, withPort = 'abc') {
   const maps: Record<string, ClusterMap> = {};
   const listeners = [];
   const down = new Set<string>();
+  const cuts = new Set<string>();
+  const reaches = (from, to) => !down.has(to) && !cuts.has([from, to].sort().join(''));
   const subscribe = (listener) => listeners.push(listener);
   const lastKnown = (nodeId) => ({
     clusterMember: maps[nodeId] && { nodeId, host: nodeId, port: 1, isSelf: false },
     isScanning: maps[nodeId]?.status().isScanning,
     failures: 0,
+    reported: {
+      groups: [...leaders].map((id, at) => ({
+        group: at + 1,
+        leader: { nodeId: reaches(nodeId, id) ? id : '' },
+      })),
+    },
   });
   const probe = async (nodeId) => lastKnown(nodeId);
   let leaders = leaderIds;
@@ -33,16 +44,20 @@ async function cluster(leaderIds: string, withPort = 'abc') {
       hello: () => ({ nodeId: own, keyGroups: noKeyGroups.withHash('redis') }),
       leaders: () => [...`a${leaders}`].map((nodeId, group) => ({ group, nodeId, term: 1 })),
       slotHistory: () => ({ groups: { slots: initialSlots(5) } }),
+      topology: () => ({ members: [...withPort].map((nodeId) => ({ nodeId })) }),
       seemsAvailable: () => true,
       serving: () => true,
       onLeader: subscribe,
       onTopology: subscribe,
     };
     const peers = () =>
-      [...'abc'.replace(own, '')].map((nodeId) => ({ nodeId, connected: !down.has(nodeId) }));
+      [...'abc'.replace(own, '')].map((nodeId) => ({ nodeId, connected: reaches(own, nodeId) }));
     const dispatcher = { calls, contain: (_, run) => run() };
     maps[own] = new ClusterMap({
       dispatcher,
+      notes: new ClientNotes(calls, (to, { value }, _, sink) =>
+        reaches(own, to) ? maps[to].notes.serve(value, sink) : sink.end(),
+      ),
       facts: { peers },
       members: { lastKnown, probe, recent: probe },
     });
@@ -53,6 +68,8 @@ async function cluster(leaderIds: string, withPort = 'abc') {
   return {
     maps,
     down,
+    cuts,
+    byShard,
     lead: (ids: string) => {
       leaders = ids;
       for (const listener of listeners) listener();
@@ -105,6 +122,79 @@ it('covers a lost shard for a while, and in scans until all scans have ended', a
   expect([covered('c', 'DBSIZE'), covered('c', 'SCAN', '0')]).toEqual(['0010', '0011']);
   await pass(4_000);
   expect(covered('c', 'SCAN', '0')).toBe('0010');
+});
+
+const clientAt = (host, libraryName = 'ioredis') => ({
+  libraryName,
+  origin: { address: `${host}:1`, principal: '' },
+});
+
+it('the primaries of any map, however old, cover all shards', async () => {
+  const node = fc.constantFrom(...'abc');
+  const leaders = fc.array(node, { minLength: 4, maxLength: 4 }).map((ids) => ids.join(''));
+  const history = fc.record({
+    first: leaders,
+    later: fc.array(leaders, { maxLength: 2 }),
+    seed: node,
+    cut: fc.constantFrom('', 'ab', 'ac', 'bc'),
+    connectsLate: fc.boolean(),
+    name: fc.constantFrom('SCAN', 'KEYS', 'FLUSHDB', 'FLUSHALL'),
+  });
+  const property = fc.asyncProperty(
+    history,
+    async ({ connectsLate, cut, first, later, name, seed }) => {
+      jest.clearAllTimers();
+      const { byShard, cuts, lead, maps } = await cluster(first);
+      const connect = (id) => new HeldMap(maps[id], clientAt('app'));
+      cuts.add(cut);
+      await pass(4_000);
+      const layout = await maps[seed].layout();
+      connect(seed).onMap(layout);
+      const connectAll = () => layout.primaries.map((one) => connect(one.node.nodeId));
+      const early = connectAll();
+      await pass(100);
+      if (connectsLate) cuts.clear();
+      for (const ids of later) {
+        lead(ids);
+        await pass(12_000);
+      }
+      // Another process on the same host has the present map.
+      if (!connectsLate) connect(seed).onMap(await maps[seed].layout());
+      const covered = await Promise.all(
+        (connectsLate ? connectAll() : early).map((one) => one.slotsCoveredBy([name, '0'])),
+      );
+      const union = Array.from({ length: 1024 }, (_, slot) =>
+        covered.some((one) => one?.[slot] !== 0),
+      );
+      expect(byShard(union, Number)).toBe('1111');
+    },
+  );
+  const partition = {
+    first: 'aabb',
+    later: [],
+    seed: 'c',
+    cut: 'bc',
+    connectsLate: false,
+    name: 'KEYS',
+  };
+  await fc.assert(property, { seed: 1, numRuns: 30, examples: [[partition]] });
+});
+
+it('repeats no keys for a client that knows the new primary', async () => {
+  const { byShard, lead, maps } = await cluster('aaaa');
+  const [ioredis, other] = ['ioredis', ''].map(
+    (name) => new HeldMap(maps.a, clientAt('app', name)),
+  );
+  const covered = async (held, name = 'KEYS') => byShard(await held.slotsCoveredBy([name]), Number);
+  await pass(100);
+  lead('aabc');
+  await pass(12_000);
+  expect([await covered(other), await covered(other, 'DBSIZE')]).toEqual(['1111', '1100']);
+  expect(await covered(new HeldMap(maps.a, clientAt('new')))).toBe('1100');
+  for (const held of [ioredis, other]) held.onRedirect('b');
+  expect([await covered(ioredis), await covered(other)]).toEqual(['1100', '1101']);
+  other.onMap(await maps.a.layout());
+  expect(await covered(other)).toBe('1100');
 });
 
 it('covers all shards on a replica, and for scripts', async () => {

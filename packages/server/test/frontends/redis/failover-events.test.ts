@@ -1,5 +1,6 @@
 // The choice of the primary and Sentinel's events, with scripted peers on virtual time.
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { ClientNotes } from '../../../src/frontends/redis/client-notes.js';
 import { FailoverEvents } from '../../../src/frontends/redis/failover-events.js';
 import { RedisMembers } from '../../../src/frontends/redis/members.js';
 import { fakeLogger } from '../../support/fake-logger.js';
@@ -16,8 +17,8 @@ afterEach(() => {
 });
 
 /** This node is `self`. Its peers `a` and `b` listen on the ports 1 and 2, and `a` leads. */
-async function start({ peerUptimeMs = 0 } = {}) {
-  const peers = { a: { port: 1, state: 'up' }, b: { port: 2, state: 'up' } };
+async function start({ peerUptimeMs = 0, isRecovered = false, second = 'up' } = {}) {
+  const peers = { a: { port: 1, state: 'up' }, b: { port: 2, state: second } };
   const node = { leaderId: '', isServing: true, isIsolated: false, probes: 0 };
   const switches: string[] = [];
   const startedMs = Date.now();
@@ -29,6 +30,7 @@ async function start({ peerUptimeMs = 0 } = {}) {
     status: () => ({ nodeId: 'self', nodeUid: '', members: members(), uptimeMs: uptimeMs() }),
     topology: () => ({ members: members(), leaders: [{ group: 0, nodeId: node.leaderId }] }),
     leaders: () => [{ group: 0, nodeId: node.leaderId }],
+    hello: () => ({ nodeId: 'self' }),
     serving: () => node.isServing,
     isPaused: (nodeId) => peers[nodeId].state === 'paused',
     onLeader: (listener) => {
@@ -56,7 +58,16 @@ async function start({ peerUptimeMs = 0 } = {}) {
     publishLocally: (channel, message) => channel === '+switch-master' && switches.push(message),
   };
   const log = fakeLogger();
-  events = new FailoverEvents({ calls, members: redisMembers, pubsub, log, names: ['main'] });
+  events = new FailoverEvents({
+    notes: new ClientNotes(calls, relay),
+    isIsolated: () => node.isIsolated,
+    isRecovered: () => isRecovered,
+    calls,
+    members: redisMembers,
+    pubsub,
+    log,
+    names: ['main'],
+  });
   const elect = (nodeId) => {
     node.leaderId = nodeId;
     onLeader({ group: 0, nodeId });
@@ -86,6 +97,41 @@ it('a leader transfer is announced only when the former leader stops serving lat
   peers.a.state = 'crashed';
   await pass(5000);
   expect(switches).toEqual(['main h 1 h 9']);
+});
+
+/** Returns the messages that a new subscriber gets. */
+async function subscribe({ asksFirst = false } = {}) {
+  const client = { libraryName: 'ioredis', origin: { address: 'app:1', principal: '' } };
+  const messages = [];
+  if (asksFirst) events.noteQuery(client);
+  events.onSubscribed(client, new Set(['+switch-master']), (_, message) => messages.push(message));
+  await pass(10_000);
+  return messages;
+}
+
+it.each([
+  ['a recovery', { isRecovered: true }, ['main 0.0.0.0 0 h 1']],
+  ['a restart of all nodes but one', { second: 'hung' }, ['main 0.0.0.0 0 h 1']],
+  ['a restart of all nodes', {}, []],
+  ['a restart beside running nodes', { isRecovered: true, peerUptimeMs: 3_600_000 }, []],
+])('after %s, a subscriber gets only a switch that it has missed', async (_, how, missed) => {
+  await start(how);
+  await pass(60_000);
+  expect([await subscribe(), await subscribe({ asksFirst: true })]).toEqual([missed, []]);
+  await pass(180_000);
+  expect(await subscribe()).toEqual([]);
+});
+
+it('repeats a switch for the subscribers that it has closed while it had no leader', async () => {
+  const { elect, node, peers } = await start();
+  await pass(200_000);
+  Object.assign(node, { isServing: false, isIsolated: true });
+  peers.a.state = 'hung';
+  await pass(10_000);
+  Object.assign(node, { isServing: true, isIsolated: false });
+  elect('b');
+  await pass(50_000);
+  expect(await subscribe()).toEqual(['main h 1 h 2']);
 });
 
 it('a leader is probed rarely, although clients listen for its failure', async () => {

@@ -8,6 +8,7 @@ import type { Calls, Logger, NodeView } from '@cashe/host';
 import { realClock } from '../../../system/real-time.js';
 import type { NodeSources } from '../../../telemetry/metrics/sources.js';
 import type { Dispatcher } from '../../shared/dispatcher.js';
+import type { ClientNotes } from '../client-notes.js';
 import {
   ELECTION_MS,
   ELECTION_POLL_MS,
@@ -21,6 +22,7 @@ import { type Layout, primariesOf } from './layout.js';
 interface ClusterMapParts {
   readonly dispatcher: Pick<Dispatcher, 'calls' | 'contain'>;
   readonly facts: Pick<NodeSources, 'peers'>;
+  readonly notes: ClientNotes;
   readonly log: Pick<Logger, 'warn'>;
   readonly members: Pick<RedisMembers, 'lastKnown' | 'probe' | 'recent'>;
 }
@@ -40,14 +42,15 @@ const DOUBT_MS = 500;
 /** How long the map is reused, unless a leader or the topology changes. */
 const FRESH_MS = 100;
 const TICK_MS = 1_000;
-const PER_PRIMARY = /^(scan|keys|dbsize|randomkey|flushdb|flushall)$/i;
+const PER_PRIMARY = /^(scan|keys|dbsize|randomkey|flushdb|flushall|sync)$/i;
 
 export class ClusterMap {
   /** The advertised HOST:PORT, once the port is bound. */
   address = '';
+  readonly notes: ClientNotes;
   readonly #parts: ClusterMapParts;
   readonly #calls: Calls;
-  readonly #coverage = new Coverage();
+  readonly #coverage = new Coverage(realClock.nowMs());
   readonly #stops: readonly (() => void)[];
   readonly #listeners = new Set<(foreign: Buffer) => void>();
   /** By shard. */
@@ -64,6 +67,7 @@ export class ClusterMap {
     const { dispatcher } = parts;
     const { calls } = dispatcher;
     this.#parts = parts;
+    this.notes = parts.notes;
     this.#calls = calls;
     const update = (): void => dispatcher.contain('redis', () => this.#update());
     const timer = setInterval(
@@ -104,16 +108,44 @@ export class ClusterMap {
     this.#update();
     if (!this.#calls.serving() || this.#owners.length === 0) return undefined;
     const epoch = this.#calls.leaders().reduce((sum, { term }) => sum + term, 0);
-    return { primaries: primariesOf(this.#owners, this.#nodes), epoch };
+    const remote = new Map<number, RedisMember | undefined>();
+    for (const [shard, { nodeId }] of this.#leaders) {
+      const leaderId = nodeId === '' ? this.#leaderAmongPeers(shard) : undefined;
+      if (leaderId === undefined) continue;
+      const { clusterMember, reported } = this.#parts.members.lastKnown(leaderId);
+      if (reported === undefined) return undefined;
+      remote.set(shard, clusterMember);
+    }
+    const { slots } = this.#calls.slotHistory().groups;
+    const owners = this.#owners.map((owner, slot) => remote.get(slots[slot]!) ?? owner);
+    return { primaries: primariesOf(owners, this.#nodes), epoch };
   }
 
-  /** The slots that a command on all shards covers here. Undefined stands for all. */
-  slotsCoveredBy([name = '', cursor]: CommandArgs): Uint8Array | undefined {
+  /** A peer that reaches a shard's leader does not stand in for it, so the map must name it. */
+  #leaderAmongPeers(shard: number): string | undefined {
+    const ownId = this.#calls.hello()?.nodeId;
+    return this.#peerIds()
+      .map((nodeId) => this.#parts.members.lastKnown(nodeId))
+      .flatMap(({ failures, reported }) => (failures === 0 && reported?.groups) || [])
+      .filter(({ group, leader }) => group === shard && leader?.nodeId && leader.nodeId !== ownId)
+      .sort((a, b) => b.term - a.term)[0]?.leader?.nodeId;
+  }
+
+  /**
+   * The slots that a command on all shards covers here. Undefined stands for all. `knownMs` returns
+   * the time of the client's knowledge of a node.
+   */
+  slotsCoveredBy(
+    [name = '', cursor]: CommandArgs,
+    knownMs: (nodeId: string) => number = () => Infinity,
+  ): Uint8Array | undefined {
     if (!PER_PRIMARY.test(name)) return undefined;
     const isScan = /^scan$/i.test(name);
     if (isScan && cursor !== '0') this.#scannedMs = realClock.nowMs();
     this.#refresh();
-    return this.#coverage.slots(isScan, realClock.nowMs());
+    return this.#coverage.slots(isScan, realClock.nowMs(), (slot) =>
+      knownMs(this.#owners[slot]!.nodeId),
+    );
   }
 
   #peerIds(): string[] {
@@ -169,7 +201,14 @@ export class ClusterMap {
     this.#targets = targets.length === 0 ? [] : shards.map((shard) => targets[shard]);
     // While the key groups change, a key may move to any shard.
     const coversAll = keyGroups instanceof ChangingGroups;
-    this.#coverage.update((slot) => coversAll || this.#owners[slot] === self, nowMs);
+    // No map names a stand-in during a short election, because `layout` waits for its end.
+    const isListed = (slot: number): boolean => {
+      const leader = this.#leaders.get(shards[slot]!);
+      const isLasting =
+        leader?.nodeId === ownId || nowMs - (leader?.sinceMs ?? nowMs) >= ELECTION_MS;
+      return isLasting && this.#owners[slot] === self;
+    };
+    this.#coverage.update((slot) => coversAll || this.#owners[slot] === self, isListed, nowMs);
     if (this.#listeners.size === 0) return;
     const isLed = (slot: number): boolean => Boolean(this.#leaders.get(shards[slot]!)?.nodeId);
     const foreign = Buffer.from(this.#owners.map((one, at) => Number(one !== self && isLed(at))));

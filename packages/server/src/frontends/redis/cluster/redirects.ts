@@ -7,8 +7,9 @@ import { type Command, isWrite, keysOf } from '@cashe/commands';
 import type { Client } from '../client.js';
 import type { Transaction, Watches } from '../transaction.js';
 import type { ClusterMap, Targets } from './cluster-map.js';
+import { HeldMap } from './held-map.js';
 
-interface Redirected extends Pick<Client, 'database' | 'libraryName' | 'replyMode'> {
+interface Redirected extends Pick<Client, 'database' | 'libraryName' | 'origin' | 'replyMode'> {
   readonly transaction: Transaction | undefined;
   readonly watches: Watches | undefined;
 }
@@ -21,6 +22,7 @@ export class Redirects {
   servesAllReads = false;
   /** Overrides READONLY until one redirect has made the client reload its map. */
   isReloadDue = false;
+  readonly heldMap: HeldMap;
   readonly #map: Pick<ClusterMap, 'targets'>;
   readonly #client: Redirected;
   #targets: Targets = [];
@@ -28,7 +30,8 @@ export class Redirects {
   /** The slots for which ioredis has got MOVED. Later commands must not overtake its resend. */
   readonly #moved = new Set<number>();
 
-  constructor(map: Pick<ClusterMap, 'targets'>, client: Redirected) {
+  constructor(map: ClusterMap, client: Redirected) {
+    this.heldMap = new HeldMap(map, client);
     this.#map = map;
     this.#client = client;
   }
@@ -61,6 +64,7 @@ export class Redirects {
       this.#moved.add(slot);
     }
     this.isReloadDue = false;
+    this.heldMap.onRedirect(target.nodeId);
     return `MOVED ${slot} ${target.host}:${target.port}`;
   }
 

@@ -15,6 +15,7 @@ import {
 import { CommandError } from '@cashe/commands';
 import { whenSettled } from '../client.js';
 import type { Layout, Primary } from '../cluster/layout.js';
+import { countKeysInSlot, getKeysInSlot } from '../cluster/slot-keys.js';
 import type { Connection } from '../connection.js';
 import type { RedisMember, RedisMembers } from '../members.js';
 import { resendsInClusterMode } from '../resends.js';
@@ -58,11 +59,16 @@ export function clusterCommands(
         layoutFor(client).then((one) => (one ? reply(one, client, args[2] ?? '') : DOWN)),
       ),
   });
+  const map = (reply: (layout: Layout, client: Connection) => Reply): Subcommand =>
+    query(2, (layout, client) => {
+      client.redirects?.heldMap.onMap(layout);
+      return reply(layout, client);
+    });
   const cluster = withSubcommands('cluster', {
     info: { arity: 2, run: (client) => whenSettled(layoutFor(client).then(info)) },
-    slots: query(2, slots),
-    shards: query(2, shards),
-    nodes: query(2, nodes),
+    slots: map(slots),
+    shards: map(shards),
+    nodes: map(nodes),
     replicas: query(3, replicasOf),
     slaves: query(3, replicasOf),
     myid: { arity: 2, run: ({ port }) => runIdOf(port.dispatcher.calls.status().nodeUid) },
@@ -73,6 +79,8 @@ export function clusterCommands(
           ? query(2, ownShardId).run(client, args)
           : runIdOf(client.port.dispatcher.calls.hello()?.clusterId ?? ''),
     },
+    countkeysinslot: countKeysInSlot,
+    getkeysinslot: getKeysInSlot,
     keyslot: { arity: 3, run: (_client, args) => redisSlotOf(args[2]!) },
   });
   const accepted = (name: string, summary: string): PortCommand => ({

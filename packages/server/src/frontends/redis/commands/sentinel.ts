@@ -12,7 +12,7 @@ export interface SentinelParts {
   readonly sentinelNames: readonly string[];
   readonly members: Pick<RedisMembers, 'live' | 'primary' | 'peerIds'>;
   /** Called with each name that a client asks for. */
-  readonly onSentinelName: (name: Bytes) => void;
+  readonly onSentinelName: (name: Bytes, client: Connection) => void;
 }
 
 const NO_PRIMARY = errorReply('MASTERDOWN this node has no contact with a leader: ask another one');
@@ -22,8 +22,8 @@ export function sentinelCommand(parts: SentinelParts): PortCommand {
   const byName = (reply: (name: Bytes, client: Connection) => Promise<Reply>): Subcommand => ({
     arity: 3,
     run: (client, args) => {
-      parts.onSentinelName(args[2]!);
-      return whenSettled(reply(args[2]!, client));
+      const name = args[2]!;
+      return whenSettled(reply(name, client).finally(() => parts.onSentinelName(name, client)));
     },
   });
   const describe = (primary: RedisMember, name: Bytes): Reply => {

@@ -880,6 +880,9 @@ export interface RelayRequest {
     | //
     /** Has no response. */
     { $case: "commandNews"; value: CommandNews }
+    | //
+    /** The key of a note. Has one response, or none if the node has no such note. */
+    { $case: "clientNote"; value: string }
     | undefined;
 }
 
@@ -902,7 +905,18 @@ export interface RelayResponse {
     | //
     /** What the called node knows. */
     { $case: "scripts"; value: ScriptUse }
+    | //
+    /** The requested note. */
+    { $case: "clientNote"; value: ClientNote }
     | undefined;
+}
+
+/** ClientNote records what a node has told a Redis Cluster or Sentinel client. */
+export interface ClientNote {
+  /** Its meaning depends on the key. */
+  text: string;
+  /** The time since the node wrote the note. */
+  ageMs: number;
 }
 
 /** ScriptUse is exchanged between members, so that each starts its Lua interpreter before it leads. */
@@ -8426,6 +8440,9 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       case "commandNews":
         CommandNews.encode(message.call.value, writer.uint32(162).fork()).join();
         break;
+      case "clientNote":
+        writer.uint32(242).string(message.call.value);
+        break;
     }
     return writer;
   },
@@ -8515,6 +8532,14 @@ export const RelayRequest: MessageFns<RelayRequest> = {
             message.call = { $case: "commandNews", value: CommandNews.decode(reader, reader.uint32()) };
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.call = { $case: "clientNote", value: reader.string() };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8548,6 +8573,10 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         ? { $case: "commandNews", value: CommandNews.fromJSON(object.commandNews) }
         : isSet(object.command_news)
         ? { $case: "commandNews", value: CommandNews.fromJSON(object.command_news) }
+        : isSet(object.clientNote)
+        ? { $case: "clientNote", value: globalThis.String(object.clientNote) }
+        : isSet(object.client_note)
+        ? { $case: "clientNote", value: globalThis.String(object.client_note) }
         : undefined,
     };
   },
@@ -8575,6 +8604,8 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       obj.scripts = ScriptUse.toJSON(message.call.value);
     } else if (message.call?.$case === "commandNews") {
       obj.commandNews = CommandNews.toJSON(message.call.value);
+    } else if (message.call?.$case === "clientNote") {
+      obj.clientNote = message.call.value;
     }
     return obj;
   },
@@ -8626,6 +8657,12 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         }
         break;
       }
+      case "clientNote": {
+        if (object.call?.value !== undefined && object.call?.value !== null) {
+          message.call = { $case: "clientNote", value: object.call.value };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -8652,6 +8689,9 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         break;
       case "scripts":
         ScriptUse.encode(message.response.value, writer.uint32(42).fork()).join();
+        break;
+      case "clientNote":
+        ClientNote.encode(message.response.value, writer.uint32(242).fork()).join();
         break;
     }
     return writer;
@@ -8710,6 +8750,14 @@ export const RelayResponse: MessageFns<RelayResponse> = {
             message.response = { $case: "scripts", value: ScriptUse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.response = { $case: "clientNote", value: ClientNote.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8736,6 +8784,10 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         ? { $case: "changedKeys", value: ChangedKeysResponse.fromJSON(object.changed_keys) }
         : isSet(object.scripts)
         ? { $case: "scripts", value: ScriptUse.fromJSON(object.scripts) }
+        : isSet(object.clientNote)
+        ? { $case: "clientNote", value: ClientNote.fromJSON(object.clientNote) }
+        : isSet(object.client_note)
+        ? { $case: "clientNote", value: ClientNote.fromJSON(object.client_note) }
         : undefined,
     };
   },
@@ -8752,6 +8804,8 @@ export const RelayResponse: MessageFns<RelayResponse> = {
       obj.changedKeys = ChangedKeysResponse.toJSON(message.response.value);
     } else if (message.response?.$case === "scripts") {
       obj.scripts = ScriptUse.toJSON(message.response.value);
+    } else if (message.response?.$case === "clientNote") {
+      obj.clientNote = ClientNote.toJSON(message.response.value);
     }
     return obj;
   },
@@ -8792,7 +8846,102 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         }
         break;
       }
+      case "clientNote": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = { $case: "clientNote", value: ClientNote.fromPartial(object.response.value) };
+        }
+        break;
+      }
     }
+    return message;
+  },
+};
+
+function createBaseClientNote(): ClientNote {
+  return { text: "", ageMs: 0 };
+}
+
+export const ClientNote: MessageFns<ClientNote> = {
+  encode(message: ClientNote, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.text !== "") {
+      writer.uint32(10).string(message.text);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(16).uint64(message.ageMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientNote {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClientNote();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.text = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ageMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ClientNote {
+    return {
+      text: isSet(object.text) ? globalThis.String(object.text) : "",
+      ageMs: isSet(object.ageMs)
+        ? globalThis.Number(object.ageMs)
+        : isSet(object.age_ms)
+        ? globalThis.Number(object.age_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: ClientNote): unknown {
+    const obj: any = {};
+    if (message.text !== "") {
+      obj.text = message.text;
+    }
+    if (message.ageMs !== 0) {
+      obj.ageMs = Math.round(message.ageMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ClientNote>): ClientNote {
+    return ClientNote.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ClientNote>): ClientNote {
+    const message = createBaseClientNote();
+    message.text = object.text ?? "";
+    message.ageMs = object.ageMs ?? 0;
     return message;
   },
 };

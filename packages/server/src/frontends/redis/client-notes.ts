@@ -1,0 +1,91 @@
+/**
+ * Cluster and Sentinel clients spread one task over several nodes. Each node notes what it has told
+ * a client, so that the others can ask. Notes are hints: a restart or a silent peer loses them.
+ */
+import { createHash } from 'node:crypto';
+import type { Bytes } from '@cashe/codec';
+import { byNode, type Calls } from '@cashe/host';
+import { realClock } from '../../system/real-time.js';
+import type { Relay, RelaySink } from '../../wire/relay.js';
+import type { Client } from './client.js';
+
+export interface Note {
+  readonly text: string;
+  /** On this node's clock. */
+  readonly atMs: number;
+}
+
+export type NotedClient = Pick<Client, 'libraryName' | 'origin'>;
+
+/** Beyond this many, the oldest notes are dropped. */
+const NOTES_MAX = 16_384;
+const RESPONSE_MS = 1_000;
+
+/** Connections count as one client if they share their host, principal and library. */
+export function noteKey({ libraryName, origin }: NotedClient, ...subject: Bytes[]): string {
+  const hash = createHash('sha256');
+  const parts = [origin.address.replace(/:\d+$/, ''), origin.principal, libraryName, ...subject];
+  for (const part of parts) hash.update(`${part.length} ${part}`);
+  return hash.digest('base64');
+}
+
+export class ClientNotes {
+  readonly #calls: Pick<Calls, 'hello' | 'topology'>;
+  readonly #relay: Relay;
+  readonly #notes = new Map<string, Note>();
+
+  constructor(calls: Pick<Calls, 'hello' | 'topology'>, relay: Relay) {
+    this.#calls = calls;
+    this.#relay = relay;
+  }
+
+  own(key: string): Note | undefined {
+    return this.#notes.get(key);
+  }
+
+  set(key: string, text: string): void {
+    const notes = this.#notes;
+    notes.delete(key);
+    notes.set(key, { text, atMs: realClock.nowMs() });
+    if (notes.size > NOTES_MAX) notes.delete(notes.keys().next().value!);
+  }
+
+  /** The notes of all nodes, the newest first. `assumed` stands for that of an earlier release. */
+  async all(key: string, assumed?: Note): Promise<Note[]> {
+    const ownId = this.#calls.hello()?.nodeId ?? '';
+    const peers = this.#calls.topology().members.filter(({ nodeId }) => nodeId !== ownId);
+    const own = this.own(key);
+    const request = (nodeId: string): Promise<Note | undefined> =>
+      new Promise((resolve) => {
+        // If this node was stalled itself, the response may already wait in the socket.
+        const timer = setTimeout(() => setImmediate(resolve, undefined), RESPONSE_MS);
+        this.#relay(nodeId, { $case: 'clientNote', value: key }, byNode(ownId), {
+          write: ({ $case, value }, written) => {
+            if ($case === 'clientNote') {
+              resolve({ text: value.text, atMs: realClock.nowMs() - value.ageMs });
+            }
+            written();
+          },
+          unsupported: () => resolve(assumed),
+          end: () => {
+            clearTimeout(timer);
+            resolve(undefined);
+          },
+          onClosed: () => undefined,
+        });
+      });
+    const notes = [own, ...(await Promise.all(peers.map(({ nodeId }) => request(nodeId))))];
+    return notes.filter((note) => note !== undefined).sort((a, b) => b.atMs - a.atMs);
+  }
+
+  /** Responds to a peer. */
+  serve(key: string, sink: RelaySink): void {
+    const note = this.own(key);
+    if (note === undefined) {
+      sink.end();
+      return;
+    }
+    const value = { text: note.text, ageMs: Math.round(realClock.nowMs() - note.atMs) };
+    sink.write({ $case: 'clientNote', value }, () => sink.end());
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * What a connection's client may know of the primaries. It scans or flushes only those that it
+ * knows, so this node covers its former slots until their new primary is surely among them.
+ */
+import type { CommandArgs } from '@cashe/codec';
+import { realClock } from '../../../system/real-time.js';
+import { type Note, type NotedClient, noteKey } from '../client-notes.js';
+import type { ClusterMap } from './cluster-map.js';
+import type { Layout } from './layout.js';
+
+/** Repeated keys do no harm to these commands, unlike to DBSIZE. */
+const NEEDS_ALL_KEYS = /^(scan|keys|flushdb|flushall|sync)$/i;
+const IOREDIS = /^io(redis|valkey)/;
+const RELOADS_AFTER_MOVED = /^(io(redis|valkey)|node-redis)/;
+
+export class HeldMap {
+  /** While set, commands cover these slots instead. */
+  chosenSlots: Uint8Array | undefined;
+  readonly #map: Pick<ClusterMap, 'notes' | 'slotsCoveredBy'>;
+  readonly #client: NotedClient;
+  /** When the connection opened, or last made its client load a map. */
+  #sinceMs: number = realClock.nowMs();
+  /** The primaries in the client's last map, which may be older than the connection. */
+  #noted: Promise<readonly Note[]> | readonly Note[] | undefined;
+  /** By node id, when the client last got MOVED to it. */
+  readonly #redirectedMs = new Map<string, number>();
+
+  constructor(map: Pick<ClusterMap, 'notes' | 'slotsCoveredBy'>, client: NotedClient) {
+    this.#map = map;
+    this.#client = client;
+  }
+
+  onMap({ primaries }: Layout): void {
+    const ids = primaries.map(({ node }) => node.nodeId);
+    this.#map.notes.set(noteKey(this.#client, 'map'), ids.join(' '));
+    // ioredis loads its own map on a separate connection.
+    if (!IOREDIS.test(this.#client.libraryName)) this.#onReload();
+  }
+
+  onRedirect(nodeId: string): void {
+    if (RELOADS_AFTER_MOVED.test(this.#client.libraryName)) this.#onReload();
+    else this.#redirectedMs.set(nodeId, realClock.nowMs());
+  }
+
+  /** Undefined stands for all slots. */
+  async slotsCoveredBy(args: CommandArgs): Promise<Uint8Array | undefined> {
+    if (this.chosenSlots !== undefined) return this.chosenSlots;
+    // go-redis reloads its map before it visits the primaries.
+    if (!NEEDS_ALL_KEYS.test(args[0]!) || this.#client.libraryName.startsWith('go-redis')) {
+      return this.#map.slotsCoveredBy(args);
+    }
+    this.#noted ??= this.#map.notes.all(noteKey(this.#client, 'map'));
+    const [noted] = await this.#noted;
+    const listed = new Set(noted?.text.split(' '));
+    return this.#map.slotsCoveredBy(args, (nodeId) => {
+      const isUnlisted = noted !== undefined && !listed.has(nodeId);
+      const loadedMs = isUnlisted ? Math.min(noted.atMs, this.#sinceMs) : this.#sinceMs;
+      return Math.max(loadedMs, this.#redirectedMs.get(nodeId) ?? -Infinity);
+    });
+  }
+
+  #onReload(): void {
+    this.#sinceMs = realClock.nowMs();
+    this.#noted = [];
+  }
+}
