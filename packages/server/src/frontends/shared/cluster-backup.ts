@@ -18,6 +18,8 @@ export type ShardBackup = (
 interface ClusterBackup {
   readonly backup: ShardBackup;
   readonly origin: Origin;
+  /** If set, other shards are left out. */
+  readonly only?: ReadonlySet<number> | undefined;
   readonly signal: AbortSignal;
   listMembers(): Promise<AdminResponse>;
   /** Takes an encoded BackupResponse. The next one waits for the promise. */
@@ -27,8 +29,12 @@ interface ClusterBackup {
 /** Rejects if a leader changes or slots move meanwhile. */
 export async function readClusterBackup(request: ClusterBackup): Promise<void> {
   const { groups, slotsRevision } = await shardsOf(request);
-  let cut: string | undefined = 'new';
-  for (const group of groups) cut = await readShard(request, group, cut);
+  const { only } = request;
+  const chosen = groups.filter((group) => only?.has(group) ?? true);
+  if (only !== undefined && chosen.length !== only.size) throw splitting();
+  // A cut would make the other shards keep snapshots that nobody reads.
+  let cut = only === undefined ? 'new' : undefined;
+  for (const group of chosen) cut = await readShard(request, group, cut);
   // Keys that moved during the backup may be missing or duplicated.
   const after = await shardsOf(request);
   if (after.groups.length !== groups.length || after.slotsRevision !== slotsRevision)

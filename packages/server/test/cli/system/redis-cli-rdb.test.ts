@@ -1,6 +1,6 @@
 // Downloads a sharded cluster with a real `redis-cli --rdb`, and loads the file into a real Redis.
 import { execFile } from 'node:child_process';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts, waitUntil } from '@cashe/bench';
@@ -19,7 +19,10 @@ const download = (file, node = cluster.nodes[0]) =>
   });
 
 beforeAll(async () => {
-  cluster = await startRedisNodes(2, { tuning: { api: { callDeadlineMs: 60_000 } } });
+  cluster = await startRedisNodes(2, {
+    redisCluster: '127.0.0.1:0',
+    tuning: { api: { callDeadlineMs: 60_000 } },
+  });
   client = cluster.connect();
   const admin = await connectAdmin({
     endpoints: [cluster.nodes[0].clientAddress],
@@ -59,6 +62,22 @@ it.each([0, 1])('saves all shards through node %i', async (at) => {
     await stop();
   }
 });
+
+it('gives --cluster backup one file per primary, with each key in one of them', async () => {
+  // Keys repeat for a while after the leaders have spread.
+  await waitUntil('two files without repeats', 120_000, async () => {
+    const target = mkdtempSync(join(cluster.home, 'backup-'));
+    const seed = cluster.nodes[0].redisClusterAddress;
+    await promisify(execFile)('redis-cli', ['--cluster', 'backup', seed, target]);
+    const counts = [];
+    for (const name of readdirSync(target).filter((one) => one.endsWith('.rdb'))) {
+      const { text } = await cashe(['import', '--dry-run', join(target, name)]);
+      counts.push(Number(/(\d+) keys/.exec(text)[1]));
+    }
+    expect(counts).toEqual([counts[0], 42 - counts[0]]);
+    return true;
+  });
+}, 180_000);
 
 it('serves the next client after one has left, whose standard output can be imported', async () => {
   const leaving = cluster.connect();

@@ -1,5 +1,5 @@
 /**
- * REPLCONF and SYNC, as far as `redis-cli --rdb` uses them. The file is written to the disk first,
+ * REPLCONF and SYNC, as far as `redis-cli` uses them. The file is written to the disk first,
  * because a collection's size precedes its elements and is known only after them.
  */
 import { randomBytes } from 'node:crypto';
@@ -40,11 +40,13 @@ export function syncCommands(parts: SyncParts): readonly PortCommand[] {
       client.subscriptions > 0 ||
       client.tracking !== undefined ||
       client.port.monitors.clients.has(client);
-    if (kinds.get(client) !== 'tool' || getsPushes) throw new CommandError(ONLY_FILES);
+    // `redis-cli --cluster backup` announces nothing, and collects one file from each primary.
+    const isPerPrimary = !kinds.has(client);
+    if (kinds.get(client) === 'replica' || getsPushes) throw new CommandError(ONLY_FILES);
     if (isBusy) throw new CommandError('TRYAGAIN this node is already sending an RDB file');
     isBusy = true;
     return (responder) =>
-      void transfer(client, parts)
+      void transfer(client, parts, isPerPrimary)
         .finally(() => {
           isBusy = false;
           client.close();
@@ -78,7 +80,8 @@ export function syncCommands(parts: SyncParts): readonly PortCommand[] {
     {
       name: 'sync',
       group: 'server',
-      summary: 'Sends all keys as an RDB file to `redis-cli --rdb`, and closes the connection.',
+      summary:
+        'Sends an RDB file to `redis-cli --rdb` or `--cluster backup`, and closes the connection.',
       syntax: '',
       arity: 1,
       run: sync,
@@ -86,18 +89,25 @@ export function syncCommands(parts: SyncParts): readonly PortCommand[] {
   ];
 }
 
-async function transfer(client: Connection, parts: SyncParts): Promise<void> {
+async function transfer(
+  client: Connection,
+  parts: SyncParts,
+  isPerPrimary: boolean,
+): Promise<void> {
   const { socket } = client;
   const closed = new AbortController();
   const removeHook = client.onClose(() => closed.abort());
   let file: PartialFile | undefined;
   try {
     file = await PartialFile.unnamed(join(parts.dataDir, 'export.rdb'));
+    const covered = isPerPrimary
+      ? await client.redirects?.heldMap.slotsCoveredBy(['sync'])
+      : undefined;
     // Empty lines keep proxies from closing the connection.
     const timer = setInterval(() => socket.writable && socket.write('\n', 'latin1'), KEEP_ALIVE_MS);
-    await save(client, parts, file, closed.signal).finally(() => clearInterval(timer));
+    await save(client, parts, file, covered, closed.signal).finally(() => clearInterval(timer));
     // An error reply would become part of the file.
-    await send(client, file).catch(() => socket.destroy());
+    await send(client, file, !isPerPrimary).catch(() => socket.destroy());
   } finally {
     removeHook();
     await file?.abandon();
@@ -108,6 +118,7 @@ async function save(
   { origin, port }: Connection,
   { backup, dataDir }: SyncParts,
   file: PartialFile,
+  covered: Uint8Array | undefined,
   signal: AbortSignal,
 ): Promise<void> {
   const { calls } = port.dispatcher;
@@ -125,7 +136,10 @@ async function save(
       calls.admin({ kind: 'listMembers' }, origin, LISTING_MS, resolve);
     });
   await rdb.start();
-  await readClusterBackup({ listMembers, backup, origin, signal, write });
+  const only = covered?.includes(0)
+    ? new Set(calls.slotHistory().groups.slots.filter((_, slot) => covered[slot] === 1))
+    : undefined;
+  await readClusterBackup({ only, listMembers, backup, origin, signal, write });
   if (rdb.lacksEntries)
     throw new Error('an RDB file cannot hold some stream entries; cashe export names their keys');
   await rdb.finish();
@@ -136,7 +150,11 @@ async function save(
   if (losses !== '') port.log.warn('an RDB file lacks properties of some keys', { losses });
 }
 
-async function send({ origin, port, socket }: Connection, file: PartialFile): Promise<void> {
+async function send(
+  { origin, port, socket }: Connection,
+  file: PartialFile,
+  hasMark: boolean,
+): Promise<void> {
   const write = (bytes: Uint8Array | string): Promise<void> =>
     new Promise((resolve, reject) => {
       port.statistics.outputBytes += bytes.length;
@@ -144,10 +162,11 @@ async function send({ origin, port, socket }: Connection, file: PartialFile): Pr
     });
   const [mark, buffer] = [randomBytes(20).toString('hex'), Buffer.allocUnsafe(CHUNK_BYTES)];
   socket.setTimeout(port.portLimits.outputStallMs);
-  await write(`$EOF:${mark}\r\n`);
+  await write(hasMark ? `$EOF:${mark}\r\n` : `$${file.bytes}\r\n`);
   for (let at = 0, count = 1; count > 0; at += count) {
     if (!port.isAdmin(origin.principal)) throw new Error('the permission was revoked');
     count = await file.read(buffer, at);
-    await write(count > 0 ? buffer.subarray(0, count) : mark);
+    if (count > 0) await write(buffer.subarray(0, count));
   }
+  if (hasMark) await write(mark);
 }
