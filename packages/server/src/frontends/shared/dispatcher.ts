@@ -266,12 +266,12 @@ export class Dispatcher {
   }
 
   /**
-   * Returns the SDK core through which this node runs a principal's ops. Using it directly skips
-   * the dispatcher's quotas, so the frontend must enforce its own. Reads that are submitted to the
-   * core for `isReadOnly` wait for no writes.
+   * Returns the SDK core through which this node runs a principal's commands. Using it directly
+   * skips the dispatcher's quotas, so the frontend must enforce its own. Reads that are submitted
+   * to the core for `isReadOnly` wait for no writes.
    */
   core(principal: string, isReadOnly: boolean): Core {
-    return this.#options.sessions.core(principal, isReadOnly);
+    return this.#options.sessions.core(principal, isReadOnly ? 'reads' : 'commands');
   }
 
   /** Ends the waits of blocking calls, and calls `listener` as soon as no call is in flight. */

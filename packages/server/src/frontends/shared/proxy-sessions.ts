@@ -1,7 +1,7 @@
 /**
  * Proxy sessions: the node runs sessionless calls (unary gRPC and REST) in sessions of its own,
- * each driven by an SDK core, to execute them exactly once. A session has a single owner, so there
- * is one per principal, and different principals never share a batch, sequence or retry.
+ * each driven by an SDK core, to execute them exactly once. A session has a single owner, so
+ * different principals never share a batch, sequence or retry.
  * Reads need no session, and use a core only if the local replica declines them.
  */
 import {
@@ -34,6 +34,9 @@ import type { SettledOp } from './ops.js';
 type ProxySessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'> &
   Partial<Pick<SessionLimits, 'totalBytesMax'>>;
 
+/** What a call consists of: only reads, key-value writes, or commands that write. */
+type CallKind = 'reads' | 'writes' | 'commands';
+
 const CALL_BYTES_MIN = 16 * 1024 * 1024;
 
 /**
@@ -51,8 +54,7 @@ interface ProxySessionsOptions {
 
 export class ProxySessions {
   readonly #options: ProxySessionsOptions;
-  readonly #writers: CorePool;
-  readonly #readers: CorePool;
+  readonly #pools: Readonly<Record<CallKind, CorePool>>;
   /**
    * Quota for the bytes of in-flight calls. It keeps one caller from filling the op queue that all
    * callers with the same principal share.
@@ -66,8 +68,11 @@ export class ProxySessions {
 
   constructor(options: ProxySessionsOptions) {
     this.#options = options;
-    this.#writers = new CorePool(options);
-    this.#readers = new CorePool(options);
+    this.#pools = {
+      reads: new CorePool(options),
+      writes: new CorePool(options),
+      commands: new CorePool(options),
+    };
   }
 
   /**
@@ -75,12 +80,12 @@ export class ProxySessions {
    * evicted later. Throws CallError if the node is stopping or not in a cluster yet, or if all
    * `ownSessionPrincipalsMax` cores are busy.
    *
-   * A core orders each read after its earlier writes, which here are those of unrelated clients. So
-   * requests that only read get a core of their own, which never opens a session.
+   * A core keeps its calls in order, but these come from unrelated clients. Each kind has its own
+   * core, so that reads wait for no writes, and commands do not take turns with key-value writes.
    */
-  core(principal: string, isReadOnly = false): Core {
+  core(principal: string, kind: CallKind = 'writes'): Core {
     this.#requireServing();
-    return (isReadOnly ? this.#readers : this.#writers).of(principal);
+    return this.#pools[kind].of(principal);
   }
 
   #requireServing(): void {
@@ -109,7 +114,8 @@ export class ProxySessions {
     options: OpRunOptions,
     isReadOnly: boolean,
   ): Promise<readonly SettledOp[]> {
-    const core = this.core(origin.principal, isReadOnly);
+    const kind = isReadOnly ? 'reads' : ops[0]?.kind === 'execute' ? 'commands' : 'writes';
+    const core = this.core(origin.principal, kind);
     const bytes = ops.reduce(
       (sum, op) => sum + OP_BYTES + this.#callBytes.chargeFor(op.value.length),
       0,
@@ -131,7 +137,7 @@ export class ProxySessions {
   }
 
   async #closeAll(): Promise<void> {
-    const cores = [...this.#writers.takeAll(), ...this.#readers.takeAll()];
+    const cores = Object.values(this.#pools).flatMap((pool) => pool.takeAll());
     await Promise.all(cores.map((core) => new Promise<void>((resolve) => core.close(resolve))));
   }
 }
