@@ -10,11 +10,16 @@ export interface Deadline extends Pick<CallPolicy, 'deadlineMs' | 'pauses'> {
 }
 
 /** What the core needs to keep the op in call order. */
-export type Order = Pick<Caller, 'isUnordered' | 'keys' | 'place' | 'resendAfter' | 'slots'>;
+export type Order = Pick<
+  Caller,
+  'isUnordered' | 'isWatch' | 'keys' | 'place' | 'reach' | 'resendAfter' | 'slots'
+>;
 
 export class CommandCaller implements Caller {
   readonly isStale = false;
   readonly isUnordered: Caller['isUnordered'];
+  readonly isWatch: Caller['isWatch'];
+  readonly reach: Caller['reach'];
   readonly keys: Caller['keys'];
   readonly place: Caller['place'];
   readonly resendAfter: Caller['resendAfter'];
@@ -33,6 +38,8 @@ export class CommandCaller implements Caller {
   ) {
     this.#deadline = deadline;
     this.isUnordered = order.isUnordered;
+    this.isWatch = order.isWatch;
+    this.reach = order.reach;
     this.keys = order.keys;
     this.place = order.place;
     this.resendAfter = order.resendAfter;

@@ -170,6 +170,8 @@ export class UnitRunner {
     const usesOthers = infos.some((info, at) => info.usesOtherKeys(unit.commands[at]!));
     const isUnordered = isWrite && attempt !== undefined;
     const isReadOnly = !isWrite && options.isAmongWrites !== true;
+    const reach = reachOf(unit, keys, usesOthers, isGlobal);
+    const isWatch = !isWrite && unit.commands[0]?.[0]?.toLowerCase() === 'watch';
 
     const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs + transferMs(bytesOf(unit)));
     const pauses = options.timeoutMs === undefined ? this.#ports.pauses : undefined;
@@ -200,8 +202,9 @@ export class UnitRunner {
         const order = {
           isUnordered: !isWrite || isUnordered,
           keys: usesOthers ? undefined : keys.map(nameOf),
+          reach: isWrite ? reach : 'nothing',
           slots,
-        };
+        } as const;
         const request = { unit: whole, routingKey: COORDINATOR_KEY, isReadOnly: false };
         return send(request, undefined, (op, resendAfter) => {
           const sent = this.#submit(op, { ...order, place: run.places[0], resendAfter }, run);
@@ -214,8 +217,8 @@ export class UnitRunner {
       run: (part, slot) => {
         const routingKey = this.#routingKeys.ofSlot(slot);
         const used = part === unit ? keys : keysOf(part);
-        const onlyKeys = usesOthers || used.length === 0 ? undefined : used.map(nameOf);
         const all = part.watches.length > 0 ? keysIn(part, shards) : used;
+        const onlyKeys = usesOthers || all.length === 0 ? undefined : all.map(nameOf);
         const usedSlots = all.length > 1 ? all.map(shards.slotOf) : [];
         const slots = isGlobal && isWrite ? allSlots : severalOf(usedSlots);
         const place = run.places.find((kept) => kept.slots.includes(slot));
@@ -223,7 +226,8 @@ export class UnitRunner {
           const isScript = usesOthers && !isGlobal && !part.isTransaction;
           const ordered = isScript ? this.#following(resend, slot, run) : resend;
           const resendAfter = isUnordered || isReadOnly ? undefined : ordered;
-          return this.#submit(op, { isUnordered, keys: onlyKeys, place, resendAfter, slots }, run);
+          const order = { isUnordered, isWatch, keys: onlyKeys, place, reach, resendAfter, slots };
+          return this.#submit(op, order, run);
         };
         const sent = waiterId === undefined ? part : unitOf(asWoken(waiterId, part.commands[0]!));
         return send({ unit: sent, routingKey, isReadOnly }, slot, submit);
@@ -305,6 +309,22 @@ export class UnitRunner {
       unwatch = signal && watchSignal(signal, () => core.abort(call, 'the call was aborted'));
     }).finally(() => unwatch?.());
   }
+}
+
+function reachOf(
+  { commands, watches }: CommandUnit,
+  keys: readonly Bytes[],
+  usesOthers: boolean,
+  isGlobal: boolean,
+): Order['reach'] {
+  if (isGlobal) return commands.every(isScriptLoad) ? 'nothing' : 'cluster';
+  if (usesOthers) return 'shard';
+  return keys.length + watches.length === 0 ? 'nothing' : undefined;
+}
+
+/** It must not wait, because a later EVALSHA would overtake it. */
+function isScriptLoad([name = '', subcommand = '']: readonly Bytes[]): boolean {
+  return /^script$/i.test(name) && /^load$/i.test(subcommand);
 }
 
 function ownersIn(ranges: readonly SlotRange[]): KnownOwners {

@@ -55,8 +55,6 @@ export class NumberedBatch {
   isRejectionInDoubt = false;
   /** The calls that the group did not execute, because it does not own their slots. */
   redirected: ReadonlySet<OpCall> | undefined = undefined;
-  /** Reads that waited for this batch, and got their response while an earlier write had none. */
-  laterReads: (readonly OpCall[])[] | undefined = undefined;
 
   constructor(calls: readonly OpCall[], ops: Uint8Array) {
     this.calls = calls;
@@ -83,29 +81,17 @@ export class ReadBatchCalls {
   readonly consistency: Consistency;
   deadlineMs: number;
   earliestMs: number;
-  /** Session and sequence number of the last write before these reads, which they must see. */
-  readonly session: number;
-  readonly sequence: number;
-  /** The session whose writes the latest send told the server to wait for, or 0 if none. */
-  sentAfterSession = 0;
   needsSend = true;
   transmission = 0;
   sentTerm = 0;
   rejections = 0;
   rejection = '';
 
-  constructor(
-    calls: readonly OpCall[],
-    ops: Uint8Array,
-    consistency: Consistency,
-    after: { readonly session: number; readonly sequence: number },
-  ) {
+  constructor(calls: readonly OpCall[], ops: Uint8Array, consistency: Consistency) {
     this.calls = calls;
     this.ops = ops;
     this.traceparent = traceOf(calls);
     this.consistency = consistency;
-    this.session = after.session;
-    this.sequence = after.sequence;
     this.deadlineMs = latestDeadline(calls);
     this.earliestMs = earliestDeadline(calls);
   }
@@ -157,8 +143,6 @@ export interface DeadlineRules {
 interface BatchBounds {
   readonly limits: Limits;
   readonly bytesMax: number;
-  /** Calls that were submitted after this position are left out. */
-  readonly position: number;
   /** The batch ends before the first call that must wait. */
   readonly mustWait?: (call: OpCall) => boolean;
   readonly deadlines?: DeadlineRules | undefined;
@@ -193,13 +177,13 @@ export class Batcher {
     bounds: BatchBounds,
     makeTag: (() => Uint8Array) | undefined,
   ): { readonly calls: readonly OpCall[]; readonly ops: Uint8Array } | undefined {
-    const { limits, bytesMax, position, mustWait, deadlines } = bounds;
+    const { limits, bytesMax, mustWait, deadlines } = bounds;
     const encoder = this.#encoderFor(limits);
     const calls: OpCall[] = [];
     let weight = 0;
     for (;;) {
       const call = queue.peek();
-      if (call === undefined || call.position > position || mustWait?.(call) === true) break;
+      if (call === undefined || mustWait?.(call) === true) break;
       if (deadlines !== undefined) {
         const { deadlineMs } = call.caller;
         if (deadlineMs < deadlines.cutoffMs) {

@@ -14,6 +14,8 @@ export class CallLedger {
   rescue: ((call: OpCall, failure: Failure) => boolean) | undefined;
   /** Number of unsettled calls. */
   openOps = 0;
+  /** How many of them have `holdsReads`. */
+  openWrites = 0;
   waitingOps = 0;
   waitingBytes = 0;
   readonly #onRoom: () => void;
@@ -26,6 +28,7 @@ export class CallLedger {
 
   accept(call: OpCall): void {
     this.openOps += 1;
+    if (call.holdsReads) this.openWrites += 1;
     this.waitingOps += 1;
     this.waitingBytes += chargeOf(call);
   }
@@ -80,6 +83,7 @@ export class CallLedger {
     call.isSettled = true;
     call.outcome = outcome;
     this.openOps -= 1;
+    if (call.holdsReads) this.openWrites -= 1;
     if (call.isWaiting) this.#release(call);
     return true;
   }

@@ -47,6 +47,21 @@ export class CallQueue {
     }
   }
 
+  /** Returns the last unsettled call before `position` that matches. */
+  lastBefore(position: number, matches: (call: OpCall) => boolean): OpCall | undefined {
+    let end = this.#calls.length;
+    for (let start = this.#head; start < end; ) {
+      const middle = (start + end) >>> 1;
+      if (this.#calls[middle]!.position < position) start = middle + 1;
+      else end = middle;
+    }
+    for (let at = end - 1; at >= this.#head; at--) {
+      const call = this.#calls[at]!;
+      if (!call.isSettled && matches(call)) return call;
+    }
+    return undefined;
+  }
+
   shift(): void {
     this.#head += 1;
     if (this.#head === this.#calls.length) {

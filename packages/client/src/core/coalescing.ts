@@ -22,6 +22,11 @@ const TIME_TO_SPARE = 10;
 /** Weight of the newest sample in the moving average of the queueing time. */
 const NEWEST_WEIGHT = 1 / 8;
 
+/** Reads are not delayed if only writes make the client busy. */
+export function hasFewReads({ openOps, openWrites }: CallLedger): boolean {
+  return openOps - openWrites < BUSY_OPS_MIN;
+}
+
 export class Coalescer {
   readonly #ports: Pick<Ports, 'clock' | 'scheduler'>;
   readonly #gatherMs: number;

@@ -1,5 +1,5 @@
 /**
- * Keeps the order, key by key, between a client's transactions across shards and its other calls.
+ * Keeps the order, key by key, between a client's transactions across shards and its other writes.
  * The two kinds travel in different sessions, so each waits for the other's responses. See
  * docs/internals/transactions.md#order-in-the-sdk.
  */
@@ -34,18 +34,17 @@ export class CoordinatedCalls {
     return this.#held.isEmpty && this.#released.length === 0;
   }
 
-  /** Holds back a new call until `take` returns it. Returns false if it can be sent at once. */
+  /** Holds back a new write until `take` returns it. Returns false if it can be sent at once. */
   holds(call: OpCall): boolean {
     if (call.isCoordinated) {
       // The transactions of a proxy session come from unrelated clients, and name no slots.
       if (call.slots.length === 0) return false;
-    } else if (this.isEmpty || call.caller.isStale) {
+    } else if (this.isEmpty) {
       return false;
     } else if (!call.isForAll && !this.#uses.includes(call)) {
       return false;
     }
     this.#held.push(call);
-    if (!call.isWrite) return true;
     this.#uses.add(call);
     this.#lateAtMs.set(call, (this.#ports.nowMs() + call.caller.deadlineMs) / 2);
     return true;
@@ -76,7 +75,7 @@ export class CoordinatedCalls {
       const isHeld = waits(call);
       (isHeld ? this.#held : calls).push(call);
       if (!isHeld && !isLate(call)) this.#lateAtMs.delete(call);
-      if (!call.isWrite || call.isForAll) continue;
+      if (call.isForAll) continue;
       if (isHeld) held.add(call);
       else if (call.isCoordinated) released.push(call);
       else direct.add(call);

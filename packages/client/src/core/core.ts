@@ -16,7 +16,7 @@ import { Batcher } from './batch.js';
 import { CallLedger, chargeOf } from './call-ledger.js';
 import { CircuitBreakers } from './circuit-breaker.js';
 import { queryGroups } from './clear-call.js';
-import { Coalescer } from './coalescing.js';
+import { Coalescer, hasFewReads } from './coalescing.js';
 import type { Failure } from './error.js';
 import type { GroupLane } from './group-lane.js';
 import { KnownKeyGroups } from './known-key-groups.js';
@@ -210,6 +210,7 @@ class ClientCore implements Core {
 
   #route(call: OpCall): void {
     const { caller } = call;
+    this.#lanes.pendingWrites.add(call);
     if (call.isForAll) this.#spread(call);
     else if (caller.place !== undefined) this.#lanes.pushAt(caller.place, call);
     else this.#lanes.push(call);
@@ -220,6 +221,7 @@ class ClientCore implements Core {
     const place = new OpCall(placeHolder(caller), op, 0, position + 0.5);
     place.isPlace = true;
     this.#ledger.accept(place);
+    this.#lanes.pendingWrites.add(place);
     this.#lanes.hold([place]);
     return place;
   }
@@ -465,8 +467,11 @@ class ClientCore implements Core {
   #flush(): void {
     this.#isFlushScheduled = false;
     if (this.#state === 'closed') return;
-    if (this.#coalescer.holds(this.#ledger, this.#lanes.all.length)) return;
     const nowMs = this.#ports.clock.nowMs();
+    if (this.#coalescer.holds(this.#ledger, this.#lanes.all.length)) {
+      if (hasFewReads(this.#ledger)) for (const lane of this.#woken) lane.pumpReads(nowMs);
+      return;
+    }
     this.#releaseMoved(nowMs);
     const lanes = this.#woken;
     this.#woken = [];
@@ -481,7 +486,7 @@ class ClientCore implements Core {
     this.#maybeFinishClose();
   }
 
-  /** Requeues the calls that were held back to keep their order while slots migrate. */
+  /** Requeues the calls that were held back to keep their order. */
   #releaseMoved(nowMs: number): void {
     const pauseMs = this.#lanes.release(nowMs);
     if (pauseMs !== undefined) this.#ports.scheduler.schedule(pauseMs, () => this.#scheduleFlush());
@@ -640,10 +645,10 @@ class ClientCore implements Core {
 }
 
 /** A place has no deadline, because its owner leaves it when the last of its ops has settled. */
-function placeHolder({ keys, slots }: Caller): Caller {
+function placeHolder({ keys, reach, slots }: Caller): Caller {
   const ignore = (): void => undefined;
   const callbacks = { onWritten: ignore, onRead: ignore, onFailed: ignore };
-  return { deadlineMs: Infinity, isStale: false, keys, slots, ...callbacks };
+  return { deadlineMs: Infinity, isStale: false, keys, reach, slots, ...callbacks };
 }
 
 interface CapacityWaiter {

@@ -1,3 +1,4 @@
+import { Consistency } from '@cashe/codec';
 import type { CasheErrorCode } from './error.js';
 import type { LaneContext } from './lane-context.js';
 import type { OpCall } from './op-call.js';
@@ -18,8 +19,8 @@ export class GroupLane {
   constructor(context: LaneContext, group: number) {
     this.group = group;
     this.writes = new WriteLane(context, group);
-    this.reads = new ReadLane(context, group, this.writes);
-    this.#staleReads = new ReadLane(context, group, undefined);
+    this.reads = new ReadLane(context, group, Consistency.LINEARIZABLE);
+    this.#staleReads = new ReadLane(context, group, Consistency.STALE);
   }
 
   push(call: OpCall): void {
@@ -37,9 +38,14 @@ export class GroupLane {
     this.#staleReads.insert(reads.filter(({ caller }) => caller.isStale));
   }
 
-  /** Sends writes first, because a read must see the writes submitted before it. */
+  /** Reads go first unless some are in flight, so neither kind can keep the connection full. */
   pump(nowMs: number): void {
+    if (!this.reads.hasOutstanding) this.reads.pump(nowMs);
     this.writes.pump(nowMs);
+    this.pumpReads(nowMs);
+  }
+
+  pumpReads(nowMs: number): void {
     this.reads.pump(nowMs);
     this.#staleReads.pump(nowMs);
   }

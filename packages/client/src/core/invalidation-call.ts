@@ -1,4 +1,4 @@
-import { decodeScanPage, type OpPayload } from '@cashe/codec';
+import { decodeScanPage, type OpPayload, SLOT_COUNT, unpackSlots } from '@cashe/codec';
 import type { CasheError, CasheOutcome } from './error.js';
 import { FanOutCall } from './fan-out-call.js';
 import type { Caller } from './op-call.js';
@@ -21,6 +21,7 @@ export class InvalidationCall extends FanOutCall implements Caller {
   send(): void {
     const groups = this.groups.routes()?.withKeys ?? [0];
     this.#done.clear();
+    this.call.coveredSlots = undefined;
     this.#awaited = groups.length;
     for (const group of groups) this.groups.send(this, this.call.op, group);
   }
@@ -35,7 +36,15 @@ export class InvalidationCall extends FanOutCall implements Caller {
     this.#isDoneSomewhere = true;
     this.#done.set(group, payload?.result ? decodeScanPage(payload.result) : {});
     this.#revision = Math.max(this.#revision, revision);
+    if (this.#awaited > 1) this.#cover(group);
     this.#settled();
+  }
+
+  #cover(group: number): void {
+    const { slots = [] } = this.#done.get(group)!;
+    const owners = slots.length > 0 ? unpackSlots(slots) : this.groups.routes()!.initialOwners;
+    const before = this.call.coveredSlots ?? new Uint8Array(SLOT_COUNT);
+    this.call.coveredSlots = before.map((was, slot) => (owners[slot] === group ? 1 : was));
   }
 
   onFailed(_group: number, error: CasheError): void {

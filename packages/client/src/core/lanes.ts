@@ -3,9 +3,11 @@ import { CallQueue } from './call-queue.js';
 import { CoordinatedCalls } from './coordinated-calls.js';
 import type { CasheErrorCode, Failure } from './error.js';
 import { GroupLane } from './group-lane.js';
+import { HeldReads } from './held-reads.js';
 import type { LaneContext, Redirect } from './lane-context.js';
 import { MovedCalls } from './moved-calls.js';
 import type { OpCall } from './op-call.js';
+import { PendingWrites } from './pending-writes.js';
 import { SlotRoutes } from './slot-routes.js';
 import { SpreadCalls } from './spread-calls.js';
 
@@ -22,6 +24,11 @@ const overtaken: Failure = {
  */
 export class Lanes {
   readonly spread: SpreadCalls;
+  readonly pendingWrites: PendingWrites = new PendingWrites({
+    groupOfSlot: (slot) => this.#routes?.groupOfSlot(slot) ?? 0,
+    willRepeat: (call) => this.spread.hasMissed(call),
+  });
+  readonly #heldReads = new HeldReads(this.pendingWrites);
   readonly #context: LaneContext;
   /**
    * Indexed by group. Empty until the first handshake; lanes of new groups are created on demand.
@@ -56,7 +63,6 @@ export class Lanes {
         }
       },
       sentCalls: () => this.#lanes.flatMap(({ writes }) => writes.sent),
-      pendingReads: () => this.#lanes.flatMap(({ reads }) => reads.calls),
       overtaken: (call) => context.ledger.failed(call, overtaken),
     });
   }
@@ -78,7 +84,10 @@ export class Lanes {
       this.#routes.update(slots);
       return;
     }
-    this.#routes = new SlotRoutes(groupCount, slots, (slot) => this.#moved.rerouted(slot));
+    this.#routes = new SlotRoutes(groupCount, slots, (slot) => {
+      this.#moved.rerouted(slot);
+      this.pendingWrites.dropIndexes();
+    });
     this.#laneOf(groupCount - 1);
     for (const call of this.#unrouted.takeAll()) if (!call.isSettled) this.push(call);
   }
@@ -95,7 +104,10 @@ export class Lanes {
       return;
     }
     const lane = this.#laneOf(this.groupFor(call));
-    if (!this.#coordinated.holds(call) && !this.#moved.holds(call)) lane.push(call);
+    const isHeld = call.isWrite
+      ? this.#coordinated.holds(call) || this.#moved.holds(call)
+      : this.#heldReads.holds(call);
+    if (!isHeld) lane.push(call);
     this.#context.wake(lane.group);
   }
 
@@ -104,7 +116,6 @@ export class Lanes {
     for (const { call, to } of redirects) {
       // A late response must not undo what the client has learned since.
       if (this.#routes?.groupOfSlot(call.slot) === from) this.#routes.learn(call.slot, to);
-      call.isEarly = false;
       call.movedTo = to;
       if (!call.isSettled) this.#context.ledger.unsealed(call);
     }
@@ -137,21 +148,27 @@ export class Lanes {
   release(nowMs: number): number | undefined {
     this.spread.resume();
     const moved = this.#moved.isEmpty ? undefined : this.#moved.take(nowMs);
-    if (moved !== undefined) this.#requeue(moved.calls, true);
+    if (moved !== undefined) {
+      this.#requeue(moved.calls.filter((call) => call.isWrite || !this.#heldReads.holds(call)));
+    }
     if (!this.#coordinated.isEmpty) {
       const calls = this.#coordinated.take();
       const free = calls.filter((call) => call.isCoordinated || !this.#moved.holds(call));
-      this.#requeue(free, false);
+      this.#requeue(free);
       if (free.length < calls.length) this.#context.wake(0);
     }
+    this.pendingWrites.trim(this.#context.ledger.openWrites);
+    if (!this.#heldReads.isEmpty) this.#requeue(this.#heldReads.take());
     return moved?.pauseMs;
   }
 
-  #requeue(released: readonly OpCall[], wereMoved: boolean): void {
+  #requeue(released: readonly OpCall[]): void {
     this.spread.released(released.filter(({ isForAll, moves }) => isForAll && moves === 0));
     const byLane = new Map<GroupLane, OpCall[]>();
     for (const call of released) {
-      const named = wereMoved ? this.#namedGroup(call, released) : undefined;
+      // While key groups change, two shards can own keys of one slot, and redirects for a busy key
+      // would keep sending a read of another key to the wrong shard. Writes hold back their slot.
+      const named = !call.isWrite && call.moves > 1 ? call.movedTo : undefined;
       const lane = this.#laneOf(named ?? this.groupFor(call));
       const calls = byLane.get(lane) ?? [];
       calls.push(call);
@@ -163,36 +180,28 @@ export class Lanes {
     }
   }
 
-  /**
-   * While key groups change, two shards can own keys of one slot, and redirects for a busy key
-   * would keep sending a read of another key to the wrong shard. Such a read goes to the shard that
-   * its own redirect named, unless it could overtake a write. Writes do not need this, because they
-   * hold back the other calls on their slot.
-   */
-  #namedGroup(call: OpCall, released: readonly OpCall[]): number | undefined {
-    if (call.isWrite || call.moves < 2) return undefined;
-    const precedes = ({ isSettled, isWrite, position, slots }: OpCall): boolean =>
-      isWrite &&
-      !isSettled &&
-      position < call.position &&
-      (slots.length === 0 || slots.some((slot) => call.slots.includes(slot)));
-    const pending = [
-      released,
-      ...this.#lanes.flatMap(({ writes }) => [writes.queued, writes.sent]),
-    ];
-    return pending.some((calls) => calls.some(precedes)) ? undefined : call.movedTo;
-  }
-
   sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {
     this.#unrouted.sweep(nowMs, hasAborted, expire);
     for (const lane of this.#lanes) lane.sweep(nowMs, hasAborted);
     this.spread.sweep(nowMs);
-    if (this.#moved.isEmpty && this.#coordinated.isEmpty) return;
+    this.pendingWrites.trim(this.#context.ledger.openWrites);
+    if (this.#moved.isEmpty && this.#coordinated.isEmpty && this.#heldReads.isEmpty) return;
+    this.#heldReads.sweep(nowMs, this.#expireRead);
     this.#moved.sweep(nowMs, hasAborted, expire);
     this.#coordinated.sweep(nowMs, hasAborted, expire);
     // Expired calls may have held back others, which the next flush releases.
     this.#context.wake(0);
   }
+
+  readonly #expireRead = (read: OpCall, write: OpCall): void => {
+    const rejection = this.at(this.groupFor(write))?.writes.rejection;
+    const reason = rejection || 'the read waited for an earlier write of this client';
+    this.#context.ledger.failed(read, {
+      code: 'DEADLINE_EXCEEDED',
+      message: `no response before the deadline (${reason})`,
+      outcome: 'notCommitted',
+    });
+  };
 
   beginClose(): void {
     this.#isClosing = true;
@@ -202,7 +211,7 @@ export class Lanes {
   failAll(code: CasheErrorCode, message: string): void {
     this.spread.failWaiting(code, message);
     const outcome = 'notCommitted' as const;
-    const held = [this.#unrouted, this.#moved, this.#coordinated];
+    const held = [this.#unrouted, this.#moved, this.#coordinated, this.#heldReads];
     for (const call of held.flatMap((calls) => calls.takeAll())) {
       this.#context.ledger.failed(call, { code, message, outcome });
     }

@@ -21,8 +21,6 @@ interface MovedCallsPorts {
    * no response.
    */
   sentCalls(): readonly OpCall[];
-  /** The linearizable reads that have no response yet. */
-  pendingReads(): readonly OpCall[];
   /** Fails a write that cannot be resent, because a later call has run before it. */
   overtaken(call: OpCall): void;
 }
@@ -55,11 +53,10 @@ export class MovedCalls {
     return this.#blocked.size === 0 && this.#held.isEmpty;
   }
 
-  /** Holds back a new call if sending it now could change the order. Returns true if it did. */
+  /** Holds back a new write if sending it now could change the order. Returns true if it did. */
   holds(call: OpCall): boolean {
-    const { isStale, slots: several } = call.caller;
-    const isQuiet = this.#blocked.size === 0 && (!call.isWrite || this.#unconfirmed.size === 0);
-    if (isStale || (isQuiet && several === undefined)) return false;
+    const isQuiet = this.#blocked.size === 0 && this.#unconfirmed.size === 0;
+    if (isQuiet && call.caller.slots === undefined) return false;
     if (call.isForAll) {
       if (this.#blocked.size === 0) return false;
     } else {
@@ -88,7 +85,7 @@ export class MovedCalls {
     for (const call of calls) {
       call.moves += 1;
       if (call.moves > IMMEDIATE_MOVES_MAX) this.#pausedUntilMs.set(call, nowMs + PAUSE_MS);
-      // Look again even if the slot is blocked already: reads may have been served since.
+      // Look again even if the slot is blocked already: writes may have settled since.
       for (const slot of call.isWrite ? call.slots : []) {
         this.#blocked.add(slot);
         this.#newlyBlocked.add(slot);
@@ -124,6 +121,12 @@ export class MovedCalls {
     let pauseEndMs = Infinity;
     for (const call of this.#held.takeAll().sort(byPosition)) {
       if (call.isSettled) continue;
+      const untilMs = this.#pausedUntilMs.get(call) ?? 0;
+      if (nowMs < untilMs) pauseEndMs = Math.min(pauseEndMs, untilMs);
+      if (!call.isWrite) {
+        (nowMs < untilMs ? this.#held : calls).push(call);
+        continue;
+      }
       if (call.isForAll) {
         if (call.position < oldestWrite) calls.push(call);
         else this.#held.push(call);
@@ -133,10 +136,8 @@ export class MovedCalls {
         overtaken.push(call);
         continue;
       }
-      const { slots, isWrite } = call;
+      const { slots } = call;
       const isInDoubt = this.#isRouteInDoubt(call);
-      const untilMs = this.#pausedUntilMs.get(call) ?? 0;
-      if (nowMs < untilMs) pauseEndMs = Math.min(pauseEndMs, untilMs);
       const isFree = (slot: number): boolean => call.isCoordinated && coordinated.has(slot);
       const waits =
         call.isPlace ||
@@ -147,12 +148,12 @@ export class MovedCalls {
       if (waits) this.#held.push(call);
       else calls.push(call);
       for (const slot of slots) coordinated[call.isCoordinated && !waits ? 'add' : 'delete'](slot);
-      if (!waits && !(isWrite && isInDoubt)) {
-        if (isWrite) for (const slot of slots) released.add(slot);
+      if (!waits && !isInDoubt) {
+        for (const slot of slots) released.add(slot);
         continue;
       }
-      if (isWrite || isInDoubt) for (const slot of slots) blocked.add(slot);
-      if (isWrite) oldestWrite = Math.min(oldestWrite, call.position);
+      for (const slot of slots) blocked.add(slot);
+      oldestWrite = Math.min(oldestWrite, call.position);
       const probed = call.isCoordinated ? undefined : this.#ports.groupOfSlot(call.slot);
       if (!waits) this.#sent.set(call, probed);
     }
@@ -188,11 +189,11 @@ export class MovedCalls {
    * than earlier writes to its slots did. A write on all slots is always in doubt, because a shard
    * runs it even if it does not own them all.
    */
-  #isRouteInDoubt({ isCoordinated, isWrite, slots, slot: first }: OpCall): boolean {
+  #isRouteInDoubt({ isCoordinated, slots, slot: first }: OpCall): boolean {
     if (isCoordinated) return slots.length > 0;
-    if (isWrite && slots.some((slot) => this.#unconfirmed.has(slot))) return true;
+    if (slots.some((slot) => this.#unconfirmed.has(slot))) return true;
     if (slots.length === 1) return false;
-    if (isWrite && slots.length === SLOT_COUNT) return true;
+    if (slots.length === SLOT_COUNT) return true;
     const group = this.#ports.groupOfSlot(first);
     return slots.some((slot) => this.#ports.groupOfSlot(slot) !== group);
   }
@@ -234,19 +235,10 @@ export class MovedCalls {
     this.#holdAgain([...unsent]);
   }
 
-  /** Holds back calls that were at a group. Later reads there would miss the writes among them. */
+  /** Holds back calls that were at a group. */
   #holdAgain(calls: readonly OpCall[]): void {
     this.#held.insert(calls);
     this.#awaited = -1;
-    const oldest = new Map<number, number>();
-    for (const { isWrite, position, slots } of calls) {
-      if (!isWrite) continue;
-      for (const slot of slots) oldest.set(slot, Math.min(oldest.get(slot) ?? Infinity, position));
-    }
-    if (oldest.size === 0) return;
-    for (const read of this.#ports.pendingReads()) {
-      read.isEarly ||= read.slots.some((slot) => (oldest.get(slot) ?? Infinity) < read.position);
-    }
   }
 
   /**

@@ -443,15 +443,14 @@ class QueueTimes {
 
   /**
    * Returns the batch's estimated queueing time. Returns undefined for a batch that is slow for
-   * other reasons: part of an op that goes to all groups, or a read that waited for writes.
+   * other reasons: part of an op that goes to all groups.
    */
   queuedMs(
     batch: NumberedBatch | ReadBatchCalls,
     sentMs: number,
     nowMs: number,
   ): number | undefined {
-    const isBehindWrites = batch instanceof ReadBatchCalls && batch.sentAfterSession !== 0;
-    if (isBehindWrites || batch.calls[0]?.isForAll === true) return undefined;
+    if (batch.calls[0]?.isForAll === true) return undefined;
     const quickestMs = this.#quickestMs;
     const forgottenMs = FORGOTTEN_PER_MS * Math.max(0, nowMs - this.#lastMs);
     this.#lastMs = nowMs;

@@ -43,6 +43,13 @@ export interface Caller {
   readonly slots?: readonly number[] | undefined;
   /** The keys of a command that uses no others. Without them, it may use any key of its slots. */
   readonly keys?: readonly string[] | undefined;
+  /**
+   * For the order of reads, what a command without `keys` may use instead of only its slots: no key
+   * (PUBLISH), any key of its shards (a script), or any key at all (SCAN).
+   */
+  readonly reach?: 'nothing' | 'shard' | 'cluster' | undefined;
+  /** The op is a WATCH, which later reads of its keys must not overtake. */
+  readonly isWatch?: boolean | undefined;
   /** The write may be resent although later calls on its keys have run. */
   readonly isUnordered?: boolean | undefined;
   /** The op continues a call that began before `close`; see `Core.beginSequence`. */
@@ -86,9 +93,11 @@ export class OpCall {
   readonly index: number;
   /** An upper bound on the op's encoded size. */
   bytes: number;
-  /** Submission order within the core. A read waits for the writes submitted before it. */
+  /** Submission order within the core. */
   position: number;
   readonly isWrite: boolean;
+  /** Whether later reads of its keys wait until it has settled. */
+  readonly holdsReads: boolean;
   /** Whether the op fans out to every group. For each per-group op, `index` is the group. */
   readonly isForAll: boolean;
   /** Whether the op carries Redis commands, which the leader evaluates. */
@@ -106,8 +115,8 @@ export class OpCall {
   movedTo: number | undefined = undefined;
   /** Whether the op has run; undefined until it is settled. */
   outcome: CasheOutcome | undefined = undefined;
-  /** True for a read that must be repeated, because an earlier write was sent elsewhere. */
-  isEarly = false;
+  /** For an invalidation, has a 1 for each slot whose owner has run it. A change replaces it. */
+  coveredSlots: Uint8Array | undefined = undefined;
   /** True for a call that is never sent, and only holds back later ones. See `Core.keepPlace`. */
   isPlace = false;
   #keyGroups: KeyGroups;
@@ -126,10 +135,13 @@ export class OpCall {
     this.request = caller.request ?? op.request;
     this.index = index;
     this.position = position;
-    const { does, isForAll, isRange, isEvaluated } = opRule(op.kind);
+    const { does, isForAll, isRange, isRemoval, isEvaluated } = opRule(op.kind);
     this.isEvaluated = isEvaluated === true;
     this.isCoordinated = isCoordinated(op);
     this.isWrite = does === 'write';
+    this.holdsReads = this.isWrite
+      ? caller.reach !== 'nothing'
+      : isRemoval === true || caller.isWatch === true;
     this.isForAll = isForAll === true || isRange === true;
     this.bytes = bytesMaxOf(op);
     // The routing key of a command was chosen for its plain hash.

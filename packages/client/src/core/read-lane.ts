@@ -14,27 +14,23 @@ import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideRead, describeResponse, errorCodeOf } from './retry.js';
 import type { BatchResponse, Transmission, TransmissionOwner } from './transmission.js';
-import type { WriteLane } from './write-lane.js';
 
 /** The reads of one group at one consistency level. They are retried until their deadline. */
 export class ReadLane implements TransmissionOwner {
   readonly #context: LaneContext;
   readonly #group: number;
   readonly #consistency: Consistency;
-  /** The writes that reads must wait for; undefined for stale reads. */
-  readonly #writes: WriteLane | undefined;
   readonly #queue = new CallQueue();
   readonly #pause: ResendPause;
   readonly #late: LateCalls;
   /** Batches that await a response. The connections' flow-control windows limit their number. */
   readonly #outstanding = new Set<ReadBatchCalls>();
 
-  constructor(context: LaneContext, group: number, writes: WriteLane | undefined) {
+  constructor(context: LaneContext, group: number, consistency: Consistency) {
     this.#context = context;
     this.#group = group;
     this.#late = new LateCalls(context);
-    this.#writes = writes;
-    this.#consistency = writes === undefined ? Consistency.STALE : Consistency.LINEARIZABLE;
+    this.#consistency = consistency;
     this.#pause = new ResendPause(context, () => this.#wake());
   }
 
@@ -46,22 +42,17 @@ export class ReadLane implements TransmissionOwner {
     if (calls.length > 0) this.#queue.insert(calls);
   }
 
-  /** All queued and outstanding calls, possibly including settled ones. */
-  get calls(): readonly OpCall[] {
-    return [...[...this.#outstanding].flatMap(({ calls }) => calls), ...this.#queue.all];
+  get hasOutstanding(): boolean {
+    return this.#outstanding.size > 0;
   }
 
-  /**
-   * Sends queued reads. Call it after sending the group's writes, because a read request carries
-   * the sequence number of the last write that it must see.
-   */
   pump(nowMs: number): void {
-    if (this.#pause.isActive) return;
+    if (this.#pause.isActive || (this.#queue.isEmpty && !this.hasOutstanding)) return;
     const isStale = this.#consistency === Consistency.STALE;
     const link = isStale ? this.#context.routeStale() : this.#context.route(this.#group);
     if (link === undefined) return;
     for (const batch of this.#outstanding) {
-      if (!batch.needsSend || !this.#mayRead(batch.calls.at(-1))) continue;
+      if (!batch.needsSend) continue;
       if (!this.#context.hasRoom(this.#group, link, batch.ops.length)) return;
       this.#transmit(batch, link, nowMs);
     }
@@ -73,37 +64,25 @@ export class ReadLane implements TransmissionOwner {
     const limits = this.#context.limits();
     for (;;) {
       const first = this.#queue.peek();
-      if (first === undefined || !this.#mayRead(first)) return;
+      if (first === undefined) return;
       const link = this.#replicaFor(first.bytes) ?? fallback;
       if (!this.#context.hasRoom(this.#group, link, first.bytes)) return;
       const bytesMax = Math.min(this.#context.batchBytesMax(), link.roomBytes);
-      const position = this.#writes?.numberedBefore() ?? Infinity;
       const deadlines = this.#late.rulesFor(this.#queue, nowMs);
-      const bounds = { limits, bytesMax, position, deadlines };
+      const bounds = { limits, bytesMax, deadlines };
       const sealed = this.#context.batcher.seal(this.#queue, bounds, undefined);
       if (sealed === undefined) return;
-      const after = this.#writes?.mark() ?? { session: 0, sequence: 0 };
-      const batch = new ReadBatchCalls(sealed.calls, sealed.ops, this.#consistency, after);
+      const batch = new ReadBatchCalls(sealed.calls, sealed.ops, this.#consistency);
       this.#outstanding.add(batch);
       this.#transmit(batch, link, nowMs);
     }
   }
 
   #replicaFor(bytes: number): NodeLink | undefined {
-    const writes = this.#writes;
     const { readFrom = 'leader' } = this.#context.options;
-    if (writes === undefined || readFrom === 'leader') return undefined;
-    // A follower would forward a read that has to wait for this client's writes.
-    if (writes.after(writes.mark()).afterSequence > 0) return undefined;
+    if (this.#consistency === Consistency.STALE || readFrom === 'leader') return undefined;
     const link = this.#context.routeRead(this.#group);
     return link?.hasRoom(bytes) === true ? link : undefined;
-  }
-
-  #mayRead(call: OpCall | undefined): boolean {
-    return (
-      this.#writes === undefined ||
-      (call !== undefined && call.position < this.#writes.numberedBefore())
-    );
   }
 
   #transmit(batch: ReadBatchCalls, link: NodeLink, nowMs: number): void {
@@ -113,13 +92,12 @@ export class ReadLane implements TransmissionOwner {
     if (batch.transmission > 0) batch.deadlineMs = latestDeadline(batch.calls);
     batch.transmission = id;
     batch.sentTerm = this.#context.termOf(this.#group);
-    const { session, afterSequence } = this.#writes?.after(batch) ?? nothing;
     const message: ReadBatch = {
       kind: 'read',
       transmission: id,
       group: this.#group,
-      session,
-      afterSequence,
+      session: 0,
+      afterSequence: 0,
       consistency: batch.consistency,
       remainingMs: remainingMs(batch.deadlineMs, nowMs),
       ops: batch.ops,
@@ -128,7 +106,6 @@ export class ReadLane implements TransmissionOwner {
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
     const traced = traceparent === undefined ? message : { ...message, traceparent };
     link.send(this.#late.withReport(traced), transmission);
-    batch.sentAfterSession = session;
   }
 
   onResponse(transmission: Transmission, response: BatchResponse): void {
@@ -168,7 +145,6 @@ export class ReadLane implements TransmissionOwner {
       this.#fail(batch, errorCodeOf(response.code), batch.rejection);
       return;
     }
-    if (next === 'replaceSession') this.#writes?.evict(batch.sentAfterSession);
     if (transmission.id !== batch.transmission) return;
     if (this.#late.isShedByNode(transmission, response.code)) {
       for (const call of batch.calls) this.#late.missed(call);
@@ -183,8 +159,7 @@ export class ReadLane implements TransmissionOwner {
 
   /**
    * Delivers a batch's results. The server returns RETRY or BUSY for ops whose results did not fit
-   * in the response, and those ops are queued again. So is a read whose response overtook that of
-   * an earlier command on its key, which may have been skipped.
+   * in the response, and those ops are queued again.
    */
   #settle(
     transmission: Transmission,
@@ -195,19 +170,13 @@ export class ReadLane implements TransmissionOwner {
     const { ledger } = this.#context;
     const again: OpCall[] = [];
     const redirects: Redirect[] = [];
-    const served: OpCall[] = [];
     for (let index = 0; index < batch.calls.length; index++) {
       const call = batch.calls[index];
       const result = results[index];
       if (call === undefined || result === undefined || call.isSettled) continue;
       if (result.code === Code.WRONG_GROUP) {
         redirects.push({ call, to: result.revision });
-      } else if (call.isEarly) {
-        redirects.push({ call, to: this.#group });
-      } else if (this.#writes?.unconfirmed.precede(call) === true) {
-        again.push(call);
       } else if (result.code === Code.UNSPECIFIED || result.code === Code.OK) {
-        served.push(call);
         ledger.read(call, result, ageMs);
       } else if (result.code === Code.RETRY || result.code === Code.BUSY) {
         again.push(call);
@@ -221,7 +190,6 @@ export class ReadLane implements TransmissionOwner {
       }
     }
     this.#late.served(transmission, batch.calls.length, again.length);
-    this.#writes?.served(served, batch);
     if (redirects.length > 0) this.#context.moved(redirects, this.#group);
     if (again.length === 0) return;
     if (again.length === batch.calls.length) this.#pause.begin('');
@@ -254,7 +222,7 @@ export class ReadLane implements TransmissionOwner {
    */
   #expire(call: OpCall, rejection: string): void {
     this.#late.missed(call);
-    const reason = rejection || this.#pause.reason || (this.#writes?.rejection ?? '');
+    const reason = rejection || this.#pause.reason;
     const message = `no response before the deadline${reason === '' ? '' : ` (${reason})`}`;
     this.#context.ledger.failed(call, {
       code: 'DEADLINE_EXCEEDED',
@@ -275,5 +243,3 @@ export class ReadLane implements TransmissionOwner {
     this.#context.wake(this.#group);
   }
 }
-
-const nothing = { session: 0, afterSequence: 0 } as const;

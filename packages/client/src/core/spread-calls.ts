@@ -3,9 +3,9 @@ import type { CasheErrorCode } from './error.js';
 import type { OpCall } from './op-call.js';
 
 /**
- * Orders the calls on all groups (scans, counts, clears and invalidations) after the client's
- * earlier writes. Such a call may have missed a write that a group has yet to answer, because that
- * write can still come back. See docs/internals/requests.md#order-of-calls.
+ * Orders invalidations after the client's earlier writes. One may have missed a write that a group
+ * has yet to answer, because that write can still come back. See
+ * docs/internals/requests.md#order-of-calls.
  */
 export class SpreadCalls {
   readonly #ledger: CallLedger;
@@ -22,7 +22,11 @@ export class SpreadCalls {
   }
 
   add(call: OpCall): void {
-    if (!call.caller.isStale) this.#hasMissed.set(call, false);
+    if (call.isWrite) this.#hasMissed.set(call, false);
+  }
+
+  hasMissed(call: OpCall): boolean {
+    return this.#hasMissed.get(call) === true;
   }
 
   /** Records calls that were taken back from a group, and will be sent again. */
@@ -50,11 +54,11 @@ export class SpreadCalls {
    */
   check(call: OpCall, isWhole: boolean, then: (mustRepeat: boolean) => void): void {
     const decide = (): void => {
-      const hasMissed = this.#hasMissed.get(call) === true;
+      const hasMissed = this.hasMissed(call);
       if (hasMissed) this.#hasMissed.set(call, false);
       then(hasMissed || !isWhole);
     };
-    if (!isWhole || call.caller.isStale || call.position < this.#oldestWrite()) decide();
+    if (!isWhole || !call.isWrite || call.position < this.#oldestWrite()) decide();
     else this.#waiting.set(call, decide);
   }
 
@@ -72,8 +76,7 @@ export class SpreadCalls {
     this.resume();
     for (const call of this.#waiting.keys()) {
       if (call.caller.deadlineMs > nowMs) continue;
-      const code = call.isWrite ? 'UNKNOWN_OUTCOME' : 'DEADLINE_EXCEEDED';
-      this.#fail(call, code, 'an earlier write had no response before the deadline');
+      this.#fail(call, 'UNKNOWN_OUTCOME', 'an earlier write had no response before the deadline');
     }
     for (const call of this.#hasMissed.keys()) if (call.isSettled) this.#hasMissed.delete(call);
   }
@@ -84,7 +87,6 @@ export class SpreadCalls {
 
   #fail(call: OpCall, code: CasheErrorCode, message: string): void {
     this.#waiting.delete(call);
-    const outcome = call.isWrite ? 'unknown' : 'notCommitted';
-    this.#ledger.failed(call, { code, message, outcome });
+    this.#ledger.failed(call, { code, message, outcome: 'unknown' });
   }
 }

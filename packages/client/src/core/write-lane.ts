@@ -71,14 +71,13 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /**
-   * The calls of all outstanding batches, and the reads that were served after them. Writes that
-   * were redirected are left out, because they are no longer at this group.
+   * The calls of all outstanding batches. Writes that were redirected are left out, because they
+   * are no longer at this group.
    */
   get sent(): readonly OpCall[] {
-    return [...this.#carried, ...(this.#session?.outstanding ?? [])].flatMap((batch) => {
-      const calls = batch.calls.filter((call) => batch.redirected?.has(call) !== true);
-      return [calls, ...(batch.laterReads ?? [])].flat();
-    });
+    return [...this.#carried, ...(this.#session?.outstanding ?? [])].flatMap((batch) =>
+      batch.calls.filter((call) => batch.redirected?.has(call) !== true),
+    );
   }
 
   /** The submission-order position of the oldest write here that has not settled. */
@@ -91,51 +90,9 @@ export class WriteLane implements TransmissionOwner {
     return oldest;
   }
 
-  /** Records reads that were served. `mark` is the result of `mark()` when they were batched. */
-  served(
-    reads: readonly OpCall[],
-    mark: { readonly session: number; readonly sequence: number },
-  ): void {
-    const bound = this.#session?.id === mark.session ? mark.sequence : Infinity;
-    const batch = this.#session?.outstanding.findLast(({ sequence }) => sequence <= bound);
-    if (batch === undefined) return;
-    batch.laterReads ??= [];
-    batch.laterReads.push(reads);
-  }
-
-  /**
-   * Returns the submission-order position below which reads may be sent. A read names the sequence
-   * number of the last write that it must see, so it waits until all earlier writes have one.
-   */
-  numberedBefore(): number {
-    if (this.#carried.length > 0 || this.#session?.isEvicted === true) return 0;
-    return this.#queue.peek()?.position ?? Infinity;
-  }
-
   /** Why the group is currently rejecting writes, or empty. */
   get rejection(): string {
     return this.#pause.reason;
-  }
-
-  /** Returns the session and sequence number of the latest write. Reads batched now must see it. */
-  mark(): { readonly session: number; readonly sequence: number } {
-    const session = this.#session;
-    return { session: session?.id ?? 0, sequence: session?.lastSequence ?? 0 };
-  }
-
-  /**
-   * Returns the session and sequence number that a read must wait for, given the result of `mark()`
-   * when it was batched. Both are 0 if no such write is still pending.
-   */
-  after(mark: { readonly session: number; readonly sequence: number }): {
-    readonly session: number;
-    readonly afterSequence: number;
-  } {
-    const session = this.#session;
-    if (session === undefined) return { session: 0, afterSequence: 0 };
-    const bound = session.id === mark.session ? mark.sequence : session.lastSequence;
-    const afterSequence = session.lastLiveSequence(bound);
-    return { session: afterSequence === 0 ? 0 : session.id, afterSequence };
   }
 
   /** Sends retries first, then batches carried over from an evicted session, then new batches. */
@@ -205,9 +162,9 @@ export class WriteLane implements TransmissionOwner {
     if (isMixed) queue.reorder(nextBatchFirst(calls, mustWait));
     this.late.batching(queue, this.#session?.outstanding.length !== 0, nowMs);
     const deadlines = this.late.rulesFor(queue, nowMs);
-    const bounds = { limits: limits(), bytesMax, position: Infinity, mustWait, deadlines };
+    const bounds = { limits: limits(), bytesMax, mustWait, deadlines };
     const sealed = batcher.seal(queue, bounds, () => random.bytes8());
-    // Reads rely on the oldest call being first.
+    // `oldestPosition` relies on the oldest call being first.
     if (isMixed) queue.reorder(queue.front(calls.length).sort(byPosition));
     return sealed && new NumberedBatch(sealed.calls, sealed.ops);
   }
@@ -407,13 +364,6 @@ export class WriteLane implements TransmissionOwner {
           outcome: 'unknown' as const,
         };
     for (const call of batch.calls) this.#context.ledger.failed(call, failure);
-  }
-
-  /** Called when a read finds that the group no longer knows the session. */
-  evict(session: number): void {
-    if (this.#session === undefined || this.#session.id !== session) return;
-    this.#session.isEvicted = true;
-    this.#settleEvicted();
   }
 
   /**

@@ -49,29 +49,13 @@ export class WriteSession {
   }
 
   /**
-   * Returns the highest sequence number up to `bound` whose batch still has waiting callers, or 0
-   * if there is none.
-   */
-  lastLiveSequence(bound: number): number {
-    for (let at = this.outstanding.length - 1; at >= 0; at--) {
-      const batch = this.outstanding[at];
-      if (batch?.state === 'live' && batch.sequence <= bound) return batch.sequence;
-    }
-    return 0;
-  }
-
-  get lastSequence(): number {
-    return this.#nextSequence - 1;
-  }
-
-  /**
    * Returns the batches to send now, in order, up to the last one that callers wait for. A `dead`
    * batch (reported as not committed) must never be sent, so it blocks later batches until it
    * reaches the front and is dropped.
    */
   toSend(): NumberedBatch[] {
     const batches: NumberedBatch[] = [];
-    const last = this.lastLiveSequence(this.lastSequence);
+    const last = this.outstanding.findLast(({ state }) => state === 'live')?.sequence ?? 0;
     for (const batch of this.outstanding) {
       if (batch.sequence > last || batch.state === 'dead') break;
       if (batch.needsSend && batch.state !== 'executed' && batch.state !== 'shed')

@@ -34,7 +34,6 @@ describe('the batcher', () => {
     expect(node.of('write').map(describeWrite)).toEqual(['7/1 a,b']);
     const [read] = node.of('read');
     expect(decodedOps(read!.ops, 'read').map(({ key }) => key)).toEqual(['x', 'y']);
-    expect(read).toMatchObject({ session: 7, afterSequence: 1 });
   });
 
   it('merges commands and key-value writes that alternate faster than they commit', () => {
@@ -200,7 +199,7 @@ describe('the session window', () => {
     expect(node.of('write').at(-1)).toMatchObject({ firstOutstanding: 2 });
   });
 
-  it('holds a read until earlier writes have sequence numbers', () => {
+  it('does not hold back the reads of other keys when it is full', () => {
     openOnly(node);
     harness.start([node.address]);
     for (let turn = 0; turn < 5; turn++) {
@@ -210,9 +209,9 @@ describe('the session window', () => {
     harness.get('k4');
     harness.time.settle();
     expect(node.of('read')).toEqual([]);
-    respondToWrite(node, node.of('write')[0]!);
+    harness.get('other');
     harness.time.settle();
-    expect(node.of('read')).toMatchObject([{ afterSequence: 5 }]);
+    expect(node.of('read')).toHaveLength(1);
   });
 
   it("respects the stream's flow-control grant of batches and bytes", () => {

@@ -77,8 +77,9 @@ describe('a slot that migrated to another shard', () => {
     expect(written(4)).toEqual(['1: 8/2 a,a']);
     const values = decodedOps(node.of('write')[4]!.ops, 'write').map(({ value }) => String(value));
     expect(values).toEqual(['2', '3']);
-    expect(node.of('read')).toMatchObject([{ group: 1, session: 8, afterSequence: 2 }]);
+    expect(node.of('read')).toEqual([]);
     succeed(4, 6);
+    expect(node.of('read')).toMatchObject([{ group: 1 }]);
     expect([first, second, third].map(({ summary }) => summary)).toEqual([
       'written 5',
       'written 6',
@@ -129,7 +130,7 @@ describe('a slot that migrated to another shard', () => {
 describe('a new route that does not come from a redirect', () => {
   const sources = {
     'the page of a scan': () => {
-      harness.submit(opFor.scan('', {}));
+      harness.submit(opFor.scan('other', {}));
       harness.time.settle();
       respondToRead(0, encodeScanPage({ keys: [], cursor: undefined, slots: allIn(1) }));
     },
@@ -172,18 +173,17 @@ describe('a migration that is aborted', () => {
     expect(written(2)).toEqual(['1: 8/1 {t}b']);
   });
 
-  it('repeats a read that was served without the redirected write', () => {
+  it('holds a read until the redirected write has run', () => {
     harness.start([node.address]);
     harness.set('a', 'new');
     const read = harness.get('a');
     harness.time.settle();
     redirect(node.of('write')[0]!, [0]);
-    respondToRead(0, Buffer.from('old'));
-    expect(read.summary).toBe('pending');
     redirect(node.of('write')[1]!, [0], 0);
     harness.time.advance(5);
+    expect(node.of('read')).toEqual([]);
     succeed(2);
-    respondToRead(1, Buffer.from('new'));
+    respondToRead(0, Buffer.from('new'));
     expect(read.summary).toBe('read new');
   });
 });
@@ -230,13 +230,13 @@ describe('a call on all shards after a write whose slot moves', () => {
   it.each([
     ['scan', opFor.scan('', {})],
     ['clear', opFor.clear('', new Uint8Array(0))],
-  ])('repeats a %s whose response came before the redirect', (_, op) => {
+  ])('holds a %s until the write has run', (_, op) => {
     const { call } = writeThen(op);
-    respondToRead(0, page(0));
     redirect(node.of('write')[0]!, [0]);
+    expect(node.of('read')).toEqual([]);
     succeed(1);
     expect(call.summary).toBe('pending');
-    for (const batch of [1, 2]) respondToRead(batch, page(1));
+    for (const batch of [0, 1]) respondToRead(batch, page(1));
     expect(call.summary).toContain('read');
   });
 

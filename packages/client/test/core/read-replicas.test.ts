@@ -82,14 +82,14 @@ describe('readFrom', () => {
     expect(readCounts()).toEqual([0, 0, 6, 6, 0]);
   });
 
-  it("sends a read to the leader while it must wait for the client's own write", () => {
+  it('is followed while the client writes other keys', () => {
     const { harness, nodes } = start({ zone: 'b' });
     openOnly(nodes[0]);
     harness.set('k', 'v');
-    harness.get('k');
+    harness.get('other');
     harness.time.settle();
-    expect(nodes.map((node) => node.of('read').length)).toEqual([1, 0, 0, 0, 0]);
-    expect(nodes[0].of('read')[0].afterSequence).toBe(1);
+    expect(nodes[0].of('read')).toEqual([]);
+    expect(nodes.flatMap((node) => node.of('read'))).toHaveLength(1);
   });
 
   it.each(['followers', { zone: '' }, { region: 'a' }, 1])('may not be %j', (readFrom) => {

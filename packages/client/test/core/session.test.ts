@@ -302,27 +302,8 @@ describe('an evicted session', () => {
     respondToWrite(node, node.of('write')[0]!, Code.SESSION_UNKNOWN);
     harness.time.settle();
     expect(writes().slice(2)).toEqual(['8/1 k', '8/2 k']);
-    expect(node.of('read')).toMatchObject([{ session: 8, afterSequence: 2 }]);
+    expect(node.of('read')).toEqual([]);
     expect(read.summary).toBe('pending');
-  });
-
-  it('is also replaced if a read discovers the eviction', () => {
-    setInTurns('a');
-    harness.get('a');
-    harness.time.settle();
-    const [read] = node.of('read');
-    const rejected = { kind: 'read', code: Code.SESSION_UNKNOWN, message: '' } as const;
-    node.reply({
-      ...rejected,
-      transmission: read!.transmission,
-      revision: 0,
-      ageMs: 0,
-      results: [],
-    });
-    respondToWrite(node, node.of('write')[0]!, Code.SESSION_UNKNOWN);
-    harness.time.advance(20);
-    expect(writes().at(-1)).toBe('8/1 a');
-    expect(node.of('read').at(-1)).toMatchObject({ session: 8, afterSequence: 1 });
   });
 
   it.each([
@@ -337,32 +318,6 @@ describe('an evicted session', () => {
 });
 
 describe('a read', () => {
-  it('is resent with only its pending ops', () => {
-    setInTurns('a');
-    harness.get('a');
-    harness.time.settle();
-    const [read] = node.of('read');
-    expect(read).toMatchObject({ afterSequence: 1 });
-    respondToWrite(node, node.of('write')[0]!);
-    const retry = { kind: 'read', code: Code.RETRY, message: '' } as const;
-    node.reply({ ...retry, transmission: read!.transmission, revision: 0, ageMs: 0, results: [] });
-    harness.time.settle();
-    expect(node.of('read').at(-1)).toMatchObject({ session: 0, afterSequence: 0 });
-  });
-
-  it('does not wait for writes called after it', () => {
-    setInTurns('a');
-    const read = harness.get('a');
-    harness.time.settle();
-    setInTurns('b');
-    const first = node.of('read')[0]!;
-    const retry = { kind: 'read', code: Code.RETRY, message: '' } as const;
-    node.reply({ ...retry, transmission: first.transmission, revision: 0, ageMs: 0, results: [] });
-    harness.time.settle();
-    expect(node.of('read').at(-1)).toMatchObject({ session: 7, afterSequence: 1 });
-    expect(read.summary).toBe('pending');
-  });
-
   it('is resent alone if its result did not fit in the response', () => {
     const calls = [harness.get('a'), harness.get('b')];
     harness.time.settle();

@@ -24,13 +24,6 @@ export const clientMutants: readonly Mutant[] = [
     put: 'if (batch.sequence > last) break;',
   },
   {
-    name: 'read-names-no-write',
-    breaks: 'reads omit the sequence number of the writes that they must observe',
-    test: 'is resent with only its pending ops',
-    find: 'const afterSequence = session.lastLiveSequence(bound);',
-    put: 'const afterSequence = 0 * bound;',
-  },
-  {
     name: 'settled-too-early',
     breaks: 'the SDK acknowledges writes that it will still resend',
     test: 'applies each op at most once, in order, and settles each in time',

@@ -207,6 +207,7 @@ export const hostMutants: readonly Mutant[] = [
     test: "wait for the session's earlier writes, or get RETRY",
     find: "appliedSequence >= afterSequence || firstOutstanding > afterSequence ? 'ready'",
     put: "appliedSequence >= 0 ? 'ready'",
+    isSimulated: false,
   },
   {
     name: 'stale-age-too-young',

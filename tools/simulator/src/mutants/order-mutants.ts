@@ -40,11 +40,10 @@ export const orderMutants: readonly Mutant[] = [
     also: resendsOvertaken,
   },
   {
-    name: 'early-read-returned',
-    breaks: 'a read is not repeated although an earlier write was redirected',
-    test: 'repeats a read that was served without the redirected write',
-    find: '} else if (call.isEarly) {',
-    put: '} else if (false) {',
-    also: resendsOvertaken,
+    name: 'read-not-held',
+    breaks: 'a read does not wait for the earlier writes of its key',
+    test: 'holds a read until the redirected write has run',
+    find: 'for (const key of keys) found ??= latest(this.#byKey.get(key), read);',
+    put: '',
   },
 ];
