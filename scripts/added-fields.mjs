@@ -9,6 +9,7 @@ const optional = {
   EntryHeader: ['span', 'premises'],
   EntryPayload: ['part'],
   GroupStatus: ['voterMatchIndexes'],
+  Samples: ['clients', 'prefixes'],
   SplitGroupCommand: ['choice'],
 };
 

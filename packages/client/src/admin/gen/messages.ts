@@ -192,6 +192,10 @@ export type StatusResponse = {
   redisClusterScanning?: boolean | undefined;
   /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
   olderSdkStreams?: number | undefined;
+  /** Absent before release 0.8.0. */
+  resources?: NodeResources | undefined;
+  /** Set while cluster.max_log_format lowers format_version_max: the release's own highest format. */
+  releaseFormatVersion?: number | undefined;
 } & ReturnType<({ ...copy }: Omittable<{
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
@@ -450,13 +454,27 @@ export interface NodeHealth {
   unreachableMembers: string[];
 }
 
+/** NodeResources measures what can slow a node down or run out. */
+export interface NodeResources {
+  /** The median duration of the log's latest writes with their syncs; absent before the first. */
+  syncUs?: number | undefined;
+  /** The space that the node can still use on the disk of its data directory; absent if unknown. */
+  diskFreeBytes?: number | undefined;
+  /** The size of that disk. */
+  diskBytes?: number | undefined;
+  /** When the node's certificate or its CA expires, in ms since 1970; absent without TLS. */
+  certificateExpiryMs?: number | undefined;
+  /** Which of these needs attention soon, one sentence each. They do not make the node degraded. */
+  notices: string[];
+}
+
 /** GetOverviewRequest selects the details of an overview. */
 export interface GetOverviewRequest {
   /** The number of points in the history; at most 300. 0 means 1. */
   historySeconds: number;
   /**
-   * Includes the hottest and largest keys and the slowest requests. The nodes then search for the
-   * largest keys for the next minute.
+   * Includes the clients, prefixes, hottest and largest keys and slowest requests. The nodes then
+   * scan their keys for the next minute.
    */
   samples: boolean;
 }
@@ -537,6 +555,8 @@ export type NodeOverview = {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
+  /** Absent if the node did not report, or if its release is before 0.8.0. */
+  resources?: NodeResources | undefined;
 } & ReturnType<({ ...copy }: Omittable<{
   /**
    * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
@@ -593,6 +613,13 @@ export type Samples = {
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
+  /**
+   * Up to 50 clients with the most ops, 50 with the most bytes, and 200 that use an old secret,
+   * ordered by ops. Only an admin sees those of other principals.
+   */
+  clients?: ClientUse[];
+  /** The prefixes all of whose keys the caller may read, ordered by memory; at most 256. */
+  prefixes?: PrefixUse[];
 } & ReturnType<({ ...copy }: Omittable<{
   /** The latest pauses of the last hour, newest first. */
   pauses: NodePause[];
@@ -647,6 +674,46 @@ export interface NodePause {
   command: string;
   /** The command reached a limit and was rolled back. */
   failed: boolean;
+}
+
+/**
+ * ClientUse sums the connections and calls that agree in its first five fields. The rates cover
+ * about the last five seconds.
+ */
+export interface ClientUse {
+  /** "sdk", "grpc", "rest" or "redis". */
+  protocol: string;
+  principal: string;
+  /** The SDK's clientName, the name of a Redis connection or its library, or the user agent. */
+  name: string;
+  /** The client's host. If a node has too many clients to tell apart, this and `name` are "*". */
+  address: string;
+  /** The client has authenticated with the older of its token's two secrets. */
+  usesOldSecret: boolean;
+  /** Its open connections and streams. Unary gRPC calls have none. */
+  connections: number;
+  opsPerMinute: number;
+  /** From the client to the nodes. */
+  receivedBytesPerSecond: number;
+  sentBytesPerSecond: number;
+  /** The time since its last request or response. */
+  idleSeconds: number;
+}
+
+/** PrefixUse estimates the size and the recent use of the keys with similar names. */
+export interface PrefixUse {
+  /** As in "user:*:cart". A key counts for only one pattern. Binary keys are escaped as in KeyName. */
+  pattern: string;
+  database: number;
+  keys: number;
+  /** Accounted bytes of one replica. */
+  bytes: number;
+  keysWithoutTtl: number;
+  /** Over about the last five seconds. A command counts once for each of its keys. */
+  opsPerMinute: number;
+  /** Reads that found their key, and reads that did not, in about the last 30 seconds. */
+  hits: number;
+  misses: number;
 }
 
 export interface ListMembersRequest {

@@ -27,6 +27,8 @@ export const messageSchemas: MessageSchemas = {
     {"number":40,"name":"redisClusterAddress","kind":"string","isOptional":true},
     {"number":41,"name":"redisClusterScanning","kind":"bool","isOptional":true},
     {"number":42,"name":"olderSdkStreams","kind":"uint32","isOptional":true},
+    {"number":50,"name":"resources","kind":"message","message":"NodeResources","isOptional":true},
+    {"number":51,"name":"releaseFormatVersion","kind":"uint32","isOptional":true},
   ],
   GroupStatus: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -124,6 +126,13 @@ export const messageSchemas: MessageSchemas = {
     {"number":2,"name":"warnings","kind":"string","isRepeated":true},
     {"number":3,"name":"unreachableMembers","kind":"string","isRepeated":true},
   ],
+  NodeResources: [
+    {"number":1,"name":"syncUs","kind":"uint64","isOptional":true},
+    {"number":2,"name":"diskFreeBytes","kind":"uint64","isOptional":true},
+    {"number":3,"name":"diskBytes","kind":"uint64","isOptional":true},
+    {"number":4,"name":"certificateExpiryMs","kind":"uint64","isOptional":true},
+    {"number":5,"name":"notices","kind":"string","isRepeated":true},
+  ],
   GetOverviewRequest: [
     {"number":1,"name":"historySeconds","kind":"uint32"},
     {"number":2,"name":"samples","kind":"bool"},
@@ -166,6 +175,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":15,"name":"version","kind":"string"},
     {"number":16,"name":"uptimeMs","kind":"uint64"},
     {"number":17,"name":"outdated","kind":"bool"},
+    {"number":18,"name":"resources","kind":"message","message":"NodeResources","isOptional":true},
   ],
   ShardOverview: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -198,6 +208,8 @@ export const messageSchemas: MessageSchemas = {
     {"number":3,"name":"slowRequests","kind":"message","message":"SlowRequest","isRepeated":true},
     {"number":4,"name":"keysExamined","kind":"uint64"},
     {"number":5,"name":"pauses","kind":"message","message":"NodePause","isRepeated":true},
+    {"number":6,"name":"clients","kind":"message","message":"ClientUse","isRepeated":true},
+    {"number":7,"name":"prefixes","kind":"message","message":"PrefixUse","isRepeated":true},
   ],
   HotKey: [
     {"number":1,"name":"key","kind":"message","message":"KeyName","isOptional":true},
@@ -228,6 +240,28 @@ export const messageSchemas: MessageSchemas = {
     {"number":4,"name":"reason","kind":"string"},
     {"number":5,"name":"command","kind":"string"},
     {"number":6,"name":"failed","kind":"bool"},
+  ],
+  ClientUse: [
+    {"number":1,"name":"protocol","kind":"string"},
+    {"number":2,"name":"principal","kind":"string"},
+    {"number":3,"name":"name","kind":"string"},
+    {"number":4,"name":"address","kind":"string"},
+    {"number":5,"name":"usesOldSecret","kind":"bool"},
+    {"number":6,"name":"connections","kind":"uint32"},
+    {"number":7,"name":"opsPerMinute","kind":"uint64"},
+    {"number":8,"name":"receivedBytesPerSecond","kind":"uint64"},
+    {"number":9,"name":"sentBytesPerSecond","kind":"uint64"},
+    {"number":10,"name":"idleSeconds","kind":"uint32"},
+  ],
+  PrefixUse: [
+    {"number":1,"name":"pattern","kind":"string"},
+    {"number":2,"name":"database","kind":"uint32"},
+    {"number":3,"name":"keys","kind":"uint64"},
+    {"number":4,"name":"bytes","kind":"uint64"},
+    {"number":5,"name":"keysWithoutTtl","kind":"uint64"},
+    {"number":6,"name":"opsPerMinute","kind":"uint64"},
+    {"number":7,"name":"hits","kind":"uint64"},
+    {"number":8,"name":"misses","kind":"uint64"},
   ],
   ListMembersRequest: [
   ],

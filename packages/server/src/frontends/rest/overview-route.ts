@@ -33,7 +33,7 @@ const schema = {
     },
     samples: {
       type: 'boolean',
-      description: 'Include the hottest and largest keys, and the slowest requests.',
+      description: 'Include the clients, prefixes, hottest and largest keys, and slowest requests.',
     },
   }),
   response: {

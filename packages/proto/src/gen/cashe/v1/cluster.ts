@@ -239,11 +239,41 @@ export type StatusResponse = {
     | boolean
     | undefined;
   /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
-  olderSdkStreams?: number | undefined;
+  olderSdkStreams?:
+    | number
+    | undefined;
+  /** Absent before release 0.8.0. */
+  resources?:
+    | NodeResources
+    | undefined;
+  /** Set while cluster.max_log_format lowers format_version_max: the release's own highest format. */
+  releaseFormatVersion?: number | undefined;
 } & ReturnType<({ ...copy }: Omittable<{
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
 }>) => typeof copy>;
+
+/** NodeResources measures what can slow a node down or run out. */
+export interface NodeResources {
+  /** The median duration of the log's latest writes with their syncs; absent before the first. */
+  syncUs?:
+    | number
+    | undefined;
+  /** The space that the node can still use on the disk of its data directory; absent if unknown. */
+  diskFreeBytes?:
+    | number
+    | undefined;
+  /** The size of that disk. */
+  diskBytes?:
+    | number
+    | undefined;
+  /** When the node's certificate or its CA expires, in ms since 1970; absent without TLS. */
+  certificateExpiryMs?:
+    | number
+    | undefined;
+  /** Which of these needs attention soon, one sentence each. They do not make the node degraded. */
+  notices: string[];
+}
 
 /** NodeHealth describes the faults of one node. The texts are meant for people. */
 export interface NodeHealth {
@@ -925,8 +955,8 @@ export interface GetOverviewRequest {
   /** The number of points in the history; at most 300. 0 means 1. */
   historySeconds: number;
   /**
-   * Includes the hottest and largest keys and the slowest requests. The nodes then search for the
-   * largest keys for the next minute.
+   * Includes the clients, prefixes, hottest and largest keys and slowest requests. The nodes then
+   * scan their keys for the next minute.
    */
   samples: boolean;
 }
@@ -999,6 +1029,8 @@ export type NodeOverview = {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
+  /** Absent if the node did not report, or if its release is before 0.8.0. */
+  resources?: NodeResources | undefined;
 } & ReturnType<({ ...copy }: Omittable<{
   /**
    * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
@@ -1055,10 +1087,57 @@ export type Samples = {
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
+  /**
+   * Up to 50 clients with the most ops, 50 with the most bytes, and 200 that use an old secret,
+   * ordered by ops. Only an admin sees those of other principals.
+   */
+  clients?: ClientUse[];
+  /** The prefixes all of whose keys the caller may read, ordered by memory; at most 256. */
+  prefixes?: PrefixUse[];
 } & ReturnType<({ ...copy }: Omittable<{
   /** The latest pauses of the last hour, newest first. */
   pauses: NodePause[];
 }>) => typeof copy>;
+
+/**
+ * ClientUse sums the connections and calls that agree in its first five fields. The rates cover
+ * about the last five seconds.
+ */
+export interface ClientUse {
+  /** "sdk", "grpc", "rest" or "redis". */
+  protocol: string;
+  principal: string;
+  /** The SDK's clientName, the name of a Redis connection or its library, or the user agent. */
+  name: string;
+  /** The client's host. If a node has too many clients to tell apart, this and `name` are "*". */
+  address: string;
+  /** The client has authenticated with the older of its token's two secrets. */
+  usesOldSecret: boolean;
+  /** Its open connections and streams. Unary gRPC calls have none. */
+  connections: number;
+  opsPerMinute: number;
+  /** From the client to the nodes. */
+  receivedBytesPerSecond: number;
+  sentBytesPerSecond: number;
+  /** The time since its last request or response. */
+  idleSeconds: number;
+}
+
+/** PrefixUse estimates the size and the recent use of the keys with similar names. */
+export interface PrefixUse {
+  /** As in "user:*:cart". A key counts for only one pattern. Binary keys are escaped as in KeyName. */
+  pattern: string;
+  database: number;
+  keys: number;
+  /** Accounted bytes of one replica. */
+  bytes: number;
+  keysWithoutTtl: number;
+  /** Over about the last five seconds. A command counts once for each of its keys. */
+  opsPerMinute: number;
+  /** Reads that found their key, and reads that did not, in about the last 30 seconds. */
+  hits: number;
+  misses: number;
+}
 
 /** NodePause is a time in which a node served nothing else, and which it announced to its peers. */
 export interface NodePause {
@@ -1208,6 +1287,8 @@ function createBaseStatusResponse(): StatusResponse {
     redisClusterAddress: undefined,
     redisClusterScanning: undefined,
     olderSdkStreams: undefined,
+    resources: undefined,
+    releaseFormatVersion: undefined,
   };
 }
 
@@ -1272,6 +1353,12 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.olderSdkStreams !== undefined) {
       writer.uint32(336).uint32(message.olderSdkStreams);
+    }
+    if (message.resources !== undefined) {
+      NodeResources.encode(message.resources, writer.uint32(402).fork()).join();
+    }
+    if (message.releaseFormatVersion !== undefined) {
+      writer.uint32(408).uint32(message.releaseFormatVersion);
     }
     return writer;
   },
@@ -1449,6 +1536,22 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.olderSdkStreams = reader.uint32();
             continue;
           }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.resources = NodeResources.decode(reader, reader.uint32());
+            continue;
+          }
+          case 51: {
+            if (tag !== 408) {
+              break;
+            }
+
+            message.releaseFormatVersion = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1541,6 +1644,12 @@ export const StatusResponse: MessageFns<StatusResponse> = {
         : isSet(object.older_sdk_streams)
         ? globalThis.Number(object.older_sdk_streams)
         : undefined,
+      resources: isSet(object.resources) ? NodeResources.fromJSON(object.resources) : undefined,
+      releaseFormatVersion: isSet(object.releaseFormatVersion)
+        ? globalThis.Number(object.releaseFormatVersion)
+        : isSet(object.release_format_version)
+        ? globalThis.Number(object.release_format_version)
+        : undefined,
     };
   },
 
@@ -1606,6 +1715,12 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.olderSdkStreams !== undefined) {
       obj.olderSdkStreams = Math.round(message.olderSdkStreams);
     }
+    if (message.resources !== undefined) {
+      obj.resources = NodeResources.toJSON(message.resources);
+    }
+    if (message.releaseFormatVersion !== undefined) {
+      obj.releaseFormatVersion = Math.round(message.releaseFormatVersion);
+    }
     return obj;
   },
 
@@ -1640,6 +1755,167 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     message.redisClusterAddress = object.redisClusterAddress ?? undefined;
     message.redisClusterScanning = object.redisClusterScanning ?? undefined;
     message.olderSdkStreams = object.olderSdkStreams ?? undefined;
+    message.resources = (object.resources !== undefined && object.resources !== null)
+      ? NodeResources.fromPartial(object.resources)
+      : undefined;
+    message.releaseFormatVersion = object.releaseFormatVersion ?? undefined;
+    return message;
+  },
+};
+
+function createBaseNodeResources(): NodeResources {
+  return {
+    syncUs: undefined,
+    diskFreeBytes: undefined,
+    diskBytes: undefined,
+    certificateExpiryMs: undefined,
+    notices: [],
+  };
+}
+
+export const NodeResources: MessageFns<NodeResources> = {
+  encode(message: NodeResources, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.syncUs !== undefined) {
+      writer.uint32(8).uint64(message.syncUs);
+    }
+    if (message.diskFreeBytes !== undefined) {
+      writer.uint32(16).uint64(message.diskFreeBytes);
+    }
+    if (message.diskBytes !== undefined) {
+      writer.uint32(24).uint64(message.diskBytes);
+    }
+    if (message.certificateExpiryMs !== undefined) {
+      writer.uint32(32).uint64(message.certificateExpiryMs);
+    }
+    for (const v of message.notices) {
+      writer.uint32(42).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeResources {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeResources();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.syncUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.diskFreeBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.diskBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.certificateExpiryMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.notices.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): NodeResources {
+    return {
+      syncUs: isSet(object.syncUs)
+        ? globalThis.Number(object.syncUs)
+        : isSet(object.sync_us)
+        ? globalThis.Number(object.sync_us)
+        : undefined,
+      diskFreeBytes: isSet(object.diskFreeBytes)
+        ? globalThis.Number(object.diskFreeBytes)
+        : isSet(object.disk_free_bytes)
+        ? globalThis.Number(object.disk_free_bytes)
+        : undefined,
+      diskBytes: isSet(object.diskBytes)
+        ? globalThis.Number(object.diskBytes)
+        : isSet(object.disk_bytes)
+        ? globalThis.Number(object.disk_bytes)
+        : undefined,
+      certificateExpiryMs: isSet(object.certificateExpiryMs)
+        ? globalThis.Number(object.certificateExpiryMs)
+        : isSet(object.certificate_expiry_ms)
+        ? globalThis.Number(object.certificate_expiry_ms)
+        : undefined,
+      notices: globalThis.Array.isArray(object?.notices)
+        ? object.notices.map((e: any) => globalThis.String(e))
+        : [],
+    };
+  },
+
+  toJSON(message: NodeResources): unknown {
+    const obj: any = {};
+    if (message.syncUs !== undefined) {
+      obj.syncUs = Math.round(message.syncUs);
+    }
+    if (message.diskFreeBytes !== undefined) {
+      obj.diskFreeBytes = Math.round(message.diskFreeBytes);
+    }
+    if (message.diskBytes !== undefined) {
+      obj.diskBytes = Math.round(message.diskBytes);
+    }
+    if (message.certificateExpiryMs !== undefined) {
+      obj.certificateExpiryMs = Math.round(message.certificateExpiryMs);
+    }
+    if (message.notices?.length) {
+      obj.notices = message.notices;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<NodeResources>): NodeResources {
+    return NodeResources.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeResources>): NodeResources {
+    const message = createBaseNodeResources();
+    message.syncUs = object.syncUs ?? undefined;
+    message.diskFreeBytes = object.diskFreeBytes ?? undefined;
+    message.diskBytes = object.diskBytes ?? undefined;
+    message.certificateExpiryMs = object.certificateExpiryMs ?? undefined;
+    message.notices = object.notices?.map((e) => e) || [];
     return message;
   },
 };
@@ -8438,6 +8714,7 @@ function createBaseNodeOverview(): NodeOverview {
     version: "",
     uptimeMs: 0,
     outdated: false,
+    resources: undefined,
   };
 }
 
@@ -8497,6 +8774,9 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     }
     if (message.outdated) {
       writer.uint32(136).bool(message.outdated);
+    }
+    if (message.resources !== undefined) {
+      NodeResources.encode(message.resources, writer.uint32(146).fork()).join();
     }
     return writer;
   },
@@ -8660,6 +8940,14 @@ export const NodeOverview: MessageFns<NodeOverview> = {
             message.outdated = reader.bool();
             continue;
           }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.resources = NodeResources.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8715,6 +9003,7 @@ export const NodeOverview: MessageFns<NodeOverview> = {
         ? globalThis.Number(object.uptime_ms)
         : 0,
       outdated: isSet(object.outdated) ? globalThis.Boolean(object.outdated) : false,
+      resources: isSet(object.resources) ? NodeResources.fromJSON(object.resources) : undefined,
     };
   },
 
@@ -8771,6 +9060,9 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     if (message.outdated) {
       obj.outdated = message.outdated;
     }
+    if (message.resources !== undefined) {
+      obj.resources = NodeResources.toJSON(message.resources);
+    }
     return obj;
   },
 
@@ -8796,6 +9088,9 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     message.version = object.version ?? "";
     message.uptimeMs = object.uptimeMs ?? 0;
     message.outdated = object.outdated ?? false;
+    message.resources = (object.resources !== undefined && object.resources !== null)
+      ? NodeResources.fromPartial(object.resources)
+      : undefined;
     return message;
   },
 };
@@ -9282,7 +9577,7 @@ export const ActivityPoint: MessageFns<ActivityPoint> = {
 };
 
 function createBaseSamples(): Samples {
-  return { hotKeys: [], largestKeys: [], slowRequests: [], keysExamined: 0, pauses: [] };
+  return { hotKeys: [], largestKeys: [], slowRequests: [], keysExamined: 0, pauses: [], clients: [], prefixes: [] };
 }
 
 export const Samples: MessageFns<Samples> = {
@@ -9301,6 +9596,12 @@ export const Samples: MessageFns<Samples> = {
     }
     for (const v of message.pauses ?? []) {
       NodePause.encode(v!, writer.uint32(42).fork()).join();
+    }
+    for (const v of message.clients ?? []) {
+      ClientUse.encode(v!, writer.uint32(50).fork()).join();
+    }
+    for (const v of message.prefixes ?? []) {
+      PrefixUse.encode(v!, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -9355,7 +9656,23 @@ export const Samples: MessageFns<Samples> = {
               break;
             }
 
-            message.pauses.push(NodePause.decode(reader, reader.uint32()));
+            message.pauses!.push(NodePause.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.clients!.push(ClientUse.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.prefixes!.push(PrefixUse.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -9395,6 +9712,10 @@ export const Samples: MessageFns<Samples> = {
       pauses: globalThis.Array.isArray(object?.pauses)
         ? object.pauses.map((e: any) => NodePause.fromJSON(e))
         : [],
+      clients: globalThis.Array.isArray(object?.clients) ? object.clients.map((e: any) => ClientUse.fromJSON(e)) : [],
+      prefixes: globalThis.Array.isArray(object?.prefixes)
+        ? object.prefixes.map((e: any) => PrefixUse.fromJSON(e))
+        : [],
     };
   },
 
@@ -9415,6 +9736,12 @@ export const Samples: MessageFns<Samples> = {
     if (message.pauses?.length) {
       obj.pauses = message.pauses.map((e) => NodePause.toJSON(e));
     }
+    if (message.clients?.length) {
+      obj.clients = message.clients.map((e) => ClientUse.toJSON(e));
+    }
+    if (message.prefixes?.length) {
+      obj.prefixes = message.prefixes.map((e) => PrefixUse.toJSON(e));
+    }
     return obj;
   },
 
@@ -9428,6 +9755,441 @@ export const Samples: MessageFns<Samples> = {
     message.slowRequests = object.slowRequests?.map((e) => SlowRequest.fromPartial(e)) || [];
     message.keysExamined = object.keysExamined ?? 0;
     message.pauses = object.pauses?.map((e) => NodePause.fromPartial(e)) || [];
+    message.clients = object.clients?.map((e) => ClientUse.fromPartial(e)) || [];
+    message.prefixes = object.prefixes?.map((e) => PrefixUse.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseClientUse(): ClientUse {
+  return {
+    protocol: "",
+    principal: "",
+    name: "",
+    address: "",
+    usesOldSecret: false,
+    connections: 0,
+    opsPerMinute: 0,
+    receivedBytesPerSecond: 0,
+    sentBytesPerSecond: 0,
+    idleSeconds: 0,
+  };
+}
+
+export const ClientUse: MessageFns<ClientUse> = {
+  encode(message: ClientUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.protocol !== "") {
+      writer.uint32(10).string(message.protocol);
+    }
+    if (message.principal !== "") {
+      writer.uint32(18).string(message.principal);
+    }
+    if (message.name !== "") {
+      writer.uint32(26).string(message.name);
+    }
+    if (message.address !== "") {
+      writer.uint32(34).string(message.address);
+    }
+    if (message.usesOldSecret !== false) {
+      writer.uint32(40).bool(message.usesOldSecret);
+    }
+    if (message.connections !== 0) {
+      writer.uint32(48).uint32(message.connections);
+    }
+    if (message.opsPerMinute !== 0) {
+      writer.uint32(56).uint64(message.opsPerMinute);
+    }
+    if (message.receivedBytesPerSecond !== 0) {
+      writer.uint32(64).uint64(message.receivedBytesPerSecond);
+    }
+    if (message.sentBytesPerSecond !== 0) {
+      writer.uint32(72).uint64(message.sentBytesPerSecond);
+    }
+    if (message.idleSeconds !== 0) {
+      writer.uint32(80).uint32(message.idleSeconds);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClientUse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.protocol = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.usesOldSecret = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.connections = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.opsPerMinute = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.receivedBytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.sentBytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.idleSeconds = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ClientUse {
+    return {
+      protocol: isSet(object.protocol) ? globalThis.String(object.protocol) : "",
+      principal: isSet(object.principal) ? globalThis.String(object.principal) : "",
+      name: isSet(object.name) ? globalThis.String(object.name) : "",
+      address: isSet(object.address) ? globalThis.String(object.address) : "",
+      usesOldSecret: isSet(object.usesOldSecret)
+        ? globalThis.Boolean(object.usesOldSecret)
+        : isSet(object.uses_old_secret)
+        ? globalThis.Boolean(object.uses_old_secret)
+        : false,
+      connections: isSet(object.connections) ? globalThis.Number(object.connections) : 0,
+      opsPerMinute: isSet(object.opsPerMinute)
+        ? globalThis.Number(object.opsPerMinute)
+        : isSet(object.ops_per_minute)
+        ? globalThis.Number(object.ops_per_minute)
+        : 0,
+      receivedBytesPerSecond: isSet(object.receivedBytesPerSecond)
+        ? globalThis.Number(object.receivedBytesPerSecond)
+        : isSet(object.received_bytes_per_second)
+        ? globalThis.Number(object.received_bytes_per_second)
+        : 0,
+      sentBytesPerSecond: isSet(object.sentBytesPerSecond)
+        ? globalThis.Number(object.sentBytesPerSecond)
+        : isSet(object.sent_bytes_per_second)
+        ? globalThis.Number(object.sent_bytes_per_second)
+        : 0,
+      idleSeconds: isSet(object.idleSeconds)
+        ? globalThis.Number(object.idleSeconds)
+        : isSet(object.idle_seconds)
+        ? globalThis.Number(object.idle_seconds)
+        : 0,
+    };
+  },
+
+  toJSON(message: ClientUse): unknown {
+    const obj: any = {};
+    if (message.protocol !== "") {
+      obj.protocol = message.protocol;
+    }
+    if (message.principal !== "") {
+      obj.principal = message.principal;
+    }
+    if (message.name !== "") {
+      obj.name = message.name;
+    }
+    if (message.address !== "") {
+      obj.address = message.address;
+    }
+    if (message.usesOldSecret !== false) {
+      obj.usesOldSecret = message.usesOldSecret;
+    }
+    if (message.connections !== 0) {
+      obj.connections = Math.round(message.connections);
+    }
+    if (message.opsPerMinute !== 0) {
+      obj.opsPerMinute = Math.round(message.opsPerMinute);
+    }
+    if (message.receivedBytesPerSecond !== 0) {
+      obj.receivedBytesPerSecond = Math.round(message.receivedBytesPerSecond);
+    }
+    if (message.sentBytesPerSecond !== 0) {
+      obj.sentBytesPerSecond = Math.round(message.sentBytesPerSecond);
+    }
+    if (message.idleSeconds !== 0) {
+      obj.idleSeconds = Math.round(message.idleSeconds);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ClientUse>): ClientUse {
+    return ClientUse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ClientUse>): ClientUse {
+    const message = createBaseClientUse();
+    message.protocol = object.protocol ?? "";
+    message.principal = object.principal ?? "";
+    message.name = object.name ?? "";
+    message.address = object.address ?? "";
+    message.usesOldSecret = object.usesOldSecret ?? false;
+    message.connections = object.connections ?? 0;
+    message.opsPerMinute = object.opsPerMinute ?? 0;
+    message.receivedBytesPerSecond = object.receivedBytesPerSecond ?? 0;
+    message.sentBytesPerSecond = object.sentBytesPerSecond ?? 0;
+    message.idleSeconds = object.idleSeconds ?? 0;
+    return message;
+  },
+};
+
+function createBasePrefixUse(): PrefixUse {
+  return { pattern: "", database: 0, keys: 0, bytes: 0, keysWithoutTtl: 0, opsPerMinute: 0, hits: 0, misses: 0 };
+}
+
+export const PrefixUse: MessageFns<PrefixUse> = {
+  encode(message: PrefixUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.pattern !== "") {
+      writer.uint32(10).string(message.pattern);
+    }
+    if (message.database !== 0) {
+      writer.uint32(16).uint32(message.database);
+    }
+    if (message.keys !== 0) {
+      writer.uint32(24).uint64(message.keys);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(32).uint64(message.bytes);
+    }
+    if (message.keysWithoutTtl !== 0) {
+      writer.uint32(40).uint64(message.keysWithoutTtl);
+    }
+    if (message.opsPerMinute !== 0) {
+      writer.uint32(48).uint64(message.opsPerMinute);
+    }
+    if (message.hits !== 0) {
+      writer.uint32(56).uint64(message.hits);
+    }
+    if (message.misses !== 0) {
+      writer.uint32(64).uint64(message.misses);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PrefixUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePrefixUse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.pattern = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keys = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.keysWithoutTtl = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.opsPerMinute = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.hits = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.misses = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PrefixUse {
+    return {
+      pattern: isSet(object.pattern) ? globalThis.String(object.pattern) : "",
+      database: isSet(object.database) ? globalThis.Number(object.database) : 0,
+      keys: isSet(object.keys) ? globalThis.Number(object.keys) : 0,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+      keysWithoutTtl: isSet(object.keysWithoutTtl)
+        ? globalThis.Number(object.keysWithoutTtl)
+        : isSet(object.keys_without_ttl)
+        ? globalThis.Number(object.keys_without_ttl)
+        : 0,
+      opsPerMinute: isSet(object.opsPerMinute)
+        ? globalThis.Number(object.opsPerMinute)
+        : isSet(object.ops_per_minute)
+        ? globalThis.Number(object.ops_per_minute)
+        : 0,
+      hits: isSet(object.hits) ? globalThis.Number(object.hits) : 0,
+      misses: isSet(object.misses) ? globalThis.Number(object.misses) : 0,
+    };
+  },
+
+  toJSON(message: PrefixUse): unknown {
+    const obj: any = {};
+    if (message.pattern !== "") {
+      obj.pattern = message.pattern;
+    }
+    if (message.database !== 0) {
+      obj.database = Math.round(message.database);
+    }
+    if (message.keys !== 0) {
+      obj.keys = Math.round(message.keys);
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    if (message.keysWithoutTtl !== 0) {
+      obj.keysWithoutTtl = Math.round(message.keysWithoutTtl);
+    }
+    if (message.opsPerMinute !== 0) {
+      obj.opsPerMinute = Math.round(message.opsPerMinute);
+    }
+    if (message.hits !== 0) {
+      obj.hits = Math.round(message.hits);
+    }
+    if (message.misses !== 0) {
+      obj.misses = Math.round(message.misses);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PrefixUse>): PrefixUse {
+    return PrefixUse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PrefixUse>): PrefixUse {
+    const message = createBasePrefixUse();
+    message.pattern = object.pattern ?? "";
+    message.database = object.database ?? 0;
+    message.keys = object.keys ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.keysWithoutTtl = object.keysWithoutTtl ?? 0;
+    message.opsPerMinute = object.opsPerMinute ?? 0;
+    message.hits = object.hits ?? 0;
+    message.misses = object.misses ?? 0;
     return message;
   },
 };

@@ -13,6 +13,7 @@ export interface Messages {
   CacheSettings: proto.CacheSettings;
   StepProgress: proto.StepProgress;
   NodeHealth: proto.NodeHealth;
+  NodeResources: proto.NodeResources;
   GetOverviewRequest: proto.GetOverviewRequest;
   GetOverviewResponse: proto.GetOverviewResponse;
   MoveProgress: proto.MoveProgress;
@@ -26,6 +27,8 @@ export interface Messages {
   LargeKey: proto.LargeKey;
   SlowRequest: proto.SlowRequest;
   NodePause: proto.NodePause;
+  ClientUse: proto.ClientUse;
+  PrefixUse: proto.PrefixUse;
   ListMembersRequest: proto.ListMembersRequest;
   ListMembersResponse: proto.ListMembersResponse;
   ReplicaPlace: proto.ReplicaPlace;
@@ -124,6 +127,8 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"redisClusterAddress","jsonName":"redis_cluster_address","kind":"string","isOptional":true,"description":"Address of the port with the true Redis Cluster map, host:port; absent if there is none."},
     {"name":"redisClusterScanning","jsonName":"redis_cluster_scanning","kind":"bool","isOptional":true,"description":"Whether a client has continued a SCAN on that port within the last 10 s."},
     {"name":"olderSdkStreams","jsonName":"older_sdk_streams","kind":"uint32","isOptional":true,"description":"The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does."},
+    {"name":"resources","jsonName":"resources","kind":"message","type":"NodeResources","isOptional":true,"description":"Absent before release 0.8.0."},
+    {"name":"releaseFormatVersion","jsonName":"release_format_version","kind":"uint32","isOptional":true,"description":"Set while cluster.max_log_format lowers format_version_max: the release's own highest format."},
   ],
   GroupStatus: [
     {"name":"group","jsonName":"group","kind":"uint32"},
@@ -221,9 +226,16 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"warnings","jsonName":"warnings","kind":"string","isRepeated":true,"description":"Faults that leave the node ready, such as a stopped replica or a cache that is full."},
     {"name":"unreachableMembers","jsonName":"unreachable_members","kind":"string","isRepeated":true,"description":"The ids of the members to which the node has no connection."},
   ],
+  NodeResources: [
+    {"name":"syncUs","jsonName":"sync_us","kind":"uint64","isOptional":true,"description":"The median duration of the log's latest writes with their syncs; absent before the first."},
+    {"name":"diskFreeBytes","jsonName":"disk_free_bytes","kind":"uint64","isOptional":true,"description":"The space that the node can still use on the disk of its data directory; absent if unknown."},
+    {"name":"diskBytes","jsonName":"disk_bytes","kind":"uint64","isOptional":true,"description":"The size of that disk."},
+    {"name":"certificateExpiryMs","jsonName":"certificate_expiry_ms","kind":"uint64","isOptional":true,"description":"When the node's certificate or its CA expires, in ms since 1970; absent without TLS."},
+    {"name":"notices","jsonName":"notices","kind":"string","isRepeated":true,"description":"Which of these needs attention soon, one sentence each. They do not make the node degraded."},
+  ],
   GetOverviewRequest: [
     {"name":"historySeconds","jsonName":"history_seconds","kind":"uint32","description":"The number of points in the history; at most 300. 0 means 1."},
-    {"name":"samples","jsonName":"samples","kind":"bool","description":"Includes the hottest and largest keys and the slowest requests. The nodes then search for the largest keys for the next minute."},
+    {"name":"samples","jsonName":"samples","kind":"bool","description":"Includes the clients, prefixes, hottest and largest keys and slowest requests. The nodes then scan their keys for the next minute."},
   ],
   GetOverviewResponse: [
     {"name":"clusterId","jsonName":"cluster_id","kind":"string","description":"Cluster identity; empty until the responding node belongs to one."},
@@ -263,6 +275,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"version","jsonName":"version","kind":"string","description":"Version of the software."},
     {"name":"uptimeMs","jsonName":"uptime_ms","kind":"uint64"},
     {"name":"outdated","jsonName":"outdated","kind":"bool","description":"The node responds, but its release is too old to report. Its measurements are 0, and `ready` is false."},
+    {"name":"resources","jsonName":"resources","kind":"message","type":"NodeResources","isOptional":true,"description":"Absent if the node did not report, or if its release is before 0.8.0."},
   ],
   ShardOverview: [
     {"name":"group","jsonName":"group","kind":"uint32"},
@@ -295,6 +308,8 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"slowRequests","jsonName":"slow_requests","kind":"message","type":"SlowRequest","isRepeated":true,"description":"Of the last five minutes."},
     {"name":"keysExamined","jsonName":"keys_examined","kind":"uint64","description":"How many keys the search for the largest has covered."},
     {"name":"pauses","jsonName":"pauses","kind":"message","type":"NodePause","isRepeated":true,"description":"The latest pauses of the last hour, newest first."},
+    {"name":"clients","jsonName":"clients","kind":"message","type":"ClientUse","isRepeated":true,"description":"Up to 50 clients with the most ops, 50 with the most bytes, and 200 that use an old secret, ordered by ops. Only an admin sees those of other principals."},
+    {"name":"prefixes","jsonName":"prefixes","kind":"message","type":"PrefixUse","isRepeated":true,"description":"The prefixes all of whose keys the caller may read, ordered by memory; at most 256."},
   ],
   HotKey: [
     {"name":"key","jsonName":"key","kind":"message","type":"KeyName","isOptional":true},
@@ -325,6 +340,28 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"reason","jsonName":"reason","kind":"string","description":"\"command\" for a long command; \"apply\" or \"transfer\" for a very large change or message."},
     {"name":"command","jsonName":"command","kind":"string","description":"The name of the long command, or of the first command of its transaction."},
     {"name":"failed","jsonName":"failed","kind":"bool","description":"The command reached a limit and was rolled back."},
+  ],
+  ClientUse: [
+    {"name":"protocol","jsonName":"protocol","kind":"string","description":"\"sdk\", \"grpc\", \"rest\" or \"redis\"."},
+    {"name":"principal","jsonName":"principal","kind":"string"},
+    {"name":"name","jsonName":"name","kind":"string","description":"The SDK's clientName, the name of a Redis connection or its library, or the user agent."},
+    {"name":"address","jsonName":"address","kind":"string","description":"The client's host. If a node has too many clients to tell apart, this and `name` are \"*\"."},
+    {"name":"usesOldSecret","jsonName":"uses_old_secret","kind":"bool","description":"The client has authenticated with the older of its token's two secrets."},
+    {"name":"connections","jsonName":"connections","kind":"uint32","description":"Its open connections and streams. Unary gRPC calls have none."},
+    {"name":"opsPerMinute","jsonName":"ops_per_minute","kind":"uint64"},
+    {"name":"receivedBytesPerSecond","jsonName":"received_bytes_per_second","kind":"uint64","description":"From the client to the nodes."},
+    {"name":"sentBytesPerSecond","jsonName":"sent_bytes_per_second","kind":"uint64"},
+    {"name":"idleSeconds","jsonName":"idle_seconds","kind":"uint32","description":"The time since its last request or response."},
+  ],
+  PrefixUse: [
+    {"name":"pattern","jsonName":"pattern","kind":"string","description":"As in \"user:*:cart\". A key counts for only one pattern. Binary keys are escaped as in KeyName."},
+    {"name":"database","jsonName":"database","kind":"uint32"},
+    {"name":"keys","jsonName":"keys","kind":"uint64"},
+    {"name":"bytes","jsonName":"bytes","kind":"uint64","description":"Accounted bytes of one replica."},
+    {"name":"keysWithoutTtl","jsonName":"keys_without_ttl","kind":"uint64"},
+    {"name":"opsPerMinute","jsonName":"ops_per_minute","kind":"uint64","description":"Over about the last five seconds. A command counts once for each of its keys."},
+    {"name":"hits","jsonName":"hits","kind":"uint64","description":"Reads that found their key, and reads that did not, in about the last 30 seconds."},
+    {"name":"misses","jsonName":"misses","kind":"uint64"},
   ],
   ListMembersRequest: [
   ],

@@ -26,6 +26,7 @@ import {
   MoveReplicaRequest,
   MoveReplicaResponse,
   NodeHealth,
+  NodeResources,
   PlanSplitRequest,
   PlanSplitResponse,
   ReadmitMemberRequest,
@@ -996,6 +997,7 @@ export type NodeReport = {
     | undefined;
   /** Absent if nothing is wrong. Its problems are those above. */
   health?: NodeHealth | undefined;
+  resources?: NodeResources | undefined;
 } & ReturnType<({ ...copy }: Omittable<{
   /** Whether it has recently evicted a collection that had no TTL. */
   evictsCollections: boolean;
@@ -9644,6 +9646,7 @@ function createBaseNodeReport(): NodeReport {
     evictsCollections: false,
     steps: [],
     health: undefined,
+    resources: undefined,
   };
 }
 
@@ -9678,6 +9681,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.health !== undefined) {
       NodeHealth.encode(message.health, writer.uint32(162).fork()).join();
+    }
+    if (message.resources !== undefined) {
+      NodeResources.encode(message.resources, writer.uint32(170).fork()).join();
     }
     return writer;
   },
@@ -9775,6 +9781,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             message.health = NodeHealth.decode(reader, reader.uint32());
             continue;
           }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.resources = NodeResources.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -9815,6 +9829,7 @@ export const NodeReport: MessageFns<NodeReport> = {
         : false,
       steps: globalThis.Array.isArray(object?.steps) ? object.steps.map((e: any) => StepProgress.fromJSON(e)) : [],
       health: isSet(object.health) ? NodeHealth.fromJSON(object.health) : undefined,
+      resources: isSet(object.resources) ? NodeResources.fromJSON(object.resources) : undefined,
     };
   },
 
@@ -9850,6 +9865,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     if (message.health !== undefined) {
       obj.health = NodeHealth.toJSON(message.health);
     }
+    if (message.resources !== undefined) {
+      obj.resources = NodeResources.toJSON(message.resources);
+    }
     return obj;
   },
 
@@ -9871,6 +9889,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     message.steps = object.steps?.map((e) => StepProgress.fromPartial(e)) || [];
     message.health = (object.health !== undefined && object.health !== null)
       ? NodeHealth.fromPartial(object.health)
+      : undefined;
+    message.resources = (object.resources !== undefined && object.resources !== null)
+      ? NodeResources.fromPartial(object.resources)
       : undefined;
     return message;
   },
