@@ -347,6 +347,7 @@ export {
   type SpanStep,
   STAMP_COMMAND,
 } from './log/span.js';
+export { type BatchSurveyor, surveyBatch } from './ops/batch-survey.js';
 export type {
   ClearPage,
   ClearRange,

@@ -198,6 +198,10 @@ export class AccessGuard {
     return permissions.allows('read', '') || permissions.allows('admin', '');
   }
 
+  isAdmin({ principal }: Origin): boolean {
+    return this.#permissionsOf(principal).allows('admin', '');
+  }
+
   /** Returns an error unless the caller may see the cluster's members and status. */
   checkView(origin: Origin, action: string): OpRejection | undefined {
     if (this.mayView(origin)) return undefined;

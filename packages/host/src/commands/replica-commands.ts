@@ -11,6 +11,8 @@ import {
   type DerivedLimits,
   databaseOfStored,
   decodeCommandRequest,
+  EffectKind,
+  type EffectList,
   ENTRY_BYTES_FLOOR,
   FeatureFormat,
   isCoordinated,
@@ -216,6 +218,18 @@ export class ReplicaCommands {
    */
   evaluated(request: CommandRequest, unitCount: number): void {
     this.#context.activity?.evaluated(request, unitCount);
+  }
+
+  /** Reports the flushes among a client's changes, for the log. */
+  noteFlushes(origin: Origin, changes: readonly EffectList[]): void {
+    let databases: number[] | undefined;
+    for (const effects of changes) {
+      for (const effect of effects) {
+        if (effect.kind !== EffectKind.FLUSH || databases?.includes(effect.first)) continue;
+        databases = [...(databases ?? []), effect.first];
+      }
+    }
+    if (databases) this.#context.activity?.flushing(origin, this.#replica.group, databases);
   }
 
   /** A command without a key belongs to the owner of slot 0. */

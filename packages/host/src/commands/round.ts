@@ -367,6 +367,7 @@ export class Round {
     this.#leader.commands.makeRoomFor(evaluated.bytes);
     if (early) this.#uncounted.push([request, evaluated.replies.length]);
     else this.#leader.commands.evaluated(request, evaluated.replies.length);
+    this.#leader.commands.noteFlushes(write.origin, evaluated.changes);
     this.#attribute(request.writer, evaluated.changes.length);
     const result = loggedResult(
       evaluated,

@@ -1,5 +1,5 @@
 /** Receives the traffic that a replica serves, for statistics and sampling. */
-import { Code, type CommandRequest, type DecodedOp } from '@cashe/codec';
+import { Code, type CommandRequest, type DecodedOp, type Origin } from '@cashe/codec';
 import type { Pause } from '../pauses/pauses.js';
 import type { Clock } from '../ports.js';
 
@@ -11,6 +11,8 @@ export interface ActivityObserver {
    * one.
    */
   evaluated(request: CommandRequest, unitCount: number): void;
+  /** This leader has evaluated a command or script that flushes the databases. */
+  flushing(origin: Origin, group: number, databases: readonly number[]): void;
   /** An announced pause of this node has ended. */
   paused(pause: Pause): void;
 }

@@ -164,6 +164,7 @@ export class NodeServices {
     const cluster = (): Cluster | undefined => this.state.cluster;
     const { activity, overview } = createOverview({
       calls: this.calls,
+      clients: this.#dispatcher.clients,
       relay,
       cluster,
       log,

@@ -95,7 +95,7 @@ export class GrpcServer {
     this.#tls = options.tls;
     this.#io = options.io;
     const originOf = callOrigins(this.#originOf);
-    const principalOf = callPrincipals(authenticator, originOf);
+    const principalOf = callPrincipals(dispatcher, originOf);
     this.#server = new Server(serverOptions(limits));
     const unary = new UnaryMethods(this.#server, { dispatcher, originOf: this.#originOf, log });
     this.#unary = unary;

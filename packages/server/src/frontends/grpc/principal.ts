@@ -1,18 +1,19 @@
 import type { Origin } from '@cashe/codec';
 import { ANONYMOUS } from '@cashe/host';
-import type { ServerUnaryCall } from '@grpc/grpc-js';
+import type { ServerWritableStream } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { connectionOf } from '../../net/grpc-js/call-stream.js';
-import type { Authentication, Authenticator } from '../shared/authenticate.js';
+import type { Clients } from '../../telemetry/activity/clients.js';
+import type { Authenticated, Authentication } from '../shared/authenticate.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
 
-/** The members common to all server call objects. grpc-js does not export this type. */
-type AnyServerCall = Pick<
-  ServerUnaryCall<unknown, unknown>,
-  'getPeer' | 'getPath' | 'getAuthContext' | 'metadata'
+type StreamCall = Pick<
+  ServerWritableStream<unknown, unknown>,
+  'cancelled' | 'metadata' | 'once' | 'write'
 >;
 
-/** Authenticates a call: returns the caller or the failure. Runs once per call or stream. */
-export type PrincipalOf = (call: AnyServerCall) => Authentication;
+/** Authenticates a stream and starts to meter it. Call this once per stream. */
+export type PrincipalOf = (call: StreamCall) => Authentication;
 
 /** Returns the certificate principal and address of a call's connection, ignoring any token. */
 export type OriginOf = (call: object) => Origin;
@@ -27,11 +28,30 @@ export function callOrigins(ofConnection: OriginOfConnection): OriginOf {
 }
 
 /** Takes the token from the call's metadata and the certificate from its connection. */
-export function callPrincipals(authenticator: Authenticator, originOf: OriginOf): PrincipalOf {
+export function callPrincipals(
+  { authenticator, clients }: Dispatcher,
+  originOf: OriginOf,
+): PrincipalOf {
   return (call) => {
     const values = call.metadata.get('authorization');
     // Joining repeated headers yields an invalid bearer value, so authentication rejects them.
     const authorization = values.length === 0 ? undefined : values.join(', ');
-    return authenticator.authenticate(originOf(call), authorization);
+    const caller = authenticator.authenticate(originOf(call), authorization);
+    if (caller.ok && !call.cancelled) meterStream(clients, caller, call);
+    return caller;
   };
+}
+
+/** The streams that carry data write messages that are already encoded. */
+function meterStream(clients: Clients, caller: Authenticated, call: StreamCall): void {
+  const name = String(call.metadata.get('user-agent')[0] ?? '');
+  const meter = clients.open('grpc', { caller, name });
+  const { write } = call;
+  meter.ops = 1;
+  call.write = (...args: unknown[]): boolean => {
+    if (args[0] instanceof Uint8Array) meter.sentBytes += args[0].length;
+    return Reflect.apply(write, call, args);
+  };
+  // grpc-js emits 'cancelled' whenever a call ends, even normally.
+  call.once('cancelled', () => clients.close(meter));
 }

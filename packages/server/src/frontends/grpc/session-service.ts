@@ -3,6 +3,7 @@
  * and grpc-js's promises, copies and object streams would cost more than the op. A batch's op bytes
  * stay a view of the received message.
  */
+
 import type { IncomingHttpHeaders } from 'node:http2';
 import {
   CompressedMessage,
@@ -10,7 +11,12 @@ import {
   OversizedMessage,
   type Scheduler,
 } from '@cashe/client/core';
-import { decodeSessionRequest, MESSAGE_BYTES_LIMIT, type SessionRequest } from '@cashe/codec';
+import {
+  decodeSessionRequest,
+  MESSAGE_BYTES_LIMIT,
+  type SessionRequest,
+  surveyBatch,
+} from '@cashe/codec';
 import { Quotas } from '@cashe/host';
 import { KVService } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
@@ -21,6 +27,7 @@ import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { fail } from '../../net/grpc-response.js';
 import type { RpcStream } from '../../net/rpc-stream.js';
 import { errorText } from '../../system/errors.js';
+import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
 import { BatchObserver } from '../shared/batch-observer.js';
 import { mayBeOldClient } from '../shared/compat/old-clients.js';
@@ -45,6 +52,8 @@ interface SessionServiceOptions {
 interface Opened {
   readonly connection: object;
   readonly caller: Authenticated;
+  /** The name in the client's hello. */
+  name: string;
 }
 
 export class SessionService {
@@ -84,7 +93,7 @@ export class SessionService {
       reporters?.rejected('unauthenticated');
       fail(http2, toStatus(caller.failure));
     } else if (this.#quotas.take(caller.origin, 1)) {
-      this.#open(http2, { connection, caller }, headers['user-agent'] ?? '');
+      this.#open(http2, { connection, caller, name: '' }, headers['user-agent'] ?? '');
     } else {
       reporters?.rejected('streams');
       const message = this.#quotas.rejection;
@@ -97,6 +106,7 @@ export class SessionService {
     const { dispatcher, limits, scheduler } = this.#options;
     const { calls, load, reporters } = dispatcher;
     const { origin } = opened.caller;
+    const meter = dispatcher.clients.open('sdk', opened);
     const onStalled = (): void => {
       reporters?.rejected('slowReader');
       stream.closed();
@@ -118,6 +128,7 @@ export class SessionService {
     });
     const sink: GrpcSessionSink = new GrpcSessionSink({
       stream: http2,
+      meter,
       output,
       scheduler,
       pauseBytes: limits.outputPauseBytes,
@@ -142,12 +153,15 @@ export class SessionService {
       isOldClient: mayBeOldClient(userAgent),
       onClosed: () => {
         this.#streams.delete(stream);
+        dispatcher.clients.close(meter);
         this.#quotas.give(origin, 1);
       },
     });
     this.#streams.set(stream, opened);
     const reader = new FrameReader(this.#options.messageBytesMax);
-    http2.on('data', (chunk: Buffer) => guarded(() => this.#receive(stream, sink, reader, chunk)));
+    http2.on('data', (chunk: Buffer) =>
+      guarded(() => this.#receive(stream, sink, reader, meter, chunk)),
+    );
     http2.on('end', () => guarded(() => stream.halfClosed()));
     http2.on('close', () => {
       stream.closed();
@@ -156,8 +170,16 @@ export class SessionService {
     if (this.#isDraining) stream.drain();
   }
 
-  #receive(stream: SessionStream, sink: GrpcSessionSink, reader: FrameReader, chunk: Buffer): void {
-    if (!this.#streams.has(stream)) return;
+  #receive(
+    stream: SessionStream,
+    sink: GrpcSessionSink,
+    reader: FrameReader,
+    meter: ClientMeter,
+    chunk: Buffer,
+  ): void {
+    const opened = this.#streams.get(stream);
+    if (opened === undefined) return;
+    meter.receivedBytes += chunk.length;
     const requests: SessionRequest[] = [];
     let malformed: unknown;
     try {
@@ -165,7 +187,13 @@ export class SessionService {
     } catch (error) {
       malformed = error;
     }
-    for (const request of requests) stream.receive(request);
+    for (const request of requests) {
+      if (request.kind === 'hello') opened.name = request.clientName;
+      else if (request.kind === 'write' || request.kind === 'read') {
+        surveyBatch(request.ops, request.kind, meter);
+      }
+      stream.receive(request);
+    }
     if (malformed === undefined) return;
     this.#options.dispatcher.reporters?.rejected('malformed');
     if (malformed instanceof CompressedMessage) {

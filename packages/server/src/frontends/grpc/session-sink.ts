@@ -1,4 +1,5 @@
 /** Writes the responses of one Session stream, with backpressure on slow clients. */
+
 import { constants } from 'node:http2';
 import { framed, type Scheduler, type TimerHandle } from '@cashe/client/core';
 import {
@@ -12,6 +13,7 @@ import type { StatusObject } from '@grpc/grpc-js';
 import { beginResponse, fail, succeed } from '../../net/grpc-response.js';
 import type { RpcStream } from '../../net/rpc-stream.js';
 import { SendProgress } from '../../net/send-progress.js';
+import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { OutputAccount } from '../shared/output-budget.js';
 import type { SessionSink } from '../shared/session-stream.js';
@@ -20,6 +22,7 @@ import { toStatus } from './status.js';
 interface GrpcSinkOptions {
   readonly stream: RpcStream;
   readonly scheduler: Scheduler;
+  readonly meter: ClientMeter;
   readonly output: Pick<OutputAccount, 'update' | 'close'>;
   /** Stop reading requests while more than this many response bytes are unsent. */
   readonly pauseBytes: number;
@@ -136,6 +139,7 @@ export class GrpcSessionSink implements SessionSink {
 
   #taken(bytes: number): void {
     this.bufferedBytes -= bytes;
+    this.#options.meter.sentBytes += bytes;
     this.#options.output.update(this.bufferedBytes);
     if (this.#stallTimer !== undefined) this.#watchForStall();
     if (this.#isEnded) return;

@@ -1,4 +1,5 @@
 /** One unary call: receives its request, runs it through the dispatcher, and responds. */
+
 import type { IncomingHttpHeaders } from 'node:http2';
 import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
@@ -7,6 +8,7 @@ import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { fail, sendResponse } from '../../net/grpc-response.js';
 import type { RpcConnection, RpcStream } from '../../net/rpc-stream.js';
+import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { CallContext, Dispatcher, ReceivedCall, Verb } from '../shared/dispatcher.js';
 import { CallError, failureOf, rejectedCall } from '../shared/failure.js';
 import type { Received } from './received.js';
@@ -50,6 +52,7 @@ export class UnaryCall {
   readonly #deadlineMs: number;
   readonly #request: RequestBytes;
   #timer: NodeJS.Timeout | undefined;
+  #meter: ClientMeter | undefined;
   #hasSucceeded = false;
 
   constructor(ports: UnaryPorts, method: UnaryMethod, opened: OpenedStream) {
@@ -89,10 +92,13 @@ export class UnaryCall {
       if (served === undefined) return;
       const response = await served;
       this.#hasSucceeded = true;
-      sendResponse(stream, this.#method.definition.responseSerialize(response));
+      const message = this.#method.definition.responseSerialize(response);
+      this.#meter!.sentBytes = message.length;
+      sendResponse(stream, message);
     } catch (error) {
       this.#fail(error);
     }
+    if (this.#meter !== undefined) this.#ports.dispatcher.clients.close(this.#meter);
   }
 
   #fail(cause: unknown): void {
@@ -122,6 +128,9 @@ export class UnaryCall {
       dispatcher.reporters?.rejected('unauthenticated');
       throw new CallError(caller.failure);
     }
+    this.#meter = dispatcher.clients.call('grpc', { caller, name: headers['user-agent'] ?? '' });
+    this.#meter.ops = 1;
+    this.#meter.receivedBytes = message.length;
     const request = definition.requestDeserialize(message);
     if (!request.ok) {
       dispatcher.reporters?.rejected('malformed');
@@ -130,6 +139,7 @@ export class UnaryCall {
     const received: ReceivedCall = {
       verb,
       origin: caller.origin,
+      meter: this.#meter,
       leftMs: Number.isFinite(this.#deadlineMs) ? this.#deadlineMs - performance.now() : undefined,
       mayRetry: headers['grpc-previous-rpc-attempts'] !== ATTEMPTS_BEFORE_LAST,
       traceparent: headers['traceparent'],

@@ -1,4 +1,5 @@
 /** One client connection: its state, and the loop that turns its input into replies in order. */
+
 import {
   type Bytes,
   type CommandArgs,
@@ -14,6 +15,7 @@ import { ANONYMOUS } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
 import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
+import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { Authenticated } from '../shared/authenticate.js';
 import {
   type Client,
@@ -87,6 +89,7 @@ export class Connection implements Client, PipelineOwner {
   transaction: Transaction | undefined = undefined;
   watches: Watches | undefined = undefined;
   tracking: ClientTracking | undefined = undefined;
+  readonly #meter: ClientMeter;
   readonly #parser: RequestParser;
   readonly #output: SocketOutput;
   readonly #flush = this.guarded<void>(() => this.#output.flush());
@@ -130,7 +133,8 @@ export class Connection implements Client, PipelineOwner {
     this.caller = { ok: true, origin: peer, tokenSha256: undefined };
     this.pipeline = new Pipeline(this);
     this.#parser = new RequestParser(port.requestBytesMax);
-    this.#output = new SocketOutput(socket, port, peer, {
+    this.#meter = port.dispatcher.clients.open('redis', this);
+    this.#output = new SocketOutput(socket, port, this.#meter, {
       onRoom: () => this.resume(),
       onDropped: () => this.#dropSlowReader(),
     });
@@ -328,6 +332,7 @@ export class Connection implements Client, PipelineOwner {
   #onData(chunk: Buffer | string): void {
     this.port.statistics.inputBytes += chunk.length;
     this.port.statistics.reads += 1;
+    this.#meter.receivedBytes += chunk.length;
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
     if (this.redirects !== undefined && this.#parser.heldBytes === 0) this.redirects.startBurst();
@@ -402,6 +407,8 @@ export class Connection implements Client, PipelineOwner {
       return;
     }
     const { monitors, statistics } = this.port;
+    this.#meter.ops += 1;
+    this.#meter.noteCommand(this.lastCommand);
     statistics.commands += 1;
     route.statistics.calls += 1;
     if (monitors.clients.size > 0) monitors.show(this, this.lastCommand, args);
@@ -617,6 +624,7 @@ export class Connection implements Client, PipelineOwner {
   #onClosed(): void {
     this.#state = 'closed';
     this.#output.close();
+    this.port.dispatcher.clients.close(this.#meter);
     if (this.#chargedBytes > 0) this.port.input.give(this.peer, this.#chargedBytes);
     this.#chargedBytes = 0;
     this.port.dispatcher.largeInputs.release(this);

@@ -1,6 +1,8 @@
 /** A connection's unsent replies: one socket write per batch, within the output limits. */
+
 import { Socket } from 'node:net';
-import type { Bytes, EncodedReply, Origin } from '@cashe/codec';
+import type { Bytes, EncodedReply } from '@cashe/codec';
+import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import { FREE_BYTES, type OutputAccount, type OutputOwner } from '../shared/output-budget.js';
 import type { PortState } from './port-state.js';
 import type { SharedBulk } from './shared-bulk.js';
@@ -12,6 +14,7 @@ export class SocketOutput {
   readonly #socket: ClientSocket;
   readonly #port: PortState;
   readonly #account: OutputAccount;
+  readonly #meter: ClientMeter;
   readonly #owner: OutputOwner;
   /** The unflushed output is these pieces, which end with a large reply, and then the text. */
   readonly #pieces: EncodedReply[] = [];
@@ -20,12 +23,13 @@ export class SocketOutput {
   /** The socket's unsent shared buffers that count against other connections. */
   #exemptBytes = 0;
 
-  /** `origin` is the client's identity before any AUTH, which never changes. */
-  constructor(socket: ClientSocket, port: PortState, origin: Origin, owner: OutputOwner) {
+  constructor(socket: ClientSocket, port: PortState, meter: ClientMeter, owner: OutputOwner) {
     this.#socket = socket;
     this.#port = port;
     this.#owner = owner;
-    this.#account = port.dispatcher.output.open(origin, owner);
+    this.#meter = meter;
+    // The account keeps the client's identity from before any AUTH.
+    this.#account = port.dispatcher.output.open(meter.client.caller.origin, owner);
   }
 
   get bytes(): number {
@@ -73,6 +77,7 @@ export class SocketOutput {
     let exemptBytes = bulk.bytes.length;
     this.#exemptBytes += exemptBytes;
     this.#port.statistics.outputBytes += exemptBytes;
+    this.#meter.sentBytes += exemptBytes;
     const endExemption = (): void => {
       this.#exemptBytes -= exemptBytes;
       exemptBytes = 0;
@@ -101,6 +106,7 @@ export class SocketOutput {
     this.#text = '';
     if (!socket.writable) return;
     this.#port.statistics.outputBytes += bytes;
+    this.#meter.sentBytes += bytes;
     this.#port.statistics.writes += 1;
     const account = this.#account;
     // Small writes finish unobserved, so the account may be out of date.

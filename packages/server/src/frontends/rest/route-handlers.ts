@@ -1,10 +1,13 @@
 /** Authenticates REST requests and passes them to the dispatcher. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
+import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { Authenticated } from '../shared/authenticate.js';
 import type { ResponseStream } from '../shared/call-output.js';
 import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
 import { CallError, invalidArgument } from '../shared/failure.js';
+import { SocketMeters } from './socket-meters.js';
 
 export type Work = (
   request: FastifyRequest,
@@ -22,15 +25,18 @@ interface AuthenticatedRequest extends FastifyRequest {
 interface RequestOrigin {
   readonly authenticated: Authenticated;
   readonly arrivedMs: number;
+  readonly meter: ClientMeter;
 }
 
 export class RouteHandlers {
   readonly #dispatcher: Dispatcher;
   readonly #originOf: OriginOfConnection;
+  readonly #meters: SocketMeters;
 
   constructor(dispatcher: Dispatcher, originOf: OriginOfConnection) {
     this.#dispatcher = dispatcher;
     this.#originOf = originOf;
+    this.#meters = new SocketMeters(dispatcher.clients);
   }
 
   /** Authenticates every request in the scope before its body is read. */
@@ -42,7 +48,8 @@ export class RouteHandlers {
       const connection = this.#originOf(raw.socket);
       const found = this.#dispatcher.authenticator.authenticate(connection, headers.authorization);
       if (found.ok) {
-        request.caller = { authenticated: found, arrivedMs: performance.now() };
+        const meter = this.#meters.count(raw.socket, found, headers['user-agent'] ?? '');
+        request.caller = { authenticated: found, arrivedMs: performance.now(), meter };
         done();
         return;
       }
@@ -65,6 +72,7 @@ export class RouteHandlers {
       const received = {
         verb,
         origin: caller.authenticated.origin,
+        meter: caller.meter,
         // A timeout set by the client counts from the arrival of the headers. The default timeout
         // starts only after the body has been read.
         leftMs:

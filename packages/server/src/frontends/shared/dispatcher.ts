@@ -3,6 +3,7 @@
  * encodes the response or failure. Concurrency quotas, deadlines, metrics, tracing and access to
  * the host are implemented once, here.
  */
+
 import { randomUUID } from 'node:crypto';
 import { type CallTrace, CasheError, type Core } from '@cashe/client/core';
 import {
@@ -24,6 +25,8 @@ import {
 import type { CallLimits, SessionLimits } from '../../config/call-limits.js';
 import { LargeInputs } from '../../net/large-inputs.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
+import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
+import { Clients } from '../../telemetry/activity/clients.js';
 import type { Frontend, Reporters } from '../../telemetry/metrics/reporters.js';
 import type { Tracing } from '../../telemetry/tracing/tracing.js';
 import { type AdminResponseOf, expectResponse, throwRejection } from './admin-calls.js';
@@ -90,6 +93,8 @@ const readVerbs: ReadonlySet<Verb> = new Set<Verb>(['get', 'getMany', 'scan', 'c
 export interface ReceivedCall extends IdempotencyHeaders {
   readonly verb: Verb;
   readonly origin: Origin;
+  /** The frontend has counted the call as one op. */
+  readonly meter?: ClientMeter | undefined;
   /** Time left until the caller's deadline; undefined if the call has none. */
   readonly leftMs: number | undefined;
   /** Whether the caller can be expected to try another node after UNAVAILABLE. */
@@ -132,6 +137,7 @@ export class Dispatcher {
   readonly calls: Calls;
   readonly authenticator: Authenticator;
   readonly load: Quotas;
+  readonly clients: Clients;
   readonly largeInputs: LargeInputs;
   readonly makeRoom: ((bytes: number) => void) | undefined;
   readonly output: OutputBudget;
@@ -152,6 +158,7 @@ export class Dispatcher {
     this.calls = options.calls;
     this.authenticator = options.authenticator;
     this.load = options.load;
+    this.clients = new Clients(options.log);
     this.makeRoom = options.makeRoom;
     const { freeBytes } = options;
     // The rest is left for the oldest input, which never waits and may grow to the largest size.
@@ -372,6 +379,10 @@ export class CallContext {
     return isIdempotent || !this.hasWritten;
   }
 
+  get meter(): ClientMeter | undefined {
+    return this.#received.meter;
+  }
+
   /** Stops the call's work. A write that was already sent may still take effect. */
   cancel(): void {
     this.#cancellation.cancel();
@@ -395,6 +406,8 @@ export class CallContext {
   }
 
   #run(ops: readonly Op[], isStale: boolean): Promise<readonly SettledOp[]> {
+    if (this.meter !== undefined && ops.length > 1) this.meter.ops += ops.length - 1;
+    if (ops[0]?.kind === 'clear') this.meter?.noteClear(ops[0].key !== '');
     const onCancelled = (listener: () => void): void => this.#cancellation.add(listener);
     const deadlineMs = this.#deadlineMs + this.#transferMs(ops);
     const options = { deadlineMs, isStale, trace: this.#trace, onCancelled };

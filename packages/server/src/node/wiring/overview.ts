@@ -1,13 +1,16 @@
 /** Connects a node's activity statistics to its replicas, and builds the cluster overview. */
+
 import type { Calls, Cluster, Logger } from '@cashe/host';
 import { Overview } from '../../frontends/shared/overview/overview.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import { packageVersion } from '../../system/version.js';
 import { Activity } from '../../telemetry/activity/activity.js';
+import type { Clients } from '../../telemetry/activity/clients.js';
 import type { Relay } from '../../wire/relay.js';
 
 interface OverviewWiring {
   readonly calls: Calls;
+  readonly clients: Clients;
   readonly relay: Relay;
   readonly log: Logger;
   /** Undefined until the node belongs to a cluster. */
@@ -15,11 +18,12 @@ interface OverviewWiring {
 }
 
 /** The caller starts and stops `activity`. */
-export function createOverview({ calls, cluster, log, relay }: OverviewWiring): {
+export function createOverview({ calls, clients, cluster, log, relay }: OverviewWiring): {
   readonly activity: Activity;
   readonly overview: Overview;
 } {
   const activity = new Activity({
+    clients,
     clock: realClock,
     scheduler: realScheduler,
     random: Math.random,

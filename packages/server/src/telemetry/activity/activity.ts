@@ -1,6 +1,8 @@
 /** A node's recent activity: five minutes of statistics, and its notable keys and requests. */
+
 import type { Clock, GroupView, Scheduler, TimerHandle } from '@cashe/host';
 import type { ActivityPoint } from '@cashe/proto';
+import type { Clients } from './clients.js';
 import { EvictionWarning } from './eviction-warning.js';
 import type { KeyRate } from './hot-keys.js';
 import { type KeySize, LargestKeys, type ShardViews } from './largest-keys.js';
@@ -9,6 +11,7 @@ import { Traffic } from './traffic.js';
 interface ActivityPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  readonly clients: Clients;
   random(): number;
   groups(): readonly GroupView[];
   ledShards(): ShardViews;
@@ -32,6 +35,7 @@ const WALK_WANTED_MS = 60_000;
 
 export class Activity {
   readonly traffic: Traffic;
+  readonly clients: Clients;
   readonly evictionWarning: EvictionWarning;
   /** Oldest first, one point per second. */
   history: readonly ActivityPoint[] = [];
@@ -46,8 +50,13 @@ export class Activity {
 
   constructor(ports: ActivityPorts) {
     this.#ports = ports;
+    this.clients = ports.clients;
     this.evictionWarning = new EvictionWarning(ports.clock, ports.warn);
-    this.traffic = new Traffic({ wallMs: () => ports.clock.wallMs(), random: ports.random });
+    this.traffic = new Traffic({
+      wallMs: () => ports.clock.wallMs(),
+      random: ports.random,
+      flushes: ports.clients.flushes,
+    });
   }
 
   /** Ticks fall on whole seconds of the wall clock, so that the points of all nodes line up. */
@@ -104,6 +113,7 @@ export class Activity {
     }
     this.#counters = counters;
     this.history = [...this.history.slice(1 - HISTORY_SECONDS_MAX), point];
+    this.clients.tick();
     this.hotKeys = traffic.hotKeys.tick(HOT_KEYS_MAX);
     if (++this.#seconds % 60 === 0) traffic.slowBatches.endMinute();
   }

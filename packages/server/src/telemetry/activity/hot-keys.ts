@@ -17,7 +17,7 @@ interface Score {
 const KEYS_MAX = 1_024;
 const KEYS_KEPT = 256;
 /** Scores are multiplied by this every second, so that rates cover about the last five seconds. */
-const DECAY = 0.8;
+export const RATE_DECAY = 0.8;
 const SCORE_MIN = 0.1;
 
 export class HotKeys {
@@ -39,12 +39,12 @@ export class HotKeys {
   tick(countMax: number): KeyRate[] {
     const rates = this.#ranked(countMax).map(([key, { reads, writes }]) => ({
       key,
-      readsPerSecond: reads * (1 - DECAY),
-      writesPerSecond: writes * (1 - DECAY),
+      readsPerSecond: reads * (1 - RATE_DECAY),
+      writesPerSecond: writes * (1 - RATE_DECAY),
     }));
     for (const [key, score] of this.#scores) {
-      score.reads *= DECAY;
-      score.writes *= DECAY;
+      score.reads *= RATE_DECAY;
+      score.writes *= RATE_DECAY;
       if (score.reads + score.writes < SCORE_MIN) this.#scores.delete(key);
     }
     return rates;

@@ -2,6 +2,7 @@
  * Counts and samples the traffic that this node's replicas serve. An op that is not sampled costs
  * one decrement. See docs/console.md#sampling.
  */
+
 import {
   binaryOf,
   type CommandRequest,
@@ -9,11 +10,13 @@ import {
   type DecodedOp,
   isWrite,
   KEY_BYTES_MAX,
+  type Origin,
   opRule,
   storedKeyOf,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, keysOf } from '@cashe/commands';
 import type { ActivityObserver, Pause } from '@cashe/host';
+import type { FlushLog } from './flush-log.js';
 import { HotKeys } from './hot-keys.js';
 import { Latencies } from './latencies.js';
 import { RecentPauses } from './recent-pauses.js';
@@ -28,6 +31,7 @@ interface TrafficSecond {
 }
 
 interface TrafficPorts {
+  readonly flushes: FlushLog;
   wallMs(): number;
   random(): number;
 }
@@ -65,6 +69,11 @@ export class Traffic implements ActivityObserver {
     }
     this.#latencies.add(ms);
     if (ms > this.slowBatches.thresholdMs) this.slowBatches.add(ops, ms, this.#ports.wallMs());
+  }
+
+  flushing({ address, principal, via }: Origin, group: number, databases: readonly number[]): void {
+    const sender = { ...(address && { source: address }), ...(via && { via }) };
+    this.#ports.flushes.add('flushed', principal, { ...sender, group, databases });
   }
 
   paused(pause: Pause): void {

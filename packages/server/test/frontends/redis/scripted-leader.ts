@@ -1,4 +1,5 @@
 /** A Redis port whose requests a test responds to, in place of the leader. */
+
 import { CasheError } from '@cashe/client/core';
 import {
   bytesOfBinary,
@@ -16,6 +17,7 @@ import { OutputBudget } from '../../../src/frontends/shared/output-budget.js';
 import { LargeInputs } from '../../../src/net/large-inputs.js';
 import { IoPool } from '../../../src/net/threads/pool.js';
 import { realClock, realScheduler } from '../../../src/system/real-time.js';
+import { Clients } from '../../../src/telemetry/activity/clients.js';
 import { fakeLogger } from '../../support/fake-logger.js';
 import { RespClient } from '../../support/resp-client.js';
 import { testThreads } from '../../support/test-threads.js';
@@ -60,6 +62,7 @@ export async function scriptedLeader({
   const bytesMax = () => ({ ...defaultGrpcLimits, ...portLimits }).untakenBytesMax;
   const output = new OutputBudget({ bytesMax, clock: realClock, scheduler: realScheduler });
   const dispatcher = {
+    clients: new Clients(),
     largeInputs: new LargeInputs(),
     core: () => core,
     output,

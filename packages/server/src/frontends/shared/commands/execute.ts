@@ -57,6 +57,7 @@ export class CommandExecutor {
   /** An error reply becomes a CallError, with the Redis error code as `reply_code`. */
   async run(input: ExecuteInput, call: CallContext): Promise<Executed> {
     const unit = unitFrom(input);
+    for (const args of unit.commands) call.meter?.noteCommand(args[0]!);
     let bytes = 0;
     for (const args of unit.commands) for (const { length } of args) bytes += length;
     // The received message is garbage by now, and the arguments are about to be copied twice.
