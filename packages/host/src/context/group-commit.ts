@@ -30,7 +30,12 @@ interface Pending {
 /** Called with true once the records are durable, or with false if their replica stopped first. */
 type RecordsDone = (counts: boolean) => void;
 
+/** Enough writes that one outlier does not move their median. */
+const DURATIONS_KEPT = 15;
+
 export class GroupCommit {
+  readonly #durationsMs: number[] = [];
+  #writeCount = 0;
   readonly #wal: Wal;
   readonly #nowMs: () => number;
   readonly #onDurable: () => void;
@@ -66,6 +71,12 @@ export class GroupCommit {
   /** How long the in-flight write has been waiting for its fsync. */
   waitingMs(): number {
     return this.#inFlight.length === 0 ? 0 : this.#nowMs() - this.#sinceMs;
+  }
+
+  /** The median duration of the latest writes, and the number of all writes. */
+  recentWrites(): { readonly medianMs: number; readonly count: number } {
+    const sorted = this.#durationsMs.toSorted((a, b) => a - b);
+    return { medianMs: sorted[(sorted.length - 1) >> 1] ?? 0, count: this.#writeCount };
   }
 
   /** Whether the in-flight write has taken `syncMs` longer than a slow disk needs for its bytes. */
@@ -207,6 +218,7 @@ export class GroupCommit {
       return;
     }
     for (const chunk of written) this.#completed.push(chunk);
+    this.#durationsMs[this.#writeCount++ % DURATIONS_KEPT] = this.#nowMs() - this.#sinceMs;
     if (this.#observer !== undefined) this.#observe(this.#observer, written);
     this.#onDurable();
   }
