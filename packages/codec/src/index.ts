@@ -510,6 +510,7 @@ export {
   type ForwardedWrite,
   type ForwardRequest,
   type ForwardResponse,
+  forwardRequestPieces,
   type Origin,
 } from './session/forward.js';
 export { writeOpException } from './session/gen/bodies.js';
@@ -521,6 +522,8 @@ export {
   decodeSessionResponse,
   encodeSessionRequest,
   encodeSessionResponse,
+  sessionRequestPieces,
+  sessionResponsePieces,
 } from './session/session-messages.js';
 export {
   formatTraceparent,
@@ -568,7 +571,8 @@ export type {
   WriteResponse,
 } from './types.js';
 export { allocate, ownedBytes, pushed } from './wire/memory.js';
+export { joinPieces, type Pieces, piecesBytes } from './wire/pieces.js';
 export { isUtf8, textAt, utf8Bytes, writeUtf8 } from './wire/utf8.js';
-export { createReader, createWriter } from './wire/wire.js';
+export { createPieceWriter, createReader, createWriter } from './wire/wire.js';
 export { seenOnce, UINT32_MAX, type WireReader } from './wire/wire-reader.js';
 export type { WireWriter } from './wire/wire-writer.js';

@@ -1,6 +1,13 @@
 // @cashe/client/core is internal: it may change in any release.
 
-export { CompressedMessage, FrameReader, framed, OversizedMessage } from '../transport/framing.js';
+export {
+  CompressedMessage,
+  FrameReader,
+  framed,
+  framedPieces,
+  OversizedMessage,
+  writePieces,
+} from '../transport/framing.js';
 export type { AnnouncedPauses } from './announced-pauses.js';
 export { type Core, createCore } from './core.js';
 export type { Failure } from './error.js';

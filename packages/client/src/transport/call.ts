@@ -1,9 +1,9 @@
 /** One gRPC call on a stream of an HTTP/2 connection. */
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { constants } from 'node:http2';
-import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
+import { MESSAGE_BYTES_LIMIT, type Pieces } from '@cashe/codec';
 import { realTimers } from '../core/real-timers.js';
-import { FrameReader, framed } from './framing.js';
+import { FrameReader, framedPieces, writePieces } from './framing.js';
 
 /** How a call ended: with a gRPC status, or with a transport error. */
 export type CallEnd =
@@ -79,7 +79,7 @@ export class GrpcCall<T> {
   }
 
   /** Returns false if the send buffer is full; the caller should then wait for onDrain. */
-  send(message: Uint8Array): boolean {
+  send(...message: Pieces): boolean {
     const stream = this.#stream;
     if (stream === undefined) return false;
     // Cork until the next tick. Otherwise a second message would wait for the first to be flushed,
@@ -88,7 +88,7 @@ export class GrpcCall<T> {
       stream.cork();
       realTimers.nextTick(() => stream.uncork());
     }
-    return stream.write(framed(message));
+    return writePieces(stream, framedPieces(message));
   }
 
   /** Stops receiving until `resume`. Messages that were already read may still be delivered. */

@@ -1,13 +1,47 @@
 /** gRPC message framing: a one-byte compression flag, a four-byte length, then the message. */
+import { type Pieces, piecesBytes } from '@cashe/codec';
+
 const prefixBytes = 5;
 const largeBytesMin = 1024 * 1024;
 
-export function framed(message: Uint8Array): Buffer {
+/** `length` is that of the whole message, if this is only its start. */
+export function framed(message: Uint8Array, length: number = message.length): Buffer {
   const frame = Buffer.allocUnsafe(prefixBytes + message.length);
   frame[0] = 0;
-  frame.writeUInt32BE(message.length, 1);
+  frame.writeUInt32BE(length, 1);
   frame.set(message, prefixBytes);
   return frame;
+}
+
+/** A larger piece follows its prefix, because a framed copy would double its memory. */
+const copiedBytesMax = 16 * 1024;
+const noBytes = new Uint8Array(0);
+
+export function framedPieces(message: Pieces): Pieces {
+  const first = message[0]!;
+  const length = piecesBytes(message);
+  if (first.length > copiedBytesMax) return [framed(noBytes, length), ...message];
+  return message.length === 1 ? [framed(first)] : [framed(first, length), ...message.slice(1)];
+}
+
+interface PieceStream<Result> {
+  write(bytes: Uint8Array, written?: () => void): Result;
+  cork?(): void;
+  uncork?(): void;
+}
+
+/** Writes the pieces together, and returns the result of the last `write`. */
+export function writePieces<Result>(
+  stream: PieceStream<Result>,
+  pieces: Pieces,
+  written?: () => void,
+): Result {
+  const last = pieces.length - 1;
+  if (last > 0) stream.cork?.();
+  for (let at = 0; at < last; at++) stream.write(pieces[at]!);
+  const result = stream.write(pieces[last]!, written);
+  if (last > 0) stream.uncork?.();
+  return result;
 }
 
 export class OversizedMessage extends Error {}

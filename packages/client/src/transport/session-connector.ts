@@ -1,8 +1,8 @@
 import {
   decodeSessionResponse,
-  encodeSessionRequest,
   type SessionRequest,
   type SessionResponse,
+  sessionRequestPieces,
 } from '@cashe/codec';
 import { CasheError, type CasheErrorCode } from '../core/error.js';
 import type { Connector, Link, LinkFailure, LinkHandler, Topology } from '../core/ports.js';
@@ -143,7 +143,7 @@ class GrpcLink implements Link {
     if (this.#isClosed) return;
     // The server's limit on outstanding bytes already bounds this buffer. Waiting for the stream to
     // drain only smooths bursts.
-    this.#isWritable = this.#session.send(encodeSessionRequest(request));
+    this.#isWritable = this.#session.send(...sessionRequestPieces(request));
   }
 
   watchTopology(): void {

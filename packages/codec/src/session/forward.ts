@@ -15,6 +15,7 @@ import type {
   WriteResponse,
 } from '../types.js';
 import { decodeOneof, encodeOneof } from '../wire/oneof.js';
+import { joinPieces, type Pieces } from '../wire/pieces.js';
 import { utf8Bytes } from '../wire/utf8.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import { WireWriter } from '../wire/wire-writer.js';
@@ -88,9 +89,13 @@ export type ForwardResponse =
   | { readonly kind: 'admin'; readonly admin: Uint8Array };
 
 export function encodeForwardRequest(message: ForwardRequest): Uint8Array {
+  return joinPieces(forwardRequestPieces(message));
+}
+
+export function forwardRequestPieces(message: ForwardRequest): Pieces {
   switch (message.kind) {
     case 'hello':
-      return encodeOpaque(1, message.hello);
+      return [encodeOpaque(1, message.hello)];
     case 'write':
       return encodeForwarded(2, message.batch.ops.length, message, (writer) => {
         writeWriteBatch(writer, message.batch);
@@ -108,7 +113,7 @@ export function encodeForwardRequest(message: ForwardRequest): Uint8Array {
         writeCloseSession(writer, message.close);
       });
     case 'admin':
-      return encodeOpaque(6, message.admin);
+      return [encodeOpaque(6, message.admin)];
   }
 }
 
@@ -137,7 +142,7 @@ function encodeForwarded(
   opsBytes: number,
   { origin, recencyHints = [] }: Pick<ForwardedWrite, 'origin' | 'recencyHints'>,
   writeBody: (writer: WireWriter) => void,
-): Uint8Array {
+): Pieces {
   const { principal, address } = origin;
   const bodyBytesMax = REQUEST_BASE_BYTES_MAX + opsBytes;
   const originBytesMax = REQUEST_BASE_BYTES_MAX + utf8Bytes(principal) + utf8Bytes(address);

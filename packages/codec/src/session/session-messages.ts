@@ -6,6 +6,7 @@
 
 import type { SessionRequest, SessionResponse } from '../types.js';
 import { decodeOneof, encodeOneof } from '../wire/oneof.js';
+import { joinPieces, type Pieces } from '../wire/pieces.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import {
   REQUEST_BASE_BYTES_MAX,
@@ -39,6 +40,10 @@ import {
 const SMALL_BYTES_HINT = 256;
 
 export function encodeSessionRequest(message: SessionRequest): Uint8Array {
+  return joinPieces(sessionRequestPieces(message));
+}
+
+export function sessionRequestPieces(message: SessionRequest): Pieces {
   switch (message.kind) {
     case 'hello':
       return encodeOneof(1, SMALL_BYTES_HINT, message, writeClientHello);
@@ -54,6 +59,10 @@ export function encodeSessionRequest(message: SessionRequest): Uint8Array {
 }
 
 export function encodeSessionResponse(message: SessionResponse): Uint8Array {
+  return joinPieces(sessionResponsePieces(message));
+}
+
+export function sessionResponsePieces(message: SessionResponse): Pieces {
   switch (message.kind) {
     case 'hello':
       return encodeOneof(1, SMALL_BYTES_HINT, message, writeServerHello);

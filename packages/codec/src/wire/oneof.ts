@@ -1,5 +1,6 @@
 /** Helpers for messages that consist of a single oneof, such as SessionRequest. */
 import { CodecError } from '../errors.js';
+import type { Pieces } from './pieces.js';
 import { WireReader } from './wire-reader.js';
 import { WireWriter } from './wire-writer.js';
 
@@ -9,12 +10,12 @@ export function encodeOneof<T>(
   bytesMax: number,
   body: T,
   write: (writer: WireWriter, body: T) => void,
-): Uint8Array {
-  const writer = new WireWriter(bytesMax);
+): Pieces {
+  const writer = new WireWriter(bytesMax, true);
   writer.begin(field, bytesMax);
   write(writer, body);
   writer.end();
-  return writer.finish();
+  return writer.finishPieces();
 }
 
 /** `read` must return undefined for an unknown tag, which is then skipped. */

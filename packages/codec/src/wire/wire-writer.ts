@@ -1,8 +1,9 @@
 import { CodecError } from '../errors.js';
-import { INTEGER_MAX } from '../limits.js';
+import { INTEGER_MAX, LARGE_VALUE_BYTES_MIN } from '../limits.js';
 import type { Count } from '../ops/counter.js';
 import type { KeySpan } from '../ops/key-span.js';
 import { allocate } from './memory.js';
+import { joinPieces, type Pieces } from './pieces.js';
 import { utf8Bytes, writeUtf8 } from './utf8.js';
 import { varintBytes, writeInt64, writeVarint } from './varint.js';
 
@@ -11,11 +12,20 @@ const LENGTH_DELIMITED = 2;
 const FIXED32 = 5;
 /** Upper bound on the size of a field's tag plus one varint. */
 const SCALAR_BYTES_MAX = 16;
+/** A large message starts with this buffer, which suffices if nearly all of it is large values. */
+const FIRST_BYTES = 2048;
+
+/** A large value, and the position in the buffer before which it belongs. */
+interface Reference {
+  pos: number;
+  readonly value: Uint8Array;
+}
 
 /**
  * Writes protobuf fields into one buffer. Fields at their proto3 default are omitted, so the output
  * matches generated code. `finish` transfers the buffer to the caller, and the writer must not be
  * used afterwards. The buffer grows by doubling, so pass a size hint if one is known.
+ * With `isInPieces`, it keeps large values by reference, for `finishPieces`.
  */
 export class WireWriter {
   #bytes: Uint8Array;
@@ -24,9 +34,14 @@ export class WireWriter {
    * For each open nested message: the offset of its length prefix and the bytes reserved for it.
    */
   readonly #open: number[] = [];
+  readonly #references: Reference[] | undefined;
+  #referencedBytes = 0;
+  readonly #bytesHint: number;
 
-  constructor(bytesHint: number) {
-    this.#bytes = allocate(bytesHint);
+  constructor(bytesHint: number, isInPieces = false) {
+    this.#references = isInPieces && bytesHint >= LARGE_VALUE_BYTES_MIN ? [] : undefined;
+    this.#bytes = allocate(this.#references === undefined ? bytesHint : FIRST_BYTES);
+    this.#bytesHint = bytesHint;
   }
 
   /** Writes a uint32, uint64 or enum from 0 to 2^53 - 1. Omits 0. */
@@ -93,11 +108,17 @@ export class WireWriter {
 
   /** Also writes an empty value, for `repeated` and `oneof` fields. */
   bytesAlways(field: number, value: Uint8Array): void {
-    this.#reserve(SCALAR_BYTES_MAX + value.length);
+    const references = value.length < LARGE_VALUE_BYTES_MIN ? undefined : this.#references;
+    this.#reserve(SCALAR_BYTES_MAX + (references === undefined ? value.length : 0));
     this.#tag(field, LENGTH_DELIMITED);
     this.#varint(value.length);
-    this.#bytes.set(value, this.#pos);
-    this.#pos += value.length;
+    if (references === undefined) {
+      this.#bytes.set(value, this.#pos);
+      this.#pos += value.length;
+    } else {
+      references.push({ pos: this.#pos, value });
+      this.#referencedBytes += value.length;
+    }
   }
 
   /** Appends fields that are already encoded. */
@@ -135,23 +156,45 @@ export class WireWriter {
     const at = this.#open.pop();
     if (reserved === undefined || at === undefined) throw new CodecError('no open message to end');
     const start = at + reserved;
-    const length = this.#pos - start;
+    const inner = this.#referencedBytes === 0 ? undefined : this.#referencesAfter(start);
+    let length = this.#pos - start;
+    if (inner !== undefined) for (const { value } of inner) length += value.length;
     const needed = varintBytes(length);
     if (needed !== reserved) {
       this.#reserve(SCALAR_BYTES_MAX);
       this.#bytes.copyWithin(at + needed, start, this.#pos);
       this.#pos += needed - reserved;
+      if (inner !== undefined) for (const reference of inner) reference.pos += needed - reserved;
     }
     writeVarint(length, this.#bytes, at);
   }
 
   get length(): number {
-    return this.#pos;
+    return this.#pos + this.#referencedBytes;
   }
 
   finish(): Uint8Array {
+    return joinPieces(this.finishPieces());
+  }
+
+  finishPieces(): Pieces {
     if (this.#open.length > 0) throw new CodecError('a message is still open');
-    return this.#bytes.subarray(0, this.#pos);
+    if (this.#referencedBytes === 0) return [this.#bytes.subarray(0, this.#pos)];
+    const pieces: Uint8Array[] = [];
+    let start = 0;
+    for (const { pos, value } of this.#references!) {
+      pieces.push(this.#bytes.subarray(start, pos), value);
+      start = pos;
+    }
+    if (start < this.#pos) pieces.push(this.#bytes.subarray(start, this.#pos));
+    return pieces;
+  }
+
+  #referencesAfter(start: number): Reference[] {
+    const references = this.#references!;
+    let first = references.length;
+    while (first > 0 && references[first - 1]!.pos > start) first--;
+    return references.slice(first);
   }
 
   #tag(field: number, wireType: number): void {
@@ -168,7 +211,9 @@ export class WireWriter {
   #reserve(bytes: number): void {
     const needed = this.#pos + bytes;
     if (needed <= this.#bytes.length) return;
-    const grown = allocate(Math.max(needed, 2 * this.#bytes.length));
+    // The hint includes the values by reference, so it is of no use once there is one.
+    const hinted = this.#referencedBytes === 0 ? this.#bytesHint : 0;
+    const grown = allocate(Math.max(needed, hinted, 2 * this.#bytes.length));
     grown.set(this.#bytes.subarray(0, this.#pos));
     this.#bytes = grown;
   }

@@ -12,3 +12,8 @@ export function createReader(bytes: Uint8Array, start?: number, end?: number): W
 export function createWriter(bytesHint: number = BYTES_HINT): WireWriter {
   return new WireWriter(bytesHint);
 }
+
+/** For a message that is sent in pieces. `bytesHint` includes its large values. */
+export function createPieceWriter(bytesHint: number): WireWriter {
+  return new WireWriter(bytesHint, true);
+}

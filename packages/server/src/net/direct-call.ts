@@ -2,7 +2,8 @@
  * The server's side of a streaming call, directly on its HTTP/2 stream. For each message, grpc-js
  * would add two copies, several promises and two object streams.
  */
-import { CompressedMessage, FrameReader, framed } from '@cashe/client/core';
+import { CompressedMessage, FrameReader, framedPieces, writePieces } from '@cashe/client/core';
+import type { Pieces } from '@cashe/codec';
 import { type StatusObject, status } from '@grpc/grpc-js';
 import { errorText } from '../system/errors.js';
 import { falseCompressedFlag } from './grpc-js/compressed-flag.js';
@@ -15,35 +16,59 @@ export class DirectCall {
   /** Called once, whichever side ends the call. No message follows. */
   onEnded: (() => void) | undefined;
   #reader: FrameReader | undefined;
+  /** While paused: the messages that were already read. */
+  #held: Uint8Array[] | undefined;
+  #isResuming = false;
 
   constructor(stream: RpcStream, messageBytesMax: number) {
     this.stream = stream;
     this.#reader = new FrameReader(messageBytesMax);
     const end = (): void => this.end({ code: status.OK, details: 'OK' });
     stream.on('error', () => undefined); // 'close' follows.
-    stream.on('data', (chunk: Buffer) => this.#receive(chunk));
+    stream.on('data', (chunk: Buffer) => this.#deliver(this.#messagesOf(chunk)));
     stream.on('end', end);
     stream.on('close', end);
   }
 
   /** Drops the message if the call has ended. */
-  write(message: Uint8Array, written?: () => void): void {
-    if (beginResponse(this.stream)) this.stream.write(framed(message), written);
+  write(message: Pieces, written?: () => void): void {
+    if (beginResponse(this.stream)) writePieces(this.stream, framedPieces(message), written);
+  }
+
+  /** No message is delivered until `resume`. */
+  pause(): void {
+    this.#held ??= [];
+    this.stream.pause();
+  }
+
+  resume(): void {
+    const held = this.#held;
+    if (held === undefined || this.#isResuming) return;
+    this.#isResuming = true;
+    // The caller may be in the middle of handling a message.
+    process.nextTick(() => {
+      this.#isResuming = false;
+      this.#held = undefined;
+      this.stream.resume();
+      this.#deliver(held);
+    });
   }
 
   /** Sends the status after the messages so far, and discards any further input. */
   end({ code, details }: Pick<StatusObject, 'code' | 'details'>): void {
     if (this.#reader === undefined) return;
     this.#reader = undefined;
+    this.resume();
     this.onEnded?.();
     // `encodeURI` throws on half a surrogate pair, which a truncated name may end with.
     const text = encodeURI(Buffer.from(details).toString());
     endWithTrailers(this.stream, { 'grpc-status': code, 'grpc-message': text });
   }
 
-  #receive(chunk: Buffer): void {
-    for (const message of this.#messagesOf(chunk)) {
-      if (this.#reader !== undefined) this.onMessage?.(message);
+  #deliver(messages: readonly Uint8Array[]): void {
+    for (const message of messages) {
+      if (this.#held !== undefined) this.#held.push(message);
+      else if (this.#reader !== undefined) this.onMessage?.(message);
     }
   }
 

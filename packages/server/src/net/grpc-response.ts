@@ -2,7 +2,8 @@
  * The response side of a gRPC call that is served directly on its HTTP/2 stream, without grpc-js.
  */
 import { constants, type OutgoingHttpHeaders } from 'node:http2';
-import { framed } from '@cashe/client/core';
+import { framed, framedPieces } from '@cashe/client/core';
+import { joinPieces, type Pieces, piecesBytes } from '@cashe/codec';
 import { type StatusObject, status } from '@grpc/grpc-js';
 import { skipClosedError } from '../node-internals/native-trailers.js';
 import { respondEarly } from './early-response.js';
@@ -41,22 +42,21 @@ export function endWithTrailers(
   stream.end(frame);
 }
 
-/** A larger response is written after its prefix, because a framed copy would double its memory. */
-const COPIED_BYTES_MAX = 16 * 1024;
+/** A larger response may not leave in one write, so its trailers wait for it. */
+const EARLY_TRAILERS_BYTES_MAX = 16 * 1024;
 
 /** Ends a unary call with its response. */
-export function sendResponse(stream: RpcStream, message: Uint8Array): void {
+export function sendResponse(stream: RpcStream, message: Uint8Array | Pieces): void {
   if (!beginResponse(stream)) return;
-  if (message.length <= COPIED_BYTES_MAX) {
-    stream.write(framed(message), () => skipClosedError(stream));
+  const pieces = ArrayBuffer.isView(message) ? [message] : message;
+  if (piecesBytes(pieces) <= EARLY_TRAILERS_BYTES_MAX) {
+    stream.write(framed(joinPieces(pieces)), () => skipClosedError(stream));
     if (!endWithEarlyTrailers(stream)) succeed(stream);
   } else {
-    const prefix = Buffer.alloc(5);
-    prefix.writeUInt32BE(message.length, 1);
-    // Ending the stream uncorks it, so that both parts leave together.
+    // Ending the stream uncorks it, so that all pieces leave together.
     stream.cork?.();
-    stream.write(prefix);
-    succeed(stream, message);
+    for (const piece of framedPieces(pieces)) stream.write(piece);
+    succeed(stream);
   }
 }
 

@@ -30,6 +30,7 @@ export interface RpcStream {
   resume(): unknown;
   respond(headers: OutgoingHttpHeaders, options?: ServerStreamResponseOptions): void;
   cork?(): void;
+  uncork?(): void;
   write(bytes: Uint8Array, done?: (error?: Error | null) => void): unknown;
   end(bytes?: Uint8Array): unknown;
   sendTrailers(trailers: OutgoingHttpHeaders): void;

@@ -4,22 +4,23 @@ import {
   CodecError,
   changesMessage,
   decodeKeyUse,
-  encodeForwardRequest,
   encodeForwardResponse,
   encodeKeyUse,
   type ForwardResponse,
+  forwardRequestPieces,
   groupText,
   KeyGroups,
   Outcome,
+  type Pieces,
   policyMessage,
   policyOf,
+  sessionResponsePieces,
 } from '@cashe/codec';
 import type { AdminCall, AdminResponse, ForwardedCall, ForwardedResponse } from '@cashe/host';
 import { ForwardedAdmin, ForwardedAdminAnswer, type GroupLeader } from '@cashe/proto';
 import { changesOf, settingsMessage, settingsOf } from '../wire/cluster-settings.js';
 import { addedMessage, memberOf, membersMessage, membersOf } from '../wire/members.js';
 import { tryDecode } from './errors.js';
-import { asBuffer } from './raft-codec.js';
 
 type AdminKind = NonNullable<ForwardedAdmin['kind']>;
 type AdminResponseKind = NonNullable<ForwardedAdminAnswer['kind']>;
@@ -28,24 +29,24 @@ type AdminResponseKind = NonNullable<ForwardedAdminAnswer['kind']>;
  * Encodes `call` for forwarding. `transmission` is the request id on the forwarding stream, and
  * replaces the id that the client used on its own stream.
  */
-export function encodeForwardedCall(call: ForwardedCall, transmission: number): Buffer {
+export function encodeForwardedCall(call: ForwardedCall, transmission: number): Pieces {
   const { origin } = call;
   switch (call.kind) {
     case 'write': {
       const batch = { ...call.batch, transmission };
-      return asBuffer(encodeForwardRequest({ ...call, batch }));
+      return forwardRequestPieces({ ...call, batch });
     }
     case 'read': {
       const batch = { ...call.batch, transmission };
-      return asBuffer(encodeForwardRequest({ kind: 'read', batch, origin }));
+      return forwardRequestPieces({ kind: 'read', batch, origin });
     }
     case 'open': {
       const open = { ...call.open, transmission };
-      return asBuffer(encodeForwardRequest({ kind: 'open', open, origin }));
+      return forwardRequestPieces({ kind: 'open', open, origin });
     }
     case 'close': {
       const close = { ...call.close, transmission };
-      return asBuffer(encodeForwardRequest({ kind: 'close', close, origin }));
+      return forwardRequestPieces({ kind: 'close', close, origin });
     }
     case 'admin': {
       const kind = adminKind(call.call);
@@ -56,14 +57,14 @@ export function encodeForwardedCall(call: ForwardedCall, transmission: number): 
 }
 
 /** Encodes a cancellation of the admin request whose request id is `transmission`. */
-export function encodeCancellation(transmission: number): Buffer {
+export function encodeCancellation(transmission: number): Pieces {
   const nothing = { principal: '', address: '', remainingMs: 0, kind: undefined };
   return encodeAdmin({ transmission, ...nothing, callerLeft: true });
 }
 
-function encodeAdmin(admin: ForwardedAdmin): Buffer {
+function encodeAdmin(admin: ForwardedAdmin): Pieces {
   const bytes = ForwardedAdmin.encode(admin).finish();
-  return asBuffer(encodeForwardRequest({ kind: 'admin', admin: bytes }));
+  return forwardRequestPieces({ kind: 'admin', admin: bytes });
 }
 
 /** The time left until the request's deadline, or undefined if it has no deadline. */
@@ -97,12 +98,12 @@ export function decodeAdminCall(bytes: Uint8Array): {
 }
 
 /** Encodes a response. `transmission` is the id that its request had on the forwarding stream. */
-export function encodeForwardedResponse(reply: ForwardedResponse, transmission: number): Buffer {
+export function encodeForwardedResponse(reply: ForwardedResponse, transmission: number): Pieces {
   if (reply.kind !== 'admin') {
-    return asBuffer(encodeForwardResponse({ ...reply, transmission }));
+    return sessionResponsePieces({ ...reply, transmission });
   }
   const wire = ForwardedAdminAnswer.encode(adminResponse(reply, transmission)).finish();
-  return asBuffer(encodeForwardResponse({ kind: 'admin', admin: wire }));
+  return [encodeForwardResponse({ kind: 'admin', admin: wire })];
 }
 
 /** Throws a CodecError if an admin response is malformed. */

@@ -4,6 +4,7 @@ import {
   decodeForwardResponse,
   encodeForwardRequest,
   type Origin,
+  piecesBytes,
 } from '@cashe/codec';
 import {
   type CancelSignal,
@@ -16,6 +17,7 @@ import {
 } from '@cashe/host';
 import { PeerHello } from '@cashe/proto';
 import type { Client, StatusObject } from '@grpc/grpc-js';
+import { DirectWriter } from '../net/grpc-js/direct-writer.js';
 import { plainReason } from '../net/plain-reason.js';
 import { createPeerClient, type DialTarget } from './dial.js';
 import { tryDecode } from './errors.js';
@@ -29,7 +31,6 @@ import { checkResponse, supportsCancellation } from './hello.js';
 import type { HelloExchange } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { type LinkPeer, PEER_AGE_FACTOR_MIN } from './peer-link.js';
-import { asBuffer } from './raft-codec.js';
 import { type OutgoingStream, openStream } from './service.js';
 
 export type ForwardDone = (reply: ForwardedResponse | undefined) => void;
@@ -61,6 +62,7 @@ export class ForwardConnection {
   readonly #onClosed: () => void;
   readonly #inFlight = new Map<number, InFlight>();
   readonly #client: Client;
+  readonly #writer: DirectWriter;
   readonly #stream: OutgoingStream;
   readonly #sweeper: TimerHandle;
   readonly #ageTimer: TimerHandle | undefined;
@@ -91,6 +93,7 @@ export class ForwardConnection {
     const { nodeId } = peer;
     this.#client = createPeerClient(target, options, { nodeId });
     this.#stream = openStream(this.#client, 'forward');
+    this.#writer = new DirectWriter(this.#stream);
     this.#sweeper = scheduler.every(SWEEP_MS, () => this.#sweep());
     const ageMs = limits.connectionAgeMs * PEER_AGE_FACTOR_MIN;
     this.#ageTimer = tls && scheduler.after(ageMs, () => this.#setOld());
@@ -98,7 +101,7 @@ export class ForwardConnection {
     this.#stream.on('error', () => undefined); // The 'status' event reports the same error.
     this.#stream.on('status', (ended: StatusObject) => this.#onEnd(plainReason(ended.details)));
     const hello = PeerHello.encode(hellos.hello(nodeId)).finish();
-    this.#stream.write(asBuffer(encodeForwardRequest({ kind: 'hello', hello })));
+    this.#writer.write([encodeForwardRequest({ kind: 'hello', hello })]);
   }
 
   /** True if the connection should be replaced before the peer's age limit ends it. TLS only. */
@@ -111,7 +114,7 @@ export class ForwardConnection {
     const frame = encodeForwardedCall(call, number);
     const { forwardGraceMs } = this.#options.limits;
     const { origin } = call;
-    const bytes = this.#bytes.chargeFor(frame.length);
+    const bytes = this.#bytes.chargeFor(piecesBytes(frame));
     if (!this.#take(origin, bytes)) {
       const message = `${this.#calls.rejection} (to node ${this.#peer.nodeId})`;
       done(notServed(call, Code.BUSY, message));
@@ -133,7 +136,7 @@ export class ForwardConnection {
         done(reply);
       },
     });
-    this.#stream.write(frame);
+    this.#writer.write(frame);
   }
 
   /**
@@ -141,7 +144,7 @@ export class ForwardConnection {
    * runs until its deadline.
    */
   #sendCancellation(number: number): void {
-    if (this.#supportsCancellation) this.#stream.write(encodeCancellation(number));
+    if (this.#supportsCancellation) this.#writer.write(encodeCancellation(number));
   }
 
   #take(origin: Origin, bytes: number): boolean {

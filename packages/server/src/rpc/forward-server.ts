@@ -4,6 +4,7 @@ import {
   decodeForwardRequest,
   encodeForwardResponse,
   Outcome,
+  piecesBytes,
 } from '@cashe/codec';
 import {
   chargeOf,
@@ -16,12 +17,12 @@ import {
 } from '@cashe/host';
 import { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
+import type { DirectCall } from '../net/direct-call.js';
 import { type CallRejection, tryDecode } from './errors.js';
 import { decodeAdminCall, encodeForwardedResponse, remainingMsOf } from './forward-codec.js';
 import { type HelloExchange, isRejection, type PeerHandler } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
-import { asBuffer } from './raft-codec.js';
-import { type IncomingStream, malformed, rejectStream } from './service.js';
+import { malformed } from './service.js';
 
 /** Serves the `Forward` streams on which other nodes forward client requests to this node. */
 export class ForwardServer {
@@ -34,10 +35,9 @@ export class ForwardServer {
     this.#hellos = hellos;
   }
 
-  accept(call: IncomingStream): void {
+  accept(call: DirectCall): void {
     if (this.#streams.size >= this.#options.limits.incomingStreamsMax) {
-      call.on('error', () => undefined);
-      rejectStream(call, { code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
+      call.end({ code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
       return;
     }
     const stream = new ForwardStream(this.#options, this.#hellos, call, () => {
@@ -61,7 +61,7 @@ interface AcceptedPeer {
 class ForwardStream {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
-  readonly #call: IncomingStream;
+  readonly #call: DirectCall;
   readonly #onEnded: () => void;
   readonly #helloTimer: TimerHandle;
   /** The peer's identity and the request handler, set once its hello is accepted. */
@@ -77,7 +77,7 @@ class ForwardStream {
   constructor(
     options: TransportOptions,
     hellos: HelloExchange,
-    call: IncomingStream,
+    call: DirectCall,
     onEnded: () => void,
   ) {
     this.#options = options;
@@ -87,19 +87,12 @@ class ForwardStream {
     this.#helloTimer = options.scheduler.after(options.limits.helloTimeoutMs, () =>
       this.reject({ code: status.DEADLINE_EXCEEDED, details: 'timed out waiting for hello' }),
     );
-    call.on('data', (bytes: Buffer) => this.#onRequest(bytes));
-    call.on('error', () => undefined); // The 'cancelled' handler cleans up.
-    call.on('cancelled', () => this.#end());
-    call.on('end', () => {
-      this.#end();
-      call.end();
-    });
+    call.onMessage = (bytes) => this.#onRequest(withoutPacket(bytes));
+    call.onEnded = () => this.#end();
   }
 
   reject(rejection: CallRejection): void {
-    if (this.#ended) return;
-    this.#end();
-    rejectStream(this.#call, rejection);
+    this.#call.end(rejection);
   }
 
   #end(): void {
@@ -111,7 +104,7 @@ class ForwardStream {
     for (const caller of this.#callers.values()) caller.abort();
   }
 
-  #onRequest(bytes: Buffer): void {
+  #onRequest(bytes: Uint8Array): void {
     if (this.#ended) return;
     const request = tryDecode(() => decodeRequest(bytes));
     if (request instanceof CodecError) {
@@ -138,7 +131,7 @@ class ForwardStream {
     const { nodeId, nodeUid } = hello;
     this.#peer = { handler: checked.handler, from: { nodeId, nodeUid } };
     const response = PeerHello.encode(this.#hellos.hello(hello.nodeId)).finish();
-    this.#call.write(asBuffer(encodeForwardResponse({ kind: 'hello', hello: response })));
+    this.#call.write([encodeForwardResponse({ kind: 'hello', hello: response })]);
   }
 
   #onCall({ handler, from }: AcceptedPeer, transmission: number, call: ForwardedCall): void {
@@ -152,7 +145,7 @@ class ForwardStream {
       responded = true;
       if (call.kind === 'admin') this.#callers.delete(transmission);
       this.#inFlight--;
-      if (this.#inFlight < forwardsInFlightMax && this.#call.isPaused()) this.#call.resume();
+      if (this.#inFlight < forwardsInFlightMax) this.#call.resume();
       this.#respond(transmission, call, response);
     });
   }
@@ -186,7 +179,7 @@ class ForwardStream {
   #sendSmall(transmission: number, response: ForwardedResponse): void {
     const frame = encodeForwardedResponse(response, transmission);
     const { forwardAnswerBytesMax } = this.#options.limits;
-    const bytes = chargeOf(frame.length, forwardAnswerBytesMax);
+    const bytes = chargeOf(piecesBytes(frame), forwardAnswerBytesMax);
     this.#smallBytes += bytes;
     if (this.#smallBytes > forwardAnswerBytesMax) {
       const details = 'the peer is not reading its responses';
@@ -197,6 +190,11 @@ class ForwardStream {
       this.#smallBytes -= bytes;
     });
   }
+}
+
+/** A view would keep its whole network packet in memory for as long as the call waits. */
+function withoutPacket(message: Uint8Array): Uint8Array {
+  return message.buffer.byteLength > 2 * message.length ? Buffer.from(message) : message;
 }
 
 /** A peer that reads its responses does not leave enough of this size unsent to reach the limit. */
@@ -223,7 +221,7 @@ type Decoded =
   | { readonly hello: PeerHello }
   | { readonly transmission: number; readonly call: ForwardedCall | undefined };
 
-function decodeRequest(bytes: Buffer): Decoded {
+function decodeRequest(bytes: Uint8Array): Decoded {
   const request = decodeForwardRequest(bytes);
   if (request.kind === 'hello') return { hello: PeerHello.decode(request.hello) };
   if (request.kind === 'admin') return decodeAdminCall(request.admin);

@@ -130,7 +130,7 @@ export class IncomingStreams {
       older.call.end({ code: status.ABORTED, details: 'replaced by a newer stream' });
     }
     this.#byUid.set(hello.nodeUid, accepted);
-    call.write(encodeHelloFrame(this.#hellos.hello(hello.nodeId)));
+    call.write([encodeHelloFrame(this.#hellos.hello(hello.nodeId))]);
     this.#events.onHello(hello);
     this.#deliver(accepted, frame);
     call.onMessage = (more) => {

@@ -1,3 +1,4 @@
+import { type Pieces, piecesBytes } from '@cashe/codec';
 import {
   encodeFrame,
   frameBytesOf,
@@ -18,7 +19,7 @@ type OutboxLimits = Readonly<{
 }>;
 
 /** Writes one frame to the stream, and calls `written` once the frame has been flushed. */
-type WriteFrame = (frame: Buffer, written: () => void) => void;
+type WriteFrame = (frame: Pieces, written: () => void) => void;
 
 /**
  * The send queue of one peer stream, with backpressure. Only a little data is passed to the stream
@@ -85,9 +86,10 @@ export class Outbox {
       (this.#urgent.length > 0 || this.#bulkHead < this.#bulk.length)
     ) {
       const frame = encodeFrame(this.#take());
-      this.#aheadBytes += frame.length;
+      const bytes = piecesBytes(frame);
+      this.#aheadBytes += bytes;
       this.#aheadFrames++;
-      this.#write(frame, () => this.#onWritten(frame.length));
+      this.#write(frame, () => this.#onWritten(bytes));
     }
   }
 

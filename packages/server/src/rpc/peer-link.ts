@@ -1,6 +1,7 @@
 import type { TimerHandle } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import type { Client, StatusObject } from '@grpc/grpc-js';
+import { DirectWriter } from '../net/grpc-js/direct-writer.js';
 import { plainReason } from '../net/plain-reason.js';
 import { errorText } from '../system/errors.js';
 import { createPeerClient, type DialTarget, probe, resolveAddress } from './dial.js';
@@ -43,6 +44,7 @@ interface Attempt {
   readonly target: DialTarget;
   readonly client: Client;
   readonly stream: OutgoingStream;
+  readonly writer: DirectWriter;
   readonly timer: TimerHandle;
 }
 
@@ -232,8 +234,9 @@ export class PeerLink {
       this.#onEnd(stream, plainReason(ended.details));
       this.#events.onStatus(ended.details);
     });
-    stream.write(encodeHelloFrame(this.#hellos.hello(nodeId)));
-    return { target, client, stream, timer };
+    const writer = new DirectWriter(stream);
+    writer.write([encodeHelloFrame(this.#hellos.hello(nodeId))]);
+    return { target, client, stream, writer, timer };
   }
 
   #onFrame(stream: OutgoingStream, bytes: Buffer): void {
@@ -264,9 +267,9 @@ export class PeerLink {
     const isRenewal = before.name === 'open' || (before.name === 'connecting' && before.isRenewal);
     if (before.name === 'open') this.#leaveOld(before);
     attempt.timer.cancel();
-    const { target, client, stream } = attempt;
+    const { target, client, stream, writer } = attempt;
     const outbox = new Outbox(this.#options.limits, (frame, written) => {
-      stream.write(frame, written);
+      writer.write(frame, written);
     });
     const { limits, tls } = this.#options;
     const ageTimer = tls && this.#renewAfter(limits.connectionAgeMs * PEER_AGE_FACTOR_MIN);

@@ -23,11 +23,15 @@ const PEER_AGE_FACTOR = 1.5;
 export class PeerServer {
   readonly #options: TransportOptions;
   readonly #server: Server;
-  readonly #appendEntries: RawRaftServer['appendEntries'];
+  /** The methods that bypass grpc-js, by path. */
+  readonly #direct: ReadonlyMap<string | undefined, (call: DirectCall) => void>;
   #listener: ListeningPort | undefined;
 
-  constructor(options: TransportOptions, { appendEntries, ...service }: RawRaftServer) {
-    this.#appendEntries = appendEntries;
+  constructor(options: TransportOptions, { appendEntries, forward, ...service }: RawRaftServer) {
+    this.#direct = new Map([
+      [rawRaftService.appendEntries.path, appendEntries],
+      [rawRaftService.forward.path, forward],
+    ]);
     this.#options = options;
     const { limits } = options;
     this.#server = new Server({
@@ -84,9 +88,10 @@ export class PeerServer {
       watchPaths: [rawRaftService.relay.path],
       onRefused,
       serve: (stream, headers) => {
-        if (headers[':path'] !== rawRaftService.appendEntries.path) return false;
+        const accept = this.#direct.get(headers[':path']);
+        if (accept === undefined) return false;
         countStream(this.#server, stream);
-        this.#appendEntries(new DirectCall(stream, limits.messageBytesMax));
+        accept(new DirectCall(stream, limits.messageBytesMax));
         return true;
       },
     });

@@ -1,15 +1,17 @@
 /**
  * Encodes the frames on the AppendEntries stream. A frame carries all
- * groups' messages to one peer from one loop iteration. Encoding allocates the frame once and
- * copies each entry once. Decoded entries stay in the log, so they must not retain the frame.
+ * groups' messages to one peer from one loop iteration. Encoding copies no large entry, so
+ * all peers share it. Decoded entries stay in the log, so they must not retain the frame.
  */
 
 import {
   CodecError,
+  createPieceWriter,
   createReader,
   createWriter,
   hintBytesMax,
   ownedBytes,
+  type Pieces,
   type StateDigest,
   TRACEPARENT_BYTES,
   type WireReader,
@@ -150,12 +152,12 @@ function noticeBytes({ about }: GroupNotice): number {
 }
 
 /** Encodes a frame of messages, without a hello. */
-export function encodeFrame(messages: readonly GroupedMessage[]): Buffer {
+export function encodeFrame(messages: readonly GroupedMessage[]): Pieces {
   let bytes = MESSAGE_OVERHEAD_BYTES;
   for (const { message } of messages) bytes += frameBytesOf(message);
-  const writer = createWriter(bytes);
+  const writer = createPieceWriter(bytes);
   for (const { group, message } of messages) writeGroupMessage(writer, group, message);
-  return asBuffer(writer.finish());
+  return writer.finishPieces();
 }
 
 /** Encodes the hello frame, which is the first frame in each direction. */

@@ -39,7 +39,7 @@ export interface RawRaftServer {
   readonly requestVote: UnaryHandler;
   readonly installSnapshot: handleClientStreamingCall<Buffer, Buffer>;
   readonly timeoutNow: UnaryHandler;
-  readonly forward: handleBidiStreamingCall<Buffer, Buffer>;
+  readonly forward: (call: DirectCall) => void;
   readonly found: UnaryHandler;
   readonly introduce: UnaryHandler;
   readonly admit: UnaryHandler;

@@ -23,11 +23,11 @@ const policy = {
 };
 
 function forwarded(call: AdminCall): AdminCall {
-  const bytes = encodeForwardedCall(
+  const pieces = encodeForwardedCall(
     { kind: 'admin', call, origin: originOf('admin/ops'), remainingMs: 5 },
     7,
   );
-  const request = decodeForwardRequest(bytes);
+  const request = decodeForwardRequest(Buffer.concat(pieces));
   if (request.kind !== 'admin') throw new Error(`a ${request.kind} arrived`);
   const { transmission, call: arrived } = decodeAdminCall(request.admin);
   if (arrived === undefined) throw new Error('the caller left');
@@ -40,7 +40,7 @@ function forwarded(call: AdminCall): AdminCall {
 }
 
 function responded(reply: AdminResponse): unknown {
-  const response = decodeForwardResponse(encodeForwardedResponse(reply, 9));
+  const response = decodeForwardResponse(Buffer.concat(encodeForwardedResponse(reply, 9)));
   if (response.kind === 'hello') throw new Error('a hello arrived');
   const decoded = decodeForwardedResponse(response);
   expect(decoded.transmission).toBe(9);

@@ -10,14 +10,15 @@ import fc from 'fast-check';
 import { configurationCodec, toGroupConfiguration } from '../../src/rpc/configuration-codec.js';
 import {
   decodeFrame,
-  encodeFrame,
   encodeHelloFrame,
   frameBytesOf,
+  encodeFrame as framePieces,
   type GroupedMessage,
   type StreamMessage,
 } from '../../src/rpc/raft-codec.js';
 import { settingEntry } from '../support/entries.js';
 
+const encodeFrame = (messages) => Buffer.concat(framePieces(messages));
 const anyIndex = fc.oneof(
   fc.constantFrom(0, 1, 127, 128, 16_383, 16_384, 2 ** 28 - 1, 2 ** 28, 2 ** 32, 2 ** 53 - 5000),
   fc.integer({ min: 0, max: 2 ** 53 - 5000 }),
@@ -300,7 +301,7 @@ describe('frames', () => {
 
   it('keep a large entry as a view and copy a small entry', () => {
     const entryOf = (valueBytes: number): Uint8Array => decoded(settingEntry(valueBytes));
-    expect(entryOf(100_000).buffer.byteLength).toBeGreaterThan(100_200);
+    expect(entryOf(100_000).byteOffset).toBeGreaterThan(0);
     expect(entryOf(1000).buffer.byteLength).toBe(entryOf(1000).length);
   });
 

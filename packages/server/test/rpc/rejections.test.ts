@@ -134,7 +134,7 @@ describe('a process that impersonates a known node', () => {
     stream.on('error', () => undefined); // The stream is destroyed when the test ends.
     stream.on('data', () => undefined);
     stream.write(helloFrame(one, { nodeId: 'n2', nodeUid: 'uid-7' }));
-    stream.write(encodeFrame([{ group: 0, message: heartbeat(2, 1, 1) }]));
+    stream.write(Buffer.concat(encodeFrame([{ group: 0, message: heartbeat(2, 1, 1) }])));
     await until(() => one.transport.drops().foreign === 1, 'the message');
     expect(one.handler.messages).toEqual([]);
     client.close();

@@ -1,9 +1,19 @@
 /** Builds the unary KV response messages from op results. */
-import { Code, createWriter, Outcome, type Previous, type ReadResult } from '@cashe/codec';
+import {
+  Code,
+  createPieceWriter,
+  createWriter,
+  Outcome,
+  type Pieces,
+  type Previous,
+  type ReadResult,
+  type WireWriter,
+} from '@cashe/codec';
 import type {
   DeleteManyResult,
   DeleteResponse,
   GetAndTouchResponse,
+  GetManyResponse,
   GetManyResult,
   GetResponse,
   SetManyResult,
@@ -24,15 +34,34 @@ export function getResponse({ found, value, revision, version, ttlMs }: ReadResu
 }
 
 /** The generated encoder allocates several buffers outside the pool. */
-export function encodeGetResponse(response: GetResponse): Uint8Array {
+export function encodeGetResponse(response: GetResponse): Pieces {
+  const writer = createPieceWriter(response.value.length + GET_FIELDS_BYTES_MAX);
+  writeGetFields(writer, 1, response);
+  return writer.finishPieces();
+}
+
+export function encodeGetManyResponse({ results }: GetManyResponse): Pieces {
+  let bytes = 0;
+  for (const { value } of results) bytes += value.length + GET_FIELDS_BYTES_MAX;
+  const writer = createPieceWriter(bytes);
+  for (const result of results) {
+    writer.begin(1, result.value.length);
+    writer.uint(1, result.code);
+    writer.string(2, result.message);
+    writeGetFields(writer, 3, result);
+    writer.end();
+  }
+  return writer.finishPieces();
+}
+
+/** Both messages have these fields, numbered from `first`. */
+function writeGetFields(writer: WireWriter, first: number, response: GetResponse): void {
   const { found, value, revision, version, ttlMs } = response;
-  const writer = createWriter(value.length + GET_FIELDS_BYTES_MAX);
-  writer.bool(1, found);
-  writer.bytes(2, value);
-  writer.uint(3, revision);
-  writer.uint(4, version);
-  if (ttlMs !== undefined) writer.uintAlways(5, ttlMs);
-  return writer.finish();
+  writer.bool(first, found);
+  writer.bytes(first + 1, value);
+  writer.uint(first + 2, revision);
+  writer.uint(first + 3, version);
+  if (ttlMs !== undefined) writer.uintAlways(first + 4, ttlMs);
 }
 
 export function getManyResults(settled: readonly SettledOp[], bytesMax: number): GetManyResult[] {

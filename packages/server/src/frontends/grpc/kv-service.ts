@@ -22,7 +22,7 @@ import {
   type GetAndTouchRequest,
   type GetAndTouchResponse,
   type GetManyRequest,
-  GetManyResponse,
+  type GetManyResponse,
   type GetRequest,
   type GetResponse,
   type HasRequest,
@@ -69,6 +69,7 @@ import {
   deleteManyResults,
   deleteResponse,
   encodeCounted,
+  encodeGetManyResponse,
   encodeGetResponse,
   getAndTouchResponse,
   getManyResults,
@@ -84,7 +85,7 @@ import { type WatchCall, watchMethod } from './watch-service.js';
 
 const definition = {
   // The generated serializers would copy each value once more.
-  get: receivingBytes(KVService.get, decodeGetRequest, encodeGetResponse),
+  get: { ...receiving(KVService.get, decodeGetRequest), responseSerialize: encodeGetResponse },
   set: receiving(KVService.set, decodeSetRequest),
   delete: receiving(KVService.delete, decodeDeleteRequest),
   // TouchRequest uses the same field numbers as SetRequest.
@@ -93,9 +94,10 @@ const definition = {
   increment: receivingBytes(KVService.increment, decodeIncrement, encodeCounted),
   has: receiving(KVService.has, decodeGetRequest),
   ttl: receiving(KVService.ttl, decodeGetRequest),
-  getMany: receivingBytes(KVService.getMany, decodeGetManyRequest, (response: GetManyResponse) =>
-    GetManyResponse.encode(response).finish(),
-  ),
+  getMany: {
+    ...receiving(KVService.getMany, decodeGetManyRequest),
+    responseSerialize: encodeGetManyResponse,
+  },
   setMany: receiving(KVService.setMany, decodeSetManyRequest),
   deleteMany: receiving(KVService.deleteMany, decodeDeleteManyRequest),
   // Decoded with the op codec, exactly as the shard's replicas will decode it.

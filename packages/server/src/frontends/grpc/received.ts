@@ -2,6 +2,8 @@
  * Malformed requests. grpc-js returns INTERNAL when a deserializer throws, so these deserializers
  * return the error instead, and the handler rejects the call with INVALID_ARGUMENT.
  */
+
+import type { Pieces } from '@cashe/codec';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { errorText } from '../../system/errors.js';
 import type { CallFailure } from '../shared/failure.js';
@@ -44,6 +46,13 @@ export function receivingBytes<Request, Response>(
       return Buffer.from(buffer, byteOffset, byteLength);
     },
   };
+}
+
+/** What a unary method needs if grpc-js does not serve it. */
+export interface UnaryDefinition<Request, Response> {
+  readonly path: string;
+  requestDeserialize(bytes: Buffer): Received<Request>;
+  responseSerialize(response: Response): Uint8Array | Pieces;
 }
 
 export function receive<T>(bytes: Buffer, decode: (bytes: Buffer) => T): Received<T> {

@@ -1,13 +1,16 @@
 /** Writes the responses of one Session stream, with backpressure on slow clients. */
 
 import { constants } from 'node:http2';
-import { framed, type Scheduler, type TimerHandle } from '@cashe/client/core';
+import { framedPieces, type Scheduler, type TimerHandle, writePieces } from '@cashe/client/core';
 import {
   Code,
-  encodeSessionResponse,
+  joinPieces,
+  type Pieces,
+  piecesBytes,
   type ReadResponse,
   type ReadResult,
   type SessionResponse,
+  sessionResponsePieces,
 } from '@cashe/codec';
 import type { StatusObject } from '@grpc/grpc-js';
 import { beginResponse, fail, succeed } from '../../net/grpc-response.js';
@@ -45,7 +48,7 @@ export class GrpcSessionSink implements SessionSink {
   readonly #sending = new SendProgress();
   #stallTimer: TimerHandle | undefined;
   /** Framed responses that wait for the write in flight. */
-  readonly #unsent: Uint8Array[] = [];
+  readonly #unsent: Pieces[] = [];
   #writingBytes = 0;
   #ending: { readonly failure: StatusObject | undefined } | undefined;
   #isPaused = false;
@@ -58,8 +61,8 @@ export class GrpcSessionSink implements SessionSink {
   send(response: SessionResponse): void {
     const { stream, pauseBytes } = this.#options;
     if (this.#isEnded || !beginResponse(stream)) return;
-    const frame = framed(this.#encode(response));
-    this.bufferedBytes += frame.length;
+    const frame = framedPieces(this.#encode(response));
+    this.bufferedBytes += piecesBytes(frame);
     this.#unsent.push(frame);
     this.#options.output.update(this.bufferedBytes);
     if (this.#isEnded) return;
@@ -101,11 +104,12 @@ export class GrpcSessionSink implements SessionSink {
     if (this.#writingBytes > 0 || stream.destroyed || stream.closed) return;
     let count = 0;
     while (count < unsent.length && this.#writingBytes < togetherBytesMax) {
-      this.#writingBytes += unsent[count++]!.length;
+      this.#writingBytes += piecesBytes(unsent[count++]!);
     }
     if (count > 0) {
-      const frames = count === 1 ? unsent.shift()! : Buffer.concat(unsent.splice(0, count));
-      stream.write(frames, this.#written);
+      const pieces = count === 1 ? unsent.shift()! : unsent.splice(0, count).flat();
+      // A response in one piece is small, so copying it costs less than a write of its own.
+      writePieces(stream, pieces.length === count ? [joinPieces(pieces)] : pieces, this.#written);
     } else if (this.#ending !== undefined) {
       const { failure } = this.#ending;
       if (failure === undefined) succeed(stream);
@@ -128,13 +132,12 @@ export class GrpcSessionSink implements SessionSink {
     this.#stopWatching();
   }
 
-  #encode(response: SessionResponse): Uint8Array {
-    const bytes = encodeSessionResponse(response);
-    if (bytes.length <= largeResponseBytesMin || response.kind !== 'read') return bytes;
+  #encode(response: SessionResponse): Pieces {
+    const pieces = sessionResponsePieces(response);
+    const bytes = piecesBytes(pieces);
+    if (bytes <= largeResponseBytesMin || response.kind !== 'read') return pieces;
     const bytesMax = this.#options.messageBytesMax();
-    return bytes.length <= bytesMax
-      ? bytes
-      : encodeSessionResponse(boundedResponse(response, bytesMax));
+    return bytes <= bytesMax ? pieces : sessionResponsePieces(boundedResponse(response, bytesMax));
   }
 
   #taken(bytes: number): void {

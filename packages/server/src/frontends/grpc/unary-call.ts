@@ -3,7 +3,7 @@
 import type { IncomingHttpHeaders } from 'node:http2';
 import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
-import { Metadata, type MethodDefinition, type StatusObject, status } from '@grpc/grpc-js';
+import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { fail, sendResponse } from '../../net/grpc-response.js';
@@ -11,13 +11,13 @@ import type { RpcConnection, RpcStream } from '../../net/rpc-stream.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { CallContext, Dispatcher, ReceivedCall, Verb } from '../shared/dispatcher.js';
 import { CallError, failureOf, rejectedCall } from '../shared/failure.js';
-import type { Received } from './received.js';
+import type { UnaryDefinition } from './received.js';
 import { RequestBytes } from './request-bytes.js';
 import { responseStreamOf } from './response-stream.js';
 import { toInternalStatus, toStatus } from './status.js';
 
 export interface UnaryMethod<Request = unknown, Response = unknown> {
-  readonly definition: MethodDefinition<Received<Request>, Response>;
+  readonly definition: UnaryDefinition<Request, Response>;
   readonly verb: Verb;
   handler(request: Request, call: CallContext): Promise<Response>;
 }

@@ -3,6 +3,7 @@ import {
   hasOldLimits,
   limitSource,
   opFor,
+  ownedBytes,
   type Previous,
   type ReadResult,
   VALUE_BYTES_MAX_DEFAULT,
@@ -175,7 +176,8 @@ function sendHit(request: FastifyRequest, reply: FastifyReply, result: ReadResul
   }
   reply.type('application/octet-stream');
   // Copy the value: it is a view of memory that may be reused before the response is sent.
-  return reply.send(Buffer.from(result.value));
+  const { buffer, byteOffset, length } = ownedBytes(result.value);
+  return reply.send(Buffer.from(buffer, byteOffset, length));
 }
 
 function conditionFailed(

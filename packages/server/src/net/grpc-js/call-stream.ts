@@ -35,7 +35,7 @@ export function socketOf(session: object): object | undefined {
   return typeof socket === 'object' && socket !== null ? socket : undefined;
 }
 
-function propertyOf(value: unknown, name: string): unknown {
+export function propertyOf(value: unknown, name: string): unknown {
   if (typeof value !== 'object' || value === null) return undefined;
   return Reflect.get(value, name);
 }
