@@ -50,7 +50,7 @@ export {
   outcomesBytes,
 } from './log/round.js';
 export { admitBatches } from './premises.js';
-export { RecencyHints } from './recency-hints.js';
+export type { RecencyHints } from './recency-hints.js';
 export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { ScratchKeys } from './scratch-keys.js';
 export { smallPreviousBytesMax } from './sessions/large-previous.js';

@@ -1,80 +1,191 @@
-import { RECENCY_HINTS_MAX } from '@cashe/codec';
-import { Counter, NONE, type Records } from './engine/records.js';
-
-/** Hot keys are recorded repeatedly, so the buffer has space for duplicates. */
-const NOTES_MAX: number = 4 * RECENCY_HINTS_MAX;
-const SEEN_BITS = 13;
-
 /**
- * Collects the keys that the leader has read. It attaches them to its next log entry as recency
- * hints, so that reads update the LRU order identically on all replicas. Only the RECENCY_HINTS_MAX
- * most recently read distinct keys are kept. A read just appends a record number and revision;
- * deduplication and key lookup are deferred.
+ * The keys that were read on this replica and have not been passed on to the log or the leader, in
+ * the order of their last reads. This is not replicated state. See
+ * docs/internals/store.md#recency-hints.
  */
+import { type KeySpan, RECENCY_HINTS_MAX } from '@cashe/codec';
+import type { Engine } from './engine/engine.js';
+import { RecordQueue } from './engine/record-queue.js';
+import { NONE } from './engine/records.js';
+import { recencyHintBytesMax } from './log/entry.js';
+import type { Usage } from './slots/types.js';
+
+/** Reads are queued in batches, so that their cache misses overlap. */
+const NOTES_MAX = 1024;
+/** If more keys than this are about to be evicted, none is urgent and all are due in order. */
+const RESCUED_MAX: number = 8 * RECENCY_HINTS_MAX;
+/** The search for the next victims passes this many pinned keys, and this many more per victim. */
+const [PINNED_MAX, PINNED_PER_VICTIM] = [1024, 16];
+/** A reported key counts as new again once this part of the LRU order has moved. */
+const REPORTED_PART = 1 / 4;
+
 export class RecencyHints {
-  private readonly records = new Int32Array(NOTES_MAX);
-  private readonly revisions = new Float64Array(NOTES_MAX);
-  private readonly seen = new Int32Array(1 << SEEN_BITS);
-  private count = 0;
+  /** Counts all reads. */
+  reads = 0;
+  private readonly engine: Engine;
+  private readonly notes = new Int32Array(NOTES_MAX);
+  private noteCount = 0;
+  private readonly queue = new RecordQueue();
+  /** This many keys at the head of the queue are due. Meanwhile, no read moves a queued key. */
+  private dueInOrder = 0;
+  /** Queued records that are due out of turn, from `urgentAt` on. They also keep their places. */
+  private urgent: number[] = [];
+  private urgentAt = 0;
+  /** On a follower, one bit for each record that has been urgent since `reportedAtMoves`. */
+  private reported: Uint8Array | undefined = undefined;
+  private reportedAtMoves = 0;
 
-  /** `revision` is the revision of the value that was read. */
-  note(record: number, revision: number): void {
-    if (this.count === NOTES_MAX) this.forgetOlder();
-    this.records[this.count] = record;
-    this.revisions[this.count++] = revision;
+  constructor(engine: Engine) {
+    this.engine = engine;
   }
 
-  get isEmpty(): boolean {
-    return this.count === 0;
+  note(record: number): void {
+    if (this.noteCount === NOTES_MAX) this.queueNotes();
+    this.notes[this.noteCount++] = record;
+    this.reads++;
   }
 
-  clear(): void {
-    this.count = 0;
+  get size(): number {
+    this.queueNotes();
+    return this.queue.size;
+  }
+
+  /** The number of keys that should be taken without delay. */
+  get due(): number {
+    if (this.size === 0) this.postpone();
+    return this.dueInOrder + this.urgent.length - this.urgentAt;
+  }
+
+  /** Whether the shard evicts keys, and is at least half full. */
+  get mayEvictSoon(): boolean {
+    return this.excess(this.engine.capacity) !== undefined;
+  }
+
+  /** Called when a key is written or removed. */
+  forget(record: number): void {
+    if (this.size > 0) this.queue.remove(record);
+  }
+
+  renumber(from: number, to: number): void {
+    if (this.size > 0) this.queue.renumber(from, to);
+  }
+
+  shrink(): void {
+    this.queue.shrinkTo(this.engine.records.end);
+  }
+
+  makeAllDue(): void {
+    const { size } = this;
+    this.postpone();
+    this.dueInOrder = size;
+  }
+
+  /** Makes no key due. */
+  postpone(): void {
+    this.dueInOrder = 0;
+    this.urgentAt = 0;
+    if (this.urgent.length > 0) this.urgent = [];
+  }
+
+  /** Called for each change of leader. On a follower, what the leader has not heard of is due. */
+  setRole(leads: boolean): void {
+    this.makeAllDue();
+    if (leads) this.postpone();
+    this.reported = leads ? undefined : new Uint8Array(0);
   }
 
   /**
-   * Drains the hints and returns the records that still hold the value that was read, most recently
-   * read last. The result is valid until the next `note`.
+   * Makes keys due if adding this much to the cache could evict one that was read. `unapplied` is
+   * the number of hints in flight, whose keys still seem cold.
    */
-  take(all: Records): Int32Array {
-    this.forgetOlder();
-    const { records, revisions } = this;
-    let taken = 0;
-    for (let at = 0; at < this.count; at++) {
-      const record = records[at]!;
-      if (!all.isLive(record) || all.counter(record, Counter.revision) !== revisions[at]) continue;
-      records[taken++] = record;
+  protect(added: Usage, unapplied: number): void {
+    const excess = this.size > 0 ? this.excess(added) : undefined;
+    if (excess === undefined) return;
+    const { engine, queue } = this;
+    const { list } = engine;
+    const isShort = queue.size <= RESCUED_MAX;
+    const rescued: number[] = [];
+    let { bytes, entries } = excess;
+    let margin = unapplied + (isShort ? 0 : RECENCY_HINTS_MAX);
+    let pinnedLeft = queue.size + PINNED_MAX;
+    for (let record = list.searchStart; record !== NONE; record = list.next(record)) {
+      if (!list.isEvictable(record, engine.capacity.evictsOnlyTtls)) {
+        if (--pinnedLeft < 0) break;
+      } else if (queue.has(record)) {
+        if (!isShort && rescued.push(record) <= RESCUED_MAX) continue;
+        this.makeAllDue();
+        return;
+      } else if (margin-- <= 0) {
+        if (bytes > 0) bytes -= engine.bytesOf(record);
+        if (--entries <= 0 && bytes <= 0) break;
+        pinnedLeft += PINNED_PER_VICTIM;
+      }
     }
-    this.count = 0;
-    return records.subarray(0, taken);
+    this.urgent = rescued;
+    this.urgentAt = 0;
   }
 
-  /**
-   * Removes duplicates from the buffer and keeps only the RECENCY_HINTS_MAX most recently read
-   * records.
-   */
-  private forgetOlder(): void {
-    const { records, revisions } = this;
-    let kept = NOTES_MAX;
-    this.seen.fill(NONE);
-    for (let at = this.count - 1; at >= 0 && kept > NOTES_MAX - RECENCY_HINTS_MAX; at--) {
-      const record = records[at]!;
-      if (this.hasSeen(record)) continue;
-      records[--kept] = record;
-      revisions[kept] = revisions[at]!;
+  /** Returns the next keys, as many as an entry may have and as fit in `bytesMax`. */
+  take(bytesMax: number): KeySpan[] {
+    if (this.size === 0) return [];
+    const { queue, urgent } = this;
+    const { pages } = this.engine;
+    const isUrgent = queue.size > RECENCY_HINTS_MAX && this.urgentAt < urgent.length;
+    const taken: number[] = [];
+    for (let bytes = 0; taken.length < RECENCY_HINTS_MAX; ) {
+      const record = isUrgent ? (urgent[this.urgentAt] ?? NONE) : queue.first;
+      if (record === NONE) break;
+      if (queue.has(record)) {
+        bytes += recencyHintBytesMax(pages.peek(record));
+        if (bytes > bytesMax) break;
+        taken.push(record);
+      }
+      if (isUrgent) this.urgentAt++;
+      else queue.remove(record);
     }
-    records.copyWithin(0, kept);
-    revisions.copyWithin(0, kept);
-    this.count = NOTES_MAX - kept;
+    if (!isUrgent) this.dueInOrder = Math.max(0, this.dueInOrder - taken.length);
+    if (this.due === 0) this.postpone();
+    return pages.keysOf(taken);
   }
 
-  /** Adds the record to the `seen` set and returns whether it was already there. */
-  private hasSeen(record: number): boolean {
-    const { seen } = this;
-    const mask = seen.length - 1;
-    let at = Math.imul(record, 0x9e3779b1) >>> (32 - SEEN_BITS);
-    for (; seen[at] !== NONE; at = (at + 1) & mask) if (seen[at] === record) return true;
-    seen[at] = record;
-    return false;
+  /** What would be evicted to add this much, if anything. */
+  private excess(added: Usage): Usage | undefined {
+    const { capacity } = this.engine;
+    const { bytesMax, entriesMax, eviction } = capacity.settings;
+    const bytes = capacity.bytes + added.bytes - bytesMax;
+    const entries = entriesMax === 0 ? 0 : capacity.entries + added.entries - entriesMax;
+    return eviction !== 'noeviction' && (bytes > 0 || entries > 0) ? { bytes, entries } : undefined;
+  }
+
+  private queueNotes(): void {
+    const { noteCount, notes, queue } = this;
+    if (noteCount === 0) return;
+    if (this.reported !== undefined) this.findUnreported(this.reported);
+    for (let at = 0; at < noteCount; at++) {
+      if (this.dueInOrder === 0 || !queue.has(notes[at]!)) queue.push(notes[at]!);
+    }
+    this.noteCount = 0;
+  }
+
+  private findUnreported(known: Uint8Array): void {
+    const { list, records } = this.engine;
+    const isOutdated = list.moves - this.reportedAtMoves > records.count * REPORTED_PART;
+    let bits = known;
+    // A record is urgent once per set of bits, which bounds that list.
+    if (isOutdated && this.urgent.length < records.count) {
+      bits.fill(0);
+      this.reportedAtMoves = list.moves;
+    }
+    if (8 * bits.length < records.end) {
+      bits = new Uint8Array(Math.ceil(records.end / 4));
+      bits.set(known);
+      this.reported = bits;
+    }
+    for (let at = 0; at < this.noteCount; at++) {
+      const record = this.notes[at]!;
+      const bit = 1 << (record & 7);
+      if ((bits[record >>> 3]! & bit) === 0) this.urgent.push(record);
+      bits[record >>> 3]! |= bit;
+    }
   }
 }

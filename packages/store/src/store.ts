@@ -23,7 +23,6 @@ import {
   type DecodedOp,
   type EntryPayload,
   FeatureFormat,
-  type KeySpan,
   type KeyView,
   opRule,
   type ReadResult,
@@ -284,8 +283,8 @@ export class Store implements StateMachine {
     return slots.isPartial && isRange ? withSlots(op.kind, result, slots) : result;
   }
 
-  keysRead(hints: RecencyHints): KeySpan[] {
-    return hints.isEmpty ? [] : this.engine.pages.keysOf(hints.take(this.engine.records));
+  get hints(): RecencyHints {
+    return this.engine.hints;
   }
 
   order(): boolean {

@@ -226,11 +226,8 @@ export interface StateMachine {
    * missing. The store never modifies the returned value. A hit is recorded in `hints`.
    */
   read(op: DecodedOp, hideDueAtMs: number, hints?: RecencyHints): ReadResult;
-  /**
-   * Drains `hints` and returns the keys read, most recent last. Omits keys that have been written
-   * since, because the write already refreshed their LRU position.
-   */
-  keysRead(hints: RecencyHints): KeySpan[];
+  /** To be passed to the reads that refresh their keys' LRU positions. */
+  readonly hints: RecencyHints;
   /**
    * Does one step of building the scan index, and returns true if it is up to date. The index is
    * local to this replica, and its memory is not included in `stats`.

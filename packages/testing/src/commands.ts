@@ -23,12 +23,11 @@ import {
 } from '@cashe/commands';
 import type { KeyChanges } from '@cashe/host/blocking';
 import { LuaEngine } from '@cashe/lua';
-import { encodeOutcomes, type RecencyHints, type StateMachine } from '@cashe/store';
+import { encodeOutcomes, type StateMachine } from '@cashe/store';
 import type { TestChannels } from './channels.js';
 
 export class TestCommands {
   readonly #store: StateMachine;
-  readonly #hints: RecencyHints;
   readonly #bytesMax: number;
   readonly #channels: TestChannels;
   /**
@@ -45,13 +44,11 @@ export class TestCommands {
   constructor(
     store: StateMachine,
     changes: KeyChanges,
-    hints: RecencyHints,
     unitBytesMax: number,
     channels: TestChannels,
   ) {
     this.#channels = channels;
     this.#store = store;
-    this.#hints = hints;
     this.#bytesMax = unitBytesMax;
     changes.listen((kind, key) => {
       if (kind === 'flush') this.#stamps.clear();
@@ -122,7 +119,7 @@ export class TestCommands {
   #evaluator(clusterTimeMs: number): Evaluator {
     const { defaultTtlMs, valueBytesMax } = this.#store.settings();
     return new Evaluator({
-      view: this.#store.keyView(clusterTimeMs, this.#hints),
+      view: this.#store.keyView(clusterTimeMs, this.#store.hints),
       wallOffsetMs: this.#wallOffsetMs,
       defaultTtlMs,
       valueBytesMax,

@@ -36,7 +36,6 @@ import {
   createStore,
   encodeEntry,
   formatOfHints,
-  RecencyHints,
   type StateMachine,
 } from '@cashe/store';
 import { serveAdmin } from './admin.js';
@@ -69,7 +68,6 @@ export class TestNode {
   /** The cluster time for which the expiry timer is set. */
   #expiryTimerMs = Number.POSITIVE_INFINITY;
   #cancelExpiryTimer: (() => void) | undefined;
-  readonly #hints = new RecencyHints();
   readonly #commands: TestCommands;
   readonly watches: TestWatches;
   readonly waiters: TestWaiters;
@@ -98,7 +96,6 @@ export class TestNode {
     this.#commands = new TestCommands(
       this.#store,
       changes,
-      this.#hints,
       this.#limits.unitBytesMax,
       this.channels,
     );
@@ -140,6 +137,7 @@ export class TestNode {
 
   /** Each entry evicts a limited number of keys, so a lower limit can take several. */
   #changeSettings(changes: SettingsChanges): void {
+    this.#logReads();
     this.#apply({ control: { kind: 'changeSettings', changes, revision: 0 } });
     for (let before = -1; before !== this.#store.stats().evictions; this.#apply({})) {
       before = this.#store.stats().evictions;
@@ -163,8 +161,12 @@ export class TestNode {
     };
   }
 
+  #logReads(): void {
+    while (this.#store.hints.size > 0) this.#apply({});
+  }
+
   #apply(fields: Partial<EntryHeader>, batches: readonly Uint8Array[] = []): AppliedEntry {
-    const recencyHints = this.#store.keysRead(this.#hints);
+    const recencyHints = this.#store.hints.take(Infinity);
     const header = {
       formatVersion: Math.max(formatVersionOf(fields.control), formatOfHints(recencyHints)),
       clusterTimeMs: this.#clusterTimeMs(),
@@ -223,6 +225,7 @@ export class TestNode {
     const opCount = decoded.ops.length;
     const numbers = { session, sequence, firstOutstanding, crc: crc32(ops) };
     const envelope = { ...numbers, principal: PRINCIPAL, opCount, rejections };
+    this.#logReads();
     const { responses } = decoded.ops.some((op) => op?.kind === 'execute')
       ? this.#applyRound({ ...envelope, rejections: [] }, decoded.ops)
       : this.#apply({ formatVersion: format, envelopes: [envelope] }, [ops]);
@@ -273,6 +276,6 @@ export class TestNode {
       return { ...missedRead, found: true, value: this.#commands.query(op, this.#clusterTimeMs()) };
     }
     while (opRule(op.kind).isRange && !this.#store.order()) {}
-    return this.#store.read(op, this.#clusterTimeMs(), this.#hints);
+    return this.#store.read(op, this.#clusterTimeMs(), this.#store.hints);
   }
 }

@@ -99,6 +99,8 @@ export interface MemoryLoans {
    * and `required` must fit beside the stored keys that cannot be evicted.
    */
   holdsRound(added: Usage, required: Usage): boolean;
+  /** Returns true if the writes now wait, because `added` would evict keys with unlogged reads. */
+  holdsForReads(added: Usage): boolean;
 }
 
 /** The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns. */

@@ -18,6 +18,8 @@ const KEYS_TOO_LARGE =
   "OOM the keys would not fit their shard's memory together (cache.max_bytes, cache.capacity)";
 /** Above this part of a node, keys that may come from another shard get only free memory. */
 const MOVED_PART_MAX = 1 / 8;
+/** A unit that adds this many keys may evict far more than the size of its request suggests. */
+const BULK_KEYS_MIN = 16;
 /** A larger string is data, not the token of a lock. */
 const LOCK_BYTES_MAX = 1024;
 
@@ -189,7 +191,11 @@ export class MemoryRoom {
       bytes: this.#total.bytes + growth.netBytes,
       entries: this.#total.entries + growth.netEntries,
     };
-    if (this.#awaitsLoan(growth, total, mayMove)) {
+    const isBulk = growth.netEntries >= BULK_KEYS_MIN;
+    if (
+      this.#awaitsLoan(growth, total, mayMove) ||
+      (isBulk && this.#backlog.loans?.holdsForReads(total))
+    ) {
       this.hasWithheld = true;
       return OUT_OF_MEMORY;
     }

@@ -26,7 +26,7 @@ export interface QueryView {
   readonly access: AccessGuard;
   /** The current cluster time in ms, against which expiry is checked. */
   readonly clusterTimeMs: number;
-  /** Collects the keys that reads find, as LRU recency hints. Undefined for stale reads. */
+  /** Collects the keys that reads find, as LRU recency hints. */
   readonly hints: RecencyHints | undefined;
   readonly shared?: SharedEvaluator;
 }

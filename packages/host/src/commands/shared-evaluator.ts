@@ -3,7 +3,6 @@
  * stays empty, and setting one up costs about as much as evaluating a GET.
  */
 import type { Evaluator } from '@cashe/commands';
-import type { RecencyHints } from '@cashe/store';
 import type { StoreView } from '../context/replica-context.js';
 import type { ReplicaCommands } from './replica-commands.js';
 
@@ -14,14 +13,12 @@ interface Owner {
 
 export class SharedEvaluator {
   readonly #replica: Owner;
-  readonly #hints: RecencyHints;
   #evaluator: Evaluator | undefined;
   #appliedIndex = 0;
   #clusterTimeMs = 0;
 
-  constructor(replica: Owner, hints: RecencyHints) {
+  constructor(replica: Owner) {
     this.#replica = replica;
-    this.#hints = hints;
   }
 
   /** Returns an evaluator of the applied state that has met no unlogged expiry yet. */
@@ -33,7 +30,7 @@ export class SharedEvaluator {
     if (isSame && known?.metUnloggedExpiry === false) return known;
     this.#appliedIndex = store.appliedIndex;
     this.#clusterTimeMs = clusterTimeMs;
-    this.#evaluator = commands.evaluator(clusterTimeMs, this.#hints);
+    this.#evaluator = commands.evaluator(clusterTimeMs, store.hints);
     return this.#evaluator;
   }
 

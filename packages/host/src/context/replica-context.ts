@@ -25,6 +25,7 @@ type StoreQuery =
   | 'appliedIndex'
   | 'changingKeys'
   | 'groups'
+  | 'hints'
   | 'isWithinLimits'
   | 'keyView'
   | 'revision'

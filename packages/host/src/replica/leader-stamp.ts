@@ -3,20 +3,17 @@
  * hints and a periodic state digest. Also decides when to propose an empty entry just to advance
  * cluster time.
  */
-import type { KeySpan } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
-import { RecencyHints, recencyHintBytesMax } from '@cashe/store';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { EntryStamp } from '../writes/writes.js';
 import type { LogStamp } from './log-stamp.js';
 import type { ReplicaDigests } from './replica-digests.js';
 
-type Owner = ReplicaView<never, 'keysRead' | 'needsClock' | 'nextExpiryMs'>;
+type Owner = ReplicaView<never, 'needsClock' | 'nextExpiryMs'>;
 
 type Context = Pick<ReplicaContext, 'clock' | 'config'>;
 
 export class LeaderStamp {
-  readonly hints: RecencyHints = new RecencyHints();
   readonly #replica: Owner;
   readonly #context: Context;
   readonly #digests: ReplicaDigests;
@@ -71,7 +68,6 @@ export class LeaderStamp {
   stepDown(): void {
     this.#isSettled = false;
     this.#replica.clusterClock.stepDown();
-    this.hints.clear();
     this.#digests.clear();
   }
 
@@ -81,7 +77,7 @@ export class LeaderStamp {
     return {
       clusterTimeMs: clusterClock.stamp(this.#context.clock.nowMs()),
       restartLeases: clusterClock.isProvisional && this.#restartIndex === 0,
-      recencyHints: roomBytes > 0 ? latestWithin(store.keysRead(this.hints), roomBytes) : [],
+      recencyHints: roomBytes > 0 ? store.hints.take(roomBytes) : [],
       digest: this.#digests.due(),
     };
   }
@@ -129,14 +125,4 @@ export class LeaderStamp {
     this.#clockIndex = index;
     this.#clockAtMs = this.#context.clock.nowMs();
   }
-}
-
-/** The most recently read keys that fit in `bytesMax`. Older ones are dropped. */
-export function latestWithin(keys: readonly KeySpan[], bytesMax: number): readonly KeySpan[] {
-  let bytes = 0;
-  for (let i = keys.length - 1; i >= 0; i -= 1) {
-    bytes += recencyHintBytesMax(keys[i] as KeySpan);
-    if (bytes > bytesMax) return keys.slice(i + 1);
-  }
-  return keys;
 }

@@ -4,12 +4,12 @@
  */
 import { type Bytes, binaryOf } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
-import type { RecencyHints } from '@cashe/store';
+import { recencyHintBytesMax } from '@cashe/store';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { ReadIndexResponse } from '../read-index-messages.js';
-import { latestWithin } from './leader-stamp.js';
+import { HINT_BYTES_MAX, HintPace } from './hint-pace.js';
 
-type Owner = ReplicaView<'commitEntry', 'keysRead'>;
+type Owner = ReplicaView<'commitEntry'>;
 
 type Context = Pick<ReplicaContext, 'clock' | 'random' | 'send' | 'wake'>;
 
@@ -17,30 +17,30 @@ type Context = Pick<ReplicaContext, 'clock' | 'random' | 'send' | 'wake'>;
 const RESEND_MS = 100;
 /** Recency hints wait this long for a message that is sent anyway, and then get their own. */
 const HINT_DELAY_MS = 100;
-/** Limit on the hints in one message, which shares its queue with heartbeat responses. */
-const HINT_BYTES_MAX = 64 * 1024;
+/** Limit on the due hints per tick. They share their queue with heartbeat responses. */
+const TICK_HINT_BYTES_MAX = 128 * 1024;
+/** Fewer due hints than this wait for the next tick. */
+const PROMPT_HINTS_MIN = 32;
 const FIRST_ID_MAX = 2 ** 52;
 const none: readonly Bytes[] = Object.freeze([]);
 
 export class ReadIndexClient {
   readonly #replica: Owner;
   readonly #context: Context;
-  readonly #hints: RecencyHints;
+  readonly #pace = new HintPace();
   /** The requests in `(#respondedId, #lastId]` are in flight. */
   #lastId = 0;
   #respondedId = 0;
   #sentMs = 0;
   /** When the leader was last asked to log its time, until a response shows that it has. */
   #logTime: { readonly id: number; readonly sentMs: number } | undefined;
-  /** When the oldest unsent recency hint was noticed, or 0. */
-  #hintsSinceMs = 0;
+  #hintBytesLeft: number = TICK_HINT_BYTES_MAX;
   /** The read indexes that the local log has not committed yet, in ascending order. */
   #uncommitted: LogIndex[] = [];
 
-  constructor(replica: Owner, context: Context, hints: RecencyHints) {
+  constructor(replica: Owner, context: Context) {
     this.#replica = replica;
     this.#context = context;
-    this.#hints = hints;
   }
 
   /** Sends a request and returns its id. Its response covers all reads that have arrived. */
@@ -88,9 +88,17 @@ export class ReadIndexClient {
 
   tick(nowMs: number, hasUnconfirmed: boolean): void {
     if (hasUnconfirmed && nowMs - this.#sentMs >= RESEND_MS) this.request();
-    if (this.#hints.isEmpty) return;
-    this.#hintsSinceMs ||= nowMs;
-    if (nowMs - this.#hintsSinceMs >= HINT_DELAY_MS) this.#send(0, 0);
+    this.#hintBytesLeft = TICK_HINT_BYTES_MAX;
+    if (this.#pace.tick(this.#replica.store.hints, nowMs, HINT_DELAY_MS)) this.#send(0, 0);
+    this.sendDueHints(1);
+  }
+
+  sendDueHints(countMin: number = PROMPT_HINTS_MIN): void {
+    const { hints } = this.#replica.store;
+    while (hints.due >= countMin && this.#hintBytesLeft > 0 && hints.mayEvictSoon) {
+      this.#send(0, 0);
+      this.#context.wake();
+    }
   }
 
   /** Ignores the responses to all earlier requests. */
@@ -100,11 +108,12 @@ export class ReadIndexClient {
     this.#uncommitted = [];
   }
 
-  /** Returns the keys that reads have found since the last call. */
+  /** Returns the next keys that reads have found. */
   takeHints(): readonly Bytes[] {
-    this.#hintsSinceMs = 0;
-    if (this.#hints.isEmpty) return none;
-    const keys = latestWithin(this.#replica.store.keysRead(this.#hints), HINT_BYTES_MAX);
+    this.#pace.taken(this.#context.clock.nowMs());
+    const keys = this.#replica.store.hints.take(HINT_BYTES_MAX);
+    if (keys.length === 0) return none;
+    for (const key of keys) this.#hintBytesLeft -= recencyHintBytesMax(key);
     return keys.map(({ bytes, keyStart, keyEnd }) => binaryOf(bytes, keyStart, keyEnd));
   }
 

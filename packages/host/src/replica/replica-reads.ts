@@ -6,7 +6,6 @@
 
 import { type Bytes, Code, type Origin } from '@cashe/codec';
 import type { HeartbeatRequest, Ready } from '@cashe/raft';
-import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
 import { SharedEvaluator } from '../commands/shared-evaluator.js';
@@ -35,7 +34,7 @@ const THIS_NODE: Origin = { principal: '', address: '' };
 interface ReadsOwner
   extends ReplicaView<
     'commitEntry' | 'readIndex' | 'readIndexNow' | 'replicateNow',
-    'isDue' | 'keysRead' | 'order' | 'prefetch' | 'read' | 'session'
+    'isDue' | 'order' | 'prefetch' | 'read' | 'session'
   > {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
@@ -43,7 +42,6 @@ interface ReadsOwner
 }
 
 interface ReadsPorts {
-  readonly hints: RecencyHints;
   /** Proposes an entry that advances the log's cluster time, unless one is in flight. */
   logTime(): void;
   readonly hasWrite: ReadView['hasWrite'];
@@ -69,8 +67,8 @@ export class ReplicaReads {
     this.#context = context;
     this.#ports = ports;
     this.leaseClock = new LeaseClock(context.clock);
-    this.#evaluator = new SharedEvaluator(replica, ports.hints);
-    this.#client = new ReadIndexClient(replica, context, ports.hints);
+    this.#evaluator = new SharedEvaluator(replica);
+    this.#client = new ReadIndexClient(replica, context);
     this.#queue = new ReadQueue(context.config, {
       get store() {
         return replica.store;
@@ -163,12 +161,17 @@ export class ReplicaReads {
     return this.#client.takeHints();
   }
 
+  /** Called after reads were served. A write that follows them must not evict their keys. */
+  reportHints(): void {
+    if (this.#servesAsFollower) this.#client.sendDueHints();
+  }
+
   /**
    * Leader only: counts the keys as just read, so that its next entry refreshes their LRU order.
    */
   noteHints(keys: readonly Bytes[]): void {
     if (keys.length === 0 || !this.#replica.leads) return;
-    const view = this.#replica.store.keyView(0, this.#ports.hints);
+    const view = this.#replica.store.keyView(0, this.#replica.store.hints);
     for (const key of keys) view.lookup(key, true);
   }
 
@@ -229,6 +232,7 @@ export class ReplicaReads {
     const neededMs = queue.serve(this.#context.clock);
     if (neededMs > 0 && this.#servesAsFollower) this.#client.requestLogTime(neededMs);
     else if (neededMs > 0) this.#ports.logTime();
+    this.reportHints();
     const { isIndexing, opsLeft } = queue.budget;
     return queue.hasConfirmed && (opsLeft <= 0 || isIndexing);
   }
@@ -257,7 +261,7 @@ export class ReplicaReads {
       config: this.#context.config,
       clusterTimeMs: clusterTimeMs || clusterClock.stamp(nowMs),
       nowMs,
-      hints: this.#ports.hints,
+      hints: store.hints,
       shared: this.#evaluator,
       budget: this.#queue.budget,
       looked: this.#looked,

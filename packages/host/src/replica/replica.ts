@@ -65,6 +65,8 @@ import { DemandMeter } from './demand-meter.js';
 import { FollowerLag } from './follower-lag.js';
 import { FollowerRepairs } from './follower-repairs.js';
 import { Freshness } from './freshness.js';
+import { HintEntries } from './hint-entries.js';
+import { HINT_BYTES_MAX } from './hint-pace.js';
 import { LeaderStamp } from './leader-stamp.js';
 import { LeasePermission } from './lease-permission.js';
 import { StoredReads } from './log-reads.js';
@@ -113,6 +115,7 @@ export class Replica implements ReplicaView {
   readonly demandMeter: DemandMeter;
   readonly #repairs: FollowerRepairs;
   readonly #leaderStamp: LeaderStamp;
+  readonly #hintEntries: HintEntries;
   readonly #leases: LeasePermission;
   readonly #stamp: LogStamp;
   readonly #reporter: ReplicaReporter;
@@ -183,11 +186,11 @@ export class Replica implements ReplicaView {
     this.#leases = new LeasePermission(this);
     this.#term = options.raft.status().currentTerm;
     this.changes = new ChangeReads(this, options.context, options.history);
-    this.memory = new WriteMemory(this, this.#writes, context.clock);
+    this.#hintEntries = new HintEntries(this, context, this.#writes, () => this.#appendHints());
+    this.memory = new WriteMemory(this, this.#writes, context.clock, this.#hintEntries);
     this.demandMeter = new DemandMeter(this, this.memory.wait);
     this.commands = new ReplicaCommands(this, options.context);
     this.reads = new ReplicaReads(this, options.context, {
-      hints: this.#leaderStamp.hints,
       logTime: () => this.logTime(),
       hasWrite: (session, sequence) => this.#writes.has(session, sequence),
     });
@@ -196,9 +199,9 @@ export class Replica implements ReplicaView {
     this.cuts = new BackupCuts(this, context, this.snapshots);
     const log: SpanLog = {
       writes: this.#writes,
-      hints: this.#leaderStamp.hints,
       hasUnappended: () => this.#held.length > 0 || this.#largeRound !== undefined,
-      isBraked: () => this.#repairs.holdsWrites() || this.memory.holdsQueue(),
+      isBraked: () =>
+        this.#repairs.holdsWrites() || this.memory.holdsQueue() || this.#store.hints.due > 0,
       stamp: (roomBytes) => this.#leaderStamp.next(roomBytes),
       append: (entry) => void this.#append([entry]),
     };
@@ -426,6 +429,7 @@ export class Replica implements ReplicaView {
     this.#catchUp.tick(isNeeded && this.#onlyRebalances, this.#store.appliedIndex, this.#context);
     this.#repairs.tick(nowMs);
     this.#maybeClock(false);
+    if (this.isSettled) this.#hintEntries.tick(nowMs);
     this.snapshots.tick();
     this.#store.tick();
     this.changes.tick();
@@ -461,7 +465,7 @@ export class Replica implements ReplicaView {
       this.#rejectWrites(Code.BUSY, "the leader's disk is stalled or full");
     } else if (this.#held.length > 0) {
       this.#append(this.#held);
-    } else if (this.#mayPropose) {
+    } else if (this.#isLogOpen && !this.#hintEntries.holdsQueue() && this.#writes.hasQueued) {
       const stamp = (room: number): EntryStamp => this.#leaderStamp.next(room);
       const permit = (write: QueuedWrite): QueuedWrite =>
         knownToAll(this.access.permit(write), this.#context.members());
@@ -474,8 +478,13 @@ export class Replica implements ReplicaView {
     this.reads.start();
   }
 
-  get #mayPropose(): boolean {
-    if (!this.isSettled || !this.#writes.hasQueued || this.#largeRound !== undefined) return false;
+  #appendHints(): boolean {
+    if (!this.#isLogOpen || this.#logFull) return false;
+    return this.#append([clockEntry(this.#leaderStamp.next(HINT_BYTES_MAX))]) > 0;
+  }
+
+  get #isLogOpen(): boolean {
+    if (!this.isSettled || this.#held.length > 0 || this.#largeRound !== undefined) return false;
     return !this.spans.holdsLog && !this.#repairs.holdsWrites();
   }
 
@@ -567,9 +576,9 @@ export class Replica implements ReplicaView {
     if (this.longWrites.isHolding) return;
     const nowMs = this.#context.clock.nowMs();
     const clusterTimeMs = this.clusterClock.stamp(nowMs);
-    const early = this.#rounds.next(clusterTimeMs, this.#leaderStamp.hints);
+    const early = this.#rounds.next(clusterTimeMs, this.#store.hints);
     if (early === 'wait') return;
-    const round = new Round(this, clusterTimeMs, this.#leaderStamp.hints, early);
+    const round = new Round(this, clusterTimeMs, this.#store.hints, early);
     const inFlight = this.#writes.evaluatedOps;
     this.#append(this.#writes.takeRound(round, stamp, takePlain));
     this.#rounds.pacing.started(this.#writes.evaluatedOps - inFlight, nowMs);
@@ -600,6 +609,8 @@ export class Replica implements ReplicaView {
       this.#writes.appended(built, result.term, result.firstIndex);
       const headers = built.map((entry) => entry.decoded.payload.header);
       this.#leaderStamp.appended(headers, result.firstIndex);
+      if (built.some((entry) => entry.writes.length > 0 || entry.control))
+        this.#hintEntries.released();
       this.#leases.appended(built, result.firstIndex);
       this.#repairs.appended(built);
       this.#reporter.appended(built, result.firstIndex);
@@ -637,6 +648,7 @@ export class Replica implements ReplicaView {
     this.#term = state.term;
     this.#storedReads.forget();
     this.reads.onLeadership();
+    this.#store.hints.setRole(this.leads);
     if (this.leads && !led) {
       this.#leaderStamp.lead();
       this.#quorumContact.elected(this.#context.clock.nowMs());
@@ -690,7 +702,7 @@ export class Replica implements ReplicaView {
 
   replaceStore(store: StateMachine): void {
     this.#store = store;
-    this.#leaderStamp.hints.clear();
+    this.#store.hints.setRole(this.leads);
     this.reads.abandon();
     this.changes.applied();
     this.setMayCampaign(this.#nodeMayCampaign);
@@ -701,7 +713,7 @@ export class Replica implements ReplicaView {
     this.#committed.clear();
     this.#stamp.installed(lastIncludedTerm);
     this.#store = this.snapshots.takeInstalled();
-    this.#leaderStamp.hints.clear();
+    this.#store.hints.setRole(this.leads);
     this.raft.applied(this.#store.appliedIndex);
     this.#lag.skipTo(this.#store.appliedIndex);
     this.#leases.applied();

@@ -7,6 +7,7 @@ import { TTL_BYTES, type Usage } from '@cashe/store';
 import type { ReplicaView } from '../context/replica-context.js';
 import type { Clock } from '../ports.js';
 import { changesBudget, type Writes } from '../writes/writes.js';
+import type { HintEntries } from './hint-entries.js';
 import { FREE_PART_MIN, LARGE_NODE_PART, LoanWait, noReach } from './loan-wait.js';
 
 type Owner = ReplicaView<never, 'hasRoomFor' | 'slotsPinned' | 'valueBytes'>;
@@ -20,6 +21,7 @@ export class WriteMemory {
   readonly #replica: Owner;
   readonly #writes: Writes;
   readonly #clock: Clock;
+  readonly #hints: HintEntries;
   /** What the latest round adds. */
   #round: Usage = nothing;
   /** What earlier rounds add by the time that `index` is applied. */
@@ -27,7 +29,8 @@ export class WriteMemory {
   /** What the entries in flight add. */
   #inFlight: Usage = nothing;
 
-  constructor(replica: Owner, writes: Writes, clock: Clock) {
+  constructor(replica: Owner, writes: Writes, clock: Clock, hints: HintEntries) {
+    this.#hints = hints;
     this.#replica = replica;
     this.#writes = writes;
     this.#clock = clock;
@@ -67,6 +70,10 @@ export class WriteMemory {
     const upperBound = Math.max(store.slotsPinned(added), this.#fairBudget(added.bytes));
     const mayLack = this.borrowableBytes > 0 && upperBound > store.slots.budget;
     return this.wait.holds(store, added, mayLack ? this.#requiredByOps() : 0, this.#clock.nowMs());
+  }
+
+  holdsForReads(added: Usage): boolean {
+    return this.#replica.leads && this.#hints.holdsUnit(added);
   }
 
   /** See `MemoryLoans`. */

@@ -300,10 +300,8 @@ export function submitSessionControl(
   const queued = replica.proposeControl(control, deadlineMs, ended);
   if (!queued) ended(rejectedControl(Code.BUSY, 'too many control ops are waiting'));
 }
-/**
- * Serves a stale read from this replica's applied state and reports its age. It does not affect LRU
- * order.
- */
+
+/** Serves a stale read from this replica's applied state and reports its age. */
 function serveStale(
   replica: Replica,
   context: SubmitContext,
@@ -319,7 +317,7 @@ function serveStale(
     access: replica.access,
     commands: replica.commands,
     clusterTimeMs: replica.clusterClock.hiddenUntil(context.nowMs),
-    hints: undefined,
+    hints: replica.store.hints,
     looked: (found: boolean) => replica.lookups.count(found),
   };
   const queries = queriesOf(read, view, 'stale');
@@ -328,6 +326,7 @@ function serveStale(
   }
   const response = serveRead(read, view, replica.config.readAnswerBytesMax, queries);
   if (queries !== undefined) replica.commands.chargeStaleSteps(queries.steps);
+  replica.reads.reportHints();
   return { ...response, ageMs: Math.round(ageMs) };
 }
 

@@ -234,7 +234,7 @@ export class Participant implements SpanRole {
       return;
     }
     const stamp = { ...this.#log.stamp(0), ...(frozen && { clusterTimeMs: frozen.clusterTimeMs }) };
-    const evaluator = commands.evaluator(stamp.clusterTimeMs, this.#log.hints, true);
+    const evaluator = commands.evaluator(stamp.clusterTimeMs, store.hints, true);
     const evaluated = evaluateParts(this.#replica, evaluator, parts, ticket?.run);
     if ('origin' in evaluated) {
       this.#requestLongRun(preparing, evaluated.origin);

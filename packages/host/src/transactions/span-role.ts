@@ -1,6 +1,5 @@
 /** The interface between a replica and its role in two-phase commit: coordinator or participant. */
 import type { Bytes, DerivedLimits, KeyGroups, KeyView, Reply, SlotMap } from '@cashe/codec';
-import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongWrites } from '../commands/long-writes.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
@@ -60,7 +59,6 @@ export interface SpanReplica extends ReplicaView<'commitEntry'> {
 
 export interface SpanLog {
   readonly writes: Pick<Writes, 'hasQueued' | 'keepForSpan' | 'queued'>;
-  readonly hints: RecencyHints;
   /** Whether an entry has been built that is not in the log yet. */
   hasUnappended(): boolean;
   /** Whether new writes must wait for a follower that is under repair, or for a loan. */

@@ -26,6 +26,7 @@ import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import { FREE_RECORDS_MIN } from '../limits.js';
 import { KeyOrder } from '../order/key-order.js';
+import { RecencyHints } from '../recency-hints.js';
 import { recordBytes } from '../record-bytes.js';
 import { KeySlots } from '../slots/key-slots.js';
 import { SlotCounts } from '../slots/slot-counts.js';
@@ -90,6 +91,7 @@ export class Engine {
   readonly slotCounts: SlotCounts;
   readonly digests: RecordDigests;
   readonly list: RecencyList;
+  readonly hints: RecencyHints = new RecencyHints(this);
   readonly restart: TtlRestart;
   readonly restoreOrder: RestoreOrder;
   readonly prefetch: Prefetch;
@@ -347,6 +349,7 @@ export class Engine {
     const expireAtMs = ttlId === NONE ? 0 : this.expiryOf(record);
     this.digests.subtract(record);
     this.list.detach(record);
+    this.hints.forget(record);
     this.locks.remove(record);
     // Both expiry heaps break ties by revision.
     this.fieldTtls.remove(record);
@@ -600,6 +603,7 @@ export class Engine {
     this.digests.subtract(record);
     this.discount(record);
     this.list.detach(record);
+    this.hints.forget(record);
     this.locks.remove(record);
     if (this.inEffects) this.keepVersion(record);
     this.write(record, write, content, ttlMs, keptExpireAtMs);
@@ -750,6 +754,7 @@ export class Engine {
     this.walk?.removed(key);
     this.indexAt(key.bytes, key.keyStart).remove(keyHash, record);
     this.list.detach(record);
+    this.hints.forget(record);
     const { arePlain } = this.records;
     const ttlId = arePlain ? NONE : this.records.ttlIdOf(record);
     const treeBytes = ttlId === NONE ? 0 : this.collections.bytesOf(record);

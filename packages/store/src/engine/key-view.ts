@@ -48,7 +48,7 @@ export class EngineView implements KeyView {
     const { engine } = this;
     const record = this.stored(key);
     if (record === NONE || !this.isLive(record)) return undefined;
-    if (isUse) this.hints?.note(record, engine.records.counter(record, Counter.revision));
+    if (isUse) this.hints?.note(record);
     const hasExpiredFields = engine.fieldTtls.firstMs(record) <= this.nowMs;
     if (hasExpiredFields && this.nowMs > engine.nowMs) this.metUnloggedExpiry = true;
     return new RecordValue(engine, record, key.length, hasExpiredFields);

@@ -142,9 +142,8 @@ export function serveRead(
       const record = engine.find(op, atMs);
       if (record === NONE) return missedRead;
       if (engine.records.typeOf(record) !== STRING_TYPE) return notAValue;
-      const result = hit(engine, record, atMs);
-      hints?.note(record, result.revision);
-      return result;
+      hints?.note(record);
+      return hit(engine, record, atMs);
     }
     case 'has':
       return engine.find(op, atMs) === NONE ? missedRead : present;

@@ -11,7 +11,7 @@
  * An item's holders are the records that point to it, usually only the live one. The pre-images
  * that snapshots keep of it come before it in a linked list. An item is freed with its last holder.
  */
-import { allocate, type KeySpan, RECENCY_HINTS_MAX, SHORT_KEY_BYTES_MAX } from '@cashe/codec';
+import { allocate, type KeySpan, SHORT_KEY_BYTES_MAX } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import { PAGE_BYTES, PageMemory } from './page-memory.js';
@@ -53,8 +53,6 @@ const SEARCHED_PAGES = 1024;
 const SPARE_BYTES: number = 2 * PAGE_BYTES;
 /** Up to this size, copies of values share a block (see COPY_BLOCK_BYTES). */
 const SMALL_COPY_BYTES_MAX = 1024;
-/** Enough for a full list of recency hints, unless their keys are long. */
-const COPIED_KEY_BYTES_MAX: number = RECENCY_HINTS_MAX * SHORT_STORED_KEY_BYTES_MAX;
 /** Up to this size a loop beats the native copy, which needs a view to be allocated. */
 const LOOP_COPY_BYTES_MAX = 256;
 /** Moving an item costs one unit of compaction work, plus one per this many bytes. */
@@ -219,17 +217,16 @@ export class Pages {
     return this.copies.of(page, 4 * at + ITEM_HEADER_BYTES, keyBytesAt(page.words, at));
   }
 
-  /** Copies the keys of the last records into one buffer, up to about COPIED_KEY_BYTES_MAX. */
-  keysOf(records: Int32Array): KeySpan[] {
+  /** Copies the records' keys into one buffer. */
+  keysOf(records: readonly number[]): KeySpan[] {
     let size = 0;
-    let first = records.length;
-    while (first > 0 && size < COPIED_KEY_BYTES_MAX) {
-      const { keyStart, keyEnd } = this.peek(records[--first]!);
+    for (const record of records) {
+      const { keyStart, keyEnd } = this.peek(record);
       size += keyEnd - keyStart;
     }
     const copies = allocate(size);
     const keys: KeySpan[] = [];
-    for (let at = first, to = 0; at < records.length; at++) {
+    for (let at = 0, to = 0; at < records.length; at++) {
       const { bytes, keyStart, keyEnd } = this.peek(records[at]!);
       keys.push({ bytes: copies, keyStart: to, keyEnd: to + keyEnd - keyStart });
       for (let from = keyStart; from < keyEnd; from++) copies[to++] = bytes[from]!;

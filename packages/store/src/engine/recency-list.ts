@@ -120,8 +120,17 @@ export class RecencyList {
     return this.coldestCursor;
   }
 
-  private isPinned(record: number): boolean {
-    if (this.needsTtl && record !== NONE && this.records.ttlIdOf(record) === NONE) return true;
+  /** Where the next search for a victim starts. */
+  get searchStart(): number {
+    return this.coldestCursor;
+  }
+
+  isEvictable(record: number, needsTtl: boolean): boolean {
+    return this.records.snapshotNumberOf(record) === 0 && !this.isPinned(record, needsTtl);
+  }
+
+  private isPinned(record: number, needsTtl: boolean = this.needsTtl): boolean {
+    if (needsTtl && record !== NONE && this.records.ttlIdOf(record) === NONE) return true;
     return this.locks.has(record) || this.records.isIdempotency(record);
   }
 

@@ -17,6 +17,7 @@ export function compactRecords(engine: Engine): void {
     const last = records.end - 1;
     if (records.pageOf(last) !== 0) move(engine, last);
     records.pop();
+    engine.hints.shrink();
   }
 }
 
@@ -29,6 +30,7 @@ function move(engine: Engine, from: number): void {
     const key = engine.pages.peek(from);
     engine.reindex(key, from, to);
     engine.order.renumber(from, to);
+    engine.hints.renumber(from, to);
     if (slotCounts.isCounting && !engine.databases.isFlushed(from)) {
       slotCounts.change(from, key, -1);
       slotCounts.change(to, key, 1);

@@ -11,7 +11,7 @@ import {
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { checkInvariants, EXPIRE_PER_ENTRY_MAX, RecencyHints } from '../../src/index.js';
+import { checkInvariants, EXPIRE_PER_ENTRY_MAX } from '../../src/index.js';
 import { counted, Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 import { holds } from '../support/holds.js';
 
@@ -192,7 +192,7 @@ describe('LRU order', () => {
 
   it('is exact for a single client whose hits are reported', () => {
     const driver = new Driver({ entriesMax: 50 });
-    const hints = new RecencyHints();
+    const { hints } = driver.machine;
     const model = new Map<string, string>();
     let hits = 0;
     let modelHits = 0;
@@ -210,7 +210,7 @@ describe('LRU order', () => {
       if (driver.machine.read(getOp(key), 0, hints).found) {
         hits++;
       } else {
-        driver.write([setOp(key, 'v')], { recencyHints: driver.machine.keysRead(hints) });
+        driver.write([setOp(key, 'v')], { recencyHints: hints.take(Infinity) });
         model.set(key, 'v');
         if (model.size > 50) model.delete(model.keys().next().value!);
       }
@@ -222,7 +222,7 @@ describe('LRU order', () => {
 });
 
 describe('the leader’s recency hints', () => {
-  it('are the most recent distinct keys in order of last read', () => {
+  it('are all distinct keys in order of last read', () => {
     const driver = new Driver({ entriesMax: 10_000 });
     const all = Array.from({ length: 3000 }, (_, at) => String(at));
     for (let at = 0; at < all.length; at += 1000) {
@@ -231,12 +231,16 @@ describe('the leader’s recency hints', () => {
     const keys = fc.array(fc.nat(2999).map(String), { maxLength: 9000, size: 'max' });
     holds(
       fc.property(keys, keys, (first, second) => {
-        const hints = new RecencyHints();
+        const { hints } = driver.machine;
         for (const reads of [first, second]) {
           for (const key of reads) driver.machine.read(getOp(key), 0, hints);
-          const distinct = [...new Set(reads.toReversed())].slice(0, RECENCY_HINTS_MAX);
-          expect(driver.machine.keysRead(hints).map(keyText)).toEqual(distinct.toReversed());
-          expect(driver.machine.keysRead(hints).map(keyText)).toEqual([]);
+          const distinct = [...new Set(reads.toReversed())].toReversed();
+          while (distinct.length > 0) {
+            expect(hints.take(Infinity).map(keyText)).toEqual(
+              distinct.splice(0, RECENCY_HINTS_MAX),
+            );
+          }
+          expect(hints.take(Infinity).map(keyText)).toEqual([]);
         }
       }),
       { numRuns: 30 },
@@ -245,14 +249,12 @@ describe('the leader’s recency hints', () => {
 
   it('omit keys written, removed or evicted since', () => {
     const driver = new Driver({ entriesMax: 4 });
-    // A record that is moved loses its hint too.
-    driver.machine.engine.freeRecordsMin = Infinity;
     driver.write(['a', 'b', 'c', 'd'].map((key) => setOp(key, '1')));
-    const hints = new RecencyHints();
+    const { hints } = driver.machine;
     for (const key of ['a', 'b', 'c', 'd', 'none']) driver.machine.read(getOp(key), 0, hints);
     driver.write([opFor.delete('b'), setOp('c', '2')]);
     // Other keys now reuse the record numbers of b and of the evicted a.
     driver.write([setOp('e', '1'), setOp('f', '1')]);
-    expect(driver.machine.keysRead(hints).map(keyText)).toEqual(['d']);
+    expect(hints.take(Infinity).map(keyText)).toEqual(['d']);
   });
 });

@@ -152,7 +152,7 @@ export class Freeze implements LocalReplica {
   #read({ clusterTimeMs }: FrozenState): LocalShard {
     const { commands, store } = this.#replica;
     return {
-      view: store.keyView(clusterTimeMs, this.#log.hints),
+      view: store.keyView(clusterTimeMs, store.hints),
       ownsKey: (key, database) => commands.ownsKey(key, database),
     };
   }
