@@ -376,6 +376,7 @@ export {
   encodeStep,
 } from './ops/gen/values.js';
 export {
+  BINDING_ELSEWHERE,
   bindingAnchor,
   decodeIdempotencyToken,
   encodeIdempotencyToken,

@@ -1,5 +1,6 @@
 /** Runs a key-value op with an idempotency token at most once. */
 import {
+  BINDING_ELSEWHERE,
   type Bytes,
   binaryOf,
   bytesOfBinary,
@@ -49,6 +50,13 @@ export class IdempotentOp {
     if (write.isReused || write.result?.startsWith(OP_RESULT_MARK) === false) {
       const message = idempotencyErrors.IDEMPOTENCY_KEY_REUSED;
       this.response = { index, code: Code.INVALID_ARGUMENT, message, revision: 0 };
+    } else if (write.lacksBinding) {
+      this.response = {
+        index,
+        code: Code.INVALID_ARGUMENT,
+        message: BINDING_ELSEWHERE,
+        revision: 0,
+      };
     } else if (write.result !== undefined) {
       const reader = createReader(bytesOfBinary(write.result), OP_RESULT_MARK.length);
       this.response = { ...readException(reader), index };

@@ -97,6 +97,8 @@ export const FeatureFormat = {
   keyAges: 20,
   /** Keys can be placed by the slots of Redis Cluster. */
   slotHash: 20,
+  /** A write can require that its shard binds its idempotency key to the request. */
+  requiredBindings: 21,
 
   // Release 0.8.0
 

@@ -23,9 +23,13 @@ export interface IdempotencyToken {
   readonly records: (typeof recordings)[number];
   /** A stored key, whose slot the record shares. Empty in a key-value op, which has its own. */
   readonly anchor: Bytes;
+  /** The write fails with BINDING_ELSEWHERE unless its shard also has the slot of step 0. */
+  readonly mustBind?: boolean;
 }
 
 const recordings = ['all', 'notNull', 'none'] as const;
+/** A flag in the byte of `records`. */
+const MUST_BIND = 4;
 const HEAD_BYTES = 27;
 const RECORD_MARK = String.fromCharCode(EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE);
 /** Keys of this database exist only as anchors, so no key group can name it. */
@@ -48,9 +52,12 @@ export const idempotencyErrors = {
     'a result above 4 MiB cannot be kept for an idempotency key, so nothing has changed',
 } as const;
 
+export const BINDING_ELSEWHERE = 'the idempotency key belongs to another shard';
+
 export function encodeIdempotencyToken(token: IdempotencyToken): Bytes {
   const { id, fingerprint, step, ttlMs, records, anchor } = token;
-  const numbers = fixed(step, 2) + fixed(ttlMs, 4) + fixed(recordings.indexOf(records), 1);
+  const flags = recordings.indexOf(records) | (token.mustBind ? MUST_BIND : 0);
+  const numbers = fixed(step, 2) + fixed(ttlMs, 4) + fixed(flags, 1);
   return id + fingerprint + numbers + anchor;
 }
 
@@ -58,12 +65,17 @@ export function encodeIdempotencyToken(token: IdempotencyToken): Bytes {
 export function decodeIdempotencyToken(bytes: Bytes): IdempotencyToken | undefined {
   if (bytes.length < HEAD_BYTES || bytes.length > HEAD_BYTES + KEY_BYTES_MAX + 2) return undefined;
   const ttlMs = numberAt(bytes, 22, 26);
-  const records = recordings[bytes.charCodeAt(26)];
+  const records = recordings[bytes.charCodeAt(26) & ~MUST_BIND];
   const anchor = bytes.slice(HEAD_BYTES);
   if (ttlMs === 0 || ttlMs > TTL_MS_MAX || records === undefined) return undefined;
   if (anchor === RECORD_MARK[0] || anchor.startsWith(RECORD_MARK)) return undefined;
   const step = numberAt(bytes, 20, 22);
-  return { id: bytes.slice(0, 12), fingerprint: bytes.slice(12, 20), step, ttlMs, records, anchor };
+  const [id, fingerprint] = [bytes.slice(0, 12), bytes.slice(12, 20)];
+  return { id, fingerprint, step, ttlMs, records, anchor, mustBind: mustBind(bytes) };
+}
+
+export function mustBind(encodedToken: Bytes): boolean {
+  return (encodedToken.charCodeAt(26) & MUST_BIND) !== 0;
 }
 
 /** One of 32,768 anchors for records without a key. No text has its bytes, so it joins no group. */
@@ -104,6 +116,8 @@ export class IdempotentWrite {
   /** The stored key of the record. */
   readonly key: Bytes;
   readonly isReused: boolean;
+  /** Whether the write must fail with BINDING_ELSEWHERE. */
+  readonly lacksBinding: boolean;
   /** The recorded result, if the write has already run. */
   readonly result: Bytes | undefined;
   readonly #records: IdempotencyRecords;
@@ -123,6 +137,7 @@ export class IdempotentWrite {
     const binds = value === undefined && step > 0 && records.owns(binding);
     const first = binds ? records.get(binding) : value;
     this.isReused = first !== undefined && !first.startsWith(fingerprint);
+    this.lacksBinding = token.mustBind === true && value === undefined && !binds;
     this.result = value === undefined ? undefined : resultOfRecord(value);
     this.#binding = binds && first === undefined ? binding : undefined;
   }

@@ -10,6 +10,7 @@ import { COMMANDS_FORMAT } from '../commands/effects.js';
 import type { CommandRequest, QueryResult } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
+import { mustBind } from './idempotency.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { exceedsOldTagLimits } from './key.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
@@ -239,7 +240,9 @@ export function isWrite(kind: OpKind): kind is WriteKind {
  * transaction are not included.
  */
 export function formatOf(op: Op): number {
-  if (op.idempotency !== undefined) return FeatureFormat.idempotency;
+  if (op.idempotency !== undefined) {
+    return mustBind(op.idempotency) ? FeatureFormat.requiredBindings : FeatureFormat.idempotency;
+  }
   if (exceedsOldTagLimits(op.tags)) return FeatureFormat.manyTags;
   if (op.kind === 'increment' && isWideStep(op.value)) return WIDE_COUNTS_FORMAT;
   const { takes, format = 1 } = opRules[op.kind] as OpRule;

@@ -3,6 +3,7 @@
  * or rolls back with the unit's writes.
  */
 import {
+  BINDING_ELSEWHERE,
   type Bytes,
   type CommandUnit,
   FeatureFormat,
@@ -40,6 +41,7 @@ export function runOnce(
   if (write.isReused || write.result?.startsWith(OP_RESULT_MARK)) {
     throw new LimitError(`ERR ${idempotencyErrors.IDEMPOTENCY_KEY_REUSED}`);
   }
+  if (write.lacksBinding) throw new LimitError(`ERR ${BINDING_ELSEWHERE}`);
   if (write.result !== undefined) return withFields(write.result, unit, evaluation);
   const savepoint = overlay.savepoint();
   const reply = run();

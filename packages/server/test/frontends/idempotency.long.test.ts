@@ -1,6 +1,7 @@
 // Every kind of write is repeated through three real nodes, while their shards change.
 import { type Cashe, connect } from '@cashe/client';
 import { idempotencyErrors } from '@cashe/codec';
+import { IdempotentCall } from '../../src/frontends/shared/idempotent-call.js';
 import { type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
 import { until } from '../support/until.js';
 import { sendRequest } from './rest/support/rest-nodes.js';
@@ -218,3 +219,25 @@ it('keeps results above 4 MiB', async () => {
     expect(await run('EXISTS', 'large')).toBe(0);
   }
 }, 120_000);
+
+it('detects the reuse of a key although the node expected one shard for both records', async () => {
+  const { slots } = await cashe.admin.listMembers({});
+  if (slots.length <= 2) await cashe.admin.splitGroup({ group: slots[1] ?? 0, into: 2 });
+  await until(async () => (await cashe.admin.listMembers({})).splitting === undefined);
+  // This is what a node has seen if a split begins while the write waits.
+  const calls = { groupsWith: () => [0], outdatedMember: () => undefined };
+  const { of } = IdempotentCall;
+  const view = jest
+    .spyOn(IdempotentCall, 'of')
+    .mockImplementation((node, ...rest) => of({ ...node, calls }, ...rest));
+  const kinds = [(key) => command('INCR', key), (key) => ['POST', `keys/${key}/increment`]];
+  for (let at = 0; at < 32; at++) {
+    const [key, write, other] = [`parted:${at}`, kinds[at % 2], kinds[(at >> 1) % 2]];
+    const first = await send(key, write(key));
+    const { json } = await send(key, other(`${key}:other`));
+    expect(first.status).toBe(200);
+    expect(JSON.stringify(json)).toContain(idempotencyErrors.IDEMPOTENCY_KEY_REUSED);
+    expect(await send(key, write(key))).toEqual(first);
+  }
+  view.mockRestore();
+});

@@ -4,6 +4,7 @@
  */
 import { keysIn, runUnit, type Shards } from '@cashe/client/commands';
 import {
+  BINDING_ELSEWHERE,
   type Bytes,
   binaryOf,
   binaryOfText,
@@ -55,7 +56,9 @@ interface CallNode {
   readonly bindings: BindingGate;
 }
 
-type Placement = Pick<IdempotencyToken, 'anchor' | 'records' | 'step'> & { readonly id?: Bytes };
+type Placement = Pick<IdempotencyToken, 'anchor' | 'mustBind' | 'records' | 'step'> & {
+  readonly id?: Bytes;
+};
 type RunOps = (ops: readonly Op[]) => Promise<readonly SettledOp[]>;
 
 /** A command or transaction of the call. */
@@ -73,6 +76,7 @@ const LINK_STEP = 0xffff;
 /** Commands that do nothing. Their replies, which no pop has, stand for no record and a timeout. */
 const [PROBE, NO_RECORD] = [['ping'], 'PONG'];
 const [TIME_OUT, TIMED_OUT] = [['unwatch'], 'OK'];
+const OTHERS_MAY_HAVE_RUN = 'other ops of the batch may have taken effect';
 
 type Reason = keyof typeof idempotencyErrors;
 /** The fixed responses with which a shard rejects the token of an op or of a command. */
@@ -122,23 +126,44 @@ export class IdempotentCall {
       await this.#link(storedKeyOf(0, hashTag(binaryOfText(writes[0]!.key))), shards);
     if (isForAll || isRemoval) return [await this.#runOnAllShards(ops[0]!, runOne, shards)];
     if (!writes.every(({ key }) => this.#bindsItself(binaryOfText(key)))) await this.#bind(shards);
-    const settled = await run(
-      ops.map((op) => {
-        if (!isWrite(op.kind)) return op;
-        const token = this.#token({ step: ++this.#steps, records: 'all', anchor: '' });
-        return { ...op, idempotency: encodeIdempotencyToken(token) };
-      }),
-    );
+    const settled = await this.#runBound(ops, run, shards);
     // Clients retry failed calls, but not the failed entries of a successful one.
     for (const one of settled) {
       const failure = one.kind === 'failed' ? failureOf(one.error) : undefined;
       if (failure === undefined) continue;
       if (reasonOf(failure) === 'IDEMPOTENCY_KEY_REUSED') throw new CallError(failure);
       if (ops.length > 1 && (failure.code === 'UNAVAILABLE' || failure.outcome === 'unknown')) {
-        throw inDoubt(failure, 'other ops of the batch may have taken effect');
+        throw inDoubt(failure, OTHERS_MAY_HAVE_RUN);
       }
     }
     return settled;
+  }
+
+  /** A split may part an op from its key's binding while it waits. It then runs after `#bind`. */
+  async #runBound(ops: readonly Op[], run: RunOps, shards: Shards): Promise<readonly SettledOp[]> {
+    const steps = ops.map(({ kind }) => (isWrite(kind) ? ++this.#steps : 0));
+    const withToken = (op: Op, at: number): Op => {
+      if (!isWrite(op.kind)) return op;
+      const place = { step: steps[at]!, records: 'all', anchor: '', mustBind } as const;
+      return { ...op, idempotency: encodeIdempotencyToken(this.#token(place)) };
+    };
+    let mustBind = this.#mustBind;
+    const settled = await run(ops.map(withToken));
+    const first = settled.findIndex(lacksBinding);
+    if (first < 0) return settled;
+    mustBind = false;
+    try {
+      await this.#bind(shards);
+      // Later reads must see the write. Later writes that have run return their recorded results.
+      return [...settled.slice(0, first), ...(await run(ops.map(withToken).slice(first)))];
+    } catch (error) {
+      const failure = settled.every(lacksBinding) ? undefined : failureOf(error);
+      throw failure ? inDoubt(failure, OTHERS_MAY_HAVE_RUN) : error;
+    }
+  }
+
+  get #mustBind(): boolean {
+    return !this.#isBound && !this.#node.calls.outdatedMember(FeatureFormat.requiredBindings);
   }
 
   /** An invalidation or a clear has no single commit, so it is recorded once it has finished. */
@@ -207,7 +232,15 @@ export class IdempotentCall {
         // Each pass over the shards starts at slot 0, and must not get the replies of the last one.
         if (isGlobal && slot === 0) step = ++this.#steps;
         if (!this.#bindsItself(anchor)) await this.#bind(shards);
-        return shards.run({ ...unit, idempotency: this.#token({ ...place, anchor, step }) }, slot);
+        const send = (mustBind: boolean): Promise<Reply> =>
+          shards.run(
+            { ...unit, idempotency: this.#token({ ...place, anchor, step, mustBind }) },
+            slot,
+          );
+        const result = await send(this.#mustBind);
+        if (errorTextOf(result) !== `ERR ${BINDING_ELSEWHERE}`) return result;
+        await this.#bind(shards);
+        return send(false);
       },
       coordinate: async (unit) => {
         await this.#bind(shards);
@@ -306,6 +339,10 @@ function reasonOf({ message, outcome }: CallFailure): Reason | undefined {
 function inDoubt(failure: CallFailure, why: string): CallError {
   const message = failure.outcome === 'unknown' ? failure.message : `${failure.message}; ${why}`;
   return new CallError({ ...failure, outcome: 'unknown', message });
+}
+
+function lacksBinding(op: SettledOp): boolean {
+  return op.kind === 'failed' && failureOf(op.error)?.message === BINDING_ELSEWHERE;
 }
 
 function checked(reply: Reply): Reply {

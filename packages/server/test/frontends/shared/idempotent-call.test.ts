@@ -68,5 +68,5 @@ it('gives SWAPDB the same record in one shard and across shards', async () => {
   };
   const swap = unitOf(['swapdb', '0', '1']);
   await newCall().unit(swap, { database: 0, protocol: 3, run }, false).run(swap);
-  expect(tokens).toEqual([tokens[0], tokens[0]]);
+  expect(tokens).toEqual([tokens[0], { ...tokens[0], mustBind: false }]);
 });
