@@ -34,7 +34,7 @@ import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budg
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import { largeGroupError, measuredShards } from '../placement/group-fit.js';
-import { beginRegrouping } from '../placement/regrouping.js';
+import { beginRegrouping, settingsChange } from '../placement/regrouping.js';
 import { assigned, hasSoftBudgets, type Reports } from '../placement/shard-memory.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
@@ -303,7 +303,7 @@ export class DesiredState {
     if (isLower && !hasOneShard(store.groups()) && hasSoftBudgets(store))
       changes.shardBudgets = emptyPlan(store.settingsRevision());
     const change = (): void =>
-      this.#control({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
+      this.#control(settingsChange(this.#meta.store, changes), caller, done, () => {
         const changed = differences(before, settings);
         this.#parts.log.info('settings changed', { ...changed, by: caller.origin.principal });
         return this.#settingsResponse();

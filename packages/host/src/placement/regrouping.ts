@@ -16,7 +16,8 @@ import {
   type SettingsChanges,
   SLOT_COUNT,
 } from '@cashe/codec';
-import { type StateMachine, shardsOf } from '@cashe/store';
+import { hasOneShard, rangeMoves, type StateMachine, shardsOf } from '@cashe/store';
+import { outdatedMember } from '../context/version-gate.js';
 import { runControl } from '../control/run-control.js';
 import type { AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -33,6 +34,29 @@ const KEPT_LENGTH_MAX = 32_768;
 
 /** Returns the control op that begins a change to `keyGroups`. */
 export function beginRegrouping(meta: StateMachine, keyGroups: string): ControlOp {
+  return record(
+    { ...withChange(meta, keyGroups), stage: 'moving', frontier: SLOT_COUNT },
+    { nextKeyGroups: keyGroups || NO_KEY_GROUPS },
+  );
+}
+
+/**
+ * Returns the control op that changes the settings. With one shard, keys get other slots without
+ * moving. Watches still need the slots that they had in earlier moves, so the op records those.
+ */
+export function settingsChange(meta: StateMachine, changes: SettingsChanges): ControlOp {
+  const plain = { kind: 'changeSettings', changes, revision: 0 } as const;
+  const before = meta.settings();
+  const { keyGroups = before.keyGroups, slotHash = before.slotHash } = changes;
+  if (keyGroups === before.keyGroups && slotHash === before.slotHash) return plain;
+  const lastId = rangeMoves(meta.groups()).at(-1)?.id ?? -1;
+  const isRecorded = lastId < (meta.slots.keys.moves.changes.at(-1)?.firstId ?? 0);
+  if (isRecorded || !hasOneShard(meta.groups())) return plain;
+  const recording = record(withChange(meta, keyGroups), changes);
+  return outdatedMember(meta.nodes(), recording) === undefined ? recording : plain;
+}
+
+function withChange(meta: StateMachine, keyGroups: string): KeyMoves {
   const { moves } = meta.slots.keys;
   const kept = moves.changes.slice(-KEPT_CHANGES_MAX);
   while (JSON.stringify(kept).length > KEPT_LENGTH_MAX) kept.shift();
@@ -43,10 +67,7 @@ export function beginRegrouping(meta: StateMachine, keyGroups: string): ControlO
     ...(meta.settings().slotHash === 'redis' && { hash: 'redis' as const }),
     slots: packSlots(meta.groups().slots),
   };
-  return record(
-    { ...moves, changes: [...kept, change], stage: 'moving', frontier: SLOT_COUNT },
-    { nextKeyGroups: keyGroups || NO_KEY_GROUPS },
-  );
+  return { ...moves, changes: [...kept, change] };
 }
 
 export class Regrouping {

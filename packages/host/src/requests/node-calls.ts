@@ -117,8 +117,10 @@ export class NodeCalls implements Calls {
   }
   slotHistory(): SlotHistory {
     const meta = this.#cluster?.replicas.get(0)?.store;
-    if (meta !== undefined && this.#history.groups !== meta.groups()) {
-      this.#history = new SlotHistory(meta.groups(), undefined, meta.slots.keys.moves.changes);
+    if (meta === undefined) return this.#history;
+    const { changes } = meta.slots.keys.moves;
+    if (this.#history.groups !== meta.groups() || this.#history.recorded !== changes) {
+      this.#history = new SlotHistory(meta.groups(), undefined, changes);
     }
     return this.#history;
   }

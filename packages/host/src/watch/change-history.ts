@@ -13,6 +13,7 @@ import {
   type KeySpan,
   type Origin,
   type RecordedChange,
+  unpackSlots,
 } from '@cashe/codec';
 import type { ChangeObserver, StateMachine } from '@cashe/store';
 import { callerName, Quotas } from '../access/quotas.js';
@@ -238,9 +239,12 @@ export class ChangeHistory implements ChangeObserver {
   /** The watch of a single key can no longer tell in which shards that has been. */
   #forgetChange(recorded: RecordedChange): void {
     const change = new GroupChange(recorded);
+    // With one shard, any key may have got another slot without moving.
+    const hadOneShard = new Set(unpackSlots(recorded.slots)).size === 1;
     for (const feed of this.feeds) {
       const { isKey, prefix } = feed.range;
-      if (isKey && isTransitSlot(change.slotOfText(prefix))) this.#incomplete.add(feed);
+      if (isKey && (hadOneShard || isTransitSlot(change.slotOfText(prefix))))
+        this.#incomplete.add(feed);
     }
   }
 

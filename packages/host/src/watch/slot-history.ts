@@ -27,7 +27,8 @@ export class SlotHistory {
   /** The id of the split or merge in progress, or 0. */
   readonly runningId: number;
   readonly groups: GroupsState;
-  /** The latest changes of the key groups, oldest first. */
+  /** The latest changes of the key groups or the slot hash, oldest first. */
+  readonly recorded: readonly RecordedChange[];
   readonly #changes: readonly GroupChange[];
 
   constructor(
@@ -36,6 +37,7 @@ export class SlotHistory {
     changes: readonly RecordedChange[] = [],
   ) {
     this.#changes = changes.map((change) => new GroupChange(change));
+    this.recorded = changes;
     this.groups = groups;
     this.moves = moves;
     this.runningId = groups.split === undefined ? 0 : this.lastId;

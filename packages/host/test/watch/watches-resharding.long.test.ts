@@ -323,3 +323,33 @@ describe('a watch during resharding', () => {
     expect(silent.map(({ texts }) => texts)).toEqual([]);
   });
 });
+
+it.each([
+  [{}, { slotHash: 'redis' }],
+  [{ slotHash: 'redis' }, { slotHash: 'murmur3' }],
+  [{}, { keyGroups: 'key*' }],
+])('resumes from before a split and a merge when %j has become %j', async (before, after) => {
+  const sim = await HostCluster.start({ nodes: 1, settings: before });
+  const node = await sim.waitForLeader();
+  const client = new ShardedClient(sim);
+  await new Watcher(sim, { prefix: 'key' }).at(node);
+  const watchers = keys.map((prefix) => new Watcher(sim, { prefix, isKey: true }));
+  for (const watcher of watchers) {
+    await watcher.at(node);
+    watcher.stop();
+  }
+  await split(sim, node, 0, 2);
+  await untilShards(sim, 2);
+  for (const key of keys) await client.run(`SET ${key} 1`);
+  await sim.time.run(1_500);
+  await merge(sim, node, 2, 1);
+  await untilShards(sim, 1);
+  await admin(sim, node, { kind: 'changeSettings', changes: after });
+  expect(node.replica.store.settings()).toMatchObject(after);
+  for (const [at, watcher] of watchers.entries()) {
+    await watcher.at(node);
+    await client.run(`SET ${keys[at]} 2`);
+    await sim.time.until(() => watcher.texts.at(-1)?.endsWith('=2'), 5_000, 'the last change');
+    if (watcher.gaps.length === 0) expect(watcher.texts).toHaveLength(2);
+  }
+});
