@@ -17,6 +17,7 @@ import type {
 } from '@cashe/codec';
 import type { ReplyName } from './reply-types.js';
 import type { ScriptEngine } from './scripts/script-engine.js';
+import type { Speculation } from './scripts/speculation.js';
 
 export interface Command {
   /** In lower case. */
@@ -142,6 +143,8 @@ export interface CommandContext {
   /** Whether the eviction policy is `volatile-lru`. */
   readonly evictsOnlyTtls: boolean;
   readonly scripts: ScriptEngine | undefined;
+  /** Announces the call of a function. */
+  speculate(): Speculation;
   /** The function libraries, with the changes of all earlier commands. */
   readonly libraries: LibraryTable;
   /** `table` must have a higher version. */

@@ -49,6 +49,13 @@ interface Compiled {
 /** A library whose code has run in this interpreter. Its `digest` is the library's name. */
 interface Loaded extends Script {
   readonly functions: ReadonlyMap<Bytes, Registration>;
+  /** The compiled code's key in Lua's registry. Running it again resets the local variables. */
+  readonly reference: number;
+  /** The evaluation that has last used the local variables, and its version at that time. */
+  user: FunctionCall['speculation'] | undefined;
+  version: number;
+  /** Whether an evaluation has committed with other local variables since these were created. */
+  isOutdated: boolean;
 }
 
 export class Interpreter {
@@ -106,10 +113,9 @@ export class Interpreter {
   }
 
   callFunction(call: FunctionCall, context: ScriptContext): Reply {
-    const { library, name, keys, args, isReadOnly } = call;
+    const { name, keys, args, isReadOnly } = call;
     return this.#metered(context, () => {
-      const known = this.#loaded.use(library.name);
-      const loaded = known?.source === library.code ? known : this.#load(library, context);
+      const loaded = this.#libraryFor(call, context);
       const registration = loaded.functions.get(name.toLowerCase());
       if (registration === undefined) {
         throw new CommandError(`ERR the library no longer registers the function ${name}`);
@@ -122,6 +128,22 @@ export class Interpreter {
       this.#pushList(args);
       return this.#call(name, 2);
     });
+  }
+
+  /** Returns the library with local variables that hold nothing from a discarded evaluation. */
+  #libraryFor({ library, speculation }: FunctionCall, context: ScriptContext): Loaded {
+    const { code, name } = library;
+    const known = this.#loaded.use(name);
+    const isUsable = known?.source === code && mayUse(speculation, known);
+    const loaded = isUsable ? known : this.#load(library, context);
+    if (loaded.user === speculation) return loaded;
+    loaded.user = speculation;
+    loaded.version = speculation.version;
+    speculation.onKept.set(name, () => {
+      const current = this.#loaded.use(name);
+      if (current !== undefined && current !== loaded) current.isOutdated = true;
+    });
+    return loaded;
   }
 
   #begin(context: ScriptContext, isReadOnly: boolean, registered: ScriptRun['registered']): void {
@@ -139,20 +161,32 @@ export class Interpreter {
   #load({ name, code }: LibrarySource, context: ScriptContext): Loaded {
     const lua = this.#lua;
     const { api, state: L } = lua;
-    if (!lua.compile(L, code.slice(code.indexOf('\n')), '@user_function')) {
+    const known = this.#loaded.use(name);
+    if (known?.source === code) api.lua_rawgeti(L, REGISTRY, known.reference);
+    else if (!lua.compile(L, code.slice(code.indexOf('\n')), '@user_function')) {
       throw new CommandError(`ERR Error compiling function: ${oneLine(lua, lua.stringAt(L, -1))}`);
     }
     const functions = new Map<Bytes, Registration>();
     this.#begin(context, true, functions);
     this.#clearArguments();
+    api.lua_pushvalue(L, -1);
     if (api.lua_pcall(L, 0, 0, ERROR_HANDLER) !== 0) {
       const message = oneLine(lua, untilZero(this.#errorText(L)));
       throw new CommandError(`ERR Error registering functions: ${message}`);
     }
-    const loaded = { digest: name, source: code, bytes: code.length, functions };
+    const loaded = {
+      digest: name,
+      source: code,
+      bytes: code.length,
+      functions,
+      reference: api.luaL_ref(L, REGISTRY),
+      user: undefined,
+      version: 0,
+      isOutdated: false,
+    };
     const replaced = this.#loaded.delete(name);
     for (const dropped of [replaced ?? [], this.#loaded.add(loaded)].flat()) {
-      for (const { reference } of dropped.functions.values()) {
+      for (const { reference } of [dropped, ...dropped.functions.values()]) {
         api.luaL_unref(L, REGISTRY, reference);
       }
     }
@@ -258,6 +292,11 @@ export class Interpreter {
     if (type === LuaType.BOOLEAN) return `ERR ${api.lua_toboolean(L, -1) !== 0}`;
     return `ERR ${api.lua_isstring(L, -1) === 0 ? lua.typeName(L, -1) : lua.stringAt(L, -1)}`;
   }
+}
+
+function mayUse(next: FunctionCall['speculation'], { isOutdated, user, version }: Loaded): boolean {
+  if (user === undefined) return true;
+  return !isOutdated && user.version === version && (user === next || user.isKept);
 }
 
 /** Checks the message, because `instanceof` fails for an error from another V8 context. */

@@ -41,6 +41,7 @@ import {
 import { CommandError, LimitError, NotTriedError } from '../errors.js';
 import { STEPS_MAX, STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
+import { Speculation } from '../scripts/speculation.js';
 import { commandNamed, resolveCommand, watchCommand } from '../table.js';
 import type { Authorizer, Environment } from './environment.js';
 import { KeyScope } from './key-scope.js';
@@ -148,6 +149,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.scripts = environment.scripts;
     this.keyspace = this.database(0);
     this.memory = new MemoryRoom(this);
+  }
+
+  speculate(): Speculation {
+    this.overlay.speculation ??= new Speculation();
+    this.overlay.speculation.calls++;
+    return this.overlay.speculation;
   }
 
   get clusterTimeMs(): number {

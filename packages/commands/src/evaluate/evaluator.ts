@@ -25,6 +25,7 @@ import { isWrite } from '../command.js';
 import { CommandError, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX, STEPS_MAX } from '../limits.js';
 import { SCRIPT_KEYS } from '../scripts/invocation.js';
+import type { Speculation } from '../scripts/speculation.js';
 import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
 import { type Environment, hasOldMember, type Publication } from './environment.js';
@@ -239,6 +240,8 @@ export class Evaluator {
       bytes += BOUND_BYTES * (2 + (crossing?.bounds.length ?? 0));
       break;
     }
+    if (overlay.speculation && caller.isReadOnly && !isPart && !this.metUnloggedExpiry)
+      this.takeSpeculation()?.keep();
     return {
       replies,
       missingScripts,
@@ -260,6 +263,13 @@ export class Evaluator {
     if (units.length > 1 || !isScript(units[0]!) || reply[0] !== '-') return undefined;
     if (this.#environment.outdatedMember?.(FeatureFormat.scriptWrites)) return undefined;
     return hasWritten ? 'kept' : 'none';
+  }
+
+  /** The function calls so far, to be kept once their requests have committed. */
+  takeSpeculation(): Speculation | undefined {
+    const { speculation } = this.#overlay;
+    this.#overlay.speculation = undefined;
+    return speculation;
   }
 
   /** Removes and returns the publications, for requests that have no log entry. */

@@ -22,6 +22,7 @@ import {
   type StoredValue,
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
+import type { Speculation } from '../scripts/speculation.js';
 import type { Publication } from './environment.js';
 import { StringDraft } from './string-draft.js';
 import { CollectionValue, Draft, draftOf, PatchedValue, stringValue } from './values.js';
@@ -39,6 +40,7 @@ const REPATCHED_PART: number = 1 / 64;
 
 export interface Savepoint {
   readonly undoCount: number;
+  readonly functionCalls: number;
   readonly effectCount: number;
   readonly publicationCount: number;
   readonly outputBytes: number;
@@ -64,6 +66,7 @@ type Undo =
 export type Footprint = Pick<StoredValue, 'dataBytes' | 'expireAtMs' | 'type'>;
 
 export class Overlay {
+  speculation: Speculation | undefined = undefined;
   readonly view: KeyView;
   readonly effects: NewEffect[] = [];
   readonly publications: Publication[] = [];
@@ -320,6 +323,7 @@ export class Overlay {
     this.#undoStart = this.#undo.length;
     return {
       undoCount: this.#undo.length,
+      functionCalls: this.speculation?.calls ?? 0,
       effectCount: this.effects.length,
       publicationCount: this.publications.length,
       outputBytes: this.outputBytes,
@@ -339,6 +343,8 @@ export class Overlay {
     this.#grownBytes = savepoint.grownBytes;
     this.#change++;
     this.libraries = savepoint.libraries;
+    if (this.speculation && this.speculation.calls > savepoint.functionCalls)
+      this.speculation.version++;
   }
 
   #undoWrites(undoCount: number): void {

@@ -172,7 +172,13 @@ function call(context: CommandContext, args: CommandArgs, isReadOnly: boolean): 
   if (isReadOnly && writes) {
     throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
   }
-  const invocation = { library, name, ...split, isReadOnly: !writes };
+  const invocation = {
+    library,
+    name,
+    ...split,
+    isReadOnly: !writes,
+    speculation: context.speculate(),
+  };
   return keepingDatabase(context, () => engineOf(context).callFunction(invocation, context));
 }
 

@@ -1,6 +1,7 @@
 /** The interface to the Lua engine, which the server provides. */
 import type { Bytes, CommandArgs, Library, LibraryFunction, Protocol, Reply } from '@cashe/codec';
 import { CommandError } from '../errors.js';
+import type { Speculation } from './speculation.js';
 
 /** The part of a CommandContext that a script uses. */
 export interface ScriptContext {
@@ -28,6 +29,7 @@ export type LibrarySource = Pick<Library, 'name' | 'code'>;
 export interface FunctionCall extends Omit<ScriptCall, 'digest'> {
   readonly library: LibrarySource;
   readonly name: Bytes;
+  readonly speculation: Speculation;
 }
 
 export interface ScriptEngine {

@@ -215,12 +215,17 @@ export class Round {
       batches: this.#batches,
     };
     const { publications } = this.#evaluator;
+    const speculation = this.#evaluator.takeSpeculation();
+    const onAccepted = (): void => {
+      speculation?.keep();
+      if (publications.length > 0) commands.publish(publications);
+    };
     return {
       data: undefined,
       decoded: { payload, ops: [], outcomes: this.#outcomes },
       writes: this.#writes,
       control: undefined,
-      onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
+      onAccepted,
       onAbandoned: publications.some(({ kind }) => kind !== 'call')
         ? commands.reportGap
         : undefined,

@@ -60,3 +60,22 @@ it('every shard has the latest libraries, after splits, a merge and a restart', 
   expect(await cluster.connect().call('FUNCTION', 'DELETE', 'lib')).toBe('+OK');
   expect(await results()).toEqual(['-ERR Function not found']);
 }, 120_000);
+
+it('a function that reads across shards remembers only real values', async () => {
+  const redis = cluster.connect();
+  const keys = Array.from({ length: 24 }, (_, at) => `name:${at}`);
+  const code = `#!lua name=names
+    local seen = {}
+    redis.register_function('names', function(_, wanted)
+      for at, key in ipairs(wanted) do
+        seen[key] = seen[key] or redis.call('GET', key) or 'missing'
+        wanted[at] = seen[key]
+      end
+      return wanted
+    end)`;
+  await redis.call('FUNCTION', 'LOAD', code);
+  await redis.call('MSET', ...keys.flatMap((key) => [key, key]));
+  for (const some of [keys, keys.toReversed(), keys.slice(5, 6)]) {
+    expect(await redis.call('FCALL', 'names', 0, ...some)).toEqual(some);
+  }
+});
