@@ -29,6 +29,10 @@ node:
   # --ignore-idempotency-keys, CASHE_NODE_IGNORE_IDEMPOTENCY_KEYS: calls whose idempotency key has
   # no effect: none, rest or all. Default: none.
   # ignore_idempotency_keys: rest
+  # --cut-off-calls, CASHE_NODE_CUT_OFF_CALLS: repeatable gRPC calls on a node that reaches no
+  # leader: fail, wait for their deadlines, or auto (fail if the client can use another node).
+  # Default: auto.
+  # cut_off_calls: fail
   # --drain-ms, CASHE_NODE_DRAIN_MS: time limit for a graceful shutdown, 0 to 600000.
   drain_ms: 10000
 
@@ -282,7 +286,8 @@ limits:
   # CASHE_LIMITS_CALLS_PER_CONNECTION_MAX: watches and subscriptions on one connection; beyond
   # twice as many calls in total, more wait at the client.
   calls_per_connection_max: 1024
-  # CASHE_LIMITS_UNARY_CALLS_MAX: unary calls in flight on this node; more get RESOURCE_EXHAUSTED.
+  # CASHE_LIMITS_UNARY_CALLS_MAX: unary calls in flight on this node, counting up to
+  # calls_per_connection_max per connection; more get RESOURCE_EXHAUSTED.
   unary_calls_max: 10000
   # CASHE_LIMITS_SESSION_STREAMS_MAX: Session streams, one per SDK client and connection; more get
   # RESOURCE_EXHAUSTED.

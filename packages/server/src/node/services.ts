@@ -199,7 +199,15 @@ export class NodeServices {
     this.subscriptions = subscriptions;
     const served = { dispatcher, subscriptions, relay, overview };
     const electionMs = options.raft.electionMsMax;
-    this.grpc = new GrpcServer({ ...served, electionMs, configuration, log, tls, io: this.io });
+    this.grpc = new GrpcServer({
+      ...served,
+      electionMs,
+      cutOffCalls: options.cutOffCalls,
+      configuration,
+      log,
+      tls,
+      io: this.io,
+    });
     this.scripts = createScriptEngine(log, memory.bytes, this.pubsub, () => this.redis);
     const scripts = new ScriptReadiness({ calls: this.calls, relay, log, engine: this.scripts });
     const slowMs = tuning.redis?.slowMs ?? defaultRedisLimits.slowMs;

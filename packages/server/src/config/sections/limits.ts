@@ -35,7 +35,8 @@ export class LimitsSection {
   );
   readonly 'limits.unary_calls_max': Defaulted<number> = count(
     defaultGrpcLimits.unaryCallsMax,
-    'unary calls in flight on this node; more get RESOURCE_EXHAUSTED',
+    'unary calls in flight on this node, counting up to calls_per_connection_max per connection; ' +
+      'more get RESOURCE_EXHAUSTED',
   );
   readonly 'limits.session_streams_max': Defaulted<number> = count(
     defaultGrpcLimits.sessionStreamsMax,

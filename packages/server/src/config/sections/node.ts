@@ -89,6 +89,16 @@ export class NodeSection {
     defaultText: 'none',
     example: 'rest',
   };
+  readonly 'node.cut_off_calls': OptionSpec<'auto' | 'fail' | 'wait'> = {
+    schema: oneOf(['auto', 'fail', 'wait']),
+    flag: { name: '--cut-off-calls', argument: 'MODE' },
+    embedded: 'cutOffCalls',
+    help:
+      'repeatable gRPC calls on a node that reaches no leader: fail, wait for their deadlines, ' +
+      'or auto (fail if the client can use another node)',
+    defaultText: 'auto',
+    example: 'fail',
+  };
   readonly 'node.drain_ms': Defaulted<number> = {
     schema: integer(0, drainMsMax),
     flag: { name: '--drain-ms', argument: 'MS' },

@@ -141,6 +141,11 @@ export interface DeclaredOptions {
    */
   readonly ignoreIdempotencyKeys?: EmbeddedValue<'node.ignore_idempotency_keys'>;
   /**
+   * `node.cut_off_calls`: repeatable gRPC calls on a node that reaches no leader: fail, wait for
+   * their deadlines, or auto (fail if the client can use another node). Default: auto.
+   */
+  readonly cutOffCalls?: EmbeddedValue<'node.cut_off_calls'>;
+  /**
    * `node.drain_ms`: time limit for a graceful shutdown, 0 to 600000. Default: 10000.
    */
   readonly drainMs?: EmbeddedValue<'node.drain_ms'>;

@@ -48,6 +48,7 @@ interface GrpcServerOptions {
   readonly log: Logger;
   /** The configured maximum of the election timeout. */
   readonly electionMs?: number;
+  readonly cutOffCalls?: 'auto' | 'fail' | 'wait' | undefined;
   /** Software version reported by Status. Default: this package's version. */
   readonly version?: string;
   /** undefined: the port is plaintext. */
@@ -97,7 +98,15 @@ export class GrpcServer {
     const originOf = callOrigins(this.#originOf);
     const principalOf = callPrincipals(dispatcher, originOf);
     this.#server = new Server(serverOptions(limits));
-    const unary = new UnaryMethods(this.#server, { dispatcher, originOf: this.#originOf, log });
+    const unary = new UnaryMethods(this.#server, {
+      dispatcher,
+      originOf: this.#originOf,
+      log,
+      limits,
+      callers: new WeakMap(),
+      movesOn: (connection): boolean =>
+        options.cutOffCalls === 'fail' || health.isWatching(connection),
+    });
     this.#unary = unary;
     const scheduler = realScheduler;
     this.#sessions = new SessionService({
@@ -109,7 +118,10 @@ export class GrpcServer {
       messageBytesMax: MESSAGE_BYTES_LIMIT,
     });
     this.#health = new Health(calls);
-    this.#stopShedding = shedCallsWhileCutOff(dispatcher, options.electionMs ?? 0);
+    this.#stopShedding =
+      options.cutOffCalls === 'wait'
+        ? (): void => undefined
+        : shedCallsWhileCutOff(dispatcher, options.electionMs ?? 0);
     const guard = (name: string): StreamGuard =>
       new StreamGuard(name, () => limits.watchStreamsMax, originOf, reporters);
     const [watches, topology, backups, health, reflection] = [

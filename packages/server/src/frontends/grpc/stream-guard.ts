@@ -80,6 +80,10 @@ export class StreamGuard {
 export class HealthStreamGuard extends StreamGuard {
   readonly #watching = new WeakSet<object>();
 
+  isWatching(connection: object): boolean {
+    return this.#watching.has(connection);
+  }
+
   protected override charge(quotas: Quotas, origin: Origin, call: StreamingCall): boolean {
     const connection = connectionOf(call);
     if (connection === undefined || this.#watching.has(connection)) return quotas.take(origin, 1);

@@ -1,6 +1,6 @@
 /** One unary call: receives its request, runs it through the dispatcher, and responds. */
 
-import type { IncomingHttpHeaders } from 'node:http2';
+import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
@@ -11,6 +11,7 @@ import type { RpcConnection, RpcStream } from '../../net/rpc-stream.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { CallContext, Dispatcher, ReceivedCall, Verb } from '../shared/dispatcher.js';
 import { CallError, failureOf, rejectedCall } from '../shared/failure.js';
+import { CallerConnection } from './caller-connection.js';
 import type { UnaryDefinition } from './received.js';
 import { RequestBytes } from './request-bytes.js';
 import { responseStreamOf } from './response-stream.js';
@@ -26,6 +27,10 @@ export interface UnaryPorts {
   readonly dispatcher: Dispatcher;
   readonly originOf: OriginOfConnection;
   readonly log: Logger;
+  readonly limits: { readonly callsPerConnectionMax: number };
+  readonly callers: WeakMap<RpcConnection, CallerConnection>;
+  /** Whether the client is known to try another node after UNAVAILABLE. */
+  movesOn(connection: RpcConnection): boolean;
 }
 
 interface OpenedStream {
@@ -43,6 +48,10 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
  * call can outlast an outage of the whole cluster.
  */
 const ATTEMPTS_BEFORE_LAST = '4';
+/** grpc-js does not keep a larger request for sending it again. */
+const REFUSED_BYTES_MAX = 1_000_000;
+/** Calls that block have small requests, so they never make the call wait that would end them. */
+const BURST_BYTES_MIN = 1024 * 1024;
 
 export class UnaryCall {
   readonly #ports: UnaryPorts;
@@ -54,6 +63,9 @@ export class UnaryCall {
   #timer: NodeJS.Timeout | undefined;
   #meter: ClientMeter | undefined;
   #hasSucceeded = false;
+  #isCounted = false;
+  #requestBytes = 0;
+  #mayBeRefused = false;
 
   constructor(ports: UnaryPorts, method: UnaryMethod, opened: OpenedStream) {
     const { stream, headers, timeoutMs, bytesMax } = opened;
@@ -66,7 +78,7 @@ export class UnaryCall {
     stream.on('data', (chunk: Buffer) => {
       if (!this.#request.take(chunk)) fail(stream, this.#tooLarge(bytesMax));
     });
-    stream.on('end', () => void this.#respond());
+    stream.on('end', () => this.#begin());
   }
 
   /** Enforces the deadline while the request is incomplete. After that, the dispatcher does. */
@@ -82,8 +94,45 @@ export class UnaryCall {
     stream.on('close', () => clearTimeout(this.#timer));
   }
 
-  async #respond(): Promise<void> {
+  #begin(): void {
     clearTimeout(this.#timer);
+    const { session } = this.#stream;
+    if (session === undefined) return;
+    const { callers } = this.#ports;
+    if (!callers.has(session)) callers.set(session, new CallerConnection());
+    const caller = callers.get(session)!;
+    if (this.#isFull(caller)) {
+      const start = (): void => void this.#respond(caller);
+      caller.waiting.add(start);
+      this.#stream.on('close', () => caller.waiting.delete(start));
+    } else void this.#respond(caller);
+  }
+
+  /**
+   * A burst also uses the streams that are meant for watches, instead of waiting in the client.
+   * That must not get it rejected. So those calls are not counted, and wait here if they are large.
+   */
+  #isFull({ countedCalls, requestBytes }: CallerConnection): boolean {
+    return (
+      countedCalls >= this.#ports.limits.callsPerConnectionMax && requestBytes >= BURST_BYTES_MIN
+    );
+  }
+
+  #leave(caller: CallerConnection): void {
+    if (this.#isCounted) caller.countedCalls -= 1;
+    caller.requestBytes -= this.#requestBytes;
+    if (caller.waiting.size === 0) return;
+    // Deferred, because a call that fails at once would recurse.
+    queueMicrotask(() => {
+      for (const start of caller.waiting) {
+        if (this.#isFull(caller)) break;
+        caller.waiting.delete(start);
+        start();
+      }
+    });
+  }
+
+  async #respond(caller: CallerConnection): Promise<void> {
     const stream = this.#stream;
     // Node.js also ends the input of a stream that was reset.
     if (stream.session === undefined || stream.closed) return;
@@ -97,8 +146,45 @@ export class UnaryCall {
       sendResponse(stream, message);
     } catch (error) {
       this.#fail(error);
+    } finally {
+      this.#leave(caller);
     }
     if (this.#meter !== undefined) this.#ports.dispatcher.clients.close(this.#meter);
+  }
+
+  /** See `MovableCaller`. */
+  moveOn(): boolean {
+    const headers = this.#headers;
+    const connection = this.#stream.session;
+    if (connection === undefined) return true;
+    if (headers['grpc-previous-rpc-attempts'] === ATTEMPTS_BEFORE_LAST) return false;
+    const caller = this.#ports.callers.get(connection)!;
+    const nowMs = this.#ports.dispatcher.calls.unpausedClockMs();
+    if (caller.hasRetryPolicy || caller.hasOtherNode(nowMs) || this.#ports.movesOn(connection)) {
+      return true;
+    }
+    const resends = this.#mayBeRefused && headers['user-agent']?.includes('grpc-node-js/');
+    if (!resends || !caller.refuse(this.#name, this.#deadlineMs, nowMs)) return false;
+    this.#stream.close(constants.NGHTTP2_REFUSED_STREAM);
+    return true;
+  }
+
+  get #name(): string {
+    return `${this.#method.verb} ${this.#headers['idempotency-key']}`;
+  }
+
+  #join(connection: RpcConnection, requestBytes: number): void {
+    const { callers, dispatcher, limits } = this.#ports;
+    const caller = callers.get(connection)!;
+    caller.hasRetryPolicy ||= this.#headers['grpc-previous-rpc-attempts'] !== undefined;
+    const isBack =
+      caller.hasRefused &&
+      caller.arrived(this.#name, this.#deadlineMs, dispatcher.calls.unpausedClockMs());
+    this.#mayBeRefused = !isBack && requestBytes <= REFUSED_BYTES_MAX;
+    this.#isCounted = caller.countedCalls < limits.callsPerConnectionMax;
+    if (this.#isCounted) caller.countedCalls += 1;
+    this.#requestBytes = requestBytes;
+    caller.requestBytes += requestBytes;
   }
 
   #fail(cause: unknown): void {
@@ -136,12 +222,14 @@ export class UnaryCall {
       dispatcher.reporters?.rejected('malformed');
       throw new CallError(request.failure);
     }
+    this.#join(connection, message.length);
     const received: ReceivedCall = {
       verb,
       origin: caller.origin,
       meter: this.#meter,
       leftMs: Number.isFinite(this.#deadlineMs) ? this.#deadlineMs - performance.now() : undefined,
-      mayRetry: headers['grpc-previous-rpc-attempts'] !== ATTEMPTS_BEFORE_LAST,
+      caller: this,
+      isUncounted: !this.#isCounted,
       traceparent: headers['traceparent'],
       idempotencyKey: headers['idempotency-key'],
       onCancelled: (listener) => this.#onCancelled(listener),

@@ -38,7 +38,7 @@ import { BlockingCommands } from './commands/blocking.js';
 import { NodeShards } from './commands/node-shards.js';
 import { CallError, type CallFailure, failureOf, notInCluster, rejectedCall } from './failure.js';
 import { type IdempotencyHeaders, IdempotentCall } from './idempotent-call.js';
-import { type OpenCall, OpenCalls } from './open-calls.js';
+import { type MovableCaller, type OpenCall, OpenCalls } from './open-calls.js';
 import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
 import { FREE_BYTES, OutputBudget } from './output-budget.js';
 import {
@@ -97,8 +97,10 @@ export interface ReceivedCall extends IdempotencyHeaders {
   readonly meter?: ClientMeter | undefined;
   /** Time left until the caller's deadline; undefined if the call has none. */
   readonly leftMs: number | undefined;
-  /** Whether the caller can be expected to try another node after UNAVAILABLE. */
-  readonly mayRetry?: boolean;
+  /** Set if the caller may be able to try another node. */
+  readonly caller?: MovableCaller;
+  /** Whether the frontend limits the call by other means than the quota on calls. */
+  readonly isUncounted?: boolean;
   /** The caller's trace context, if it sent one. */
   readonly traceparent: unknown;
   /**
@@ -235,7 +237,7 @@ export class Dispatcher {
     const ignoresKey = ignored === 'all' || ignored === frontend;
     const received = ignoresKey ? { ...given, idempotencyKey: undefined } : given;
     const { verb, origin, leftMs, traceparent } = received;
-    if (!this.#quotas.take(origin, 1)) {
+    if (!received.isUncounted && !this.#quotas.take(origin, 1)) {
       this.reporters?.rejected('calls');
       throw rejectedCall(
         'RESOURCE_EXHAUSTED',
@@ -251,7 +253,7 @@ export class Dispatcher {
     if (verb === 'removeMember') this.#openRemovals += 1;
     try {
       return await new Promise<Reply>((resolve, reject) => {
-        open = this.#open.add(reject, received.mayRetry && kind === 'keys' ? call : undefined);
+        open = this.#open.add(reject, kind === 'keys' ? call : undefined, received.caller);
         work(call).then(resolve, reject);
       });
     } catch (thrown) {
@@ -265,7 +267,7 @@ export class Dispatcher {
     } finally {
       if (open !== undefined) this.#open.remove(open);
       if (verb === 'removeMember') this.#openRemovals -= 1;
-      this.#quotas.give(origin, 1);
+      if (!received.isUncounted) this.#quotas.give(origin, 1);
       span?.end(code);
       this.reporters?.calls(frontend).responded(verb, code, realClock.nowMs() - call.startedMs);
       this.#maybeIdle();
@@ -296,8 +298,8 @@ export class Dispatcher {
   /** Ends calls with UNAVAILABLE if they have run for `ageMs` and another node can repeat them. */
   shed(ageMs: number, messageFor: (origin: Origin) => string): void {
     const latestMs = realClock.nowMs() - ageMs;
-    for (const { context, reject } of this.#open.all) {
-      if (!context?.isRepeatable || context.startedMs > latestMs) continue;
+    for (const { caller, context, reject } of this.#open.all) {
+      if (!context?.isRepeatable || context.startedMs > latestMs || !caller?.moveOn()) continue;
       const outcome = context.hasWritten ? 'unknown' : 'notCommitted';
       reject(new CallError({ code: 'UNAVAILABLE', outcome, message: messageFor(context.origin) }));
       context.cancel();

@@ -13,11 +13,17 @@ interface SheddableCall {
   cancel(): void;
 }
 
+export interface MovableCaller {
+  /** Returns true if the call is to be failed now, so that its client tries another node. */
+  moveOn(): boolean;
+}
+
 export interface OpenCall {
   /** Fails the call without waiting for its result. */
   readonly reject: (error: Error) => void;
-  /** Set if the call may be left to another node. */
   readonly context: SheddableCall | undefined;
+  /** Set if the call may be left to another node. */
+  readonly caller: MovableCaller | undefined;
   at: number;
 }
 
@@ -33,8 +39,8 @@ export class OpenCalls {
     return [...this.#calls];
   }
 
-  add(reject: OpenCall['reject'], context?: SheddableCall): OpenCall {
-    const call = { reject, context, at: this.#calls.length };
+  add(reject: OpenCall['reject'], context?: SheddableCall, caller?: MovableCaller): OpenCall {
+    const call = { reject, context, caller, at: this.#calls.length };
     this.#calls.push(call);
     return call;
   }

@@ -1,7 +1,10 @@
 // A node without contact to a leader gives up exactly the calls that another node can repeat.
-import { ExecuteRequest, LocksClient } from '@cashe/proto';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
+import { framed } from '@cashe/client/core';
+import { ExecuteRequest, KVClient, LocksClient } from '@cashe/proto';
 import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { ApiFixture, failure, responseOf, trailer, until } from '../../support/api-fixture.js';
 
 let fixture: ApiFixture;
@@ -32,6 +35,7 @@ it('ends reads, keyed writes and lock calls, but no write that could apply twice
   const locks = fixture.track(new LocksClient(fixture.address, credentials.createInsecure()));
   const claim = { key: 'lock', owner: 'me', name: 'me', ttlMs: 10_000 };
   const unkeyed = responseOf((done) => kv.set(entry, done));
+  const second = Metadata.fromHttp2Headers({ 'grpc-previous-rpc-attempts': '1' });
   const fifth = Metadata.fromHttp2Headers({ 'grpc-previous-rpc-attempts': '4' });
   const lastAttempt = responseOf((done) => kv.get({ ...read, key: 'other' }, fifth, done));
   await until(() => fixture.dispatcher.openCount === 2);
@@ -39,7 +43,7 @@ it('ends reads, keyed writes and lock calls, but no write that could apply twice
     failure((done) => kv.get(read, done)),
     failure((done) => kv.set(entry, keyed('a'), done)),
     failure((done) => kv.execute(ExecuteRequest.create(pop), keyed('b'), done)),
-    failure((done) => locks.renew({ claim, token: 1 }, done)),
+    failure((done) => locks.renew({ claim, token: 1 }, second, done)),
   ]);
   clockMs = 3_000;
   expect((await ended).map(summary)).toEqual([
@@ -62,4 +66,59 @@ it('holds calls through an election', async () => {
   await until(() => checks > 3);
   fixture.calls.release();
   expect(await response).toMatchObject({ found: false });
+});
+
+it('holds the calls of a client that has no other node', async () => {
+  const kv = fixture.kv();
+  const responses = Array.from({ length: 20 }, (_, at) =>
+    responseOf((done) => (at % 2 ? kv.get(read, done) : kv.set(entry, keyed(`${at}`), done))),
+  );
+  await until(() => fixture.dispatcher.openCount === responses.length);
+  const served = jest.spyOn(fixture.dispatcher, 'serve');
+  const shed = jest.spyOn(fixture.dispatcher, 'shed');
+  clockMs = 3_000;
+  await until(() => served.mock.calls.length === 8);
+  clockMs = 10_000;
+  shed.mockClear();
+  await until(() => shed.mock.calls.length > 3);
+  fixture.calls.release();
+  await Promise.all(responses);
+});
+
+it('sends the calls of a grpc-js client with the service config to its other node', async () => {
+  const other = await ApiFixture.start();
+  const config = require('../../../../../proto/grpc-service-config.json');
+  const target = `ipv4:${fixture.address},${other.address}`;
+  const options = { 'grpc.service_config': JSON.stringify(config), 'grpc.enable_http_proxy': 0 };
+  const kv = fixture.track(new KVClient(target, credentials.createInsecure(), options));
+  const responses = [];
+  await until(() => {
+    responses.push(responseOf((done) => kv.get(read, keyed(`${responses.length}`), done)));
+    return fixture.dispatcher.openCount >= 12;
+  });
+  const open = fixture.dispatcher.openCount;
+  clockMs = 3_000;
+  await until(() => fixture.dispatcher.openCount < open);
+  clockMs = 5_000;
+  // More calls were open than the node refuses.
+  await until(() => fixture.dispatcher.openCount <= 1);
+  fixture.calls.release();
+  await Promise.all(responses).finally(() => other.close());
+});
+
+it('ends the calls of another library only if it watches the health', async () => {
+  const [watching, plain] = [0, 1].map(() => connect(`http://${fixture.address}`));
+  const call = (session, path: string) => {
+    const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
+    const stream = session.request(headers).on('error', () => undefined);
+    return once(stream.end(framed(Buffer.from('\x0a\x0bcashe.v1.KV'))), 'response');
+  };
+  const held = call(plain, '/cashe.v1.KV/Get');
+  await fixture.calls.held();
+  await call(watching, '/grpc.health.v1.Health/Watch');
+  clockMs = 3_000;
+  expect((await call(watching, '/cashe.v1.KV/Get'))[0]['grpc-status']).toBe('14');
+  fixture.calls.release();
+  expect((await held)[0]['grpc-status']).toBeUndefined();
+  for (const session of [watching, plain]) session.destroy();
 });

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { framed } from '@cashe/client/core';
+import { Metadata } from '@grpc/grpc-js';
 import { afterEach, expect, it } from '@jest/globals';
 import { defaultTrafficLimits } from '../../../src/net/traffic-guard.js';
 import {
@@ -13,7 +14,7 @@ import {
   frameType,
   uint32,
 } from '../../abuse/support/attacker.js';
-import { ApiFixture, until } from '../../support/api-fixture.js';
+import { ApiFixture, failure, responseOf, until } from '../../support/api-fixture.js';
 
 const GET = '/cashe.v1.KV/Get';
 const SUBSCRIBE = '/cashe.v1.KV/Subscribe';
@@ -144,4 +145,35 @@ it('closes the connection of a silent client, and logs why', async () => {
   const client = await Attacker.connect(fixture.port);
   await until(() => client.isClosed && fixture.lines.length > 0);
   expect(fixture.lines[0].message).toContain('did not respond to a ping');
+});
+
+it('rejects no burst if the quota has room for the limit of each connection', async () => {
+  const limits = { callDeadlineMs: 60_000, callsPerConnectionMax: 10, unaryCallsMax: 40 };
+  fixture = await ApiFixture.start(limits);
+  const clients = [newSession(), newSession(), newSession()];
+  await Promise.all(clients.map((session) => outcomeOf(call(session, GET))));
+  fixture.calls.hold();
+  const burst = (session, length) => Array.from({ length }, () => outcomeOf(call(session, GET)));
+  const outcomes = clients.flatMap((session) => burst(session, 50));
+  await Promise.race([until(() => fixture.dispatcher.openCount === 60), ...outcomes]);
+  expect(await Promise.race(burst(newSession(), 10))).toMatch(/^8: at most 40 /);
+  fixture.calls.release();
+  expect(new Set(await Promise.all(outcomes))).toEqual(new Set(['message']));
+});
+
+it('runs no more large calls at once than the limit of their connection', async () => {
+  fixture = await ApiFixture.start({ callDeadlineMs: 60_000, callsPerConnectionMax: 4 });
+  const kv = fixture.kv();
+  const entry = { key: 'k', value: Buffer.alloc(300_000), keepTtl: false };
+  const set = () => responseOf((done) => kv.set(entry, done));
+  await set();
+  fixture.calls.hold();
+  const responses = Array.from({ length: 4 }, set);
+  await until(() => fixture.dispatcher.openCount === 4);
+  const deadline = Date.now() + 300;
+  responses.push(set());
+  await failure((done) => kv.get({ key: 'k', consistency: 0 }, new Metadata(), { deadline }, done));
+  expect(fixture.dispatcher.openCount).toBe(4);
+  fixture.calls.release();
+  await Promise.all(responses);
 });

@@ -118,7 +118,7 @@ export class LockService {
       verb: 'locks.observe',
       origin: caller.origin,
       leftMs: undefined,
-      mayRetry: true,
+      caller: { moveOn: (): boolean => true },
       traceparent: call.metadata.get('traceparent')[0],
       onCancelled: (): void => undefined,
     } as const;
