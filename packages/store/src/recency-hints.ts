@@ -4,9 +4,11 @@
  * docs/internals/store.md#recency-hints.
  */
 import { type KeySpan, RECENCY_HINTS_MAX } from '@cashe/codec';
-import type { Engine } from './engine/engine.js';
+import type { Capacity } from './engine/capacity.js';
+import type { Pages } from './engine/pages.js';
+import type { RecencyList } from './engine/recency-list.js';
 import { RecordQueue } from './engine/record-queue.js';
-import { NONE } from './engine/records.js';
+import { NONE, type Records } from './engine/records.js';
 import { recencyHintBytesMax } from './log/entry.js';
 import type { Usage } from './slots/types.js';
 
@@ -19,10 +21,18 @@ const [PINNED_MAX, PINNED_PER_VICTIM] = [1024, 16];
 /** A reported key counts as new again once this part of the LRU order has moved. */
 const REPORTED_PART = 1 / 4;
 
+interface EngineParts {
+  readonly capacity: Capacity;
+  readonly list: RecencyList;
+  readonly pages: Pages;
+  readonly records: Records;
+  bytesOf(record: number): number;
+}
+
 export class RecencyHints {
   /** Counts all reads. */
   reads = 0;
-  private readonly engine: Engine;
+  private readonly engine: EngineParts;
   private readonly notes = new Int32Array(NOTES_MAX);
   private noteCount = 0;
   private readonly queue = new RecordQueue();
@@ -35,7 +45,7 @@ export class RecencyHints {
   private reported: Uint8Array | undefined = undefined;
   private reportedAtMoves = 0;
 
-  constructor(engine: Engine) {
+  constructor(engine: EngineParts) {
     this.engine = engine;
   }
 
