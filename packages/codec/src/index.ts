@@ -190,6 +190,16 @@ export {
   indexedField,
 } from './commands/field-ttls.js';
 export {
+  type Digest,
+  expandReplies,
+  HELD_BYTES_MIN,
+  HELD_DIGESTS_BYTES_MAX,
+  type HeldReplies,
+  PIECE_DIGEST_BYTES,
+  piecesOf,
+  ReplyShortener,
+} from './commands/held-replies.js';
+export {
   type CollectionType,
   type KeyPage,
   type KeyView,

@@ -2,12 +2,14 @@
  * The node's Lua engine and pub/sub service, for Redis commands. If either is absent, the commands
  * that need it are unavailable.
  */
-import type { Bytes, CommandArgs, Origin } from '@cashe/codec';
+import type { Bytes, CommandArgs, Digest, Origin } from '@cashe/codec';
 import type { Publication, ScriptEngine } from '@cashe/commands';
 import type { KeyEvent } from '@cashe/store';
 
 export interface CommandPorts {
   readonly scripts?: ScriptEngine | undefined;
+  /** Identifies the pieces of held replies. It must be the same on all nodes. */
+  readonly digest?: Digest | undefined;
   readonly pubsub?: PubSubPort | undefined;
   readonly commandLog?: CommandLogPort | undefined;
   /** How much more memory the process can safely use. A long command stops when it is used up. */

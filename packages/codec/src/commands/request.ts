@@ -14,6 +14,7 @@ import {
 import { allocate, pushed } from '../wire/memory.js';
 import { type Bytes, binaryOf, writeBinary } from './binary.js';
 import { bytesField, FieldReader, fieldBytes, uintField, writeHead } from './binary-fields.js';
+import { HELD_DIGESTS_BYTES_MAX, type HeldReplies } from './held-replies.js';
 import type { ReplyMemory } from './large-reply.js';
 import type { Protocol } from './reply.js';
 import { DATABASE_COUNT } from './stored-key.js';
@@ -30,6 +31,8 @@ export interface CommandUnit {
   /** Tokens returned by WATCH. If one of their keys has changed, the transaction does not run. */
   readonly watches: readonly Bytes[];
   readonly idempotency?: IdempotencyToken;
+  /** The unit's database, if it is not the request's. */
+  readonly otherDatabase?: number | undefined;
 }
 
 export interface CommandRequest {
@@ -52,6 +55,10 @@ export interface CommandRequest {
   readonly writer?: number;
   /** If above 0, the id of the sender's Redis connection. A node assigns ids in ascending order. */
   readonly connection?: number | undefined;
+  /** If set, the result's replies may be shortened, and need `expandReplies`. */
+  readonly held?: HeldReplies | undefined;
+  /** Lets a query contain writes, which only its later units see. Its replies are predictions. */
+  readonly isDryRun?: boolean | undefined;
 }
 
 export interface CommandResult<Large extends Uint8Array = never> extends MarkedFields {
@@ -103,6 +110,7 @@ export function writeCommandRequest(
     }
     if (unit.isTransaction) pos = writeBinary(TRANSACTION_FIELD, bytes, pos);
     pos = writeList(3, unit.watches, bytes, pos);
+    if (unit.otherDatabase !== undefined) pos = writeBinary(databaseField(unit), bytes, pos);
     if (unit.idempotency) pos = writeBinary(tokenField(unit.idempotency), bytes, pos);
   }
   writeBinary(tailOf(request), bytes, writeList(4, scripts, bytes, pos));
@@ -112,21 +120,39 @@ function headOf({ database, protocol }: CommandRequest): Bytes {
   return uintField(1, database) + uintField(2, protocol === 3 ? 1 : 0);
 }
 
-function tailOf({ suppliesScripts, connection = 0, writer = 0 }: CommandRequest): Bytes {
+function tailOf(request: CommandRequest): Bytes {
+  const { suppliesScripts, isDryRun, held, connection = 0, writer = 0 } = request;
   return (
-    (suppliesScripts ? SUPPLIES_FIELD : '') + uintField(14, connection) + uintField(15, writer)
+    (suppliesScripts ? SUPPLIES_FIELD : '') +
+    (isDryRun ? DRY_RUN_FIELD : '') +
+    (held?.digests ? bytesField(13, held.digests) : '') +
+    uintField(14, connection) +
+    uintField(15, writer)
   );
 }
 
 const SUPPLIES_FIELD = uintField(5, 1);
 const TRANSACTION_FIELD = uintField(2, 1);
+const DRY_RUN_FIELD = uintField(12, 1);
+
+/** Holds the database plus 1, because a field with 0 is not written. */
+function databaseField({ otherDatabase }: CommandUnit): Bytes {
+  return otherDatabase === undefined ? '' : uintField(12, otherDatabase + 1);
+}
+
+function checkedDatabase(database: number): number {
+  if (database >= 0 && database < DATABASE_COUNT) return database;
+  throw new CodecError(`the database must be from 0 to ${DATABASE_COUNT - 1}`);
+}
 
 function tokenField(token: IdempotencyToken): Bytes {
   return bytesField(13, encodeIdempotencyToken(token));
 }
 
-function unitBytes({ commands, idempotency, isTransaction, watches }: CommandUnit): number {
+function unitBytes(unit: CommandUnit): number {
+  const { commands, idempotency, isTransaction, watches } = unit;
   let size = listBytes(watches) + (isTransaction ? TRANSACTION_FIELD.length : 0);
+  size += databaseField(unit).length;
   if (idempotency) size += tokenField(idempotency).length;
   for (const args of commands) size += fieldBytes(listBytes(args));
   return size;
@@ -164,21 +190,25 @@ export function decodeCommandRequest(
   let protocol: Protocol = 2;
   let suppliesScripts = false;
   let writer = 0;
+  let isDryRun = false;
+  let digests = '';
   let connection: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x1a) units.push(readUnit(reader));
-    else if (tag === 0x08) database = reader.uint();
+    else if (tag === 0x08) database = checkedDatabase(reader.uint());
     else if (tag === 0x10) protocol = reader.uint() === 0 ? 2 : 3;
     else if (tag === 0x22) scripts = appended(scripts, reader.bytes());
     else if (tag === 0x28) suppliesScripts = reader.uint() !== 0;
+    else if (tag === 0x60) isDryRun = reader.uint() !== 0;
+    else if (tag === 0x6a) digests = reader.bytes();
     else if (tag === 0x70) connection = reader.uint();
     else if (tag === 0x78) writer = reader.uint();
     else throw unknownField('CommandRequest', tag);
   }
-  if (database >= DATABASE_COUNT) {
-    throw new CodecError(`the database must be from 0 to ${DATABASE_COUNT - 1}`);
-  }
-  const request = { database, protocol, units, scripts, suppliesScripts, connection };
+  if (digests.length > HELD_DIGESTS_BYTES_MAX) throw new CodecError('too many held replies');
+  let request: CommandRequest = { database, protocol, units, scripts, suppliesScripts, connection };
+  if (isDryRun) request = { ...request, isDryRun };
+  if (digests !== '') request = { ...request, held: { digests } };
   return writer === 0 ? request : { ...request, writer };
 }
 
@@ -187,17 +217,24 @@ function readUnit(reader: FieldReader): CommandUnit {
   let watches = none;
   let isTransaction = false;
   let token: Bytes | undefined;
+  let otherDatabase: number | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) commands = pushed(commands, readCommand(reader));
     else if (tag === 0x10) isTransaction = reader.uint() !== 0;
     else if (tag === 0x1a) watches = appended(watches, reader.bytes());
+    else if (tag === 0x60) otherDatabase = checkedDatabase(reader.uint() - 1);
     else if (tag === 0x6a) token = reader.bytes();
     else throw unknownField('CommandUnit', tag);
   }
   reader.leave(outer);
   if (!isTransaction && (commands.length !== 1 || watches.length > 0)) {
     throw new CodecError('only a transaction may have watches, or other than one command');
+  }
+  if (otherDatabase !== undefined) {
+    if (token !== undefined)
+      throw new CodecError("a unit with a token needs the request's database");
+    return { commands, isTransaction, watches, otherDatabase };
   }
   if (token === undefined) return { commands, isTransaction, watches };
   const idempotency = decodeIdempotencyToken(token);

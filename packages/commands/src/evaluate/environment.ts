@@ -2,6 +2,7 @@
 import {
   type Bytes,
   type CommandArgs,
+  type Digest,
   type KeyGroups,
   type KeyView,
   LARGE_FORMAT,
@@ -52,6 +53,8 @@ export interface Environment {
   /** Called after a unit with so many keys that repeating it would take long. */
   readonly onManyKeys?: () => void;
   readonly scripts: ScriptEngine | undefined;
+  /** Without it, the replies that a sender in another process holds are logged all the same. */
+  readonly digest?: Digest | undefined;
   readonly watches: WatchedKeys;
   readonly backlog: Backlog;
   /** Whether keyspace events are collected. */

@@ -62,6 +62,8 @@ export interface RequestContext {
   readonly principal?: string;
   /** The request came as a `query` op, which is not logged, so commands that write are rejected. */
   readonly isReadOnly: boolean;
+  /** The writes will be discarded, so the replies are not logged either. */
+  readonly isDryRun?: boolean;
   /**
    * Set while clients are blocked. Returns false if a unit with these changes would overtake one of
    * them; evaluation then stops before that unit. `waiterId` marks a blocked client's own attempt.

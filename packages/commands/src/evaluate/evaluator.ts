@@ -15,10 +15,13 @@ import {
   encodeReply,
   errorReply,
   FeatureFormat,
+  type HeldReplies,
   isSmallReply,
   type LentReply,
   limitSource,
+  PIECE_DIGEST_BYTES,
   type ReplyMemory,
+  ReplyShortener,
   type ScriptWrites,
 } from '@cashe/codec';
 import { isWrite } from '../command.js';
@@ -88,6 +91,9 @@ const REQUEST_BYTES_TARGET = 4 * 1024 * 1024;
 /** A large reply or change is copied several times after evaluation, which counts as its work. */
 const ENCODED_BYTES_PER_STEP = 80;
 const ENCODED_ITEMS_PER_STEP = 2;
+const HASHED_BYTES_PER_STEP = 256;
+/** The references to held replies may take this part of their size, beside the logged reads. */
+const REFERENCES_PART = 1 / 16;
 /** A result lists at most this many missing scripts. */
 const MISSING_SCRIPTS_MAX = 16;
 const DIGEST_BYTES = 42;
@@ -164,8 +170,11 @@ export class Evaluator {
     const replies: (Bytes | Large)[] = [];
     const changes: EffectList[] = [];
     let missingScripts = none;
+    const isLogged = !caller.isReadOnly && !isPart && !caller.isDryRun;
     let bytes = 0;
     let replyBytes = 0;
+    let readBytesMax = LOGGED_READ_BYTES_MAX;
+    let shortener: ReplyShortener | undefined;
     let needsLongRun = false;
     let hasForeignKey = false;
     let crossing: Crossing | undefined;
@@ -184,6 +193,8 @@ export class Evaluator {
       // Stop before a WATCH, which the caller then sends again as a read-only query. If it were
       // registered now, applying the earlier writes of this log entry would count as a change.
       if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
+      if (units.length > 1 && this.#needsDriver(unit)) break;
+      this.#evaluation.select(unit.otherDatabase ?? request.database);
       const savepoint = overlay.savepoint();
       let reply = this.#run(unit, caller, savepoint, budget, memory);
       if (reply instanceof NeedsLongRun) {
@@ -194,13 +205,24 @@ export class Evaluator {
       if (reply === misrouted && !mayRunAcross(unit)) this.#environment.onCrossSlot?.();
       const isForeign = reply instanceof ForeignKey;
       if (reply instanceof ForeignKey) reply = encodeReply(errorReply(reply.message), protocol);
+      if (
+        reply.length > SMALL_REPLY_BYTES &&
+        typeof reply === 'string' &&
+        request.held &&
+        !isPart
+      ) {
+        const { length } = reply;
+        shortener ??= this.shortenerFor(request.held);
+        reply = shortener.shorten(reply, replies.length);
+        readBytesMax += REFERENCES_PART * (length - reply.length);
+      }
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
-      const isDeferred = isLarge && !caller.isReadOnly && !isPart && isReadOnlyUnit(unit);
+      const isDeferred = isLarge && isLogged && isReadOnlyUnit(unit);
       const isKept = reply.length <= (budget.keptReplyBytesMax ?? Number.POSITIVE_INFINITY);
       const replyBytesMax = Math.min(
         isKept ? budget.replyBytesLeft : Number.POSITIVE_INFINITY,
-        isDeferred ? LOGGED_READ_BYTES_MAX : Number.POSITIVE_INFINITY,
+        isDeferred ? readBytesMax : Number.POSITIVE_INFINITY,
       );
       if (
         bytes + unitBytes > budget.bytesLeft ||
@@ -219,6 +241,7 @@ export class Evaluator {
         overlay.rollBack(savepoint);
         // More memory is about to be free, so the caller sends the unit again.
         if (overlay.isFlushing || this.#evaluation.memory.hasWithheld) break;
+        shortener?.discard(replies.length);
         reply = encodeReply(errorReply(outOfMemory), protocol);
       }
       if (this.#evaluation.spansSlots) this.#environment.onSpannedSlots?.();
@@ -252,6 +275,28 @@ export class Evaluator {
       crossing,
       scriptWrites,
     };
+  }
+
+  /** Returns the shortener for one result. Its hashing counts as work. */
+  shortenerFor(held: HeldReplies): ReplyShortener {
+    const { digest } = this.#environment;
+    if (digest === undefined || held.digests === '') return new ReplyShortener(held, undefined);
+    this.#evaluation.stepsUsed += held.digests.length / PIECE_DIGEST_BYTES;
+    return new ReplyShortener(held, (piece) => {
+      this.#evaluation.stepsUsed += piece.length / HASHED_BYTES_PER_STEP;
+      return digest(piece);
+    });
+  }
+
+  /**
+   * A pipeline's command on all keys can run here only if this shard has them all. For SCAN, its
+   * cursors must also be those of the driver, which include the shard's number and its key moves.
+   */
+  #needsDriver({ commands, isTransaction }: CommandUnit): boolean {
+    const { group, keyEpoch, ownsSlot } = this.#environment;
+    if (isTransaction || (ownsSlot === undefined && !group && !keyEpoch)) return false;
+    const command = commandNamed(commands[0]![0]!);
+    return command?.isGlobal === true && (ownsSlot !== undefined || command.name === 'scan');
   }
 
   /** Returns `CommandResult.scriptWrites` for a request with this encoded reply. */

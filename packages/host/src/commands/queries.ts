@@ -15,6 +15,7 @@ import { type Evaluator, firstKeyOf, type RequestContext } from '@cashe/commands
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongRun } from '../pauses/long-runs.js';
+import { dryRun } from './dry-run.js';
 import { usesVersions } from './read-versions.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import type { SharedEvaluator } from './shared-evaluator.js';
@@ -50,7 +51,9 @@ export class Queries {
   /** The long run that these commands may use. */
   readonly #longRun: LongRun | undefined;
   readonly #firstStep: number;
+  readonly #clusterTimeMs: number;
   #decodedBytes = 0;
+  #drySteps = 0;
 
   /** `stale` reads cannot wait, so they have only the short budget. */
   constructor(
@@ -60,6 +63,7 @@ export class Queries {
   ) {
     const { unitBytesMax } = commands;
     this.#commands = commands;
+    this.#clusterTimeMs = clusterTimeMs;
     this.#evaluator = shared?.at(clusterTimeMs) ?? commands.evaluator(clusterTimeMs, hints);
     this.#firstStep = this.#evaluator.steps;
     this.#caller = {
@@ -74,7 +78,8 @@ export class Queries {
 
   /** The work so far, in steps of about 0.2 µs. */
   get steps(): number {
-    return this.#evaluator.steps - this.#firstStep + this.#decodedBytes / DECODED_BYTES_PER_STEP;
+    const evaluated = this.#evaluator.steps - this.#firstStep + this.#drySteps;
+    return evaluated + this.#decodedBytes / DECODED_BYTES_PER_STEP;
   }
 
   /** Whether a command read a key whose TTL has passed but whose expiry is not in the log yet. */
@@ -82,7 +87,19 @@ export class Queries {
     return this.#evaluator.metUnloggedExpiry;
   }
 
+  /** A dry run needs a write buffer of its own, and takes the rest of the batch's budget. */
+  #predict(request: CommandRequest): QueryResult {
+    const evaluator = this.#commands.dryEvaluator(this.#clusterTimeMs);
+    const { unitBytesMax: bytes, workLimit } = this.#budget;
+    const budget = new BatchBudget(evaluator, this.#commands, bytes, bytes, workLimit);
+    const result = dryRun(evaluator, request, this.#caller, budget);
+    this.#drySteps += evaluator.steps;
+    this.#budget.exhaust();
+    return result;
+  }
+
   #evaluate(request: CommandRequest, memory: ReplyMemory | undefined): QueryResult {
+    if (request.isDryRun) return this.#predict(request);
     const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget, false, memory);
     // The node starts a long run only if no unit has a reply and this read has not had one yet.
     // Otherwise the client resends the remaining units.

@@ -167,6 +167,22 @@ export class ReplicaCommands {
     return new Evaluator(this.#environmentOf(view, isSpan));
   }
 
+  /** Returns an evaluator that leaves no trace in the statistics or in the leader's decisions. */
+  dryEvaluator(clusterTimeMs: number): Evaluator {
+    const ignore = (): void => undefined;
+    return new Evaluator({
+      ...this.#environmentOf(this.#replica.store.keyView(clusterTimeMs, undefined), false),
+      backlog: { fillsCache: false },
+      wantsEvents: false,
+      describeCall: undefined,
+      keyObserver: undefined,
+      onSpannedSlots: undefined,
+      onCrossSlot: ignore,
+      onManyKeys: ignore,
+      looked: ignore,
+    });
+  }
+
   /** Returns the coordinator's evaluator for a view of all shards. */
   gatheringEvaluator(own: Partial<Environment> & Pick<Environment, 'view'>): Evaluator {
     const keySlots = { groups: this.#replica.store.slots.keys.groups, isChanging: () => false };
@@ -176,7 +192,7 @@ export class ReplicaCommands {
 
   #environmentOf(view: KeyView, isSpan: boolean): Environment {
     const { group, store } = this.#replica;
-    const { commandLog, pubsub, scripts } = this.#context.commands;
+    const { commandLog, digest, pubsub, scripts } = this.#context.commands;
     const { defaultTtlMs, valueBytesMax, splitHolds, autoSplit } = store.settings();
     const { map } = store.slots.state;
     // A span relies on the slots of its parts to tell which depend on each other.
@@ -201,6 +217,7 @@ export class ReplicaCommands {
       onCrossSlot: this.#countCrossSlot,
       onManyKeys: this.#noteManyKeys,
       scripts,
+      digest,
       watches: this.watches,
       backlog: this.#backlog,
       wantsEvents: pubsub?.wantsEvents === true,

@@ -99,6 +99,12 @@ export class ReplicaReads {
     return this.#admit(read);
   }
 
+  /** Whether this leader holds a lease, or is the only voter. */
+  get needsNoMessages(): boolean {
+    const nowMs = this.leaseClock.at(this.#context.clock.nowMs());
+    return this.#replica.raft.readIndexNow(nowMs) !== undefined;
+  }
+
   get shedder(): LoadShedder {
     return this.#queue.shedder;
   }

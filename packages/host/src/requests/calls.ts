@@ -151,6 +151,8 @@ export interface Calls {
   slotHistory(): SlotHistory;
   /** The id of a member whose release is too old for this log format, if there is one. */
   outdatedMember(format: number): string | undefined;
+  /** Whether this node leads the group, and if so, whether a read would need no messages now. */
+  leadership(group: number): 'none' | 'unconfirmed' | 'confirmed';
   /** The feed of a group's changed keys, or undefined unless this node leads the group. */
   keyFeed(group: number): Pick<KeyFeed, 'read' | 'wait'> | undefined;
   /** Reports whether this node still led the group after the call, by passing a read barrier. */

@@ -6,6 +6,7 @@
 import {
   Code,
   type CommandRequest,
+  Consistency,
   DecodedOp,
   type KeyGroups,
   noKeyGroups,
@@ -28,6 +29,7 @@ type Node = Pick<Calls, 'hello' | 'read' | 'slotHistory'>;
 interface LocalRead<Result> {
   readonly origin: Origin;
   readonly remainingMs: number;
+  readonly isStale?: boolean;
   readonly traceparent?: string | undefined;
   done(result: Result | undefined): void;
 }
@@ -63,7 +65,7 @@ export function readLocally(
 function batchOf(
   group: number,
   ownOps: DecodedOp[],
-  { remainingMs, traceparent }: LocalRead<never>,
+  { isStale, remainingMs, traceparent }: LocalRead<never>,
 ): ReadBatch {
   // A spread would be several times as slow.
   const { kind, consistency, ops } = BARRIER;
@@ -73,7 +75,7 @@ function batchOf(
     group,
     session: 0,
     afterSequence: 0,
-    consistency,
+    consistency: isStale ? Consistency.STALE : consistency,
     remainingMs,
     ops,
     ownOps,

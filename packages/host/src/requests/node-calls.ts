@@ -128,6 +128,11 @@ export class NodeCalls implements Calls {
     const nodes = this.#cluster?.replicas.get(0)?.store.nodes();
     return nodes?.find(({ formatVersionMax }) => formatVersionMax < format)?.nodeId;
   }
+  leadership(group: number): ReturnType<Calls['leadership']> {
+    const replica = this.#cluster?.replicas.get(group);
+    if (!replica?.leads) return 'none';
+    return replica.reads.needsNoMessages ? 'confirmed' : 'unconfirmed';
+  }
   keyFeed(group: number): KeyFeed | undefined {
     const replica = this.#cluster?.replicas.get(group);
     return replica?.leads ? replica.commands.keyFeed : undefined;

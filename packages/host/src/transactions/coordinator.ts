@@ -380,7 +380,8 @@ export class Coordinator implements SpanRole {
       if (request.units.length > 1 && division.parts.has(0)) {
         // Messages keep their order only if the same leader publishes them as outside a span.
         const [key] = unit.commands.flatMap(listedKeys);
-        const home = owners.groupOf(key === undefined ? 0 : owners.slotOf(key, request.database));
+        const database = unit.otherDatabase ?? request.database;
+        const home = owners.groupOf(key === undefined ? 0 : owners.slotOf(key, database));
         division = new Division(request, unit, { ...owners, home });
       }
       const missing = [...division.parts.keys()].filter((group) => this.#isUnreachable(group));

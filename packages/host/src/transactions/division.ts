@@ -60,9 +60,9 @@ export class Division implements Plan {
     this.#request = request;
     this.#unit = unit;
     this.#owners = owners;
-    this.#database = request.database;
+    this.#database = unit.otherDatabase ?? request.database;
     for (const token of this.#unit.watches) {
-      const { key, database } = watchedKeyOf(token, request.database);
+      const { key, database } = watchedKeyOf(token, this.#database);
       this.#partWith(key, database).watches.push(token);
     }
     for (const [at, args] of this.#unit.commands.entries()) this.#add(args, at);
@@ -196,12 +196,13 @@ export class Division implements Plan {
   #partOf(group: number): Part {
     const known = this.parts.get(group);
     if (known !== undefined) return known;
-    const { isTransaction } = this.#unit;
-    const { database } = this.#request;
+    const { isTransaction, otherDatabase } = this.#unit;
+    const database = otherDatabase ?? this.#request.database;
     const slots = new Set<number>();
     const part = {
       group,
       isTransaction,
+      otherDatabase,
       database,
       commands: [],
       watches: [],

@@ -6,7 +6,7 @@ import { BatchBudget } from '../commands/work-budget.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { Division, type SlotOwners } from './division.js';
 import type { PartRequest, PartResult, Vote } from './messages.js';
-import { SPAN_READ_BYTES_MAX } from './shared-requests.js';
+import { SPAN_READ_BYTES_MAX } from './span.js';
 import { ownersIn, type SpanReplica } from './span-role.js';
 
 interface EvaluatedParts extends Vote {
@@ -18,6 +18,8 @@ interface EvaluatedParts extends Vote {
 
 /** A pipeline's part ends once its replies and effects have this size. */
 const PIPELINED_BYTES_TARGET: number = 1024 * 1024;
+/** What it may have in addition if its sender holds replies. */
+const HELD_BYTES_MAX: number = 8 * 1024 * 1024;
 const noEffects: Uint8Array = new Uint8Array(0);
 const skipped: PartResult = {
   replies: [],
@@ -51,7 +53,8 @@ export function evaluateParts(
     const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
     const limit = commands.workLimit(origin, isPipelined ? undefined : run);
     const budget = new BatchBudget(evaluator, commands, shared.bytesLeft, Infinity, limit);
-    let bytes = 0;
+    // The coordinator keeps the replies that their sender holds out of the log.
+    let bytes = part.request.held === undefined ? 0 : -HELD_BYTES_MAX;
     for (const [at, unit] of part.request.units.entries()) {
       if (bytes > PIPELINED_BYTES_TARGET || (results.size > 0 && shared.isOverdue())) break;
       const used = unit instanceof StagedUnit ? [] : ownSlotsOf(part, unit, owners);

@@ -7,8 +7,6 @@ import type { CoordinatedRequest } from './span.js';
 
 /** The pipelines of a span share this many units, which bounds how long it holds the shards. */
 const PIPELINED_UNITS_MAX = 2048;
-/** Logging this much of a pipeline's reads costs less than a further span for the units behind. */
-export const SPAN_READ_BYTES_MAX: number = 512 * 1024;
 
 export interface SharedRequest extends CoordinatedRequest {
   /** How many of its units the span may take. */

@@ -11,16 +11,19 @@ import {
   type EffectList,
   encodeReply,
   errorReply,
+  type HeldReplies,
   type Reply,
+  type ReplyShortener,
   type SpanDecision,
   type SpanId,
 } from '@cashe/codec';
-import type {
-  EvaluatedRequest,
-  Evaluator,
-  RequestBudget,
-  RequestContext,
-  ReserveClaim,
+import {
+  type EvaluatedRequest,
+  type Evaluator,
+  isReadOnlyUnit,
+  type RequestBudget,
+  type RequestContext,
+  type ReserveClaim,
 } from '@cashe/commands';
 import { requestOf } from '../commands/replica-commands.js';
 import type { DecidingSpan } from '../commands/round-spans.js';
@@ -36,8 +39,16 @@ export interface CoordinatedRequest {
   readonly request: CommandRequest;
 }
 
+/** What is left for the further units of one request. */
+interface ResultBudget extends RequestBudget {
+  readonly readBytesLeft: number;
+  readonly shortener: ReplyShortener | undefined;
+}
+
 interface Transaction {
   readonly position: number;
+  /** Its index among the request's units. */
+  readonly unitIndex: number;
   readonly write: QueuedWrite;
   readonly request: CommandRequest;
   readonly plan: Plan;
@@ -52,6 +63,11 @@ const MISSING_SCRIPTS_MAX = 16;
 const RESULT_BYTES = 20;
 /** A reply up to this size is logged even if the session's cache of replies is nearly full. */
 const SMALL_REPLY_BYTES = 256;
+
+/** Logging this much of a pipeline's reads costs less than a further span for the units behind. */
+export const SPAN_READ_BYTES_MAX: number = 512 * 1024;
+/** A shard only needs to know that the sender holds some replies. */
+const someHeld: HeldReplies = { digests: '*' };
 
 /** The client sends a request without a reply again. */
 const skipped: EvaluatedRequest = {
@@ -124,6 +140,7 @@ export class Span implements DecidingSpan {
       const [replies, results] = [new Map(), new Map()];
       this.#transactions.push({
         position,
+        unitIndex: position - first,
         write,
         request,
         plan,
@@ -144,13 +161,15 @@ export class Span implements DecidingSpan {
     this.#byOp.set(op, this.#transactions.slice(first));
     const isPipelined = request.units.length > 1 && !this.isGathered;
     const scripts = this.isGathered ? [] : request.scripts;
+    const { digests, keep } = request.held ?? {};
+    const held = isPipelined && (digests || keep) ? someHeld : undefined;
     for (const [group, { units, ...lists }] of byGroup) {
       const parts = this.parts.get(group) ?? [];
       parts.push({
         ...lists,
         isPipelined,
         origin: write.origin,
-        request: { ...request, units, scripts },
+        request: { ...request, units, scripts, held },
       });
       this.parts.set(group, parts);
     }
@@ -208,7 +227,17 @@ export class Span implements DecidingSpan {
       return isPipelined ? skipped : resultOf(encodeReply(errorReply(this.rejection), 2));
     }
     const all = { ...skipped, replies: [] as Bytes[], changes: [] as EffectList[] };
-    const left = { ...budget, isOverdue: () => budget.isOverdue() };
+    const { held, units = [] } = this.#byOp.get(op)?.[0]?.request ?? {};
+    const left = {
+      ...budget,
+      isOverdue: () => budget.isOverdue(),
+      // Without held replies, the shards have limited the reads.
+      readBytesLeft:
+        held && units.length > 1 && !this.isGathered
+          ? SPAN_READ_BYTES_MAX * this.parts.size
+          : Infinity,
+      shortener: held && evaluator.shortenerFor(held),
+    };
     for (const transaction of this.#byOp.get(op) ?? []) {
       const { bytes, changes, missingScripts, replies, scriptWrites } = this.#decide(
         transaction,
@@ -223,6 +252,7 @@ export class Span implements DecidingSpan {
       all.bytes += bytes;
       all.scriptWrites = scriptWrites;
       left.bytesLeft -= bytes;
+      left.readBytesLeft -= replies[0]!.length;
       left.replyBytesLeft -= replies[0]!.length + RESULT_BYTES;
       if (Math.min(left.bytesLeft, left.replyBytesLeft) < SMALL_REPLY_BYTES) return all;
       if (budget.isOverdue()) return all;
@@ -234,7 +264,7 @@ export class Span implements DecidingSpan {
     transaction: Transaction,
     evaluator: Evaluator,
     caller: RequestContext,
-    budget: RequestBudget,
+    budget: ResultBudget,
   ): EvaluatedRequest {
     if (transaction.position < this.#next) return skipped;
     while (this.#next < transaction.position) this.#drop(this.#transactions[this.#next++]!);
@@ -288,9 +318,9 @@ export class Span implements DecidingSpan {
     transaction: Transaction,
     evaluator: Evaluator,
     caller: RequestContext,
-    budget: RequestBudget,
+    budget: ResultBudget,
   ): EvaluatedRequest {
-    const { plan, replies, request } = transaction;
+    const { plan, replies, request, unitIndex } = transaction;
     const own = plan.parts.get(0);
     const claims = new Map<ShardPart, ReserveClaim>(transaction.results);
     const context = own && isTaking(claims) ? { ...caller, mayTakeElsewhere: true } : caller;
@@ -310,9 +340,14 @@ export class Span implements DecidingSpan {
     if (unfit !== undefined && !isTaking(claims)) {
       return resultOf(encodeReply(errorReply(unfit.errorUnlessTaken), request.protocol));
     }
-    const reply = plan.join(replies);
+    const whole = plan.join(replies);
+    if (evaluated.bytes + whole.length + RESULT_BYTES > budget.unitBytesMax) {
+      return resultOf(tooLarge(budget.unitBytesMax));
+    }
+    const reply = budget.shortener?.shorten(whole, unitIndex) ?? whole;
     const bytes = evaluated.bytes + reply.length + RESULT_BYTES;
-    if (bytes > budget.unitBytesMax) return resultOf(tooLarge(budget.unitBytesMax));
+    const isLarge = reply.length > Math.max(SMALL_REPLY_BYTES, budget.readBytesLeft);
+    if (isLarge && isReadOnlyUnit(request.units[unitIndex]!)) return skipped;
     const isCached = reply.length <= (budget.keptReplyBytesMax ?? Number.POSITIVE_INFINITY);
     const lacksRoom = isCached && reply.length > Math.max(SMALL_REPLY_BYTES, budget.replyBytesLeft);
     if (lacksRoom || bytes > budget.bytesLeft) return skipped;

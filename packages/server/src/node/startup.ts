@@ -1,4 +1,5 @@
 /** Takes a node with open ports into its cluster, and stops it if that is the wrong one. */
+
 import { randomBytes } from 'node:crypto';
 import { getHeapStatistics } from 'node:v8';
 import { requestedSettingsError } from '@cashe/codec';
@@ -6,6 +7,7 @@ import { Cluster, type HostConfig } from '@cashe/host';
 import { PageMemory } from '@cashe/store';
 import { tailError } from '../config/limit-rules.js';
 import { configurationCodec, type PeerHandler, type RecoveryNotice } from '../rpc/index.js';
+import { sha256Of } from '../system/digest.js';
 import { realClock, realScheduler, turnScheduler } from '../system/real-time.js';
 import {
   type Admission,
@@ -144,6 +146,7 @@ export class Startup {
       commands: {
         pubsub: this.#node.pubsub,
         scripts: this.#node.scripts,
+        digest: sha256Of,
         commandLog: this.#node.commandLog,
         freeBytes: () => ledger.freeBytes(),
         makeRoom: (bytes) => ledger.makeRoom(bytes),

@@ -165,6 +165,9 @@ export class FakeCalls implements Calls {
   outdatedMember(): undefined {
     return undefined;
   }
+  leadership(): 'none' {
+    return 'none';
+  }
   keyFeed(): undefined {
     return undefined;
   }

@@ -122,7 +122,7 @@ export class Gathering {
         this.#prefetch(watchedKeyOf(token, request.database), source);
       for (const args of unit.commands) {
         for (const key of listedKeys(args))
-          this.#prefetch({ key, database: request.database }, source);
+          this.#prefetch({ key, database: unit.otherDatabase ?? request.database }, source);
         const digest = args.length > 1 ? commandNamed(args[0]!)?.scriptOf?.(args) : undefined;
         if (digest !== undefined && !request.suppliesScripts) this.#fetchScript(digest);
       }

@@ -32,7 +32,7 @@ import {
 } from '@cashe/commands';
 import { BatchBudget } from '../../commands/work-budget.js';
 import type { LongRun } from '../../pauses/long-runs.js';
-import { SPAN_READ_BYTES_MAX } from '../shared-requests.js';
+import { SPAN_READ_BYTES_MAX } from '../span.js';
 import type { SpanReplica } from '../span-role.js';
 import { EffectRoutes } from './effect-routes.js';
 import { FETCH_BYTES_TARGET, sizeOf } from './fetch-items.js';

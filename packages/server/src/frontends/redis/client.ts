@@ -28,25 +28,40 @@ export function whenSettled(reply: Promise<Reply>): Later {
     void reply.then((one) => responder.reply(one)).catch((error) => responder.fail(error));
 }
 
+/**
+ * When a connection command runs in a pipeline; see docs/internals/commands.md#pipelines.
+ *
+ * - `immediate`: as soon as it is parsed, because it does not depend on earlier data commands.
+ * - `deferred`: when its reply is due. Later commands do not depend on it, and do not wait. It
+ *   must not call `Client.execute`.
+ * - `alone`: after the replies to all earlier commands, and before any later one is parsed.
+ */
+export type Timing = 'immediate' | 'deferred' | 'alone';
+
+export function timingOf<Target>(
+  { timing = 'alone' }: ConnectionCommand<Target>,
+  args: CommandArgs,
+  client: Target,
+): Timing {
+  return typeof timing === 'string' ? timing : timing(args, client);
+}
+
 export interface ConnectionCommand<Target = Client>
   extends Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'> {
   /** If this returns false, the command of the same name in the command table runs instead. */
-  readonly applies?: (args: CommandArgs) => boolean;
+  readonly applies?: (args: CommandArgs, client: Target) => boolean;
   /**
    * How the command behaves after MULTI. `run`: it runs at once. `queue`: it runs on this node
    * right after the transaction. Unset: it is rejected. Except with `run`, a command of the same
    * name in the leader's command table takes precedence and is queued instead.
    */
   readonly inTransaction?: 'run' | 'queue';
-  /** The command does not depend on earlier ones, so it need not wait for their replies. */
-  readonly isImmediate?: true;
+  /** The default is `alone`, which costs a pipeline a commit. */
+  readonly timing?: Timing | ((args: CommandArgs, client: Target) => Timing);
   readonly isAllowedUnauthenticated?: true;
   /** A RESP2 connection with subscriptions may send the command. */
   readonly isAllowedSubscribed?: true;
-  /**
-   * Runs once all earlier commands have their replies, and with the arity checked. Later commands
-   * wait for this one's reply. Throws a CommandError to reply with an error.
-   */
+  /** Runs with the arity checked. Throws a CommandError to reply with an error. */
   readonly run: (client: Target, args: CommandArgs) => Reply | Later;
 }
 
@@ -68,6 +83,8 @@ export interface Client {
   readonly protocol: Protocol;
   readonly database: number;
   readonly replyMode: ReplyMode;
+  /** An earlier write has no reply yet, and one leader runs all the connection's commands. */
+  readonly isWritingToOneShard: boolean;
   /** The number of channels and patterns. Above 0, a RESP2 connection is in subscriber mode. */
   readonly subscriptions: number;
   subscriptionCounts: SubscriptionCounts;

@@ -25,12 +25,13 @@ import {
   type ReplyMode,
   type Responder,
   type SubscriptionCounts,
+  timingOf,
 } from './client.js';
 import type { ClusterMap } from './cluster/cluster-map.js';
 import { Redirects } from './cluster/redirects.js';
 import { encodeError, tooLarge } from './error-replies.js';
 import { ProtocolError, RequestParser, TOO_LARGE } from './parser.js';
-import { PendingUnit } from './pending-unit.js';
+import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import { Pipeline } from './pipeline.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import type { PortState } from './port-state.js';
@@ -75,6 +76,8 @@ export class Connection implements Client, PipelineOwner {
   readonly clusterMap: ClusterMap | undefined;
   readonly redirects: Redirects | undefined;
   hasAskedInfo = false;
+  /** The INFO commands that have run since the connection was last idle. */
+  burstInfoCount = 0;
   caller: Authenticated;
   protocol: Protocol = 2;
   database = 0;
@@ -189,6 +192,14 @@ export class Connection implements Client, PipelineOwner {
     return !this.#parser.isIdle || this.#held !== undefined || this.transaction !== undefined;
   }
 
+  get isMuted(): boolean {
+    return this.replyMode !== 'on';
+  }
+
+  get isWritingToOneShard(): boolean {
+    return this.pipeline.hasWrites && !this.port.isSharded;
+  }
+
   get outputBytes(): number {
     return this.#output.bytes;
   }
@@ -203,11 +214,11 @@ export class Connection implements Client, PipelineOwner {
    * pending. The connection resumes once there is memory for the reply.
    */
   admit(replyBytes: number): boolean {
-    return this.replyMode !== 'on' || this.#output.admit(replyBytes);
+    return this.#output.admit(replyBytes);
   }
 
   write(replies: EncodedReply): void {
-    if (this.replyMode === 'on') this.#output.add(replies);
+    this.#output.add(replies);
   }
 
   push(message: Bytes, last?: SharedBulk): void {
@@ -286,6 +297,15 @@ export class Connection implements Client, PipelineOwner {
     else done(encodeReply(result, this.protocol));
   }
 
+  /** For an immediate command whose reply must wait for the earlier ones. Parsing goes on. */
+  whenDue(later: Later): Later {
+    return (responder) => {
+      const name = this.lastCommand;
+      this.#defer(false, (done) => this.#start(name, later, done));
+      responder.replyEncoded('');
+    };
+  }
+
   /** Wraps a callback, so that an exception in it closes this connection and reaches no caller. */
   guarded<Value>(callback: (value: Value) => void): (value: Value) => void {
     return (value) => {
@@ -315,6 +335,7 @@ export class Connection implements Client, PipelineOwner {
     try {
       while (this.#mustRunAgain) {
         this.#mustRunAgain = false;
+        this.#writeDue();
         const isStarved = this.#parse();
         if (isAfterInput && this.#output.isDeferrable) this.port.deferredWrites.add(this.#flush);
         else this.#output.flush();
@@ -335,6 +356,7 @@ export class Connection implements Client, PipelineOwner {
     this.#meter.receivedBytes += chunk.length;
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
+    if (this.pipeline.length === 0 && this.#parser.isIdle) this.burstInfoCount = 0;
     if (this.redirects !== undefined && this.#parser.heldBytes === 0) this.redirects.startBurst();
     if (this.#uploadError !== undefined && this.#parser.isIdle) this.#uploadError = undefined;
     this.#parser.push(typeof chunk === 'string' ? chunk : chunk.toString('latin1'));
@@ -353,6 +375,18 @@ export class Connection implements Client, PipelineOwner {
 
   get #acceptsCommands(): boolean {
     return this.#state === 'open' || (this.#state === 'retiring' && this.transaction !== undefined);
+  }
+
+  /** This goes on after the socket has closed, because a deferred PUBLISH must not be lost. */
+  #writeDue(): void {
+    const { due } = this.pipeline;
+    while (due.isReady && (!this.#output.isFull || this.isClosed)) {
+      if (this.#work > WORK_MAX) {
+        this.#schedule();
+        return;
+      }
+      due.advance();
+    }
   }
 
   /** Handles commands until one must wait. Returns true if the input ran out first. */
@@ -374,10 +408,7 @@ export class Connection implements Client, PipelineOwner {
       }
       if (pipeline.length >= pendingCommandsMax || pipeline.heldBytes >= pendingBytesMax) break;
       parser.commandBytesMax = port.requestBytesMax;
-      if (this.replyMode === 'skipping') {
-        if (pipeline.length > 0) break;
-        this.replyMode = 'on';
-      }
+      if (this.replyMode === 'skipping') this.replyMode = 'on';
       parser.isAuthenticated = this.isAuthenticated;
       this.#wasAuthenticated ||= parser.isAuthenticated;
       const parsed = parser.next();
@@ -422,13 +453,19 @@ export class Connection implements Client, PipelineOwner {
       this.pipeline.add(unit);
     } else if (local !== undefined) {
       this.#running = route.statistics;
-      if (local.isImmediate || this.pipeline.length === 0) this.#runLocal(local, args);
-      else this.#held = { local, args };
+      const timing = this.pipeline.length === 0 ? 'immediate' : timingOf(local, args, this);
+      if (timing === 'immediate') this.#runLocal(local, args);
+      else if (timing === 'alone') this.#held = { local, args };
+      else
+        this.#defer(
+          command?.group === 'pubsub',
+          this.#callTimed.bind(this, local, args, route.statistics),
+        );
     }
   }
 
   #needsLeader({ command, local }: Route<Connection>, args: CommandArgs): boolean {
-    if (local === undefined || local.applies?.(args) === false) return true;
+    if (local === undefined || local.applies?.(args, this) === false) return true;
     return this.pipeline.publishesViaLeader && command?.group === 'pubsub';
   }
 
@@ -469,25 +506,48 @@ export class Connection implements Client, PipelineOwner {
   }
 
   #runLocal(local: ConnectionCommand<Connection>, args: CommandArgs): void {
-    if (!local.isImmediate) this.#work += 1;
     this.#isWaiting = true;
+    this.#callTimed(local, args, this.#running, this.#onLocalReply);
+  }
+
+  #defer(mayPublish: boolean, start: DeferredCommand['run']): void {
+    const { isMuted, pipeline } = this;
     const statistics = this.#running;
+    const run: DeferredCommand['run'] = (done) =>
+      start((reply) => {
+        this.#count(reply, statistics);
+        done(pipeline.length > 1 || this.hasMoreCommands ? withoutResend(reply, this) : reply);
+      });
+    pipeline.defer({ run, mayPublish, isMuted, heldBytes: this.#parser.lastBytes, after: '' });
+  }
+
+  #callTimed(
+    local: ConnectionCommand<Connection>,
+    args: CommandArgs,
+    statistics: CommandStatistics | undefined,
+    done: (reply: Bytes) => void,
+  ): void {
+    if (local.timing !== 'immediate') this.#work += 1;
     const startedMs = realClock.nowMs();
-    this.call(local, args, this.#onLocalReply);
+    this.call(local, args, done);
     if (statistics === undefined) return;
     const durationMs = realClock.nowMs() - startedMs;
     statistics.totalMs += durationMs;
     if (local.name !== 'exec') statistics.addLatency(durationMs);
   }
 
+  /** Counts the reply of a command that this node has run. Returns whether it is an error. */
+  #count(replies: Bytes, statistics: CommandStatistics | undefined): boolean {
+    this.#work += replies.length / WORK_BYTES;
+    if (!replies.startsWith('-')) return false;
+    this.port.statistics.countError(replies);
+    if (statistics !== undefined) statistics.failed += 1;
+    return true;
+  }
+
   readonly #onLocalReply = (replies: Bytes): void => {
     this.#isWaiting = false;
-    this.#work += replies.length / WORK_BYTES;
-    const isError = replies.startsWith('-');
-    if (isError) {
-      this.port.statistics.countError(replies);
-      if (this.#running !== undefined) this.#running.failed += 1;
-    }
+    const isError = this.#count(replies, this.#running);
     // After a failed WATCH, the transaction that follows does not run.
     const isFollowed = isError && this.hasMoreCommands && this.lastCommand !== 'watch';
     this.pipeline.append(isFollowed ? withoutResend(replies, this) : replies);
@@ -630,5 +690,6 @@ export class Connection implements Client, PipelineOwner {
     this.port.dispatcher.largeInputs.release(this);
     this.runCloseHooks();
     this.pipeline.dropUnsent();
+    if (this.pipeline.due.isReady) this.resume();
   }
 }

@@ -5,7 +5,15 @@
  */
 import { BATCH_BYTES_TARGET, watchedKeyOf } from '@cashe/codec';
 import { listedKeys } from '@cashe/commands';
-import { isSpread, type Request, shardOfKey, usesPatterns } from './next-request.js';
+import {
+  isSpread,
+  mayFollow,
+  type Request,
+  SPAN_COMMITS,
+  shardOfKey,
+  usesPatterns,
+  withoutWritesAfterHits,
+} from './next-request.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
@@ -13,7 +21,8 @@ import type { PipelineOwner } from './pipeline-owner.js';
 const ALONE = 0x10000;
 
 interface LaneRequest extends Request {
-  readonly units: PendingUnit[];
+  units: PendingUnit[];
+  readonly lane: number;
   /** Below 0 once the request takes no further unit. */
   bytesLeft: number;
 }
@@ -57,10 +66,29 @@ export class Lanes {
         byLane.set(lane, created);
         requests.push(created);
       } else if (request !== 'busy') {
-        extend(request, unit);
+        extend(request, unit, this.#owner);
       }
     }
+    for (const one of requests)
+      one.units = withoutWritesAfterHits(one.units, one.lane, this.#owner);
     return requests;
+  }
+
+  /** Whether the units without a lane would cost more commits than a span that has all units. */
+  areInterrupted(units: readonly PendingUnit[]): boolean {
+    let commits = 0;
+    let hasWrite = false;
+    for (const unit of units) {
+      if (unit.isGlobal) break;
+      hasWrite ||= !unit.isReadOnly;
+      unit.lane ??= this.#laneOf(unit);
+      // A script earns its lane only by running outside a span.
+      const isOnTrial = unit.isScripting && unit.key !== undefined;
+      if (unit.lane !== ALONE || isOnTrial || !hasWrite) continue;
+      if (++commits > SPAN_COMMITS) return true;
+      hasWrite = false;
+    }
+    return false;
   }
 
   #laneOf(unit: PendingUnit): number {
@@ -68,17 +96,17 @@ export class Lanes {
     // The connection waits for a unit with a callback anyway, which may also change the database.
     if (unit.key === undefined || unit.isGlobal || unit.done !== undefined) return ALONE;
     if (unit.isScripting && !owner.port.scriptReach.areLocal(unit)) return ALONE;
-    if (unit.crosses) return ALONE;
-    const lane = shardOfKey(unit.key, owner);
+    if (unit.crosses || unit.waitsForEarlier) return ALONE;
+    const lane = shardOfKey(unit.key, unit.database, owner);
     if (unit.hasOneKey) return usesPatterns(unit.commands[0]!) ? ALONE : lane;
     // Scripts get an empty string in place of a key that they will not need.
     const isInLane = (key: string): boolean =>
-      (key === '' && unit.isScripting) || shardOfKey(key, owner) === lane;
+      (key === '' && unit.isScripting) || shardOfKey(key, unit.database, owner) === lane;
     const isWhole = unit.commands.every((args) => {
       const keys = listedKeys(args);
       return keys.length > 0 && keys.every(isInLane) && !usesPatterns(args);
     });
-    const watched = unit.watches.map((token) => watchedKeyOf(token, owner.database).key);
+    const watched = unit.watches.map((token) => watchedKeyOf(token, unit.database).key);
     return isWhole && watched.every(isInLane) ? lane : ALONE;
   }
 }
@@ -96,9 +124,10 @@ function busyLanes(inFlight: readonly (readonly Request[])[]): Map<number | unde
   return lanes;
 }
 
-function extend(request: LaneRequest, unit: PendingUnit): void {
+function extend(request: LaneRequest, unit: PendingUnit, owner: PipelineOwner): void {
   const first = request.units[0]!;
   const onlyReads = first.wasSkipped && first.isReadOnly;
-  request.bytesLeft = onlyReads && !unit.isReadOnly ? -1 : request.bytesLeft - unit.bytes;
+  const fits = (!onlyReads || unit.isReadOnly) && mayFollow(first, unit, owner);
+  request.bytesLeft = fits ? request.bytesLeft - unit.bytes : -1;
   if (request.bytesLeft >= 0) request.units.push(unit);
 }

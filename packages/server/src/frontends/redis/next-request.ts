@@ -13,8 +13,10 @@ export interface Request {
 }
 
 /** What a request to several shards costs: in commits if it writes, and otherwise in reads. */
-const SPAN_COMMITS = 3;
+export const SPAN_COMMITS = 3;
 const ORDERED_READS = 2;
+/** A larger cursor comes from a scan of several shards. */
+const SHARD_CURSOR_MAX = 2 ** 32;
 
 /** Returns the oldest units that can share a request, and at least one. None may be in flight. */
 export function nextRequest(
@@ -32,13 +34,16 @@ export function nextRequest(
     const end = units.findIndex((unit, at) => {
       bytesLeft -= unit.bytes;
       if (at >= countMax || (at > 0 && bytesLeft < 0) || unit.needsDriver) return true;
-      if (unit.reply !== undefined) return true;
+      if (unit.reply !== undefined || (at > 0 && !mayFollow(first, unit, owner))) return true;
       return (onlyReads && !unit.isReadOnly) || !fits(unit, at);
     });
     return units.slice(0, end < 0 ? units.length : end);
   };
   const shard = shardOf(first, owner);
-  const run = take((unit) => shardOf(unit, owner) === shard && !isSpread(unit, owner));
+  const run = take(
+    (unit) =>
+      shardOf(unit, owner) === shard && (coversOnlyShard(unit, owner) || !isSpread(unit, owner)),
+  );
   const { calls } = owner.port.dispatcher;
   if (
     run.length < units.length &&
@@ -58,7 +63,35 @@ export function nextRequest(
     const across = (isUp[0] && spanIn(stretch, owner)) || readsIn(stretch, owner);
     if (across !== undefined) return { units: across, to: 'shards' };
   }
-  return isDriven ? { units: [first], to: 'driver' } : { units: run, to: 'shard' };
+  const sent = withoutWritesAfterHits(run, shard, owner);
+  return isDriven && sent.length <= 1
+    ? { units: [first], to: 'driver' }
+    : { units: sent, to: 'shard' };
+}
+
+export function mayFollow(first: PendingUnit, unit: PendingUnit, { port }: PipelineOwner): boolean {
+  return !unit.waitsForEarlier && (unit.database === first.database || port.mixesRequests);
+}
+
+/** Returns only the reads before the first write, if serving those does not delay it. */
+export function withoutWritesAfterHits(
+  units: PendingUnit[],
+  shard: number,
+  { port }: PipelineOwner,
+): PendingUnit[] {
+  const end = units.findIndex((unit) => !unit.isReadOnly);
+  if (end <= 0 || port.dispatcher.calls.leadership(shard) !== 'confirmed') return units;
+  return units.slice(0, end);
+}
+
+/**
+ * Whether the unit is a command on all keys that can join other units, because one shard has all
+ * keys. If that is no longer true, the leader skips it, but only in a request with several units.
+ */
+function coversOnlyShard(unit: PendingUnit, { port }: PipelineOwner): boolean {
+  if (!unit.isGlobal || unit.isTransaction || unit.wasSkipped || port.isSharded) return false;
+  const [name, cursor] = unit.commands[0]!;
+  return port.mixesRequests && (!/^scan$/i.test(name!) || Number(cursor) <= SHARD_CURSOR_MAX);
 }
 
 /** Returns the units up to the last write, if a span takes fewer commits than their shards do. */
@@ -79,7 +112,10 @@ function spanIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | und
 
 /** Returns the first reads, if they change their shard often enough for `OrderedReads` to pay. */
 function readsIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | undefined {
-  const end = units.findIndex((unit) => !readsListedKeys(unit) || isSpread(unit, owner));
+  const end = units.findIndex(
+    (unit) =>
+      unit.database !== units[0]!.database || !readsListedKeys(unit) || isSpread(unit, owner),
+  );
   const reads = end < 0 ? units : units.slice(0, end);
   let runs = 1;
   for (let at = 1; at < reads.length && runs <= ORDERED_READS; at++) {
@@ -98,16 +134,23 @@ export function usesPatterns(args: CommandArgs): boolean {
   return args.length > 3 && /^sort/i.test(args[0]!) && args.some((arg) => arg.includes('*'));
 }
 
-export function isSpread(unit: PendingUnit, { database, port }: PipelineOwner): boolean {
-  return unit.crosses || (unit.mayFanOut && spansShards(unit, port.shards.routing(database)));
+export function isSpread(unit: PendingUnit, { port }: PipelineOwner): boolean {
+  return unit.crosses || (unit.mayFanOut && spansShards(unit, port.shards.routing(unit.database)));
 }
 
-function shardOf({ key }: PendingUnit, owner: PipelineOwner): number {
-  return owner.port.isSharded ? shardOfKey(key, owner) : 0;
+export function shardOf({ database, key }: PendingUnit, owner: PipelineOwner): number {
+  const { dispatcher, isSharded } = owner.port;
+  return isSharded
+    ? shardOfKey(key, database, owner)
+    : dispatcher.calls.slotHistory().groups.slots[0]!;
 }
 
 /** The owner of a slot in migration is unknown, so it counts as a shard of its own, below 0. */
-export function shardOfKey(key: Bytes | undefined, { database, port }: PipelineOwner): number {
+export function shardOfKey(
+  key: Bytes | undefined,
+  database: number,
+  { port }: PipelineOwner,
+): number {
   const slot = port.shards.slotOf(key, database);
   const { slots, split } = port.dispatcher.calls.slotHistory().groups;
   const isMigrating = split?.parts.some(({ first, end }) => slot >= first && slot < end);

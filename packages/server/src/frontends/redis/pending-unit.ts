@@ -24,15 +24,28 @@ export interface Deadline {
   readonly endMs: number;
 }
 
+/** A command that this node runs itself when its reply is due. */
+export interface DeferredCommand {
+  /** Calls `done` once with the reply, now or later. */
+  readonly run: (done: (reply: Bytes) => void) => void;
+  readonly mayPublish: boolean;
+  readonly isMuted: boolean;
+  heldBytes: number;
+  after: Bytes;
+}
+
 export class PendingUnit implements CommandUnit {
   commands: CommandArgs[] = [];
   readonly isTransaction: boolean;
   watches: readonly Bytes[] = none;
+  database = 0;
   /** The first key, by which the unit is routed. */
   key: Bytes | undefined = undefined;
   /** The unit uses no key but that one. */
   hasOneKey = false;
   isReadOnly = true;
+  /** One of its commands returns stored data and leaves it in place. */
+  hasRead = false;
   /** The unit may have to run on several shards. */
   mayFanOut: boolean;
   /** A shard has found that this unit, or an earlier call of its script, needs other shards. */
@@ -57,6 +70,14 @@ export class PendingUnit implements CommandUnit {
   queued: CommandStatistics[] | undefined = undefined;
   /** Replies to later commands that this node ran itself. They are sent after this reply. */
   after: Bytes = '';
+  /** The commands that follow `after`, up to the next unit. */
+  deferred: DeferredCommand[] | undefined = undefined;
+  /** The reply is not written, because of CLIENT REPLY or because a deferred command uses it. */
+  isMuted = false;
+  /** The unit is sent only when all earlier commands have their replies. */
+  waitsForEarlier = false;
+  /** Its scripts travel as sources, because the leader probably lacks them. */
+  sendsSources = false;
   /** The replies to a transaction's MULTI and queued commands, if they are sent with its own. */
   before: Bytes = '';
   /** A request that it shares with others cannot finish the unit, so the driver runs it. */
@@ -84,6 +105,7 @@ export class PendingUnit implements CommandUnit {
   /** Adds a command whose arity has been checked. EVAL becomes EVALSHA. */
   add(command: Command, args: CommandArgs, cache: ScriptCache): void {
     if (isWrite(command, args)) this.isReadOnly = false;
+    if (command.access === 'read' || command.name === 'getex') this.hasRead = true;
     const { find, first, last } = command.keys;
     if (command.isGlobal || find !== undefined || first !== last) this.mayFanOut = true;
     if (command.isGlobal) this.isGlobal = true;
@@ -97,6 +119,21 @@ export class PendingUnit implements CommandUnit {
     const sent = command.group === 'scripting' ? this.#byDigest(command, args, cache) : args;
     this.commands = pushed(this.commands, sent);
     this.bytes += COMMAND_BYTES + bytesOf(sent);
+  }
+
+  /** Returns the unit as a part of a request for that database. */
+  sentIn(database: number): CommandUnit {
+    if (database === this.database && !this.sendsSources) return this;
+    const { isTransaction, watches } = this;
+    const commands = this.sendsSources ? this.commands.map(this.#withSource, this) : this.commands;
+    const otherDatabase = database === this.database ? undefined : this.database;
+    return { commands, isTransaction, watches, otherDatabase };
+  }
+
+  #withSource(args: CommandArgs): CommandArgs {
+    const match = /^evalsha(_ro)?$/i.exec(args[0]!);
+    const script = match && this.scripts.find(({ digest }) => digest === args[1]!.toLowerCase());
+    return script ? [`eval${match[1] ?? ''}`, script.source, ...args.slice(2)] : args;
   }
 
   sharesLatency(statistics: CommandStatistics): void {

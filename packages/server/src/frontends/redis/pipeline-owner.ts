@@ -4,12 +4,14 @@ import type { Redirects } from './cluster/redirects.js';
 import type { PortState } from './port-state.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
 
-/** The connection. Its settings change only while the pipeline is empty. */
+/** The connection. Its identity, protocol and tracking change only while the pipeline is empty. */
 export interface PipelineOwner {
   readonly id: number;
   readonly port: PortState;
   readonly origin: Origin;
+  /** These two hold for the command that is being parsed. */
   readonly database: number;
+  readonly isMuted: boolean;
   readonly protocol: Protocol;
   readonly name: Bytes;
   readonly libraryName: Bytes;

@@ -6,6 +6,7 @@
  */
 import { crossingOf } from '@cashe/client/commands';
 import {
+  BATCH_BYTES_TARGET,
   type Bytes,
   binaryOfReply,
   type EncodedReply,
@@ -14,10 +15,11 @@ import {
 } from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
 import { AcrossLimit } from './across-limit.js';
+import { DueReplies } from './due-replies.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
 import { Lanes, needsSpan } from './lanes.js';
 import { nextRequest, type Request } from './next-request.js';
-import type { PendingUnit } from './pending-unit.js';
+import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import { reportReply, reportRequest } from './request-reports.js';
 import { malformedResult, type RequestListener, RequestSender } from './request-sender.js';
@@ -38,7 +40,15 @@ export class Pipeline implements RequestListener {
   usesScripts = false;
   /** Whether the connection has ever sent a data command. */
   isUsed = false;
+  /** Set while the connection's large replies cannot be predicted from a stale replica. */
+  needsExactDryRuns = false;
+  readonly due: DueReplies;
   readonly #owner: PipelineOwner;
+  /** The units and deferred commands whose replies are not written yet. */
+  #count = 0;
+  /** Among those, the units that write, and the commands that publish from this node. */
+  #writeCount = 0;
+  #publishCount = 0;
   #units: PendingUnit[] = [];
   /** The requests in flight. Those that were sent together share a list. */
   readonly #waves: RequestSender[][] = [];
@@ -58,39 +68,72 @@ export class Pipeline implements RequestListener {
 
   constructor(owner: PipelineOwner) {
     this.#owner = owner;
+    this.due = new DueReplies(owner, (one) => this.#counted(one, -1));
   }
 
   get length(): number {
-    return this.#units.length;
+    return this.#count;
+  }
+
+  get hasWrites(): boolean {
+    return this.#writeCount > 0;
+  }
+
+  /** The replies that wait for earlier ones. */
+  get replyBytes(): number {
+    return this.#replyBytes + this.due.replyBytes;
   }
 
   /** The bytes of client input and of replies that the pending commands keep in memory. */
   get heldBytes(): number {
-    return this.#inputBytes + this.#replyBytes;
+    return this.#inputBytes + this.replyBytes;
   }
 
   get hasRequestInFlight(): boolean {
     return this.#waves.length > 0;
   }
 
-  get #isOrderedPerKey(): boolean {
+  get isOrderedPerKey(): boolean {
     const { clusterMap, port } = this.#owner;
     return clusterMap === undefined ? port.isOrderedPerKey : port.isSharded;
   }
 
   add(unit: PendingUnit): void {
+    unit.database = this.#owner.database;
+    unit.isMuted ||= this.#owner.isMuted;
+    // Its messages must not overtake those that this node has yet to publish.
+    unit.waitsForEarlier = unit.mayPublish && !this.publishesViaLeader && this.#publishCount > 0;
     this.#owner.tracking?.queued(unit);
     if (unit.isTransaction) this.#joinReplies(unit);
     this.#units = pushed(this.#units, unit);
     this.publishesViaLeader ||= unit.mayPublish;
     this.isUsed = true;
     this.usesScripts ||= unit.isScripting;
-    this.#inputBytes += unit.heldBytes;
+    this.#counted(unit, 1);
+  }
+
+  defer(command: DeferredCommand): void {
+    const last = this.#units.at(-1);
+    if (last === undefined) this.due.addCommand(command);
+    else last.deferred = pushed(last.deferred ?? [], command);
+    this.#counted(command, 1);
+  }
+
+  #counted(one: PendingUnit | DeferredCommand, sign: 1 | -1): void {
+    this.#count += sign;
+    this.#inputBytes += sign * one.heldBytes;
+    if (!(one instanceof PendingUnit)) this.#publishCount += one.mayPublish ? sign : 0;
+    else if (!one.isReadOnly) this.#writeCount += sign;
+  }
+
+  get #last(): PendingUnit | DeferredCommand | undefined {
+    const unit = this.#units.at(-1);
+    return unit === undefined ? this.due.last : (unit.deferred?.at(-1) ?? unit);
   }
 
   /** After a reconnect, ioredis fails a transaction that has got only some of its replies. */
   #joinReplies(unit: PendingUnit): void {
-    const last = this.#units.at(-1);
+    const last = this.#last;
     const replies = `+OK\r\n${'+QUEUED\r\n'.repeat(unit.commands.length)}`;
     if (!last?.after.endsWith(replies)) return;
     last.after = last.after.slice(0, -replies.length);
@@ -99,12 +142,12 @@ export class Pipeline implements RequestListener {
 
   /** Writes replies that this node produced itself, after the replies to all pending commands. */
   append(replies: Bytes): void {
-    const { length } = this.#units;
-    if (length === 0) {
+    if (this.#owner.isMuted) return;
+    const last = this.#last;
+    if (last === undefined) {
       this.#owner.write(replies);
       return;
     }
-    const last = this.#units[length - 1]!;
     last.after += replies;
     last.heldBytes += replies.length;
     this.#inputBytes += replies.length;
@@ -115,7 +158,7 @@ export class Pipeline implements RequestListener {
     const units = this.#units;
     const end = units.findLastIndex((unit) => unit.isSent || unit.reply !== undefined) + 1;
     for (const unit of units.splice(end)) {
-      this.#inputBytes -= unit.heldBytes;
+      for (const one of [unit, ...(unit.deferred ?? [])]) this.#counted(one, -1);
       unit.done?.(CLOSED);
     }
     this.failUnsent(CLOSED);
@@ -141,6 +184,7 @@ export class Pipeline implements RequestListener {
     const first = this.#units[0];
     const waves = this.#waves;
     if (first === undefined || (waves.length > 0 && waves[0]![0]!.lane === undefined)) return;
+    if (this.due.last !== undefined) return;
     if (this.#isDelivering) {
       // The leader may run only the start of an expensive batch. Wait until the connections whose
       // commands it skipped have resent them, or a long pipeline would starve those connections.
@@ -148,7 +192,7 @@ export class Pipeline implements RequestListener {
       return;
     }
     const owner = this.#owner;
-    const isPerKey = this.#isOrderedPerKey;
+    const isPerKey = this.isOrderedPerKey;
     if (isPerKey) {
       this.#lanes ??= new Lanes(owner);
       const requests = this.#lanes.nextRequests(this.#units, this.#unitsMax, waves);
@@ -164,7 +208,10 @@ export class Pipeline implements RequestListener {
       this.#deliver();
       return;
     }
-    const acrossMax = !isPerKey || needsSpan(first, owner) ? this.#across.unitsMax : 0;
+    const acrossMax =
+      !isPerKey || needsSpan(first, owner) || this.#lanes?.areInterrupted(this.#units)
+        ? this.#across.unitsMax
+        : 0;
     this.#start([nextRequest(this.#units, this.#unitsMax, acrossMax, owner)]);
   }
 
@@ -189,8 +236,9 @@ export class Pipeline implements RequestListener {
       next.wasSkipped = true;
       if (to === 'shard' && next.needsDriver) this.#owner.port.scriptReach.crossed(next);
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
+      if (missingScripts.length > 0) this.#sendSources(next);
     }
-    if (to === 'shard' && this.usesScripts && this.#isOrderedPerKey) {
+    if (to === 'shard' && this.usesScripts && this.isOrderedPerKey) {
       for (const unit of units.slice(0, admitted.length)) {
         if (unit.isScripting) this.#owner.port.scriptReach.stayed(unit);
       }
@@ -236,6 +284,20 @@ export class Pipeline implements RequestListener {
     }
   }
 
+  /** A leader that lacks one script may lack the others, each of which would end a request. */
+  #sendSources(driven: PendingUnit): void {
+    let bytesLeft = Math.min(this.#owner.port.requestBytesMax, BATCH_BYTES_TARGET);
+    for (const unit of this.#units) {
+      if (unit === driven || unit.sendsSources || unit.scripts.length === 0) continue;
+      const bytes =
+        unit.commands.length * Math.max(...unit.scripts.map(({ source }) => source.length));
+      bytesLeft -= bytes;
+      if (bytesLeft < unit.bytes) return;
+      unit.sendsSources = true;
+      unit.bytes += bytes;
+    }
+  }
+
   /** A unit that needs other shards has changed nothing, and was the last to be evaluated. */
   #withoutCrossing({ to, units }: Request, result: QueryResult): readonly EncodedReply[] {
     const { replies } = result;
@@ -277,7 +339,12 @@ export class Pipeline implements RequestListener {
     const isRepeatable = (unit: PendingUnit): boolean => unit.isReadOnly && !unit.mayPublish;
     const last = units.slice(0, replies.length).findLastIndex((unit) => !isRepeatable(unit));
     count = Math.max(count, last + 1);
-    if (count === 0 && units[0] === this.#units[0] && owner.admit(replies[0]!.length)) count = 1;
+    if (
+      count === 0 &&
+      units[0] === this.#units[0] &&
+      (units[0]!.isMuted || owner.admit(replies[0]!.length))
+    )
+      count = 1;
     if (count === 0) units[0]!.deadline = undefined;
     this.#unitsMax = Math.max(1, count, this.#units.indexOf(units[count]!));
     return replies.slice(0, count);
@@ -316,6 +383,9 @@ export class Pipeline implements RequestListener {
   }
 
   #keep(unit: PendingUnit, reply: EncodedReply): void {
+    if (unit.sendsSources && binaryOfReply(reply).startsWith('-ERR Error compiling script')) {
+      this.#owner.port.scripts.delete(unit.scripts[0]!.digest);
+    }
     unit.reply = reply;
     this.#replyBytes += reply.length;
   }
@@ -343,17 +413,7 @@ export class Pipeline implements RequestListener {
     if (hasRejected) replaceUnsafeErrors(units, count, owner);
     // A `done` callback may start the next request, so the state changes first.
     if (count > 0) this.#units = count === units.length ? [] : units.slice(count);
-    for (let at = 0; at < count; at++) {
-      const unit = units[at]!;
-      const reply = unit.reply!;
-      this.#inputBytes -= unit.heldBytes;
-      if (unit.before !== '') owner.write(unit.before);
-      if (unit.done === undefined) {
-        owner.write(reply);
-        if (unit.after !== '') owner.write(unit.after);
-      } else unit.done(binaryOfReply(reply));
-      owner.tracking?.replied(unit);
-    }
+    for (let at = 0; at < count; at++) this.due.addUnit(units[at]!);
     owner.tracking?.flush();
     owner.resume();
   }

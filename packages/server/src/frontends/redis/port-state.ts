@@ -5,6 +5,7 @@ import {
   type AccessPolicy,
   type Bytes,
   deriveLimits,
+  FeatureFormat,
   hasOldLimits,
   type Permissions,
   SHORT_KEY_BYTES_MAX,
@@ -51,6 +52,8 @@ const REQUEST_OVERHEAD_BYTES = 128;
 
 /** Large commands take turns within the limit on buffered requests divided by this. */
 const LARGE_FRACTION = 4;
+/** Held replies may use the limit on buffered requests divided by this. */
+const HELD_FRACTION = 4;
 /** Tracked keys may use the limit on buffered requests divided by this. */
 const TRACKING_FRACTION = 8;
 
@@ -69,6 +72,8 @@ export class PortState {
   readonly limitLog: LimitLog;
   /** The quota for buffered request bytes across all connections. */
   readonly input: Quotas;
+  /** The quota for the replies that requests in flight hold; see reply-holder.ts. */
+  readonly heldReplies: Quotas;
   /** Large commands take turns beyond this many bytes. */
   readonly largeBytesMax: () => number;
   /** Maximum total size of the commands and scripts in one request to the leader. */
@@ -123,6 +128,10 @@ export class PortState {
     };
     this.limitLog = new LimitLog(log, () => realClock.nowMs());
     this.input = new Quotas('portBytes', () => portLimits.traffic.totalBytesMax);
+    this.heldReplies = new Quotas(
+      'portBytes',
+      () => portLimits.traffic.totalBytesMax / HELD_FRACTION,
+    );
     this.largeBytesMax = () => portLimits.traffic.totalBytesMax / LARGE_FRACTION;
     this.tracking = new TrackingTable(
       (listener) => changedKeys.follow(listener),
@@ -135,6 +144,12 @@ export class PortState {
   /** Whether a connection's commands may go to several shards at once, in no common order. */
   get isOrderedPerKey(): boolean {
     return this.isSharded && this.dispatcher.calls.hello()?.pipelineOrder === 'key';
+  }
+
+  /** Whether every member understands the requests of `FeatureFormat.mixedRequests`. */
+  get mixesRequests(): boolean {
+    const outdated = this.dispatcher.calls.outdatedMember(FeatureFormat.mixedRequests);
+    return outdated === undefined && this.hasOldMember === false;
   }
 
   /** The mode that INFO and HELLO report, from which some clients choose their own. */

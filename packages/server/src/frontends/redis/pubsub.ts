@@ -222,6 +222,7 @@ export function pubsubCommands(pubsub: PubSub, hooks: PubSubHooks): ConnectionCo
       summary: 'Lists the channels of the cluster, or counts subscribers and patterns.',
       syntax: 'CHANNELS | NUMSUB | NUMPAT | SHARDCHANNELS | SHARDNUMSUB [argument ...]',
       arity: -2,
+      timing: 'deferred',
       inTransaction: 'queue',
       run: (client, args) => inspect(pubsub, client, args, hooks.scopeFor(client)),
     },
@@ -267,6 +268,9 @@ function publishCommand(pubsub: PubSub, kind: 'channel' | 'shard'): ConnectionCo
     summary: `Sends a message to the subscribers of a ${isSharded ? 'shard ' : ''}channel.`,
     syntax: `${NOUNS[kind]} message`,
     arity: 3,
+    timing: 'deferred',
+    // Only the leader can put the message between the keyspace events of the writes around it.
+    applies: (_args, client) => !(client.isWritingToOneShard && pubsub.wantsEvents),
     run: (client, args) => (responder) => {
       const message = { channel: args[1]!, message: args[2]!, isSharded, key: undefined };
       pubsub.publishAs(client.origin, message, (result) => responder.reply(replyOf(result)));

@@ -5,7 +5,9 @@
 import { awaitApplied, runAcrossShards, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
+  BATCH_BYTES_TARGET,
   type Bytes,
+  binaryOfReply,
   blankFor,
   COORDINATOR_KEY,
   type CommandRequest,
@@ -29,15 +31,19 @@ import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/f
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
 import { changeOnEveryPrimary, changesFunctions } from './cluster/function-changes.js';
-import type { Request } from './next-request.js';
+import { dryRunsOf } from './dry-runs.js';
+import { type Request, shardOf } from './next-request.js';
 import type { Deadline, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import type { PortState } from './port-state.js';
+import { ReplyHolder } from './reply-holder.js';
 
 /** Each request ends with one of these calls, possibly before `send` returns. */
 export interface RequestListener {
   /** From its first script on, the connection's requests carry its id. */
   readonly usesScripts: boolean;
+  readonly replyBytes: number;
+  needsExactDryRuns: boolean;
   /** The units without a reply have not run. */
   onResult(request: RequestSender, result: QueryResult): void;
   onFailure(request: RequestSender, failure: CallFailure): void;
@@ -69,6 +75,10 @@ export class RequestSender implements Caller, Request {
   readonly #port: PortState;
   readonly #listener: RequestListener;
   readonly #isRepeated: boolean;
+  /** That of the first unit, and so of the request. */
+  readonly #database: number;
+  /** Set for a request whose result is logged, unless the driver runs it. */
+  #holder: ReplyHolder | undefined;
   #core: Core | undefined;
   // At most one of these three is set, depending on where the request is.
   #call: OpCall | undefined;
@@ -84,6 +94,7 @@ export class RequestSender implements Caller, Request {
     this.#port = owner.port;
     this.#listener = listener;
     const first = units[0]!;
+    this.#database = first.database;
     this.#isRepeated = first.deadline !== undefined;
     first.deadline ??= deadlineFor(first, owner.port);
     this.deadlineMs = first.deadline.endMs;
@@ -105,10 +116,67 @@ export class RequestSender implements Caller, Request {
   #start(): void {
     const { to, units } = this;
     if (to === 'driver') this.#await(() => this.#drive(units[0]!));
-    else if (to === 'shards')
-      this.#await(() => (this.isQuery ? this.#readAll(units) : this.#coordinate(units)));
-    else if (this.isQuery) this.#readLocally(units);
-    else this.#submit(units);
+    else if (!this.isQuery) this.#write();
+    else if (to === 'shards') this.#await(() => this.#readAll(units));
+    else this.#readLocally(units);
+  }
+
+  #write(): void {
+    const { units } = this;
+    const { needsExactDryRuns: isExact, replyBytes } = this.#listener;
+    const holder = new ReplyHolder(this.#owner, replyBytes);
+    // A coordinator tells the shards of it, whereas a leader uses it only within this process.
+    if (this.to === 'shard' || this.#port.mixesRequests) this.#holder = holder;
+    const runs = this.#needsDryRun() ? dryRunsOf(units, isExact, this.#owner) : none;
+    let waitingCount = runs.length;
+    if (waitingCount === 0) this.#sendWrite();
+    else this.#isReadingLocally = true;
+    for (const run of runs) {
+      this.#dryRun(run, isExact, (result) => {
+        if (!this.#isReadingLocally) return;
+        holder.predict(result?.replies.map(binaryOfReply) ?? none);
+        if (--waitingCount > 0) return;
+        this.#isReadingLocally = false;
+        holder.announce(
+          units.reduce((left, { bytes }) => left - bytes, this.#port.requestBytesMax),
+        );
+        if (!this.#failIfLate()) this.#sendWrite();
+      });
+    }
+  }
+
+  #sendWrite(): void {
+    if (this.to === 'shards') this.#await(() => this.#coordinate(this.units));
+    else this.#submit(this.units);
+  }
+
+  #needsDryRun(): boolean {
+    const { to, units } = this;
+    if (!units.some(hasRead) || units[0]!.bytes > BATCH_BYTES_TARGET) return false;
+    const group = to === 'shards' ? 0 : shardOf(units[0]!, this.#owner);
+    return this.#port.dispatcher.calls.leadership(group) === 'none' && this.#port.mixesRequests;
+  }
+
+  /** An exact run costs a round trip. The other kind uses this node's replica as it is, if any. */
+  #dryRun(
+    run: readonly PendingUnit[],
+    isExact: boolean,
+    done: (result?: QueryResult) => void,
+  ): void {
+    const { database, key } = run[0]!;
+    const units = run.map((unit) => {
+      const { commands, isTransaction, otherDatabase } = unit.sentIn(database);
+      return { commands, isTransaction, otherDatabase, watches: none };
+    });
+    const request = { ...this.#requestOf(units, false, this.#holder), database, isDryRun: true };
+    const onLocal = (local: QueryResult | undefined): void => {
+      if (local !== undefined || !isExact) done(local);
+      else
+        this.#forward(request, key)
+          .then(done, () => done())
+          .catch((error: unknown) => this.#owner.crash(error));
+    };
+    this.#query(request, onLocal, !isExact);
   }
 
   /** Stops waiting for the request in flight, which fails. */
@@ -154,21 +222,25 @@ export class RequestSender implements Caller, Request {
   }
 
   async #coordinate(units: readonly PendingUnit[]): Promise<QueryResult> {
-    const request = this.#requestOf(units);
+    const request = this.#wholeRequest();
     const op = { ...opFor.execute(COORDINATOR_KEY, blankFor(request)), request };
-    const result = decodeCommandResult(resultOf(await this.#run(op)));
+    const result = this.#decode(resultOf(await this.#run(op)));
     if (this.#owner.tracking === undefined) return result;
-    const commands = units.slice(0, result.replies.length).flatMap((unit) => unit.commands);
-    await awaitApplied(
-      { commands, isTransaction: true, watches: none },
-      this.#shardsFor(units[0]!),
-    );
+    const finished = units.slice(0, result.replies.length);
+    for (const database of new Set(finished.map((unit) => unit.database))) {
+      const own = finished.filter((unit) => unit.database === database);
+      const commands = own.flatMap((unit) => unit.commands);
+      await awaitApplied(
+        { commands, isTransaction: true, watches: none },
+        this.#shardsFor(own[0]!),
+      );
+    }
     return result;
   }
 
   async #readAll(units: readonly PendingUnit[]): Promise<QueryResult> {
     const { orderedReads, shards } = this.#port;
-    const routing = shards.routing(this.#owner.database);
+    const routing = shards.routing(this.#database);
     const replies = await orderedReads.run(units, routing, (part, key) => this.#read(part, key));
     return { replies, missingScripts: none };
   }
@@ -180,16 +252,17 @@ export class RequestSender implements Caller, Request {
     });
   }
 
-  async #forward(request: CommandRequest, key: Bytes): Promise<QueryResult> {
+  async #forward(request: CommandRequest, key: Bytes | undefined): Promise<QueryResult> {
     const routingKey = this.#port.shards.routingKeyOf(key, request.database);
     const op = opFor.query(routingKey, encodeCommandRequest(request));
     return decodeCommandResult(resultOf(await this.#run(op)));
   }
 
-  #shardsFor({ scripts }: PendingUnit): Shards {
+  #shardsFor({ database, scripts }: PendingUnit): Shards {
     const port = this.#port;
     return port.shards.of({
       ...this.#requestOf([]),
+      database,
       scripts,
       onInvalid: (digest) => port.scripts.delete(digest),
       bytesMax: port.requestBytesMax,
@@ -212,8 +285,26 @@ export class RequestSender implements Caller, Request {
     throw new CallError(timedOut);
   }
 
-  #requestOf(units: readonly CommandUnit[]): CommandRequest {
-    const { database, protocol, tracking } = this.#owner;
+  #wholeRequest(): CommandRequest {
+    const database = this.#database;
+    let isPlain = true;
+    // Without a source to supply, a leader that stopped at an unknown script would waste a commit.
+    let suppliesScripts = this.isQuery;
+    for (const unit of this.units) {
+      isPlain &&= unit.database === database && !unit.sendsSources;
+      suppliesScripts ||= unit.scripts.length > 0 && !unit.sendsSources;
+    }
+    const units = isPlain ? this.units : this.units.map((unit) => unit.sentIn(database));
+    return this.#requestOf(units, suppliesScripts, this.#holder);
+  }
+
+  #requestOf(
+    units: readonly CommandUnit[],
+    suppliesScripts = true,
+    held?: ReplyHolder,
+  ): CommandRequest {
+    const database = this.#database;
+    const { protocol, tracking } = this.#owner;
     const writer = tracking === undefined || this.isQuery ? 0 : tracking.writer;
     const connection =
       this.#listener.usesScripts && this.#port.hasOldMember === false ? this.#owner.id : 0;
@@ -224,7 +315,8 @@ export class RequestSender implements Caller, Request {
       replyMemory,
       units,
       scripts: none,
-      suppliesScripts: true,
+      suppliesScripts,
+      held,
       writer,
       connection,
     };
@@ -232,7 +324,7 @@ export class RequestSender implements Caller, Request {
 
   #readLocally(units: readonly PendingUnit[]): void {
     this.#isReadingLocally = true;
-    this.#query(this.#requestOf(units), (result) => {
+    this.#query(this.#wholeRequest(), (result) => {
       if (!this.#isReadingLocally) return;
       this.#isReadingLocally = false;
       if (result !== undefined) this.#report(result);
@@ -240,11 +332,16 @@ export class RequestSender implements Caller, Request {
     });
   }
 
-  #query(request: CommandRequest, done: (result: QueryResult | undefined) => void): void {
+  #query(
+    request: CommandRequest,
+    done: (result: QueryResult | undefined) => void,
+    isStale = false,
+  ): void {
     const remainingMs = this.deadlineMs - realClock.nowMs();
     queryLocally(this.#port.dispatcher.calls, request, {
       origin: this.#owner.origin,
       remainingMs,
+      isStale,
       done,
     });
   }
@@ -261,9 +358,10 @@ export class RequestSender implements Caller, Request {
   }
 
   #submitTo(core: Core, units: readonly PendingUnit[]): void {
-    const request = this.#requestOf(units);
+    const request = this.#wholeRequest();
     const value = this.isQuery ? encodeCommandRequest(request) : blankFor(request);
     if (!core.hasRoom(value.length + OP_MARGIN_BYTES)) {
+      this.#holder?.release();
       core.onceRoom(this.deadlineMs, () => this.#report({ replies: [], missingScripts: [] }));
       return;
     }
@@ -296,12 +394,24 @@ export class RequestSender implements Caller, Request {
   #onEncoded(encoded: Uint8Array | undefined): void {
     let result: QueryResult;
     try {
-      result = decodeCommandResult(encoded ?? new Uint8Array(0));
+      result = this.#decode(encoded ?? new Uint8Array(0));
     } catch (error) {
       this.#fail(malformedResult(errorText(error)));
       return;
     }
     this.#succeed(result);
+  }
+
+  #decode(encoded: Uint8Array): QueryResult {
+    const result = decodeCommandResult(encoded);
+    const holder = this.#holder;
+    if (holder === undefined) return result;
+    const listener = this.#listener;
+    const hasSkippedRead = this.units[result.replies.length]?.isReadOnly === true;
+    listener.needsExactDryRuns =
+      hasSkippedRead || (listener.needsExactDryRuns && holder.digests !== '');
+    const replies = holder.expand(result.replies);
+    return replies === result.replies ? result : { ...result, replies };
   }
 
   #succeed(result: QueryResult): void {
@@ -329,10 +439,15 @@ export class RequestSender implements Caller, Request {
   }
 
   #forgetRequest(): void {
+    this.#holder?.release();
     this.#call = undefined;
     this.#isReadingLocally = false;
     this.#cancels = undefined;
   }
+}
+
+function hasRead(unit: PendingUnit): boolean {
+  return unit.hasRead;
 }
 
 function isReadOnly(unit: PendingUnit): boolean {

@@ -52,6 +52,7 @@ export function replaceUnsafeErrors(
   const [used, written] = [new KeySet(), new KeySet()];
   for (let at = units.length - 1; at >= 0; at--) {
     const unit = units[at]!;
+    written.hasAll ||= unit.deferred?.some(({ mayPublish }) => mayPublish) === true;
     if (!isRejected(unit)) {
       used.add(unit);
       if (unit.isReadOnly && !unit.mayPublish) continue;

@@ -45,6 +45,10 @@ export class ScriptCache {
     return script;
   }
 
+  has(source: Bytes): boolean {
+    return this.#bySource.has(source);
+  }
+
   add(source: Bytes, isLoaded: boolean): Script {
     const known = this.#bySource.get(source);
     if (known !== undefined) {

@@ -82,7 +82,8 @@ export class Traffic implements ActivityObserver {
 
   evaluated({ database, units }: CommandRequest, unitCount: number): void {
     for (let at = 0; at < unitCount; at++) {
-      if (--this.#untilSample === 0) this.#sampleUnit(units[at]!, database);
+      const unit = units[at]!;
+      if (--this.#untilSample === 0) this.#sampleUnit(unit, unit.otherDatabase ?? database);
     }
   }
 

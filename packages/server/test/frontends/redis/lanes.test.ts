@@ -54,6 +54,7 @@ function connection({ replyRoom = Infinity, padding = 0 } = {}) {
     deadlineClockMs: () => 0,
     outdatedMember: () => undefined,
     leaders: () => [0, 1, 2, 3].map((group) => ({ group, nodeId: 'a' })),
+    leadership: () => 'none',
     seemsAvailable: () => true,
   };
   const port = {
@@ -64,6 +65,7 @@ function connection({ replyRoom = Infinity, padding = 0 } = {}) {
     portLimits: { callDeadlineMs: 60_000 },
     limitLog: { failed: () => undefined },
     scripts: new ScriptCache(defaultRedisLimits),
+    replyBuffers: {},
     scriptReach: new ScriptReach(),
     shards: new NodeShards(calls),
     dispatcher: { calls, core: () => ({ hasRoom: () => true, submit }) },

@@ -83,6 +83,7 @@ export async function scriptedLeader({
       onPaused: subscribe,
       onLeader: subscribe,
       groupsWith: () => [],
+      leadership: () => 'none',
       leaders: () => [],
       outdatedMember: () => undefined,
     },

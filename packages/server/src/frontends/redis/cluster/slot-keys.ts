@@ -22,6 +22,7 @@ const KEY_OVERHEAD_BYTES = 48;
 
 export const countKeysInSlot: Subcommand = {
   arity: 3,
+  timing: 'alone',
   run: (client, args) => {
     const slot = numberOf(args[2]!, REDIS_SLOT_COUNT, 'ERR Invalid slot');
     return whenSettled(keysIn(client, slot, Infinity).then(({ count }) => count));
@@ -30,6 +31,7 @@ export const countKeysInSlot: Subcommand = {
 
 export const getKeysInSlot: Subcommand = {
   arity: 4,
+  timing: 'alone',
   run: (client, args) => {
     const invalid = 'ERR Invalid slot or number of keys';
     const slot = numberOf(args[2]!, REDIS_SLOT_COUNT, invalid);

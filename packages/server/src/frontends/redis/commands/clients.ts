@@ -40,33 +40,42 @@ export function clientCommand(connections: ReadonlySet<Connection>): PortCommand
     [...connections].filter(
       (other) => !other.isClosing && port.mayInspect(origin.principal, other.origin.principal),
     );
+  const subcommands: Record<string, Subcommand> = {
+    id: { arity: 2, timing: 'deferred', run: (client) => client.id },
+    getname: { arity: 2, run: (client) => client.name || null },
+    setname: {
+      arity: 3,
+      run: (client, args) => {
+        client.name = checkedName(args[2]!);
+        return OK_REPLY;
+      },
+    },
+    setinfo: { arity: 4, run: setInfo },
+    info: { arity: 2, run: (client) => textReply(describe(client)) },
+    list: {
+      arity: -2,
+      run: (client, args) => textReply(listed(visibleTo(client), args).map(describe).join('')),
+    },
+    kill: {
+      arity: -3,
+      timing: 'alone',
+      run: (client, args) => kill(client, visibleTo(client), args),
+    },
+    unblock: {
+      arity: -3,
+      timing: 'alone',
+      run: (client, args) => unblock(visibleTo(client), args),
+    },
+    ...trackingSubcommands((client, id) => visibleTo(client).find((other) => other.id === id)),
+    reply: { arity: 3, run: setReplyMode },
+    'no-evict': ignoredSwitch,
+    'no-touch': ignoredSwitch,
+  };
   return {
     group: 'connection',
     summary: 'Names, lists and closes the connections of this node, and tracks their keys.',
     inTransaction: 'queue',
-    ...withSubcommands('client', {
-      id: { arity: 2, run: (client) => client.id },
-      getname: { arity: 2, run: (client) => client.name || null },
-      setname: {
-        arity: 3,
-        run: (client, args) => {
-          client.name = checkedName(args[2]!);
-          return OK_REPLY;
-        },
-      },
-      setinfo: { arity: 4, run: setInfo },
-      info: { arity: 2, run: (client) => textReply(describe(client)) },
-      list: {
-        arity: -2,
-        run: (client, args) => textReply(listed(visibleTo(client), args).map(describe).join('')),
-      },
-      kill: { arity: -3, run: (client, args) => kill(client, visibleTo(client), args) },
-      unblock: { arity: -3, run: (client, args) => unblock(visibleTo(client), args) },
-      ...trackingSubcommands((client, id) => visibleTo(client).find((other) => other.id === id)),
-      reply: { arity: 3, run: setReplyMode },
-      'no-evict': ignoredSwitch,
-      'no-touch': ignoredSwitch,
-    }),
+    ...withSubcommands('client', subcommands, 'immediate'),
   };
 }
 

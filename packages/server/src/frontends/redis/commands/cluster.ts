@@ -89,6 +89,7 @@ export function clusterCommands(
     summary,
     syntax: '',
     arity: 1,
+    timing: 'immediate',
     inTransaction: 'queue',
     run: (client) => {
       check(client);

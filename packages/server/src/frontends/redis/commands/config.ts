@@ -66,6 +66,7 @@ export function configCommand(port: PortState, more: readonly ConfigParameter[])
       get: { arity: -3, run: (client, args) => get(parameters(client), args.slice(2)) },
       set: {
         arity: -4,
+        timing: 'alone',
         run: (client, args) => {
           if (args.length % 2 !== 0) throw new CommandError(wrongArity('config|set'));
           return whenSettled(

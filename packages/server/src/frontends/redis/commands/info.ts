@@ -9,6 +9,9 @@ import { infoText, selectionOf } from './info/text.js';
 import type { SentinelParts } from './sentinel.js';
 import type { PortCommand } from './subcommands.js';
 
+/** In a burst, only this many hold back the later writes, so that their figures omit those. */
+const EXACT_INFOS_MAX = 2;
+
 export function infoCommands(
   parts: InfoParts & Pick<SentinelParts, 'sentinelNames'>,
 ): readonly PortCommand[] {
@@ -19,11 +22,13 @@ export function infoCommands(
       summary: 'Describes this node.',
       syntax: '[section ...]',
       arity: -1,
+      timing: (_args, client) => (client.burstInfoCount < EXACT_INFOS_MAX ? 'alone' : 'deferred'),
       inTransaction: 'queue',
       run: (client, args) => {
         const { primary, routes, socket } = client;
         const hidesRole = isReplicaCheck(client, args);
         client.hasAskedInfo = true;
+        client.burstInfoCount += 1;
         const caller = { routes, tcpPort: socket.localPort ?? 0, primary, hidesRole };
         const names = args.slice(1);
         const reply = (): Reply => textReply(infoText(parts, caller, names));
@@ -36,6 +41,7 @@ export function infoCommands(
       summary: 'Reports the role `master` by default, because every node accepts writes.',
       syntax: '',
       arity: 1,
+      timing: 'deferred',
       inTransaction: 'queue',
       run: ({ port, primary, socket }) => {
         if (port.modeAt(socket.localPort) === 'sentinel') return ['sentinel', parts.sentinelNames];

@@ -31,7 +31,7 @@ export const sessionCommands: readonly PortCommand[] = [
     summary: 'Replies PONG, or with the message.',
     syntax: '[message]',
     arity: -1,
-    isImmediate: true,
+    timing: 'immediate',
     isAllowedSubscribed: true,
     run: (client, args) => {
       if (args.length > 2) throw new CommandError(wrongArity('ping'));
@@ -45,7 +45,7 @@ export const sessionCommands: readonly PortCommand[] = [
     summary: 'Replies with the message.',
     syntax: 'message',
     arity: 2,
-    isImmediate: true,
+    timing: 'immediate',
     run: (_client, args) => args[1]!,
   },
   {
@@ -54,6 +54,7 @@ export const sessionCommands: readonly PortCommand[] = [
     summary: 'Returns the time.',
     syntax: '',
     arity: 1,
+    timing: 'deferred',
     run: () => {
       const wallMs = realClock.wallMs();
       return [String(Math.floor(wallMs / 1000)), String((wallMs % 1000) * 1000)];
@@ -65,6 +66,7 @@ export const sessionCommands: readonly PortCommand[] = [
     summary: 'Selects a database.',
     syntax: 'index',
     arity: 2,
+    timing: 'immediate',
     run: (client, args) => {
       const index = integerOf(args[1]!);
       if (index !== (index | 0)) throw new CommandError(NOT_32_BITS);
@@ -95,6 +97,8 @@ export const sessionCommands: readonly PortCommand[] = [
     syntax: '[protover [AUTH username password] [SETNAME name]]',
     arity: -1,
     isAllowedUnauthenticated: true,
+    timing: (args, { protocol }) =>
+      args.length === 1 || (args.length === 2 && args[1] === `${protocol}`) ? 'immediate' : 'alone',
     run: hello,
   },
   {

@@ -1,7 +1,7 @@
 /** Dispatch for commands such as CLIENT, whose first argument names a subcommand. */
 import { type Bytes, type CommandArgs, type Reply, statusReply } from '@cashe/codec';
 import { CommandError, wrongArity } from '@cashe/commands';
-import type { ConnectionCommand, Later } from '../client.js';
+import type { ConnectionCommand, Later, Timing } from '../client.js';
 import type { Connection } from '../connection.js';
 
 export type PortCommand = ConnectionCommand<Connection>;
@@ -9,6 +9,8 @@ export type PortCommand = ConnectionCommand<Connection>;
 export interface Subcommand {
   /** The length of `args`, including the command and subcommand names. -n means at least n. */
   readonly arity: number;
+  /** Overrides that of the command. */
+  readonly timing?: Timing;
   run(client: Connection, args: CommandArgs): Reply | Later;
 }
 
@@ -16,7 +18,8 @@ export interface Subcommand {
 export function withSubcommands(
   name: string,
   subcommands: Readonly<Record<string, Subcommand>>,
-): Pick<PortCommand, 'name' | 'arity' | 'syntax' | 'run'> {
+  timing: Timing = 'deferred',
+): Pick<PortCommand, 'name' | 'arity' | 'syntax' | 'timing' | 'run'> {
   const byName = new Map(Object.entries(subcommands));
   const title = name.toUpperCase();
   const names = [...byName.keys()].map((one) => one.toUpperCase());
@@ -26,6 +29,7 @@ export function withSubcommands(
     name,
     arity: -2,
     syntax: `${names.join(' | ')} ...`,
+    timing: (args) => byName.get(args[1]?.toLowerCase() ?? '')?.timing ?? timing,
     run: (client, args) => {
       const subname = args[1]!.toLowerCase();
       const subcommand = byName.get(subname);

@@ -64,6 +64,7 @@ export function syncCommands(parts: SyncParts): readonly PortCommand[] {
       summary: 'Accepts the options that `redis-cli --rdb` sends before `SYNC`.',
       syntax: 'option value [option value ...]',
       arity: -3,
+      timing: 'immediate',
       run: (client, args) => {
         if (args.length % 2 === 0) throw new CommandError('ERR syntax error');
         for (let at = 1; at < args.length; at += 2) {

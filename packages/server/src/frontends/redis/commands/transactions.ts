@@ -1,6 +1,7 @@
 /** MULTI, EXEC, DISCARD, WATCH and UNWATCH. A transaction reaches the leader as one unit. */
 import {
   type Bytes,
+  binaryOfReply,
   type CommandArgs,
   decodeReply,
   detached,
@@ -11,14 +12,14 @@ import {
   type Reply,
 } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
-import type { Later } from '../client.js';
+import { type Later, timingOf } from '../client.js';
 import type { Connection } from '../connection.js';
 import { encodeError, tooLarge } from '../error-replies.js';
 import type { PendingUnit } from '../pending-unit.js';
 import { type QueuedLocal, Transaction, Watches } from '../transaction.js';
 import type { PortCommand } from './subcommands.js';
 
-const common = { group: 'transactions', syntax: '', arity: 1, isImmediate: true } as const;
+const common = { group: 'transactions', syntax: '', arity: 1, timing: 'immediate' } as const;
 
 export const transactionCommands: readonly PortCommand[] = [
   {
@@ -122,6 +123,13 @@ function exec(client: Connection): Reply | Later {
       responder.replyEncoded('');
       return;
     }
+    if (!hasSelect && tracking === undefined && locals.every((one) => isDeferred(client, one))) {
+      unit.isMuted = true;
+      client.whenDue(({ replyEncoded }) =>
+        complete(client, unit, locals, binaryOfReply(unit.reply!), replyEncoded),
+      )(responder);
+      return;
+    }
     const finish = (reply: Bytes): void => {
       const started = client.tracking === tracking ? undefined : client.tracking;
       // The transaction's CLIENT CACHING must not apply to the next command.
@@ -129,11 +137,24 @@ function exec(client: Connection): Reply | Later {
       responder.replyEncoded(reply);
       started?.invalidateReads(unit);
     };
-    unit.done = client.guarded((reply) => {
-      if (/^\*\d/.test(reply)) runLocals(client, locals, repliesOf(client, unit, reply), finish);
-      else responder.replyEncoded(reply);
-    });
+    unit.done = client.guarded((reply) => complete(client, unit, locals, reply, finish));
   };
+}
+
+function isDeferred(client: Connection, { args }: QueuedLocal): boolean {
+  return timingOf(client.routes.named(args[0]!)!.local!, args, client) === 'deferred';
+}
+
+/** Adds the replies of this node's own commands, unless the transaction has not run. */
+function complete(
+  client: Connection,
+  unit: PendingUnit,
+  locals: readonly QueuedLocal[],
+  reply: Bytes,
+  done: (reply: Bytes) => void,
+): void {
+  if (/^\*\d/.test(reply)) runLocals(client, locals, repliesOf(client, unit, reply), done);
+  else done(reply);
 }
 
 /** Splits the leader's reply to EXEC, and applies any SELECT among them to the connection. */

@@ -1,7 +1,7 @@
 /** WAIT and WAITAOF. A write is on a majority's disks before its reply, so few calls must wait. */
 import type { Bytes, Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
-import { type Later, whenSettled } from '../client.js';
+import { type Later, type Timing, whenSettled } from '../client.js';
 import type { Connection } from '../connection.js';
 import type { Replication } from '../replication.js';
 import type { PortCommand } from './subcommands.js';
@@ -28,6 +28,9 @@ export function waitCommands(replication: Replication): readonly PortCommand[] {
     const waitMs = Math.min(timeoutMs || WAIT_MS_MAX, WAIT_MS_MAX);
     return whenSettled(replication.waitFor(wanted, waitMs).then(replyOf));
   };
+  // With order per key, WAIT also keeps later writes from overtaking earlier ones.
+  const timingFor = (wanted: Bytes, { pipeline }: Connection): Timing =>
+    Number(wanted) > replication.guaranteedCount || pipeline.isOrderedPerKey ? 'alone' : 'deferred';
   return [
     {
       name: 'wait',
@@ -35,6 +38,7 @@ export function waitCommands(replication: Replication): readonly PortCommand[] {
       summary: 'Returns the number of followers that have every acknowledged write.',
       syntax: 'numreplicas timeout',
       arity: 3,
+      timing: (args, client) => timingFor(args[1]!, client),
       inTransaction: 'queue',
       run: (client, args) => wait(client, integerOf(args[1]!), args[2]!, (count) => count),
     },
@@ -44,6 +48,7 @@ export function waitCommands(replication: Replication): readonly PortCommand[] {
       summary: 'Returns 1 and the number of further disks with every acknowledged write.',
       syntax: 'numlocal numreplicas timeout',
       arity: 4,
+      timing: (args, client) => timingFor(args[2]!, client),
       inTransaction: 'queue',
       run: (client, args) => {
         if (![0, 1].includes(integerOf(args[1]!))) throw new CommandError(LOCAL_RANGE);

@@ -22,7 +22,7 @@ type FindClient = (caller: Connection, id: number) => Connection | undefined;
 
 export function trackingSubcommands(find: FindClient): Record<string, Subcommand> {
   return {
-    tracking: { arity: -3, run: (client, args) => tracking(client, args, find) },
+    tracking: { arity: -3, timing: 'alone', run: (client, args) => tracking(client, args, find) },
     caching: { arity: 3, run: caching },
     getredir: { arity: 2, run: redirectIdOf },
     trackinginfo: { arity: 2, run: trackingInfo },
