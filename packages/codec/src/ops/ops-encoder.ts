@@ -1,6 +1,6 @@
 import { writeBinary } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
-import { BATCH_BYTES_TARGET, TAG_BYTES } from '../limits.js';
+import { BATCH_BYTES_TARGET, LARGE_VALUE_BYTES_MIN, TAG_BYTES } from '../limits.js';
 import { allocate } from '../wire/memory.js';
 import { isWellFormed, utf8Bytes, writeAscii, writeUtf8 } from '../wire/utf8.js';
 import { varintBytes, writeVarint } from '../wire/varint.js';
@@ -98,6 +98,9 @@ export class OpsEncoder {
   #bytes: Uint8Array = allocate(CAPACITY_BYTES_MIN);
   #pos = 0;
   #count = 0;
+  /** The large values, which only `finish` copies, and their positions in the buffer. */
+  #large: { readonly pos: number; readonly value: Uint8Array }[] = [];
+  #largeBytes = 0;
 
   /** `bytesMax` is the cluster's `batchBytesMax`. */
   constructor(bytesMax: number = BATCH_BYTES_TARGET) {
@@ -106,14 +109,17 @@ export class OpsEncoder {
 
   /** Encoded size of the ops so far, without the 8-byte nonce. */
   get byteLength(): number {
-    return this.#pos;
+    return this.#pos + this.#largeBytes;
   }
 
   get count(): number {
     return this.#count;
   }
 
-  /** Adds an op. Returns false and adds nothing if the batch would exceed its size limit. */
+  /**
+   * Adds an op, whose value must not change until `finish`. Returns false and adds nothing if the
+   * batch would exceed its size limit.
+   */
   add(op: Op): boolean {
     const { key } = op;
     // Nearly every key is ASCII, so assume one byte per character and retry if that is wrong.
@@ -130,8 +136,10 @@ export class OpsEncoder {
     const takes = hasOptions(op) ? rule.takes : rule.takes[0] === 'value' ? onlyValue : none;
     const request = requestBytes(op, takes, keyBytes);
     const size = 1 + varintBytes(request) + request;
-    const needed = this.#pos + varintBytes(size) + size;
-    if (needed > this.#bytesMax - TAG_BYTES) return false;
+    const end = this.#pos + varintBytes(size) + size;
+    if (end + this.#largeBytes > this.#bytesMax - TAG_BYTES) return false;
+    const isLarge = op.value.length >= LARGE_VALUE_BYTES_MIN && takes[0] === 'value';
+    const needed = isLarge ? end - op.value.length : end;
     if (needed > this.#bytes.length) this.#grow(needed);
     const bytes = this.#bytes;
     let pos = writeVarint(size, bytes, this.#pos);
@@ -144,7 +152,14 @@ export class OpsEncoder {
       pos = isAscii ? writeAscii(key, bytes, pos) : writeUtf8(key, bytes, pos);
       if (pos < 0) return undefined;
     }
-    for (let at = 0; at < takes.length; at++) pos = writeField(op, takes[at]!, bytes, pos);
+    if (isLarge) {
+      bytes[pos++] = opFields.value.tag;
+      pos = writeVarint(op.value.length, bytes, pos);
+      this.#large.push({ pos, value: op.value });
+      this.#largeBytes += op.value.length;
+    }
+    for (let at = isLarge ? 1 : 0; at < takes.length; at++)
+      pos = writeField(op, takes[at]!, bytes, pos);
     this.#pos = pos;
     this.#count++;
     return true;
@@ -155,24 +170,31 @@ export class OpsEncoder {
     if (tag !== undefined && tag.length !== TAG_BYTES) {
       throw new CodecError(`a batch nonce must have ${TAG_BYTES} bytes, not ${tag.length}`);
     }
-    const size = this.#pos + (tag === undefined ? 0 : TAG_BYTES);
-    // A very large op fills a buffer of its own, which is handed over instead of copied.
-    const isOwn = this.#pos > BATCH_BYTES_TARGET && this.#bytes.length === this.#pos + TAG_BYTES;
-    const result = isOwn ? this.#bytes.subarray(0, size) : allocate(size);
-    if (!isOwn) result.set(this.#bytes.subarray(0, this.#pos));
-    if (tag !== undefined) result.set(tag, this.#pos);
+    const result = allocate(this.byteLength + (tag === undefined ? 0 : TAG_BYTES));
+    let start = 0;
+    let inserted = 0;
+    for (const { pos, value } of this.#large) {
+      result.set(this.#bytes.subarray(start, pos), start + inserted);
+      result.set(value, pos + inserted);
+      inserted += value.length;
+      start = pos;
+    }
+    result.set(this.#bytes.subarray(start, this.#pos), start + inserted);
+    if (tag !== undefined) result.set(tag, this.byteLength);
     return result;
   }
 
   reset(): void {
     this.#pos = 0;
     this.#count = 0;
+    if (this.#largeBytes > 0) this.#large = [];
+    this.#largeBytes = 0;
     if (this.#bytes.length > CAPACITY_BYTES_KEPT) this.#bytes = allocate(CAPACITY_BYTES_MIN);
   }
 
   #grow(needed: number): void {
     const doubled = Math.min(2 * this.#bytes.length, this.#bytesMax);
-    const grown = allocate(Math.max(needed + TAG_BYTES, doubled));
+    const grown = allocate(Math.max(needed, doubled));
     grown.set(this.#bytes.subarray(0, this.#pos));
     this.#bytes = grown;
   }
