@@ -38,6 +38,7 @@ export {
   entryBytesMax,
   envelopeBytesMax,
   formatOfHints,
+  layOutEntry,
   recencyHintBytesMax,
   seenKeyBytesMax,
 } from './log/entry.js';

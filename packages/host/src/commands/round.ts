@@ -10,7 +10,7 @@ import {
   type DecodedOp,
   type DerivedLimits,
   type EffectList,
-  type EntryPayload,
+  type EntryHeader,
   FeatureFormat,
   isCoordinated,
   type Origin,
@@ -19,9 +19,9 @@ import {
 } from '@cashe/codec';
 import { type Evaluator, type RequestContext, SkippedSlots } from '@cashe/commands';
 import {
-  type DecodedOutcome,
   encodeOutcomes,
   envelopeBytesMax,
+  layOutEntry,
   type OpOutcome,
   OUTCOME_OVERHEAD_BYTES,
   outcomesBytes,
@@ -88,10 +88,10 @@ export class Round {
   readonly #reservations: Reservations;
   readonly #writes: QueuedWrite[] = [];
   readonly #envelopes: BatchEnvelope[] = [];
-  readonly #batches: Uint8Array[] = [];
-  readonly #outcomes: DecodedOutcome[][] = [];
-  /** The outcomes of the last batch, if they are so large that `build` needs a pause of its own. */
-  #unencoded: Outcome[] | undefined;
+  /** The outcomes of each batch, which `build` encodes straight into the entry, and their sizes. */
+  readonly #outcomes: Outcome[][] = [];
+  readonly #sizes: number[] = [];
+  #isLarge = false;
   readonly #unlogged: UnloggedResult[] = [];
   #bytes = HEADER_BYTES;
   #ops = 0;
@@ -161,11 +161,11 @@ export class Round {
     if (this.#isParked) return false;
     this.#writes.push(write);
     this.#envelopes.push(envelope);
-    if (this.#longRun?.unit !== undefined && outcomesBytes(outcomes) > ROUND_BYTES_MAX) {
-      this.#unencoded = outcomes;
-    } else {
-      this.#encode(outcomes);
-    }
+    const size = outcomesBytes(outcomes);
+    this.#outcomes.push(outcomes);
+    this.#sizes.push(size);
+    this.#bytes += size;
+    this.#isLarge = this.#longRun?.unit !== undefined && size > ROUND_BYTES_MAX;
     this.#ops += ops.length;
     return true;
   }
@@ -177,13 +177,13 @@ export class Round {
 
   /** Whether a long run has produced so much that `build` must be called through `buildLater`. */
   get isLarge(): boolean {
-    return this.#unencoded !== undefined;
+    return this.#isLarge;
   }
 
   /** Calls `build` in a pause that follows the long run's. */
   buildLater(build: () => void): void {
     (this.#longRun as LongRun).sequel = {
-      bytes: outcomesBytes(this.#unencoded ?? []),
+      bytes: this.#sizes.at(-1)!,
       work: build,
     };
   }
@@ -191,29 +191,27 @@ export class Round {
   /** Returns the log entry for the evaluated batches, or undefined if none was added. */
   build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined {
     if (this.#writes.length === 0) return undefined;
-    if (this.#unencoded !== undefined) this.#encode(this.#unencoded);
     const { commands, limits, store } = this.#leader;
     const { recencyHints, digest } = stamp(limits.entryBytesMax - this.#bytes);
     const span = this.#span?.decision(this.#writes);
-    const payload: EntryPayload = {
-      header: {
-        formatVersion: Math.max(
-          this.#evaluator.format,
-          span ? FeatureFormat.spans : 0,
-          this.#early ? FeatureFormat.earlyRounds : 0,
-        ),
-        clusterTimeMs: this.#clusterTimeMs,
-        restartLeases: false,
-        envelopes: this.#envelopes,
-        recencyHints,
-        digest,
-        control: undefined,
-        span,
-        evaluatedAfter: this.#early?.afterIndex ?? store.appliedIndex,
-        premises: this.#early?.premises(),
-      },
-      batches: this.#batches,
+    const header: EntryHeader = {
+      formatVersion: Math.max(
+        this.#evaluator.format,
+        span ? FeatureFormat.spans : 0,
+        this.#early ? FeatureFormat.earlyRounds : 0,
+      ),
+      clusterTimeMs: this.#clusterTimeMs,
+      restartLeases: false,
+      envelopes: this.#envelopes,
+      recencyHints,
+      digest,
+      control: undefined,
+      span,
+      evaluatedAfter: this.#early?.afterIndex ?? store.appliedIndex,
+      premises: this.#early?.premises(),
     };
+    const { data, batches } = layOutEntry(header, this.#sizes);
+    const outcomes = this.#outcomes.map((one, at) => encodeOutcomes(one, batches[at]).decoded);
     const { publications } = this.#evaluator;
     const speculation = this.#evaluator.takeSpeculation();
     const onAccepted = (): void => {
@@ -221,8 +219,8 @@ export class Round {
       if (publications.length > 0) commands.publish(publications);
     };
     return {
-      data: undefined,
-      decoded: { payload, ops: [], outcomes: this.#outcomes },
+      data,
+      decoded: { payload: { header, batches }, ops: [], outcomes },
       writes: this.#writes,
       control: undefined,
       onAccepted,
@@ -232,13 +230,6 @@ export class Round {
       isEarly: this.#early !== undefined,
       unlogged: this.#unlogged.length === 0 ? undefined : this.#unlogged,
     };
-  }
-
-  #encode(outcomes: readonly Outcome[]): void {
-    const { bytes, decoded } = encodeOutcomes(outcomes);
-    this.#batches.push(bytes);
-    this.#outcomes.push(decoded);
-    this.#bytes += bytes.length;
   }
 
   #hasRoomFor({ batch, ops }: QueuedWrite): boolean {

@@ -61,7 +61,7 @@ export interface EntryStamp {
 
 /** An entry and the requests waiting for it. */
 export interface BuiltEntry {
-  /** Undefined until the entry is encoded, which a large one never is as a whole. */
+  /** Undefined until the entry is encoded. A large one is logged in parts instead. */
   data: Uint8Array | undefined;
   readonly decoded: DecodedEntry;
   readonly writes: readonly QueuedWrite[];

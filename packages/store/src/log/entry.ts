@@ -133,6 +133,25 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   return ownedBytes(writer.finish());
 }
 
+/** Like `encodeEntry`, for batches of these sizes, which the caller must then write in place. */
+export function layOutEntry(
+  header: EntryHeader,
+  batchSizes: readonly number[],
+): { readonly data: Uint8Array; readonly batches: Uint8Array[] } {
+  const head = writerWithHeader(header, bytesWithoutControl({ header, batches: [] })).finish();
+  let size = head.length;
+  for (const batchSize of batchSizes) size += fieldBytes(batchSize);
+  const data = ownedBytes(allocate(size));
+  data.set(head);
+  let pos = head.length;
+  const batches = batchSizes.map((batchSize) => {
+    pos = writeHead(2, batchSize, data, pos) + batchSize;
+    return data.subarray(pos - batchSize, pos);
+  });
+  checkEntry({ header, batches });
+  return { data, batches };
+}
+
 /** The bytes of `encodeEntry` in pieces, among which are the batches themselves and no copies. */
 export function entryPieces({ header, batches }: Omit<EntryPayload, 'part'>): Uint8Array[] {
   checkEntry({ header, batches });

@@ -40,13 +40,15 @@ export const OUTCOME_OVERHEAD_BYTES = 12;
 
 /**
  * Encodes one batch's outcomes, and also returns what `decodeOutcomes` would. The list is empty if
- * the leader did not evaluate the batch.
+ * the leader did not evaluate the batch. `bytes` must have exactly `outcomesBytes`.
  */
-export function encodeOutcomes(outcomes: readonly OpOutcome<Bytes, EffectList>[]): {
+export function encodeOutcomes(
+  outcomes: readonly OpOutcome<Bytes, EffectList>[],
+  bytes: Uint8Array = allocate(outcomesBytes(outcomes)),
+): {
   readonly bytes: Uint8Array;
   readonly decoded: DecodedOutcome[];
 } {
-  const bytes = allocate(outcomesBytes(outcomes));
   const { buffer, byteOffset } = bytes;
   let pos = 0;
   const decoded = outcomes.map((outcome) => {
