@@ -153,7 +153,7 @@ export {
   uintField,
   writeHead,
 } from './commands/binary-fields.js';
-export { blankFor, fillBlanks } from './commands/blank-requests.js';
+export { batchBytes, blankFor, fillBlanks, omittedBytesOf } from './commands/blank-requests.js';
 export { COMPACT_MARK, COMPACT_NAME_BYTES_MAX, hasCompactMark } from './commands/compact-mark.js';
 export {
   type Delivery,

@@ -325,6 +325,8 @@ export interface WriteBatch {
    * uses them in place of the op's value, which may be a blank; see `blankFor`.
    */
   readonly requests?: readonly (CommandRequest | undefined)[];
+  /** With `requests`: the sum of `omittedBytesOf` over the ops. */
+  readonly omittedBytes?: number;
 }
 export interface ReadBatch {
   readonly kind: 'read';

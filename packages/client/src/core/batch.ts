@@ -29,6 +29,7 @@ type WriteBatchState = 'live' | 'executed' | 'abandoned' | 'dead' | 'shed';
 export class NumberedBatch {
   readonly calls: readonly OpCall[];
   readonly ops: Uint8Array;
+  readonly omittedBytes: number = 0;
   /** Trace context of the first traced call. It is sent alongside the ops. */
   readonly traceparent: string | undefined;
   /** The latest deadline of its callers when it was last sent. A pause may extend them. */
@@ -59,6 +60,7 @@ export class NumberedBatch {
   constructor(calls: readonly OpCall[], ops: Uint8Array) {
     this.calls = calls;
     this.ops = ops;
+    for (const call of calls) this.omittedBytes += call.omittedBytes;
     this.traceparent = traceOf(calls);
     this.deadlineMs = latestDeadline(calls);
     this.earliestMs = earliestDeadline(calls);
@@ -181,6 +183,7 @@ export class Batcher {
     const encoder = this.#encoderFor(limits);
     const calls: OpCall[] = [];
     let weight = 0;
+    let omittedBytes = 0;
     for (;;) {
       const call = queue.peek();
       if (call === undefined || mustWait?.(call) === true) break;
@@ -206,8 +209,9 @@ export class Batcher {
       weight += opWeight(call.op);
       if (calls.length > 0 && weight > limits.batchOpsMax) break;
       // `call.bytes` is an upper bound of the encoded size, and the nonce takes 8 bytes.
-      if (calls.length > 0 && encoder.byteLength + call.bytes + 8 > bytesMax) break;
+      if (calls.length > 0 && encoder.byteLength + omittedBytes + call.bytes + 8 > bytesMax) break;
       if (!encoder.add(call.op)) break;
+      omittedBytes += call.omittedBytes;
       calls.push(call);
       this.#ledger.sealed(call);
       queue.shift();
@@ -233,7 +237,10 @@ export class Batcher {
     if (value.length > limits.valueBytesMax && !call.isEvaluated) {
       message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax}`;
       message += ` (${limitSource('value', hasOldLimits(limits))})`;
-    } else if (call.bytes > limits.opBytesMax && encodedOpBytes(call.op) > limits.opBytesMax) {
+    } else if (
+      call.bytes > limits.opBytesMax &&
+      encodedOpBytes(call.op) + call.omittedBytes > limits.opBytesMax
+    ) {
       message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes`;
       message += ` (${limitSource('request', hasOldLimits(limits))})`;
     }

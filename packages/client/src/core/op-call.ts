@@ -7,6 +7,7 @@ import {
   noKeyGroups,
   type Op,
   type OpPayload,
+  omittedBytesOf,
   opRule,
   type ReadResult,
 } from '@cashe/codec';
@@ -93,6 +94,8 @@ export class OpCall {
   readonly index: number;
   /** An upper bound on the op's encoded size. */
   bytes: number;
+  /** The part of `bytes` that a batch counts but does not hold. */
+  readonly omittedBytes: number;
   /** Submission order within the core. */
   position: number;
   readonly isWrite: boolean;
@@ -143,7 +146,8 @@ export class OpCall {
       ? caller.reach !== 'nothing'
       : isRemoval === true || caller.isWatch === true;
     this.isForAll = isForAll === true || isRange === true;
-    this.bytes = bytesMaxOf(op);
+    this.omittedBytes = omittedBytesOf(op.value, this.request);
+    this.bytes = bytesMaxOf(op) + this.omittedBytes;
     // The routing key of a command was chosen for its plain hash.
     this.#keyGroups = this.isEvaluated ? noKeyGroups : keyGroups;
   }
@@ -159,7 +163,7 @@ export class OpCall {
   /** Replaces the op of a call that is in a batch with one of the same kind and key. */
   replaceOp(op: Op): void {
     this.op = op;
-    this.bytes = bytesMaxOf(op);
+    this.bytes = bytesMaxOf(op) + this.omittedBytes;
   }
 
   /** The keys on which the op must keep its order, or undefined for all keys of its slots. */

@@ -1,4 +1,9 @@
-import type { SessionCallResponse, WriteBatch, WriteResponse } from '@cashe/codec';
+import {
+  batchBytes,
+  type SessionCallResponse,
+  type WriteBatch,
+  type WriteResponse,
+} from '@cashe/codec';
 import { ResendPause } from './backoff.js';
 import { earliestDeadline, latestDeadline, NumberedBatch } from './batch.js';
 import { byPosition, CallQueue } from './call-queue.js';
@@ -108,7 +113,7 @@ export class WriteLane implements TransmissionOwner {
     if (session.isEvicted) return;
     this.#shedRejected(session, nowMs);
     for (const batch of session.toSend()) {
-      if (!this.#context.hasRoom(this.#group, link, batch.ops.length)) return;
+      if (!this.#context.hasRoom(this.#group, link, batchBytes(batch))) return;
       this.#transmit(session, batch, link, nowMs);
     }
     if (session.isBlocked) return;
@@ -137,7 +142,7 @@ export class WriteLane implements TransmissionOwner {
       if (batch === undefined && first === undefined) return;
       // Assign a sequence number only when the batch can be sent. Until then, a timeout can safely
       // be reported as "not committed".
-      const estimate = batch?.ops.length ?? (first?.bytes ?? 0) + 8;
+      const estimate = batch ? batchBytes(batch) : (first?.bytes ?? 0) + 8;
       if (!this.#context.hasRoom(this.#group, link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
         if (first?.isEvaluated && alternatesTooOften(session.outstanding)) return;
@@ -170,7 +175,7 @@ export class WriteLane implements TransmissionOwner {
   }
 
   #transmit(session: WriteSession, batch: NumberedBatch, link: NodeLink, nowMs: number): void {
-    if (!this.#context.hasRoom(this.#group, link, batch.ops.length)) return;
+    if (!this.#context.hasRoom(this.#group, link, batchBytes(batch))) return;
     const id = this.#context.nextTransmission();
     batch.needsSend = false;
     batch.pending += 1;
@@ -192,9 +197,9 @@ export class WriteLane implements TransmissionOwner {
       ops: batch.ops,
     };
     const { traceparent } = batch;
-    const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
+    const transmission = { id, owner: this, batch, bytes: batchBytes(batch), sentMs: nowMs };
     const traced = traceparent === undefined ? message : { ...message, traceparent };
-    link.send(withRequests(this.late.withReport(traced), batch.calls), transmission);
+    link.send(withRequests(this.late.withReport(traced), batch), transmission);
   }
 
   #open(link: NodeLink, nowMs: number): void {
@@ -345,7 +350,7 @@ export class WriteLane implements TransmissionOwner {
     }
     const mayWait = next === 'resendLater' || next === 'fail';
     if (isLatest && (mayWait || batch.rejections > immediateResendsMax)) {
-      this.#pause.begin(batch.rejection, batch.ops.length);
+      this.#pause.begin(batch.rejection, batchBytes(batch));
     }
   }
 
@@ -516,7 +521,7 @@ function withAttempts(message: string, batch: NumberedBatch, shardRejection: str
 }
 
 /** Attaches the commands that a frontend of the node has submitted together with their ops. */
-function withRequests(message: WriteBatch, calls: readonly OpCall[]): WriteBatch {
+function withRequests(message: WriteBatch, { calls, omittedBytes }: NumberedBatch): WriteBatch {
   if (!calls[0]?.isEvaluated || calls.every(({ request }) => request === undefined)) return message;
-  return { ...message, requests: calls.map(({ request }) => request) };
+  return { ...message, requests: calls.map(({ request }) => request), omittedBytes };
 }

@@ -4,7 +4,7 @@
  * its turn has come, the leader stops proposing, so that it has applied its whole log when the
  * pause begins.
  */
-import { type Origin, STALLING_BYTES_MIN } from '@cashe/codec';
+import { batchBytes, type Origin, STALLING_BYTES_MIN } from '@cashe/codec';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
 import type { QueuedWrite, Writes } from '../writes/writes.js';
@@ -76,7 +76,7 @@ export class LongWrites {
     this.#request();
     const isShared = origin.address === '';
     // Sending a very large command again would delay the others even more.
-    const isLarge = write.batch.ops.length >= STALLING_BYTES_MIN;
+    const isLarge = batchBytes(write.batch) >= STALLING_BYTES_MIN;
     const mayWait = !isShared || isLarge || (isAlone && !this.#writes.hasLater(write));
     if (this.#called?.key !== key && !mayWait) return false;
     places.set(key, { ...place, parked: write });
@@ -129,7 +129,7 @@ export class LongWrites {
       }
       const write = this.#parkedAt(key);
       if (write === undefined) return 'waiting';
-      ticket.requestBytes = write.batch.ops.length;
+      ticket.requestBytes = batchBytes(write.batch);
       this.#writes.unpark(write.batch.session);
       this.isHolding = true;
     }

@@ -5,6 +5,7 @@
 import {
   type BatchEnvelope,
   type Bytes,
+  batchBytes,
   Code,
   type CommandRequest,
   type DecodedOp,
@@ -239,7 +240,7 @@ export class Round {
     if (this.#ops + ops.length > config.entryOpsMax) return false;
     // The logged writes of commands are usually smaller than their request, so with this much free
     // space in the entry the whole batch fits.
-    const needed = 2 * batch.ops.length + ROUND_BYTES_MAX;
+    const needed = 2 * batchBytes(batch) + ROUND_BYTES_MAX;
     if (this.#bytes + needed > limits.entryBytesMax) return false;
     return commands.nowMs() - this.#startedMs <= (this.#span ? DECIDING_MS_MAX : ROUND_MS_MAX);
   }
@@ -248,7 +249,7 @@ export class Round {
   #evaluateEarly(early: EarlyRound, write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
     const { commands, lookups } = this.#leader;
     const { hits, misses } = lookups;
-    this.#isParked = write.batch.ops.length > ROUND_BYTES_MAX || !this.#admission.admits(envelope);
+    this.#isParked = batchBytes(write.batch) > ROUND_BYTES_MAX || !this.#admission.admits(envelope);
     const outcomes = this.#isParked ? [] : this.#evaluate(write, envelope);
     if (this.#isParked) {
       early.stop();

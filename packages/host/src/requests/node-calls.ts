@@ -5,6 +5,7 @@
  */
 import {
   type AccessPolicy,
+  batchBytes,
   type CloseSession,
   Code,
   Consistency,
@@ -243,9 +244,8 @@ export class NodeCalls implements Calls {
       submitWrite(target.replica, this.#submitContext(target.replica), batch, origin, done);
     } else {
       const { reads } = this.#cluster?.replicas.get(batch.group) ?? {};
-      const recencyHints = batch.ops.length <= HINTED_BYTES_MAX ? reads?.takeHints() : undefined;
-      fillBlanks(batch, this.#ports.crc32);
-      const filled = { ...batch, requests: [] };
+      const recencyHints = batchBytes(batch) <= HINTED_BYTES_MAX ? reads?.takeHints() : undefined;
+      const filled = fillBlanks(batch, this.#ports.crc32);
       target.forward({ kind: 'write', batch: filled, origin, recencyHints }, (response) => {
         if (response?.kind === 'write') done(response);
         else done({ ...rejectedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
@@ -581,7 +581,7 @@ export class NodeCalls implements Calls {
     return {
       kind: 'remote',
       forward: (call, done) => {
-        const bytes = call.kind === 'write' ? call.batch.ops.length : 0;
+        const bytes = call.kind === 'write' ? batchBytes(call.batch) : 0;
         cluster.replicas.get(0)?.commands.makeRoomFor(bytes);
         const explain: typeof done = (response) =>
           done(response && leaderless.explained(response, group, origin));

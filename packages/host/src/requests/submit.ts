@@ -3,6 +3,7 @@
  * queued. A batch rejected here was never proposed.
  */
 import {
+  batchBytes,
   COMMANDS_FORMAT,
   Code,
   Consistency,
@@ -76,7 +77,7 @@ export function submitWrite(
     if (op !== undefined) op.request = request;
   });
   const { quotas } = context;
-  const released = quotas.takeWrite(origin, batch.ops.length);
+  const released = quotas.takeWrite(origin, batchBytes(batch));
   if (released === undefined) {
     done(rejectedWrite({ batch }, Code.BUSY, quotas.writeBytes.rejection));
     return;

@@ -3,6 +3,7 @@
  * wait for each other in a cycle. See docs/internals/transactions.md.
  */
 import {
+  batchBytes,
   binaryOfText,
   type CommandRequest,
   compareSpans,
@@ -248,7 +249,7 @@ export class Coordinator implements SpanRole {
       admission.executed(batch, 0);
       if (!this.needsSpan(write)) continue;
       admitted.push(write);
-      bytes += batch.ops.length;
+      bytes += batchBytes(batch);
     }
     this.#log.writes.keepForSpan(admitted);
     const waiting = {

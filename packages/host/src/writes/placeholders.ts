@@ -46,7 +46,7 @@ function sessionOf({ batch, origin }: QueuedWrite): string {
  */
 function placeholderFor(write: QueuedWrite, firstNeeded: number): QueuedWrite {
   const firstOutstanding = Math.max(write.batch.firstOutstanding, firstNeeded);
-  const batch = { ...write.batch, firstOutstanding, ops: noBytes };
+  const batch = { ...write.batch, firstOutstanding, ops: noBytes, omittedBytes: 0 };
   if (write.isPlaceholder) return { ...write, batch };
   const rejections = write.isEvaluated
     ? []

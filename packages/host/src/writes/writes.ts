@@ -3,6 +3,7 @@
  * into log entries, and the waiters that respond when an entry is applied.
  */
 import {
+  batchBytes,
   Code,
   type ControlOp,
   type DerivedLimits,
@@ -140,7 +141,7 @@ export class Writes {
     const add = ({ batch, weight }: QueuedWrite): void => {
       if (batch.sequence <= (sequences.get(batch.session) ?? -1)) return;
       sequences.set(batch.session, batch.sequence);
-      usage.bytes += batch.ops.length + weight * entryBytes;
+      usage.bytes += batchBytes(batch) + weight * entryBytes;
       usage.entries += weight;
     };
     for (const { writes } of this.#waiters.values()) writes.forEach(add);
@@ -240,7 +241,7 @@ export class Writes {
   }
 
   #chargeOf({ batch }: QueuedWrite): number {
-    return chargeOf(batch.ops.length, this.#config.proposalBytesMax);
+    return chargeOf(batchBytes(batch), this.#config.proposalBytesMax);
   }
 
   pushControl(
@@ -616,7 +617,7 @@ export function changesBudget({ kind }: ControlOp): boolean {
 }
 
 function sizeOf(write: QueuedWrite): number {
-  return write.batch.ops.length + ENVELOPE_BYTES + write.rejections.length * REJECTED_OP_BYTES;
+  return batchBytes(write.batch) + ENVELOPE_BYTES + write.rejections.length * REJECTED_OP_BYTES;
 }
 
 function buildEntry(

@@ -17,6 +17,7 @@ import {
   encodeReply,
   type Op,
   type OpPayload,
+  omittedBytesOf,
   opFor,
   type QueryResult,
   type ReadResult,
@@ -277,7 +278,7 @@ export class RequestSender implements Caller, Request {
     const onCancelled = (cancel: () => void): void => void this.#cancels?.push(cancel);
     while (dispatcher.calls.deadlineClockMs() <= deadlineMs) {
       const core = dispatcher.core(this.#owner.origin.principal, op.kind === 'query');
-      if (core.hasRoom(op.value.length + OP_MARGIN_BYTES)) {
+      if (core.hasRoom(op.value.length + omittedBytesOf(op.value, op.request) + OP_MARGIN_BYTES)) {
         return (await runOps(core, [op], { deadlineMs, isStale: false, onCancelled }))[0]!;
       }
       await new Promise((resolve) => core.onceRoom(deadlineMs, resolve));
@@ -360,7 +361,7 @@ export class RequestSender implements Caller, Request {
   #submitTo(core: Core, units: readonly PendingUnit[]): void {
     const request = this.#wholeRequest();
     const value = this.isQuery ? encodeCommandRequest(request) : blankFor(request);
-    if (!core.hasRoom(value.length + OP_MARGIN_BYTES)) {
+    if (!core.hasRoom(value.length + omittedBytesOf(value, request) + OP_MARGIN_BYTES)) {
       this.#holder?.release();
       core.onceRoom(this.deadlineMs, () => this.#report({ replies: [], missingScripts: [] }));
       return;

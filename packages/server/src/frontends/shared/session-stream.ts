@@ -7,6 +7,7 @@
 import { Buffer } from 'node:buffer';
 import type { Scheduler, TimerHandle } from '@cashe/client/core';
 import {
+  batchBytes,
   CLIENT_NAME_BYTES_MAX,
   type ClientHello,
   Code,
@@ -502,7 +503,7 @@ const versionsShownMax = 8;
 
 /** The bytes that a batch counts against the flow-control window. */
 function bytesOf(batch: Batch): number {
-  return batch.kind === 'write' || batch.kind === 'read' ? batch.ops.length : 0;
+  return batch.kind === 'write' || batch.kind === 'read' ? batchBytes(batch) : 0;
 }
 
 function valueBytesOf({ results }: ReadResponse): number {
