@@ -33,7 +33,7 @@ const KEY_LENGTH_MASK: number = (1 << KEY_LENGTH_BITS) - 1;
  * Its header holds this number plus the bytes of padding.
  */
 const LONG_VALUE: number = (1 << (32 - KEY_LENGTH_BITS)) - 4;
-const IS_LITTLE_ENDIAN: boolean = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
+export const IS_LITTLE_ENDIAN: boolean = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
 /** Words per CPU cache line. */
 const LINE_WORDS = 16;
 /**

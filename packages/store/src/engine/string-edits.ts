@@ -9,7 +9,7 @@
  */
 import { type DecodedEffect, EDITABLE_BYTES_MIN } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
-import type { Item, Pages } from './pages.js';
+import { IS_LITTLE_ENDIAN, type Item, type Pages } from './pages.js';
 import { Counter, type Records, Word } from './records.js';
 
 export class StringEdits {
@@ -56,9 +56,24 @@ export function endOf({ first, valueStart, valueEnd }: DecodedEffect): number {
   return first + valueEnd - valueStart;
 }
 
-/** Adds the sum of the item's value to `hash`. */
+/** Adds the sum of the value of an item in a page to `hash`. */
 export function addSum(hash: Hash64, item: Item): void {
-  addTerms(hash, item, 0, item.valueEnd - item.valueStart, 1);
+  const { bytes, valueStart, valueEnd } = item;
+  const count = IS_LITTLE_ENDIAN ? (valueEnd - valueStart) >>> 2 : 0;
+  addWords(hash, new Int32Array(bytes.buffer, bytes.byteOffset + valueStart, count), count);
+  addTerms(hash, item, 4 * count, valueEnd - valueStart, 1);
+}
+
+/** Adds the terms of a value's first words, without assembling each from its bytes. */
+function addWords(hash: Hash64, words: Int32Array, count: number): void {
+  let high = hash.high | 0;
+  let low = hash.low | 0;
+  for (let number = 0, end = count | 0; number < end; number++) {
+    const word = words[number]!;
+    high = (high + termHigh(word, number)) | 0;
+    low = (low + termLow(word, number)) | 0;
+  }
+  hash.startFrom(high, low);
 }
 
 /**
