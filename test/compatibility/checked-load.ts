@@ -142,7 +142,9 @@ export function redisLane(address: string, tag: string): Lane & { close(): void 
   const step = async (n: number): Promise<unknown[]> => {
     // A write is ordered after a transaction whose reply was lost, so it shows the outcome.
     const [steps] = client === undefined ? await send(['INCRBY', `{${tag}}:steps`, 0]) : [];
-    const writes = steps === n + 1 ? [] : [['MULTI'], ...writesOf(tag, n), ['EXEC']];
+    // A large request is forwarded and retried in another form than a small one.
+    const padding = ['SREM', `{${tag}}:missing`, 'x'.repeat(n % 2 === 0 ? 1 : 9000)];
+    const writes = steps === n + 1 ? [] : [['MULTI'], padding, ...writesOf(tag, n), ['EXEC']];
     const replies = await send(...writes, ...checksOf(tag, n).map(([args]) => args));
     const error = flat(replies).find((reply) => /^-[A-Z]/.test(reply));
     return error === undefined ? replies.slice(writes.length) : [error];

@@ -5,6 +5,7 @@ import {
   type Op,
   OpsEncoder,
   type Origin,
+  omittedBytesOf,
   opFor,
   type ReadResponse,
   type SessionCallResponse,
@@ -71,6 +72,10 @@ export class HostClient {
       remainingMs: over.remainingMs ?? REMAINING_MS,
       ops: encoder.finish(new Uint8Array(8).fill(sequence)),
       requests: ops.map(({ request }) => request),
+      omittedBytes: ops.reduce(
+        (sum, { value, request }) => sum + omittedBytesOf(value, request),
+        0,
+      ),
     } as const;
     node.calls?.write(batch, this.#origin, done);
   }
