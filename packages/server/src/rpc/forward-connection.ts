@@ -93,7 +93,6 @@ export class ForwardConnection {
     const { nodeId } = peer;
     this.#client = createPeerClient(target, options, { nodeId });
     this.#stream = openStream(this.#client, 'forward');
-    this.#writer = new DirectWriter(this.#stream);
     this.#sweeper = scheduler.every(SWEEP_MS, () => this.#sweep());
     const ageMs = limits.connectionAgeMs * PEER_AGE_FACTOR_MIN;
     this.#ageTimer = tls && scheduler.after(ageMs, () => this.#setOld());
@@ -101,7 +100,7 @@ export class ForwardConnection {
     this.#stream.on('error', () => undefined); // The 'status' event reports the same error.
     this.#stream.on('status', (ended: StatusObject) => this.#onEnd(plainReason(ended.details)));
     const hello = PeerHello.encode(hellos.hello(nodeId)).finish();
-    this.#writer.write([encodeForwardRequest({ kind: 'hello', hello })]);
+    this.#writer = new DirectWriter(this.#stream, encodeForwardRequest({ kind: 'hello', hello }));
   }
 
   /** True if the connection should be replaced before the peer's age limit ends it. TLS only. */

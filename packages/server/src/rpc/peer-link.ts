@@ -234,8 +234,7 @@ export class PeerLink {
       this.#onEnd(stream, plainReason(ended.details));
       this.#events.onStatus(ended.details);
     });
-    const writer = new DirectWriter(stream);
-    writer.write([encodeHelloFrame(this.#hellos.hello(nodeId))]);
+    const writer = new DirectWriter(stream, encodeHelloFrame(this.#hellos.hello(nodeId)));
     return { target, client, stream, writer, timer };
   }
 

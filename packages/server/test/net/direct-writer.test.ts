@@ -7,13 +7,13 @@ import { DirectWriter } from '../../src/net/grpc-js/direct-writer.js';
 import { openStream } from '../../src/rpc/service.js';
 import { until } from '../support/until.js';
 
-it('bypasses grpc-js once that holds no message, and keeps the order for a receiver that pauses', async () => {
+it('bypasses grpc-js after the hello, and keeps the order for a receiver that pauses', async () => {
   const received: string[] = [];
   const server = createServer().on('stream', (stream) => {
     const call = new DirectCall(stream, 1 << 20);
     let isPaused = false;
-    call.write([Buffer.from('hello')]);
     call.onMessage = (message) => {
+      if (received.length === 0) call.write([message]);
       received.push(isPaused ? 'while paused' : Buffer.from(message).toString().trim());
       isPaused = true;
       call.pause();
@@ -30,8 +30,8 @@ it('bypasses grpc-js once that holds no message, and keeps the order for a recei
   });
   const stream = openStream(client, 'forward').on('error', () => undefined);
   const throughLibrary = jest.spyOn(stream, 'write');
-  const writer = new DirectWriter(stream);
-  const sent: string[] = [];
+  const writer = new DirectWriter(stream, Buffer.from('hello'));
+  const sent = ['hello'];
   const send = (padding: number) => {
     sent.push(`${sent.length}`);
     return new Promise<void>((done) =>
@@ -39,13 +39,11 @@ it('bypasses grpc-js once that holds no message, and keeps the order for a recei
     );
   };
   try {
-    await Promise.all([send(1), once(stream, 'data')]);
     await Promise.all([send(1).then(() => send(1)), send(200_000), send(200_000), send(1)]);
-    throughLibrary.mockClear();
     await Promise.all([1, 1, 1, 100_000, 1].map(send));
     await until(() => received.length === sent.length);
     expect(received).toEqual(sent);
-    expect(throughLibrary.mock.calls.length).toBe(0);
+    expect(throughLibrary.mock.calls.length).toBe(1);
   } finally {
     stream.cancel();
     client.close();

@@ -16,32 +16,30 @@ const DEPTH_MAX = 16;
 export class DirectWriter {
   readonly #call: ClientDuplexStream<Buffer, Buffer>;
   #stream: Duplex | undefined;
-  /** Until the peer responds, grpc-js may confirm a message that it has only kept for a retry. */
-  #hasResponse = false;
-  #unconfirmed = 0;
+  /**
+   * The messages that wait for the peer's response to the hello. Only that shows that they cannot
+   * overtake it, because grpc-js confirms messages that it still holds.
+   */
+  #held: Parameters<DirectWriter['write']>[] | undefined = [];
 
-  /** All of the call's messages must be written here. Its channel must have retries disabled. */
-  constructor(call: ClientDuplexStream<Buffer, Buffer>) {
+  /** Sends the call's first message. The call's channel must have retries disabled. */
+  constructor(call: ClientDuplexStream<Buffer, Buffer>, hello: Uint8Array) {
     this.#call = call;
-    call.once('metadata', () => {
-      this.#hasResponse = true;
+    call.write(Buffer.from(hello));
+    call.once('data', () => {
+      const held = this.#held!;
+      this.#held = undefined;
+      this.#stream = streamUnder(call);
+      for (const [message, written] of held) this.write(message, written);
     });
   }
 
   /** A failure is reported only by the call's status. */
   write(message: Pieces, written?: () => void): void {
     const stream = this.#stream;
-    if (stream !== undefined) {
-      if (stream.writable) writePieces(stream, framedPieces(message), written);
-      return;
-    }
-    const isSentWhenConfirmed = this.#hasResponse;
-    this.#unconfirmed++;
-    this.#call.write(Buffer.concat(message), () => {
-      // A direct write must not overtake a message that grpc-js still holds.
-      if (--this.#unconfirmed === 0 && isSentWhenConfirmed) this.#stream = streamUnder(this.#call);
-      written?.();
-    });
+    if (this.#held !== undefined) this.#held.push([message, written]);
+    else if (stream === undefined) this.#call.write(Buffer.concat(message), written);
+    else if (stream.writable) writePieces(stream, framedPieces(message), written);
   }
 }
 
