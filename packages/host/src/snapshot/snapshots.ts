@@ -40,6 +40,8 @@ export interface SnapshotPorts extends RebuildPorts {
 interface Wanted {
   readonly index: LogIndex;
   readonly done: SnapshotOpened;
+  /** When the replica was last seen to lead. */
+  ledAtMs?: number;
 }
 
 type SnapshotOpened = (error: Error | undefined, reader: SnapshotReader | undefined) => void;
@@ -52,6 +54,13 @@ const PINNED_FRACTION_MAX = 0.5;
 
 /** Delay before retrying a snapshot that could not be written, for example on a full disk. */
 const RETRY_MS = 1000;
+/**
+ * A failed snapshot that nobody needs any more is retried too, because only a success ends the
+ * node's warning. Each attempt may fill the disk, so the pause is this many times as long as it.
+ */
+const PROBE_PAUSE_FACTOR = 30;
+/** A deposed leader, whose disk may hang, has this long to finish the snapshot for a backup. */
+const DEPOSED_MS = 10_000;
 /** Each kind of failure is logged at most once in this time. */
 const FAILURE_LOG_MS = 60_000;
 
@@ -94,6 +103,8 @@ export class Snapshots implements ReplicaSnapshots {
   #hasUnusedFiles = false;
   #retaining = false;
   #retryAtMs = 0;
+  #probeAtMs = 0;
+  #failureText = '';
   readonly #failures = new Map<string, { total: number; quietUntilMs: number }>();
   #tickedAtMs = 0;
   #takingSinceMs = 0;
@@ -158,7 +169,7 @@ export class Snapshots implements ReplicaSnapshots {
 
   /**
    * Opens a snapshot that covers `index`, taking one if necessary. Returns a cancel function, after
-   * which `done` is not called.
+   * which `done` is not called. It gets an error if the snapshot cannot be written.
    */
   whenCovers(index: LogIndex, done: SnapshotOpened): () => void {
     const wanted = { index, done };
@@ -189,10 +200,25 @@ export class Snapshots implements ReplicaSnapshots {
 
   #serveWanted(): void {
     for (const wanted of this.#wanted) {
-      if (wanted.index > this.#index || this.#file === '') continue;
+      const isCovered = wanted.index <= this.#index && this.#file !== '';
+      const obstacle = isCovered ? undefined : this.#obstacleTo(wanted);
+      if (!isCovered && obstacle === undefined) continue;
       this.#wanted.delete(wanted);
-      this.#ports.snapshots.open(this.#file, wanted.done);
+      if (isCovered) this.#ports.snapshots.open(this.#file, wanted.done);
+      else wanted.done(new Error(obstacle), undefined);
     }
+  }
+
+  /** Returns why a request should wait no longer. */
+  #obstacleTo(wanted: Wanted): string | undefined {
+    const { group, leads } = this.#replica;
+    const nowMs = this.#context.clock.nowMs();
+    if (nowMs < this.#retryAtMs && !this.#taking) {
+      return `the leader of group ${group} cannot write one: ${this.#failureText}`;
+    }
+    if (leads) wanted.ledAtMs = nowMs;
+    const isDeposed = nowMs - (wanted.ledAtMs ?? nowMs) >= DEPOSED_MS;
+    return isDeposed ? `the leader of group ${group} changed before it had written one` : undefined;
   }
 
   // ---- taking ----
@@ -211,6 +237,7 @@ export class Snapshots implements ReplicaSnapshots {
     if (this.#replica.store.appliedIndex <= this.#index) return false;
     if (this.#holdsUpLog()) return true;
     if (this.#transfers.needSnapshot || this.#wanted.size > 0) return true;
+    if (this.#failuresInARow > 0 && this.#context.clock.nowMs() >= this.#probeAtMs) return true;
     const trigger = Math.max(this.#context.config.snapshotTriggerBytes, this.#bytes);
     const spread = trigger * (0.9 + 0.2 * this.#ports.jitter);
     return this.#ports.wal.bytesSince(this.#replica.group) >= spread;
@@ -288,7 +315,10 @@ export class Snapshots implements ReplicaSnapshots {
       if (error !== undefined) {
         this.#endTaking();
         if (error === superseded) return;
-        this.#retryAtMs = this.#context.clock.nowMs() + RETRY_MS;
+        const nowMs = this.#context.clock.nowMs();
+        this.#retryAtMs = nowMs + RETRY_MS;
+        this.#probeAtMs = nowMs + PROBE_PAUSE_FACTOR * (nowMs - startedMs);
+        this.#failureText = error.message;
         this.#logFailure('error', 'snapshot failed', { index, error: error.message });
         this.#observe('taken', startedMs, false);
         this.#failuresInARow += 1;
