@@ -32,7 +32,7 @@ export function nodeReport(
     problems: health?.problems ?? [],
     health,
     steps: [...steps],
-    evictsCollections: activity.evictionWarning.isActive,
+    evictsCollections: activity.evictionWarning.isActive && node.settings?.eviction === 'lru',
     replicas: groups.map(({ group, raft, stats }) => ({
       group,
       leader: raft.role === 'leader',
