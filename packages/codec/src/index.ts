@@ -548,7 +548,7 @@ export { quantity } from './text/quantity.js';
 export { quoted } from './text/quoted.js';
 export { quotedBytes } from './text/quoted-bytes.js';
 export { isPrintable, printable, redactAddress, redactSecrets } from './text/safe-text.js';
-export { decodePem, decodeText, lineAt, TextInputError } from './text/text-input.js';
+export { decodeCaPem, decodePem, decodeText, lineAt, TextInputError } from './text/text-input.js';
 export { checkJson, checkYamlDepth, decodeYaml, yamlError } from './text/text-syntax.js';
 export type {
   BatchEnvelope,

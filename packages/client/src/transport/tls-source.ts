@@ -4,7 +4,7 @@
  */
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { decodePem, TextInputError } from '@cashe/codec';
+import { decodeCaPem, decodePem, TextInputError } from '@cashe/codec';
 import { invalid } from '../core/option-check.js';
 import { unreadableReason } from './secret-file.js';
 
@@ -80,7 +80,8 @@ export class TlsSource {
     const file = fileOf(given);
     if (given === undefined) return undefined;
     try {
-      return Buffer.from(decodePem(file === undefined ? Buffer.from(given) : await readFile(file)));
+      const decode = part === 'ca' ? decodeCaPem : decodePem;
+      return Buffer.from(decode(file === undefined ? Buffer.from(given) : await readFile(file)));
     } catch (error) {
       if (error instanceof TextInputError) throw invalid(error.describe(file ?? `tls.${part}`));
       throw invalid(`tls.${part} cannot be read: ${unreadableReason(file ?? '', error)}`);

@@ -61,6 +61,14 @@ export function decodePem(bytes: Uint8Array): string {
   return decodeText(bytes);
 }
 
+/** Node.js accepts a CA file without a certificate, and then trusts no server. */
+export function decodeCaPem(bytes: Uint8Array): string {
+  const text = decodePem(bytes);
+  if (/-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/.test(text)) return text;
+  const state = text.trim() === '' ? 'is empty' : 'holds no certificate in PEM form';
+  throw new TextInputError(`${state}; it must hold the certificate of the CA`);
+}
+
 /**
  * Returns the 1-based number of the line that contains `offset`. LF, CRLF and CR each end a line.
  */

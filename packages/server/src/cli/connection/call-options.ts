@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { parseConnectionUrl } from '@cashe/client/url';
-import { decodePem, redactAddress } from '@cashe/codec';
+import { decodeCaPem, decodePem, redactAddress } from '@cashe/codec';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, formatAddress, parseAddress, readTextFile } from '../../calls.js';
 import { reading } from '../io/text-input.js';
@@ -183,7 +183,11 @@ function callTls(flags: TlsFlags): CallTls | undefined {
     throw new CommandError(exitCodes.usage, '--tls-cert and --tls-key must be given together');
   }
   if (tlsCa === undefined && tlsCert === undefined) return tls === true ? true : undefined;
-  const pem = { ca: readPemFile(tlsCa), cert: readPemFile(tlsCert), key: readPemFile(tlsKey) };
+  const pem = {
+    ca: readPemFile(tlsCa, decodeCaPem),
+    cert: readPemFile(tlsCert),
+    key: readPemFile(tlsKey),
+  };
   secureContextOf(pem);
   return pem;
 }
@@ -198,12 +202,15 @@ function secureContextOf(tls: CallTls): SecureContext {
   }
 }
 
-export function readPemFile(file: string | undefined): Buffer | undefined {
+export function readPemFile(
+  file: string | undefined,
+  decode: (bytes: Uint8Array) => string = decodePem,
+): Buffer | undefined {
   if (file === undefined) return undefined;
   if (/-----BEGIN|^LS0tLS1CRUdJTi/.test(file)) {
     const message =
       '--tls-ca, --tls-cert and --tls-key take the name of a PEM file, not its contents';
     throw new CommandError(exitCodes.usage, message);
   }
-  return Buffer.from(reading(file, () => readTextFile(file, pemBytesMax, decodePem)));
+  return Buffer.from(reading(file, () => readTextFile(file, pemBytesMax, decode)));
 }

@@ -1,4 +1,6 @@
 /** `cashe import`: connects `@cashe/migration` to the terminal and the cluster. */
+
+import { decodeCaPem } from '@cashe/codec';
 import { type ImportFlags, type ImportPorts, runImport } from '@cashe/migration';
 import { type CallOptions, readPemFile } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
@@ -12,7 +14,7 @@ export function importRedis(
 ): Promise<number> {
   const ports: ImportPorts = {
     io,
-    readPemFile,
+    readPemFile: (file) => readPemFile(file, decodeCaPem),
     withCluster: (use) => withKv(open, options, use),
     describeNeeds: async (needs) => (await import('./memory-needs.js')).describeNeeds(needs),
   };
