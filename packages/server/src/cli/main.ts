@@ -17,6 +17,7 @@ import { ttlActions } from './commands/keys/ttl-commands.js';
 import { watchActions } from './commands/keys/watch-command.js';
 import type { RecoverActions } from './commands/offline/recover-command.js';
 import type { StartNode } from './commands/serve/serve.js';
+import type { CallOptions } from './connection/call-options.js';
 import type { OpenCluster } from './connection/cluster-client.js';
 import { escapingIo, type Io, processIo } from './io/io.js';
 import type { Actions } from './program/actions.js';
@@ -82,20 +83,28 @@ function actions(io: Io): Actions {
     },
     status: async (options) => (await cluster()).status(options),
     groups: async (options) => (await cluster()).groups(options),
-    members: async (options) => (await cluster()).members(options),
-    leave: async (id, options) => (await cluster()).leave(id, options),
-    readmit: async (id, options) => (await cluster()).readmit(id, options),
-    cordon: async (id, options) => (await cluster()).cordon(id, options),
-    uncordon: async (id, options) => (await cluster()).uncordon(id, options),
-    move: async (group, from, to, options) => (await cluster()).move(group, from, to, options),
-    split: async (group, into, options) => (await cluster()).split(group, into, options),
-    merge: async (request, options) => (await cluster()).merge(request, options),
-    cancel: async (options) => (await cluster()).cancel(options),
-    transfer: async (id, options) => (await cluster()).transfer(id, options),
+    members: async (options) => (await cluster()).members(options).catch(explain(options)),
+    leave: async (id, options) => (await cluster()).leave(id, options).catch(explain(options)),
+    readmit: async (id, options) => (await cluster()).readmit(id, options).catch(explain(options)),
+    cordon: async (id, options) => (await cluster()).cordon(id, options).catch(explain(options)),
+    uncordon: async (id, options) =>
+      (await cluster()).uncordon(id, options).catch(explain(options)),
+    move: async (group, from, to, options) =>
+      (await cluster()).move(group, from, to, options).catch(explain(options)),
+    split: async (group, into, options) =>
+      (await cluster()).split(group, into, options).catch(explain(options)),
+    merge: async (request, options) =>
+      (await cluster()).merge(request, options).catch(explain(options)),
+    cancel: async (options) => (await cluster()).cancel(options).catch(explain(options)),
+    transfer: async (id, options) =>
+      (await cluster()).transfer(id, options).catch(explain(options)),
     top: async (options) => (await import('./commands/top/top.js')).top(await admin(), io, options),
-    backup: async (file, options) => (await backups()).backup(file, options),
-    exportRdb: async (file, options) => (await backups()).exportRdb(file, options),
-    restore: async (file, options) => (await backups()).restore(file, options),
+    backup: async (file, options) =>
+      (await backups()).backup(file, options).catch(explain(options)),
+    exportRdb: async (file, options) =>
+      (await backups()).exportRdb(file, options).catch(explain(options)),
+    restore: async (file, options) =>
+      (await backups()).restore(file, options).catch(explain(options)),
     exec: async (words, options) =>
       (await import('./commands/exec/exec.js')).exec(openKeys, io, words, options),
     subscribe: async (names, options) =>
@@ -109,17 +118,35 @@ function actions(io: Io): Actions {
     configExample: async () => (await config()).configExample(),
     configReference: async () => (await config()).configReference(),
     getConfig: async (key, options) => (await settings()).getConfig(key, options),
-    setConfig: async (key, value, options) => (await settings()).setConfig(key, value, options),
+    setConfig: async (key, value, options) =>
+      (await settings()).setConfig(key, value, options).catch(explain(options)),
     getAccess: async (options) => (await access()).getAccess(options),
-    setAccess: async (file, options) => (await access()).setAccess(file, options),
-    addToken: async (name, roles, options) => (await access()).addToken(name, roles, options),
-    rotateToken: async (name, options) => (await access()).rotateToken(name, options),
-    retireToken: async (name, options) => (await access()).retireToken(name, options),
-    removeToken: async (name, options) => (await access()).removeToken(name, options),
-    setRole: async (name, grants, options) => (await access()).setRole(name, grants, options),
-    removeRole: async (name, options) => (await access()).removeRole(name, options),
-    bind: async (principal, role, options) => (await access()).bind(principal, role, options),
-    unbind: async (principal, role, options) => (await access()).unbind(principal, role, options),
+    setAccess: async (file, options) =>
+      (await access()).setAccess(file, options).catch(explain(options)),
+    addToken: async (name, roles, options) =>
+      (await access()).addToken(name, roles, options).catch(explain(options)),
+    rotateToken: async (name, options) =>
+      (await access()).rotateToken(name, options).catch(explain(options)),
+    retireToken: async (name, options) =>
+      (await access()).retireToken(name, options).catch(explain(options)),
+    removeToken: async (name, options) =>
+      (await access()).removeToken(name, options).catch(explain(options)),
+    setRole: async (name, grants, options) =>
+      (await access()).setRole(name, grants, options).catch(explain(options)),
+    removeRole: async (name, options) =>
+      (await access()).removeRole(name, options).catch(explain(options)),
+    bind: async (principal, role, options) =>
+      (await access()).bind(principal, role, options).catch(explain(options)),
+    unbind: async (principal, role, options) =>
+      (await access()).unbind(principal, role, options).catch(explain(options)),
+  };
+}
+
+/** Returns the error handler of an admin command. */
+function explain(options: CallOptions): (error: unknown) => Promise<never> {
+  return async (error) => {
+    const { withFaults } = await import('./commands/cluster/node-steps.js');
+    throw await withFaults(await admin(), options, error);
   };
 }
 
@@ -166,11 +193,12 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   const variables = process.env;
   const loaded = loadConfig({ flags, configFile, variables, terminal: io.stderrIsTerminal });
   await silence();
-  const [{ createLogger, startNode }, { serve }, { processHost }] = await Promise.all([
-    import('../process.js'),
-    import('./commands/serve/serve.js'),
-    import('./commands/serve/process-host.js'),
-  ]);
+  const [{ createLogger, startNode }, { serve }, { processHost }] =
+    await Promise.all([
+      import('../process.js'),
+      import('./commands/serve/serve.js'),
+      import('./commands/serve/process-host.js'),
+    ]);
   const { options } = loaded;
   const logger = createLogger({ ...options.log, nodeId: options.id });
   const host = processHost();
