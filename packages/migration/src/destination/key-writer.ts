@@ -15,6 +15,7 @@ export class KeyWriter {
   readonly #source: SourceKey;
   readonly #tags: readonly Bytes[];
   #hasWritten = false;
+  #hasReplaced = false;
   /** The Unix time at which the last of the written items expires. */
   #itemsEndMs = 0;
 
@@ -32,6 +33,11 @@ export class KeyWriter {
 
   get hasWritten(): boolean {
     return this.#hasWritten;
+  }
+
+  /** Whether the first transaction deleted an existing key. */
+  get hasReplaced(): boolean {
+    return this.#hasReplaced;
   }
 
   /** Whether nothing has been written but hash fields with a TTL. */
@@ -82,6 +88,7 @@ export class KeyWriter {
     for (const item of page.items) {
       this.#itemsEndMs = Math.max(this.#itemsEndMs, expiryOfItem(page, item));
     }
+    this.#hasReplaced ||= !this.#hasWritten && replies[0] === 1;
     this.#hasWritten = true;
     const reason = replies.map(rejectionOf).find(Boolean);
     if (reason !== undefined) throw new Skip(reason);

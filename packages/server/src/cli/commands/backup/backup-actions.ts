@@ -1,8 +1,8 @@
 /** `cashe backup` and `export`: stream the entries of every shard into a file, with retries. */
 
 import { setTimeout } from 'node:timers/promises';
-import { quantity } from '@cashe/codec';
-import type { CacheSettings, ListMembersResponse } from '@cashe/proto';
+import { policyMessage, quantity } from '@cashe/codec';
+import type { AccessPolicy, CacheSettings, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
 import { PartialFile } from '../../../calls.js';
 import type { CallOptions } from '../../connection/call-options.js';
@@ -13,7 +13,7 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { regroup } from '../cluster/regroup.js';
 import { membersBetweenSplits } from '../cluster/split-wait.js';
 import type { OpenKv } from '../keys/kv-commands.js';
-import type { BackupActions } from './backup-command.js';
+import type { AccessFlag, BackupActions } from './backup-command.js';
 import { type BackupFormat, BackupWriter } from './backup-file.js';
 import { Progress } from './backup-progress.js';
 import { type BackupSummary, summarizeBackupMessage } from './backup-summary.js';
@@ -29,7 +29,7 @@ const snapshotBytesPerMs = 20_000;
 export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io): BackupActions {
   const save = async <Format extends BackupFormat>(
     path: string,
-    options: CallOptions,
+    options: CallOptions & AccessFlag,
     what: string,
     formatOf: (file: PartialFile) => Format,
   ): Promise<Format> => {
@@ -42,7 +42,10 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       const { cache, clusterId, groups } = status;
       const nodeBytes = groups.reduce((sum, group) => sum + group.bytes, 0);
       const silenceMs = options.timeoutMs + Math.floor(nodeBytes / snapshotBytesPerMs);
-      const saving = { writer, progress, cache, clusterId, silenceMs };
+      const access = options.withAccess
+        ? await withNode(openCluster, options, policyWithHashes)
+        : undefined;
+      const saving = { access, writer, progress, cache, clusterId, silenceMs };
       const rewind = writer.mark();
       for (let attempt = 1; !(await saveAll(openCluster, options, io, saving)); attempt += 1) {
         if (attempt === attemptsMax) throw splitAgain();
@@ -85,13 +88,25 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       return exitCodes.negative;
     },
     restore: (file, options) => {
-      const settings = async () =>
-        (await withNode(openCluster, options, (api) => api.status())).cache;
-      const setKeyGroups = (keyGroups: string) =>
-        withNode(openCluster, options, (api) => regroup(api, keyGroups, io));
-      return restore(openKv, io, file, options, settings, setKeyGroups);
+      const call = <T>(run: (api: ClusterApi) => Promise<T>): Promise<T> =>
+        withNode(openCluster, options, run);
+      return restore(openKv, io, file, options, {
+        readSettings: async () => (await call((api) => api.status())).cache,
+        setKeyGroups: (keyGroups) => call((api) => regroup(api, keyGroups, io)),
+        prepareAccess: async (policy) => {
+          const { revision } = await call((api) => api.getAccess());
+          return () => call((api) => api.setAccess(policy, revision));
+        },
+      });
     },
   };
+}
+
+async function policyWithHashes(api: ClusterApi): Promise<AccessPolicy> {
+  const { policy } = await api.getAccess(true);
+  if (policy.tokens.every(({ sha256 }) => sha256 !== '')) return policyMessage(policy);
+  const message = '--with-access needs release 0.8.0 on the nodes, which sent no token hashes';
+  throw new CommandError(exitCodes.refused, message);
 }
 
 interface SavedGroup {
@@ -145,6 +160,7 @@ function splitAgain(): CommandError {
 }
 
 interface Saving {
+  readonly access: AccessPolicy | undefined;
   readonly writer: BackupFormat;
   readonly progress: Progress;
   /** The cluster's settings, for a leader whose release does not send them. */
@@ -172,7 +188,7 @@ async function saveGroup(
   open: OpenCluster,
   options: CallOptions,
   { group, cut }: SavedAt & { readonly group: number },
-  { writer, progress, cache, clusterId, silenceMs }: Saving,
+  { access, writer, progress, cache, clusterId, silenceMs }: Saving,
 ): Promise<SavedAt | false> {
   const savedAt = { cut };
   const [rewind, entries] = [writer.mark(), progress.entries];
@@ -188,6 +204,7 @@ async function saveGroup(
       let saved = message;
       if (part?.$case === 'start') {
         part.value.cache ??= cache;
+        part.value.access = access;
         savedAt.cut = part.value.cut;
         saved = BackupResponse.encode({ part }).finish();
         progress.expected = progress.entries + part.value.held;

@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type CallOptions, callOptions, withCallOptions } from '../../connection/call-options.js';
 
 export interface BackupActions {
-  backup(file: string, options: CallOptions): Promise<number>;
+  backup(file: string, options: CallOptions & AccessFlag): Promise<number>;
   exportRdb(file: string, options: CallOptions & ExportFlags): Promise<number>;
   restore(file: string, options: CallOptions & RestoreFlags): Promise<number>;
 }
@@ -15,9 +15,16 @@ interface ExportFlags {
   readonly valkey?: boolean;
 }
 
-interface RestoreFlags {
+export interface AccessFlag {
+  readonly withAccess?: boolean;
+}
+
+export interface RestoreFlags extends AccessFlag {
   /** Restores each TTL as it was at backup time, instead of subtracting the age of the backup. */
   readonly keepTtl: boolean;
+  readonly ifAbsent?: boolean;
+  readonly prefix?: readonly string[];
+  readonly dryRun?: boolean;
 }
 
 /** The default of `--timeout`. It limits the wait for each response, not the whole command. */
@@ -30,13 +37,18 @@ export function addBackupCommands(
   withCallOptions(program.command('backup'), silenceMs)
     .description('save all entries to a file, as a point-in-time snapshot of each shard')
     .argument('<file>', 'created when the backup is complete; replaces an existing file')
-    .action((file: string, options: CallOptions) =>
+    .option('--with-access', 'also save the access policy, with the hashes of its tokens')
+    .action((file: string, options: CallOptions & AccessFlag) =>
       finish(actions.backup(file, callOptions(options))),
     );
   withCallOptions(program.command('restore'), silenceMs)
-    .description('write the entries of a backup to the cluster; other keys are not changed')
+    .description('write the entries of a backup to the cluster, replacing keys of the same names')
     .argument('<file>')
     .option('--keep-ttl', 'do not subtract the age of the backup from TTLs', false)
+    .option('--if-absent', 'keep every key that exists; safe while applications write')
+    .option('--prefix <PREFIX>', 'restore only keys with this prefix; may be repeated', addPrefix)
+    .option('--dry-run', 'count what would be restored, replaced or kept, and change nothing')
+    .option('--with-access', "afterwards, replace the access policy with the backup's")
     .action((file: string, options: CallOptions & RestoreFlags) =>
       finish(actions.restore(file, callOptions(options))),
     );
@@ -59,6 +71,12 @@ export function addBackupCommands(
     .action((file: string, options: CallOptions & ExportFlags) =>
       finish(actions.exportRdb(file, callOptions(options))),
     );
+}
+
+function addPrefix(prefix: string, before: readonly string[] = []): readonly string[] {
+  // An unset shell variable must not select everything.
+  if (prefix === '') throw new InvalidArgumentError('must not be empty; omit it for all keys');
+  return [...before, prefix];
 }
 
 function targetOf(version: string): RdbTarget {

@@ -22,9 +22,15 @@ import {
 } from '@cashe/migration/writing';
 import type { BackupPart } from '@cashe/proto';
 import type { KvApi } from '../keys/kv-commands.js';
+import { StagedKey, type StagingNames } from './staged-key.js';
 
-/** The result of restoring one key. */
-type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
+/** The result of restoring one key. `kept` means that an existing key stays as it is. */
+export type KeyOutcome =
+  | 'written'
+  | 'replaced'
+  | 'kept'
+  | 'expired'
+  | { readonly rejection: string };
 
 const commandsByType: ReadonlyMap<string, string> = new Map([
   ['string', 'SET'],
@@ -40,16 +46,23 @@ const commandsByType: ReadonlyMap<string, string> = new Map([
 /** Writes the parts of one key, in order. */
 export class PartWriter {
   readonly #writer: KeyWriter;
+  readonly #staged: StagedKey | undefined;
+  readonly #expiresAtMs: number;
   readonly #streamState: readonly Bytes[];
   /** The Unix time from which the TTLs of fields count. */
   readonly #savedAtMs: number;
   #outcome: Promise<KeyOutcome> = Promise.resolve('written');
 
-  /** `ageMs`, the age of the backup, is subtracted from the key's TTL. */
-  constructor(destination: Destination, first: BackupPart, ageMs: number) {
+  /**
+   * `ageMs`, the age of the backup, is subtracted from the key's TTL. With `staging`, the key is
+   * written only if it is absent.
+   */
+  constructor(destination: Destination, first: BackupPart, ageMs: number, staging?: StagingNames) {
     const { database, key, streamState, ttlMs } = first;
     const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;
-    const source = { key: binaryOf(key), expiresAtMs };
+    this.#expiresAtMs = expiresAtMs ?? Infinity;
+    this.#staged = staging && new StagedKey(destination, database, binaryOf(key), staging);
+    const source = this.#staged ?? { key: binaryOf(key), expiresAtMs };
     const target = mayBeSmallerPlain(first) ? inSmallerLayout(destination) : destination;
     this.#writer = new KeyWriter(target, database, source, first.tags.map(binaryOfText));
     this.#savedAtMs = Date.now() - ageMs;
@@ -66,15 +79,23 @@ export class PartWriter {
 
   async #send(part: BackupPart): Promise<KeyOutcome> {
     const writer = this.#writer;
-    if (writer.hasExpired) return 'expired';
+    const hasExpired = (): boolean => this.#expiresAtMs <= performance.now();
     try {
+      if (hasExpired()) {
+        if (this.#staged) await writer.discard();
+        return 'expired';
+      }
+      if (this.#staged && !writer.hasWritten && (await this.#staged.isTaken())) return 'kept';
       await writer.write(pageOf(part, this.#savedAtMs));
       if (part.isLast && part.type.startsWith('stream')) await this.#finishStream();
-      return part.isLast && !writer.hasWritten ? 'expired' : 'written';
+      if (!part.isLast) return 'written';
+      if (!writer.hasWritten) return 'expired';
+      if (this.#staged) return await this.#staged.publish(this.#expiresAtMs, writer.mayRunEmpty);
+      return writer.hasReplaced ? 'replaced' : 'written';
     } catch (error) {
       if (!(error instanceof Skip)) throw error;
       await writer.discard();
-      return writer.hasExpired ? 'expired' : { rejection: error.message };
+      return hasExpired() ? 'expired' : { rejection: error.message };
     }
   }
 
@@ -134,11 +155,21 @@ function inSmallerLayout(destination: Destination): Destination {
 }
 
 /** Restores a part of the type `function`, whose only item is the code of a library. */
-export async function writeLibrary(kv: KvApi, { items }: BackupPart): Promise<KeyOutcome> {
+export async function writeLibrary(
+  kv: KvApi,
+  { items }: BackupPart,
+  ifAbsent: boolean,
+): Promise<KeyOutcome> {
   const code = binaryOf(items[0]?.fields[0] ?? new Uint8Array(0));
-  const unit = unitOf(['FUNCTION', 'LOAD', 'REPLACE', code]);
-  const error = errorTextOf(await kv.callEach((cashe, left) => cashe.commands.runUnit(unit, left)));
-  return error === undefined ? 'written' : { rejection: partsOfError(error).message };
+  const load = async (...flags: string[]): Promise<string | undefined> => {
+    const unit = unitOf(['FUNCTION', 'LOAD', ...flags, code]);
+    return errorTextOf(await kv.callEach((cashe, left) => cashe.commands.runUnit(unit, left)));
+  };
+  const first = await load();
+  if (first === undefined) return 'written';
+  if (ifAbsent && /Library .* already exists/.test(first)) return 'kept';
+  const error = ifAbsent ? first : await load('REPLACE');
+  return error === undefined ? 'replaced' : { rejection: partsOfError(error).message };
 }
 
 function pageOf(part: BackupPart, savedAtMs: number): Page {

@@ -1,0 +1,149 @@
+/** Validates a backup file, and divides the selected keys into batches. */
+import type { BackupEntries, BackupEntry, BackupPart, BackupStart } from '@cashe/proto';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { readBackup } from './backup-file.js';
+import { keyCountOf } from './backup-progress.js';
+
+const batchEntriesMax = 1_000;
+const batchBytesMax = 512 * 1024;
+const batchesInFlightMax = 8;
+
+export interface Selection {
+  readonly file: string;
+  /** If there are any, only keys with one of these prefixes count, and no function library. */
+  readonly prefixes: readonly Buffer[];
+}
+
+/** Holds either whole string keys (`entries`) or chunks of other keys (`parts`), never both. */
+export interface Batch extends BackupEntries {
+  /** The number of selected keys that end before this batch. A key may span several batches. */
+  readonly first: number;
+  /** When the entries were saved, in ms since 1970. */
+  readonly savedAtMs: number;
+}
+
+/**
+ * Validates the whole file and counts its entries, so that a damaged file is rejected before
+ * anything is restored.
+ */
+export async function inspect({
+  file,
+  prefixes,
+}: Selection): Promise<{ total: number; head: BackupStart | undefined }> {
+  let head: BackupStart | undefined;
+  let [total, sent, sentParts] = [0, 0, 0];
+  let start: BackupStart | undefined;
+  /** The previous part, if its key has more parts. */
+  let unfinished: BackupPart | undefined;
+  for await (const { part } of readBackup(file)) {
+    if (part?.$case === 'start') {
+      if (start !== undefined) throw incomplete(file, start);
+      start = part.value;
+      if (head?.cache === undefined) head = start;
+      [sent, sentParts] = [0, 0];
+    } else if (part?.$case === 'entries') {
+      if (start === undefined) throw incomplete(file, start);
+      for (const next of part.value.parts) {
+        if (unfinished !== undefined && !isSameKey(unfinished, next)) throw incomplete(file, start);
+        unfinished = next.isLast ? undefined : next;
+      }
+      sent += part.value.entries.length;
+      sentParts += part.value.parts.length;
+      total += keyCountOf(selected(part.value, prefixes));
+    } else if (part?.$case === 'end') {
+      const { entries, parts = 0 } = part.value;
+      const isComplete = entries === sent && parts === sentParts && unfinished === undefined;
+      if (!isComplete) throw incomplete(file, start);
+      start = undefined;
+    }
+  }
+  if (start !== undefined) throw incomplete(file, start);
+  return { total, head };
+}
+
+function isSameKey(one: BackupPart, other: BackupPart): boolean {
+  const isSameName = Buffer.compare(one.key, other.key) === 0;
+  const typeOf = ({ type }: BackupPart) => (type === 'stream-groups' ? 'stream' : type);
+  return isSameName && one.database === other.database && typeOf(one) === typeOf(other);
+}
+
+function incomplete(file: string, start: BackupStart | undefined): CommandError {
+  const group = start === undefined ? 'a group' : `group ${start.group}`;
+  return new CommandError(exitCodes.refused, `${file}: ${group} is not complete`);
+}
+
+/** Runs several batches at a time. After a failure it waits for those in flight, then throws. */
+export async function forEachBatch(
+  selection: Selection,
+  run: (batch: Batch) => Promise<void>,
+): Promise<void> {
+  const inFlight = new Set<Promise<void>>();
+  const failures: unknown[] = [];
+  try {
+    for await (const batch of batchesOf(selection)) {
+      const running: Promise<void> = run(batch)
+        .catch((error: unknown) => void failures.push(error))
+        .finally(() => inFlight.delete(running));
+      inFlight.add(running);
+      if (inFlight.size >= batchesInFlightMax) await Promise.race(inFlight);
+      if (failures.length > 0) break;
+    }
+  } finally {
+    await Promise.all(inFlight);
+  }
+  if (failures.length > 0) throw failures[0];
+}
+
+async function* batchesOf({ file, prefixes }: Selection): AsyncGenerator<Batch> {
+  let first = 0;
+  let savedAtMs = 0;
+  for await (const { part } of readBackup(file)) {
+    if (part?.$case === 'start') savedAtMs = part.value.timeMs;
+    if (part?.$case !== 'entries') continue;
+    const { entries, parts } = selected(part.value, prefixes);
+    const batches = [
+      ...Array.from(split(entries, entryBytes), (some) => ({ entries: some, parts: [] })),
+      ...Array.from(split(parts, partBytes), (some) => ({ entries: [], parts: some })),
+    ];
+    for (const batch of batches) {
+      yield { ...batch, first, savedAtMs };
+      first += keyCountOf(batch);
+    }
+  }
+}
+
+function entryBytes({ key, value }: BackupEntry): number {
+  return key.length + value.length;
+}
+
+function partBytes({ items, key }: BackupPart): number {
+  return items
+    .flatMap(({ fields }) => fields)
+    .reduce((sum, { length }) => sum + length, key.length);
+}
+
+function* split<T>(entries: readonly T[], bytesOf: (entry: T) => number): Generator<T[]> {
+  let batch: T[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    const size = bytesOf(entry);
+    if (batch.length === batchEntriesMax || (batch.length > 0 && bytes + size > batchBytesMax)) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(entry);
+    bytes += size;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+function selected(all: BackupEntries, prefixes: readonly Buffer[]): BackupEntries {
+  if (prefixes.length === 0) return all;
+  const matches = (key: Uint8Array): boolean =>
+    prefixes.some((prefix) => prefix.equals(key.subarray(0, prefix.length)));
+  return {
+    entries: all.entries.filter(({ key }) => matches(Buffer.from(key))),
+    parts: all.parts.filter(({ key, type }) => type !== 'function' && matches(key)),
+  };
+}
