@@ -19,7 +19,7 @@ import type { RecoverActions } from './commands/offline/recover-command.js';
 import type { StartNode } from './commands/serve/serve.js';
 import type { CallOptions } from './connection/call-options.js';
 import type { OpenCluster } from './connection/cluster-client.js';
-import { escapingIo, type Io, processIo } from './io/io.js';
+import { escapingIo, type Io, processIo, writesToJournal } from './io/io.js';
 import type { Actions } from './program/actions.js';
 import { exitCodes } from './program/exit-codes.js';
 import { describeCommands, runProgram } from './program/program.js';
@@ -193,17 +193,18 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   const variables = process.env;
   const loaded = loadConfig({ flags, configFile, variables, terminal: io.stderrIsTerminal });
   await silence();
-  const [{ createLogger, startNode }, { serve }, { processHost }] =
+  const [{ createLogger, startNode }, { serve }, { notifyStarted, processHost }] =
     await Promise.all([
       import('../process.js'),
       import('./commands/serve/serve.js'),
       import('./commands/serve/process-host.js'),
     ]);
   const { options } = loaded;
-  const logger = createLogger({ ...options.log, nodeId: options.id });
+  const logger = createLogger({ ...options.log, nodeId: options.id, isJournal: writesToJournal() });
   const host = processHost();
   const start: StartNode = async (...args) => {
     const node = await startNode(...args);
+    void node.started?.then(() => notifyStarted(logger));
     // Deferred until now, because optimizing code that runs only at startup would waste CPU time.
     void node.ready.then(() => optimizeEarly(process.versions.node, node.isSharded));
     return node;

@@ -104,6 +104,8 @@ export interface RunningNode {
   readonly redisAddress?: string | undefined;
   /** The advertised HOST:PORT of `redis.cluster_listen`, or undefined if that port is off. */
   readonly redisClusterAddress?: string | undefined;
+  /** Resolves when the node has loaded its data, and waits for nothing but other nodes. */
+  readonly started?: Promise<void>;
   /** Resolves when the node first serves requests. */
   readonly ready: Promise<void>;
   /** Stops the node within `drainMs`, after leaving the cluster if `leaveOnExit`. Idempotent. */

@@ -16,10 +16,12 @@ export class NodeRuntime implements RunningNode {
   readonly id: string;
   readonly closed: Promise<ExitReason>;
   isLeaving = false;
+  readonly started: Promise<void>;
   readonly ready: Promise<void>;
   readonly #node: NodeServices;
   readonly #startup: Startup;
   #resolveClosed: (reason: ExitReason) => void = () => undefined;
+  #resolveStarted: () => void = () => undefined;
   #resolveReady: () => void = () => undefined;
   #ending: Promise<void> | undefined;
 
@@ -29,12 +31,16 @@ export class NodeRuntime implements RunningNode {
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
+    this.started = new Promise((resolve) => {
+      this.#resolveStarted = resolve;
+    });
     this.ready = new Promise((resolve) => {
       this.#resolveReady = resolve;
     });
     this.#startup = new Startup(node, config, {
       ready: this.ready,
       closed: this.closed,
+      onStarted: this.#resolveStarted,
       onServing: this.#resolveReady,
       onRemoved: () => void this.#end('removed'),
       fail: (error) => this.#fail(error),

@@ -41,6 +41,7 @@ const NOTICE_MS = 5_000;
 interface Lifecycle {
   readonly ready: Promise<void>;
   readonly closed: Promise<unknown>;
+  readonly onStarted: () => void;
   readonly onServing: () => void;
   readonly onRemoved: () => void;
   readonly fail: (error: Error) => void;
@@ -73,6 +74,7 @@ export class Startup {
       this.#node.introductions.belongsTo(admission.genesis.clusterId);
       await this.#startCluster(admission);
       this.#lookForPeers(admission, existing === undefined);
+      this.#life.onStarted();
     } catch (error) {
       this.#life.fail(error as Error);
     }
@@ -89,7 +91,10 @@ export class Startup {
       raftAddress,
       roomBytes,
       zone,
-      waitFor: (what) => this.#waitFor(what),
+      waitFor: (what) => {
+        this.#waitFor(what);
+        this.#life.onStarted();
+      },
       ...this.#pausing,
     };
     const transport = this.#node.transport;

@@ -28,6 +28,8 @@ export interface LoggerOptions {
   readonly filesMax?: number;
   /** Default: standard error. */
   readonly stream?: Writable;
+  /** Whether `stream` leads to systemd's journal, which takes a line's priority from a prefix. */
+  readonly isJournal?: boolean;
 }
 
 /** Writes one line of the audit log. */
@@ -62,17 +64,18 @@ function isNodeLogger(log: Logger): log is NodeLogger {
 type Fields = Readonly<Record<string, unknown>>;
 
 const flushMsMax = 1_000;
+const syslogPriorities: Readonly<Record<string, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
 
 /** Throws ConfigError if a log file cannot be written. */
 export function createLogger(options: LoggerOptions): NodeLogger {
-  const stream = new transports.Stream({ stream: options.stream ?? process.stderr });
+  const stream = streamTransport(options);
   // With a log file, errors also go to standard error, which is synchronous and survives a crash.
   if (options.file !== undefined) stream.level = 'error';
   const winston = winstonOf(options, options.level);
   winston.add(stream);
   // A separate logger, so that the main log level does not filter audit lines.
   const audit = winstonOf(options, 'info');
-  const lastResort = new transports.Stream({ stream: options.stream ?? process.stderr });
+  const lastResort = streamTransport(options);
   if (options.auditFile === undefined && options.file === undefined) audit.add(lastResort);
   const logger = {
     error: lineTo(winston, 'error'),
@@ -112,6 +115,14 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     },
     close: () => flushed(files),
   };
+}
+
+function streamTransport({ stream = process.stderr, isJournal }: LoggerOptions) {
+  if (!isJournal) return new transports.Stream({ stream });
+  const prefixed = format.printf(
+    (line) => `<${syslogPriorities[line.level]}>${line[Symbol.for('message')]}`,
+  );
+  return new transports.Stream({ stream, format: prefixed });
 }
 
 function winstonOf({ format: form, nodeId: node }: LoggerOptions, level: LogLevel): Winston {

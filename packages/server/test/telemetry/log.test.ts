@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Writable } from 'node:stream';
+import { PassThrough, Writable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { LogFormat, LogLevel } from '../../src/config/options.js';
 import { createLogger, type LoggerOptions, type NodeLogger } from '../../src/telemetry/log.js';
@@ -30,6 +30,20 @@ describe('a line of the log', () => {
       peer: 'b',
       term: 3,
     });
+  });
+
+  it("starts with its priority in systemd's journal", () => {
+    const stream = new PassThrough();
+    const log = createLogger({
+      format: 'json',
+      level: 'info',
+      nodeId: 'a',
+      stream,
+      isJournal: true,
+    });
+    for (const level of ['error', 'warn', 'info'] as const) log[level]('text\n<0>');
+    log.audit('warn', 'denied', {});
+    expect(String(stream.read()).match(/^.{4}/gm)).toEqual(['<3>{', '<4>{', '<6>{', '<4>{']);
   });
 
   it('is readable text when pretty', () => {

@@ -1,4 +1,5 @@
 /** The standard streams of a command, behind an interface that tests can replace. */
+import { fstatSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { printable, redactSecrets } from '@cashe/codec';
 
@@ -34,6 +35,14 @@ export function escapingIo(io: Io): Io {
   return Object.assign(Object.create(io) as Io, overrides);
 }
 
+/** Whether standard error is systemd's journal. Child processes inherit the variable alone. */
+export function writesToJournal(): boolean {
+  const journal = process.env['JOURNAL_STREAM'];
+  if (journal === undefined) return false;
+  const { dev, ino } = fstatSync(2, { bigint: true });
+  return journal === `${dev}:${ino}`;
+}
+
 export function processIo(): Io {
   const { stdin, stdout, stderr } = process;
   return {
@@ -64,7 +73,9 @@ export function processIo(): Io {
         });
       }),
     printError: (line) => {
-      stderr.write(`${line}\n`);
+      // The prefix gives errors and warnings the journal's priority `warning`.
+      const priority = line.startsWith('cashe: ') && writesToJournal() ? '<4>' : '';
+      stderr.write(`${priority}${line}\n`);
     },
     readAll: async (bytesMax) => {
       const chunks: Uint8Array[] = [];
