@@ -67,6 +67,9 @@ COPY --from=build /build/packages/server/dist packages/server/dist
 COPY packages/cli/bin packages/cli/bin
 COPY packages/console/static packages/console/static
 COPY packages/server/bin packages/server/bin
+COPY deploy/alerts.yaml deploy/helm/cashe/files/backup.sh packages/server/deploy/install.sh \
+  packages/server/deploy/
+COPY deploy/systemd packages/server/deploy/systemd
 COPY deploy/healthcheck.mjs LICENSE ./
 
 # Data is stored in ./data/<id> under the working directory. The uid is fixed, so that existing

@@ -1,5 +1,6 @@
 // Creates P-256 certificates (RFC 5280). Node.js can parse certificates but not create them, and
-// the image has no openssl command.
+// the image has no openssl command. `cashe cert` is no substitute while `image.tag` may name a
+// release before 0.8.0.
 import { createHash, createPublicKey, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
 import { isIPv4 } from 'node:net';
 

@@ -111,6 +111,7 @@ function actions(io: Io): Actions {
       (await import('./commands/subscribe/subscribe.js')).subscribe(openKeys, io, names, options),
     importRedis: async (url, options) =>
       (await import('./commands/import/import.js')).importRedis(openKeys, io, url, options),
+    setup: async (run) => (await import('./commands/setup/setup-actions.js')).runSetup(io, run),
     verify: async (directory) => (await verifyHere(io)).verify(directory),
     recover: async (flags, options) => (await recoveryHere(io)).recover(flags, options),
     printConfig: async (flags, options) => (await config()).printConfig(flags, options),

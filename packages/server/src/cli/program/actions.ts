@@ -15,6 +15,7 @@ import type { TransactionActions } from '../commands/keys/transaction-command.js
 import type { TtlActions } from '../commands/keys/ttl-commands.js';
 import type { WatchActions } from '../commands/keys/watch-command.js';
 import type { RecoverActions } from '../commands/offline/recover-command.js';
+import type { SetupActions } from '../commands/setup/setup-command.js';
 import type { SubscribeActions } from '../commands/subscribe/subscribe-command.js';
 import type { TopActions } from '../commands/top/top-command.js';
 import type { CallOptions } from '../connection/call-options.js';
@@ -37,6 +38,7 @@ export interface Actions
     DevActions,
     TopActions,
     RecoverActions,
+    SetupActions,
     ConfigSetActions,
     AccessActions {
   serve(flags: Source, configFile: string | undefined): Promise<number>;

@@ -12,6 +12,7 @@ import { addRangeCommands } from '../commands/keys/range-commands.js';
 import { addTransactionCommands } from '../commands/keys/transaction-command.js';
 import { addTtlCommands } from '../commands/keys/ttl-commands.js';
 import { addWatchCommand } from '../commands/keys/watch-command.js';
+import { addSetupCommands } from '../commands/setup/setup-command.js';
 import { addSubscribeCommand } from '../commands/subscribe/subscribe-command.js';
 import { addTopCommand } from '../commands/top/top-command.js';
 import {
@@ -45,6 +46,7 @@ export function addClientCommands(program: Command, actions: Actions, finish: Fi
   addImportCommand(program, actions, finish);
   addVerify(program, actions, finish);
   addAccessCommands(program, actions, finish);
+  addSetupCommands(program, actions, finish);
 }
 
 function addClusterCommands(program: Command, actions: Actions, finish: Finish): void {

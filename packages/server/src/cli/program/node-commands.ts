@@ -39,6 +39,8 @@ Examples:
   Three initial members from one file, started in any order, and a fourth that joins them:
     cashe --config=configs/local-3-nodes.yaml --id=raft0        (and raft1, raft2)
     cashe --config=configs/local-3-nodes.yaml --id=raft3 --listenaddr=:3003 --raftaddr=:4003
+  Certificates, configuration and systemd units for three hosts:
+    cashe init cashe0 cashe1 cashe2
   Use it:
     cashe set greeting hello --ttl 60000
     cashe get greeting

@@ -8,7 +8,7 @@ const batchEntriesMax = 1_000;
 const batchBytesMax = 512 * 1024;
 const batchesInFlightMax = 8;
 
-export interface Selection {
+interface Selection {
   readonly file: string;
   /** If there are any, only keys with one of these prefixes count, and no function library. */
   readonly prefixes: readonly Buffer[];

@@ -1,0 +1,1 @@
+../../../deploy/helm/cashe/files/backup.sh

@@ -1,0 +1,72 @@
+/** Finds and writes the certificates of nodes, clients and admins in a cluster's directory. */
+import type { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import { join } from 'node:path';
+import { quoted } from '@cashe/codec';
+import { identityOfNames, principalName } from '../../../operator.js';
+import { readCertificates } from './authority.js';
+import { createFile, fail, namesIn, PUBLIC_MODE, replaceFile } from './setup-files.js';
+import { newCertificate, type Signer, type Subject } from './x509.js';
+
+export interface Wanted extends Subject {
+  /** The key has the same name, with `.key` in place of `.crt`. */
+  readonly file: string;
+}
+
+interface Issued extends Wanted {
+  readonly certificate: X509Certificate;
+}
+
+export function checkedHost(host: string): string {
+  const isName = /^(?=.{1,253}$)(\w[\w-]{0,62}\.)*(?!\d+$)\w[\w-]{0,62}$/.test(host);
+  if (isName || (isIP(host) !== 0 && !host.includes('%'))) return host;
+  return fail(`${quoted(host)} is not a host name or IP address; give it without a user or port`);
+}
+
+/** Validates the names of a new certificate, and chooses its file. */
+export function wantedIn(directory: string, principal: string, hosts: readonly string[]): Wanted {
+  const identity = identityOfNames(`URI:spiffe://cashe/${principal}`);
+  if (!identity || principalName(identity) !== principal || /^[.-]/.test(identity.name)) {
+    const rule = 'a name has 1 to 64 of A-Z a-z 0-9 . _ - and does not start with . or -';
+    fail(`${quoted(principal)} is not node/ID, client/NAME or admin/NAME; ${rule}`);
+  }
+  const { kind, name } = identity;
+  if (kind === 'node') {
+    const file = join(directory, 'hosts', name, 'node.crt');
+    return { principal, hosts: (hosts.length > 0 ? hosts : [name]).map(checkedHost), file };
+  }
+  if (hosts.length > 0) fail("only a node's certificate has host names");
+  return { principal, hosts, file: join(directory, kind, `${name}.crt`) };
+}
+
+/** Also finds certificates beside the CA, where gen.sh writes them. */
+export function issuedIn(directory: string): Issued[] {
+  const hosts = namesIn(join(directory, 'hosts')).map((id) => join('hosts', id));
+  const files = ['.', ...hosts, 'admin', 'client'].flatMap((folder) =>
+    namesIn(join(directory, folder)).map((name) => join(directory, folder, name)),
+  );
+  return files.flatMap((file) => {
+    const [certificate] = file.endsWith('.crt') ? readCertificates(file) : [];
+    const identity = identityOfNames(certificate?.subjectAltName);
+    if (certificate === undefined || identity === undefined) return [];
+    const names = certificate.subjectAltName?.split(', ') ?? [];
+    const hosts = names.flatMap((name) => /^(?:DNS|IP Address):(.*)/.exec(name)?.[1] ?? []);
+    return { principal: principalName(identity), hosts, file, certificate };
+  });
+}
+
+/** Returns a line for the user. A replaced certificate is kept, since revoking it needs it. */
+export async function writeCertificate(
+  wanted: Wanted & Partial<Issued>,
+  days: number,
+  signer: Signer,
+): Promise<string> {
+  const { certificate: before, file, principal } = wanted;
+  const { cert, key } = await newCertificate(wanted, days, signer);
+  const keyFile = file.replace(/crt$/, 'key');
+  if (before) replaceFile(`${file}.${before.serialNumber}.pem`, `${before}`, PUBLIC_MODE);
+  const write = before ? replaceFile : createFile;
+  write(keyFile, key);
+  write(file, cert, PUBLIC_MODE);
+  return `${before ? 'renewed' : 'issued'} ${principal}: ${file}, ${keyFile}\n`;
+}

@@ -1,0 +1,127 @@
+/** Runs `cashe cert` and `cashe init`. */
+import { quoted } from '@cashe/codec';
+import { errorText } from '../../../calls.js';
+import type { Io } from '../../io/io.js';
+import { table } from '../../io/table.js';
+import { exitCodes } from '../../program/exit-codes.js';
+import { Authority, isSignedBy } from './authority.js';
+import { checkedHost, issuedIn, type Wanted, wantedIn, writeCertificate } from './certificates.js';
+import { init } from './init.js';
+import type { RotationStep, Setup } from './setup-command.js';
+import { fail } from './setup-files.js';
+import { DAY_MS } from './x509.js';
+
+const INSTALL = "Install each host's directory again";
+const afterStep: Readonly<Record<RotationStep, string>> = {
+  start: `ca.crt now also has the new CA. ${INSTALL}, and give ca.crt to all clients and to Prometheus.\nThen run: cashe cert rotate-ca switch\n`,
+  switch: `The new CA now signs. ${INSTALL}, and give the clients their new certificates.\nThen run: cashe cert rotate-ca finish\n`,
+  finish: `ca.crt now has only the new CA. ${INSTALL}, and give ca.crt to all clients and to Prometheus.\n`,
+};
+
+const setup: Setup = {
+  init,
+  createCa: async ({ dir }) => {
+    const authority = new Authority(dir);
+    await authority.create();
+    return `created the CA ${authority.file}\n`;
+  },
+  issue: async (principal, hosts, { days, dir }) => {
+    const wanted = wantedIn(dir, principal, hosts);
+    const existing = issuedIn(dir).find((one) => one.principal === principal);
+    if (existing) fail(`${existing.file} exists; to replace it, run cashe cert renew ${principal}`);
+    return writeAll(new Authority(dir), [wanted], days);
+  },
+  list: async ({ dir, json = false }) => list(dir, json),
+  renew: async (principals, { addHost = [], days, dir }) => {
+    const issued = issuedIn(dir);
+    const unknown = principals.find((name) => !issued.some(({ principal }) => principal === name));
+    if (unknown !== undefined)
+      fail(`${dir} has no certificate of ${quoted(unknown)}; see cashe cert list`);
+    if (issued.length === 0) fail(`${dir} has no certificates; pass --dir`);
+    const added = addHost.map(checkedHost);
+    const wanted = issued
+      .filter(({ principal }) => principals.length === 0 || principals.includes(principal))
+      .map((one) =>
+        one.principal.startsWith('node/')
+          ? { ...one, hosts: [...new Set([...one.hosts, ...added])] }
+          : one,
+      );
+    const lines = await writeAll(new Authority(dir), wanted, days);
+    return `${lines}Install the new files where they are used. Nodes need no restart.\n`;
+  },
+  rotateCa: async (step, { days, dir }) => (await rotate(dir, step, days)) + afterStep[step],
+};
+
+export async function runSetup(io: Io, run: (setup: Setup) => Promise<string>): Promise<number> {
+  const output = await run(setup).catch((error: unknown) => {
+    const isSystemError = typeof error === 'object' && error !== null && 'syscall' in error;
+    if (isSystemError) fail(errorText(error));
+    throw error;
+  });
+  await io.write(output);
+  return exitCodes.ok;
+}
+
+async function writeAll(
+  authority: Authority,
+  all: readonly Wanted[],
+  days: number,
+): Promise<string> {
+  const signer = authority.signer();
+  let lines = '';
+  for (const wanted of all) lines += await writeCertificate(wanted, days, signer);
+  authority.distribute();
+  return lines;
+}
+
+async function rotate(directory: string, step: RotationStep, days: number): Promise<string> {
+  const authority = new Authority(directory);
+  const next = authority.pendingStep ?? 'start';
+  const isRepeated =
+    (step === 'start' && next === 'switch') || (step === 'switch' && next === 'finish');
+  if (step !== next && !isRepeated) fail(`the next step is: cashe cert rotate-ca ${next}`);
+  const outdated = (): Wanted[] => {
+    const ca = authority.signer().certificate;
+    return issuedIn(directory).filter(({ certificate }) => !isSignedBy(certificate, ca));
+  };
+  if (step === 'switch') {
+    if (!isRepeated) authority.switchToNext();
+    return writeAll(authority, outdated(), days);
+  }
+  if (step === 'finish') {
+    const [left] = outdated();
+    if (left) fail(`${left.file} is from the former CA; repeat cashe cert rotate-ca switch`);
+    authority.distrustRetired();
+  } else if (!isRepeated) await authority.addNext();
+  authority.distribute();
+  return '';
+}
+
+function list(directory: string, isJson: boolean): string {
+  const authority = new Authority(directory);
+  const { file, pendingStep } = authority;
+  const cas = authority
+    .trusted()
+    .map((certificate) => ({ principal: 'CA', hosts: [], file, certificate }));
+  const rows = [...cas, ...issuedIn(directory)].map(({ certificate, ...names }) => ({
+    ...names,
+    issuer: certificate.issuer.replaceAll('\n', ', '),
+    serialNumber: certificate.serialNumber,
+    notAfter: new Date(certificate.validTo).toISOString(),
+    daysLeft: Math.floor((Date.parse(certificate.validTo) - Date.now()) / DAY_MS),
+  }));
+  if (isJson) return `${JSON.stringify(rows, null, 2)}\n`;
+  const text = table(
+    ['PRINCIPAL', 'EXPIRES', 'DAYS LEFT', 'ISSUER', 'FILE', 'HOSTS'],
+    rows.map((row) => [
+      row.principal,
+      row.notAfter.slice(0, 10),
+      row.daysLeft < 0 ? 'expired' : String(row.daysLeft),
+      row.issuer,
+      row.file,
+      row.hosts.join(', '),
+    ]),
+  );
+  if (pendingStep === undefined) return text;
+  return `${text}The CA is being replaced. The next step is: cashe cert rotate-ca ${pendingStep}\n`;
+}

@@ -1,0 +1,113 @@
+/** Creates P-256 keys and their certificates. No other file imports the certificate library. */
+import 'reflect-metadata';
+import { KeyObject, randomBytes, subtle, type X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import * as x509 from '@peculiar/x509';
+import { fail } from './setup-files.js';
+
+export const DAY_MS = 86_400_000;
+const CA_DAYS = 3_650;
+/** A certificate is valid from an hour ago, in case another machine's clock is behind. */
+const BACKDATE_MS = 3_600_000;
+
+interface Algorithm {
+  readonly name: string;
+  readonly namedCurve?: string;
+  readonly hash?: string;
+}
+
+const P256 = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+/** By the curve or the type of a CA's key. */
+const algorithms: ReadonlyMap<string, Algorithm> = new Map<string, Algorithm>([
+  ['prime256v1', P256],
+  ['secp384r1', { name: 'ECDSA', namedCurve: 'P-384', hash: 'SHA-384' }],
+  ['secp521r1', { name: 'ECDSA', namedCurve: 'P-521', hash: 'SHA-512' }],
+  ['rsa', { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' }],
+  ['ed25519', { name: 'Ed25519' }],
+]);
+
+interface PemPair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export interface Signer {
+  readonly certificate: X509Certificate;
+  readonly key: KeyObject;
+}
+
+export interface Subject {
+  /** Such as `node/cashe0`. */
+  readonly principal: string;
+  readonly hosts: readonly string[];
+}
+
+/** Each CA has a name of its own, so that the two of a rotation can be told apart. */
+export function newAuthority(): Promise<PemPair> {
+  const { cRLSign, keyCertSign } = x509.KeyUsageFlags;
+  return create(`Cashe CA ${randomBytes(4).toString('hex')}`, Date.now() + CA_DAYS * DAY_MS, [
+    new x509.BasicConstraintsExtension(true, undefined, true),
+    new x509.KeyUsagesExtension(keyCertSign | cRLSign, true),
+  ]);
+}
+
+export function newCertificate(
+  { hosts, principal }: Subject,
+  days: number,
+  signer: Signer,
+): Promise<PemPair> {
+  const { validTo } = signer.certificate;
+  const notAfterMs = Math.min(Date.now() + days * DAY_MS, Date.parse(validTo));
+  if (notAfterMs < Date.now()) fail(`the CA expired on ${validTo}; see cashe cert rotate-ca`);
+  const [kind, name = ''] = principal.split('/');
+  const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
+  const extensions = [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension(kind === 'node' ? [serverAuth, clientAuth] : [clientAuth]),
+    new x509.SubjectAlternativeNameExtension([
+      { type: 'url', value: `spiffe://cashe/${principal}` },
+      ...hosts.map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value }) as const),
+    ]),
+  ];
+  return create(name, notAfterMs, extensions, signer);
+}
+
+/** Without a signer, the certificate is self-signed. */
+async function create(
+  name: string,
+  notAfterMs: number,
+  extensions: readonly x509.Extension[],
+  signer?: Signer,
+): Promise<PemPair> {
+  const { privateKey, publicKey } = await subtle.generateKey(P256, true, ['sign', 'verify']);
+  const key = KeyObject.from(privateKey);
+  const issuer = signer && new x509.X509Certificate(signer.certificate.toString());
+  const issuerId = issuer?.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
+  const subject = [{ CN: [name] }];
+  const certificate = await x509.X509CertificateGenerator.create({
+    subject,
+    issuer: issuer?.subjectName ?? subject,
+    notBefore: new Date(Date.now() - BACKDATE_MS),
+    notAfter: new Date(notAfterMs),
+    publicKey,
+    ...(await signingWith(signer?.key ?? key)),
+    extensions: [
+      ...extensions,
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
+      ...(issuerId ? [new x509.AuthorityKeyIdentifierExtension(issuerId)] : []),
+    ],
+  });
+  const cert = `${certificate.toString('pem')}\n`;
+  return { cert, key: key.export({ type: 'pkcs8', format: 'pem' }).toString() };
+}
+
+async function signingWith(key: KeyObject) {
+  const type = key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? '';
+  const signingAlgorithm =
+    algorithms.get(type) ??
+    fail(`the CA's key is ${type}; cashe cert signs with ${[...algorithms.keys()].join(', ')}`);
+  const der = key.export({ type: 'pkcs8', format: 'der' });
+  const signingKey = await subtle.importKey('pkcs8', der, signingAlgorithm, false, ['sign']);
+  return { signingAlgorithm, signingKey };
+}

@@ -1,0 +1,122 @@
+// `cashe cert` and `cashe init`, with OpenSSL as the judge. production.test.ts runs their files.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+
+const command =
+  process.env.TEST_CASHE_COMMAND ?? join(__dirname, '../../packages/cli/bin/cashe.mjs');
+let cwd: string;
+beforeEach(() => {
+  cwd = mkdtempSync(join(tmpdir(), 'cashe-setup-'));
+});
+afterEach(() => rmSync(cwd, { recursive: true }));
+
+const sh = (script: string) =>
+  execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8', stdio: 'pipe' });
+const read = (name: string) => readFileSync(join(cwd, 'cluster', name), 'utf8');
+const verify = (name: string, flags = '', ca = 'cluster/ca.crt') =>
+  sh(`openssl verify -x509_strict ${flags} -CAfile ${ca} cluster/${name}.crt`);
+const init = (words: string, code = 0) => cashe(`init --no-program ${words}`.trim(), code);
+
+function cashe(words: string, code = 0): string {
+  const args = ['-c', 'umask 0; exec "$@"', 'sh', process.execPath, command, ...words.split(' ')];
+  const { status, stderr, stdout } = spawnSync('sh', args, { cwd, encoding: 'utf8' });
+  expect({ status, stderr }).toEqual({ status: code, stderr: code === 0 ? '' : stderr });
+  return stdout + stderr;
+}
+
+it('issues and renews certificates with their names, and overwrites nothing unasked', () => {
+  cashe('cert create-ca');
+  cashe('cert issue node/a a.example 10.0.0.1 fd00::1 ::1');
+  cashe('cert issue client/shop --days=10');
+  const keys = () => ['ca.key', 'client/shop.key', 'hosts/a/node.key'].map(read);
+  const before = keys();
+  expect(cashe('cert create-ca', 2)).toContain('already has a CA');
+  expect(cashe('cert issue client/shop', 2)).toContain('cashe cert renew client/shop');
+  expect(cashe('cert issue client/../ca', 2)).toContain('is not node/ID');
+  cashe('cert renew node/a --add-host=lb.example');
+  expect(keys().map((key, at) => key === before[at])).toEqual([true, true, false]);
+  for (const name of [
+    'hostname a.example',
+    'hostname lb.example',
+    'ip 10.0.0.1',
+    'ip fd00::1',
+    'ip ::1',
+  ]) {
+    verify('hosts/a/node', `-purpose sslserver -verify_${name}`);
+  }
+  verify('client/shop', '-purpose sslclient');
+  expect(() => verify('client/shop', '-purpose sslserver')).toThrow();
+  expect(cashe('cert list')).toMatch(/^node\/a +\S+ +364 .*^client\/shop +\S+ +9 /ms);
+});
+
+it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
+  "signs with the operator's own CA, and not beyond its end: %s",
+  (key) => {
+    sh(`mkdir cluster; openssl req -x509 -newkey ${key} -nodes -days 30 -utf8 \
+      -subj '/C=DE/O=Müller, Inc./CN=Own' -addext keyUsage=critical,keyCertSign \
+      -keyout cluster/ca.key -out cluster/ca.crt`);
+    cashe('cert issue admin/me');
+    verify('admin/me');
+    const end = (name: string) => sh(`openssl x509 -noout -enddate -in cluster/${name}.crt`);
+    expect(end('admin/me')).toBe(end('ca'));
+  },
+);
+
+it('rotates the CA so that the files of consecutive steps trust each other', () => {
+  init('a');
+  const oldKey = read('ca.key');
+  sh('cp -r cluster/hosts/a first');
+  for (const [step, wrong] of [
+    ['start', 'switch'],
+    ['switch', 'finish'],
+    ['finish', 'start'],
+  ]) {
+    expect(cashe(`cert rotate-ca ${wrong}`, 2)).toContain(`rotate-ca ${step}`);
+    sh('cp -r cluster/hosts/a/. before');
+    cashe(`cert rotate-ca ${step}`);
+    verify('hosts/a/node', '', 'before/ca.crt');
+    verify('../before/node', '', 'cluster/hosts/a/ca.crt');
+  }
+  verify('admin/ops', '', 'cluster/prometheus/ca.crt');
+  expect(() => verify('../first/node')).toThrow();
+  expect(sh('cat cluster/retired/*.key')).toBe(oldKey);
+});
+
+it("keeps secrets private, and the operator's changes when it adds or replaces a host", () => {
+  init('a b=10.0.0.2');
+  sh('echo CASHE_NODE_ZONE=z >>cluster/hosts/a/node.env; sed -i s/9464/9000/ cluster/cashe.yaml');
+  const kept = () => ['ca.key', 'backup.token', 'cashe.yaml', 'hosts/a/node.key'].map(read);
+  const before = kept();
+  init('a c=fd00::3 --join=b');
+  expect(kept()).toEqual(before);
+  expect(read('hosts/a/node.env')).toMatch(/ZONE=z\n.*JOIN_ADDR=10.0.0.2:3000/);
+  expect(read('hosts/c/cashe.yaml')).toBe(read('cashe.yaml'));
+  expect(read('prometheus/prometheus.yml')).toContain('"[fd00::3]:9000"');
+  for (const name of readdirSync(join(cwd, 'cluster'), { recursive: true, encoding: 'utf8' })) {
+    const forbidden = /\.crt$|(systemd|prometheus)\//.test(name) ? 0o022 : 0o077;
+    expect([name, statSync(join(cwd, 'cluster', name)).mode & forbidden]).toEqual([name, 0]);
+  }
+  sh('rm -r cluster/hosts/a cluster/hosts/b');
+  expect(init('d')).toContain('c takes the daily backups');
+  expect(read('hosts/d/node.env')).toContain('JOIN_ADDR=[fd00::3]:3000');
+  sh(': >cluster/ca.crt');
+  expect(init('e', 2)).toContain('ca.crt is empty');
+  sh('rm cluster/ca.*');
+  expect(init('e', 2)).toContain('would not trust a new CA');
+});
+
+it.each([
+  ['', 'has no hosts yet'],
+  ['a A', 'two hosts'],
+  ['root@a', 'without a user or port'],
+  ['../b=a', 'is not node/ID'],
+  ['a --memory-bytes=lots', 'lots'],
+  ['a --data-dir=/home/cashe', 'cannot keep its data'],
+  ['a --backup-host=b', 'the choices are: a'],
+])('writes nothing for cashe init %s', (words, reason) => {
+  expect(init(words, 2)).toContain(reason);
+  expect(existsSync(join(cwd, 'cluster'))).toBe(false);
+});
