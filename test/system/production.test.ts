@@ -1,7 +1,7 @@
-// Runs the commands of docs/production.md on three hosts that are network namespaces. Scripts in
-// production/bin stand in for ssh and systemd. Needs the npm registry and systemd-analyze.
+// Runs the commands of docs/production.md and docs/hosts.md on hosts that are network namespaces.
+// Scripts in production/bin stand in for ssh and systemd. Needs systemd-analyze.
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -19,37 +19,54 @@ function blocksOf(page: string, wanted: string): string[] {
     .map(({ code }) => code.replace('/path/to/cashe', `'${root}'`));
 }
 
-const [names, build, ...steps] = blocksOf('production', 'sh');
-const upgrade = steps.pop();
+const guide = blocksOf('production', 'sh');
+const [init, ...steps] = guide.slice(0, -1);
+const [addition, renewal, trial] = blocksOf('hosts', 'sh');
+
+/** Runs the renewal's loop after `command`, and waits until every node has reloaded its files. */
+const reloadAfter = (command: string, reloads: number): string =>
+  `${renewal.replace('cashe cert renew', command)}
+  for log in hosts/cashe[012]/var/log/*.log; do
+    until (($(grep -c 'files read again' $log) >= ${reloads})); do sleep 0.1; done
+  done
+  cashe get greeting\n`;
 
 /** The shell commands in order. The output of each part goes to a file of its name. */
 const parts = {
-  setup: [names, ...steps].join(''),
-  units: `ssh cashe0 'systemd-analyze verify /etc/systemd/system/cashe*' 2>&1`,
-  application: 'node release/application.mjs',
+  // With another name, the same build counts as an earlier release.
+  init: `${init}sed -i s/^PROGRAM=.*/PROGRAM=earlier/ cluster/hosts/*/install.env`,
+  setup: steps.join(''),
+  units: `ssh cashe0 'systemd-analyze verify /etc/systemd/system/cashe*[er]' 2>&1`,
+  timers: 'ls hosts/*/run/*.timer.enabled',
+  application: 'node application.mjs',
   anonymous: 'env -u CASHE_TLS_CERT -u CASHE_TLS_KEY cashe get greeting 2>&1 || true',
-  upgrade: `${upgrade}ssh cashe2 ls /opt/cashe`,
+  trial,
+  policy: 'cashe restore cluster/latest.backup --with-access --if-absent',
+  // The installed copy of Cashe has all that `init` needs.
+  foreign: `ssh cashe0 '/opt/cashe/current/node_modules/.bin/cashe init cashe0 other --no-program
+    for id in cashe0 other; do sh cluster/hosts/$id/install.sh 2>&1; done' || true`,
+  certificates: ['renew', 'rotate-ca start', 'rotate-ca switch', 'rotate-ca finish']
+    .map((command, at) => reloadAfter(`cashe cert ${command}`, at + 1))
+    .join(''),
+  upgrade: `${guide.at(-1)}ssh cashe2 'ls /opt/cashe; readlink /opt/cashe/current'`,
   // The upgrade has just restarted the nodes for real.
   restarts: `restart_node() { echo "restart $1"; }\n${blocksOf('upgrading', 'sh')[0]}`,
   // On a loaded machine, a node can be unready for a moment.
   operations: `for attempt in 1 2 3 4 5; do bash -e operations.sh && break; done`,
   failure: 'ssh cashe0 systemctl stop cashe; cashe get greeting; cashe status || true',
+  // The node notices the damage only after it has opened its ports.
+  damaged: `ssh cashe0 'cp -a /var/lib/cashe saved
+    for file in /var/lib/cashe/wal/*; do yes | head -c 9999 | dd of=$file conv=notrunc; done
+    sh cashe0/install.sh 2>&1; cp -a saved/. /var/lib/cashe; sh cashe0/install.sh'`,
+  addition: `${addition.replace('2GiB', '$& --data-dir=/mnt/disk/cashe --backup-host=cashe3')}
+    ls hosts/cashe3/mnt/disk/cashe`,
+  movedTimers: `scp -rp cluster/hosts/cashe0 cashe0: && ssh cashe0 sh cashe0/install.sh >&2
+    ls hosts/*/run/*.timer.enabled`,
 };
 
 beforeAll(async () => {
-  const bash = (args: string[], env: NodeJS.ProcessEnv) =>
-    promisify(execFile)('bash', args, {
-      cwd: directory,
-      env,
-      timeout: TIMEOUT_MS,
-      killSignal: 'SIGKILL',
-    });
-  await bash(['-ec', names + build], {
-    ...process.env,
-    npm_config_prefer_offline: 'true',
-    npm_config_audit: 'false',
-  });
-  writeFileSync(join(directory, 'release/application.mjs'), blocksOf('production', 'js')[0]);
+  symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
+  writeFileSync(join(directory, 'application.mjs'), blocksOf('production', 'js')[0]);
   writeFileSync(join(directory, 'operations.sh'), blocksOf('operations', 'sh')[0]);
   const script = Object.entries(parts).map(([name, code]) => `{\n${code}\n} > ${name}.out\n`);
   // The default deadline is too short for a loaded test machine.
@@ -61,13 +78,20 @@ beforeAll(async () => {
     `trap 'echo "failed: $BASH_COMMAND" >&2' ERR\n${patient}`,
   );
   const hosts = [join(__dirname, 'production/hosts.sh'), join(directory, 'hosts')];
-  await bash([...hosts, process.execPath, 'guide.sh'], {
-    PATH: process.env.PATH,
-    NODE_COMPILE_CACHE: join(directory, 'compiled'),
+  await promisify(execFile)('bash', [...hosts, process.execPath, 'guide.sh'], {
+    cwd: directory,
+    env: { PATH: process.env.PATH, NODE_COMPILE_CACHE: join(directory, 'compiled') },
+    timeout: TIMEOUT_MS,
+    killSignal: 'SIGKILL',
   });
 }, 2 * TIMEOUT_MS);
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }), TIMEOUT_MS);
+
+it('takes at most 20 lines of shell, and no function', () => {
+  expect(guide.join('').trimEnd().split('\n').length).toBeLessThanOrEqual(20);
+  expect(guide.join('')).not.toMatch(/\(\)|\bfunction\b/);
+});
 
 it('forms a cluster that survives the loss of a host', () => {
   expect(read('setup.out')).toContain('survives 1 node failure now (3 of 3 voters ready)');
@@ -85,17 +109,42 @@ it('serves a client with a token, and denies one without', () => {
 });
 
 it('serves metrics at the addresses that Prometheus is given', () => {
-  const [{ targets }] = parse(read('prometheus.yml')).scrape_configs[0].static_configs;
-  expect(targets).toEqual(['cashe0:9464', 'cashe1:9464', 'cashe2:9464']);
+  const [{ targets }] = parse(read('cluster/prometheus/prometheus.yml')).scrape_configs[0]
+    .static_configs;
+  expect(targets).toEqual(['cashe0:9464', 'cashe1:9464', 'cashe2:9464', 'cashe3:9464']);
   expect(read('setup.out').match(/cashe_keys\{/g)).toHaveLength(3);
 });
 
 it("restores the backup unit's file into a trial node", () => {
-  expect(read('setup.out')).toMatch(/1 entry restored\nhello$/);
+  expect(read('trial.out')).toMatch(/1 entry restored\nhello$/);
+  expect(read('policy.out')).toContain('the access policy was replaced');
+});
+
+it('schedules the backups on exactly one host, also after they have moved', () => {
+  expect(read('timers.out').match(/cashe\d/g)).toEqual(['cashe0']);
+  expect(read('movedTimers.out').match(/cashe\d/g)).toEqual(['cashe3']);
+});
+
+it('does not install the files of another cluster or node', () => {
+  expect(read('foreign.out')).toMatch(/do not trust each other.*\n.*this host is node cashe0/);
+});
+
+it('serves through a renewal and each step of a CA rotation', () => {
+  expect(read('certificates.out').match(/hello/g)).toHaveLength(4);
+  expect(read('hosts/cashe1/etc/cashe/ca.crt')).toBe(read('cluster/ca.crt'));
+});
+
+it('fails to start a node with a damaged log, and logs that as an error', () => {
+  expect(read('damaged.out')).toMatch(/cashe0 did not start.*cashe0 has started/s);
+  expect(read('hosts/cashe0/var/log/cashe.service.log')).toMatch(/^<3>.*the node must stop/m);
+});
+
+it('adds a host that has its data on another disk', () => {
+  expect(read('addition.out')).toMatch(/^cashe3 +\S+.*^survives 1.*^wal$/ms);
 });
 
 it('restarts every node in the upgrade, and in the loop of upgrading.md', () => {
-  expect(read('upgrade.out').match(/^\d{8}-\d{6}$/gm)).toHaveLength(2);
+  expect(read('upgrade.out')).toMatch(/^([\d.]+-\w+)\nearlier\n\/opt\/cashe\/\1$/m);
   for (const name of ['upgrade.out', 'restarts.out']) {
     expect(read(name).match(/^survives 1/gm)).toHaveLength(4);
   }
