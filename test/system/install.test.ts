@@ -105,6 +105,11 @@ describe.each(installs)('installed from $route by $installer', (install) => {
     expect(await project.run(link, '--version')).toBe(`${version}\n`);
   });
 
+  it('writes the directory of a host', async () => {
+    await project.run(link, 'init', 'host', '--no-program');
+    expect(await project.run('ls', 'cluster/hosts/host/systemd')).toContain('cashe.service');
+  });
+
   it('keeps a write when the leader of three nodes is killed', async () => {
     const cluster = await ClusterProcess.start({ command });
     const call = (expression) =>

@@ -144,7 +144,7 @@ it('adds a host that has its data on another disk', () => {
 });
 
 it('restarts every node in the upgrade, and in the loop of upgrading.md', () => {
-  expect(read('upgrade.out')).toMatch(/^([\d.]+-\w+)\nearlier\n\/opt\/cashe\/\1$/m);
+  expect(read('upgrade.out')).toMatch(/^([\d.]+-\w+)\ncurrent\nearlier\n\/opt\/cashe\/\1$/m);
   for (const name of ['upgrade.out', 'restarts.out']) {
     expect(read(name).match(/^survives 1/gm)).toHaveLength(4);
   }

@@ -42,7 +42,7 @@ access:
 
 export function adminText(hosts: readonly Host[], directory: string): string {
   const path = (file: string): string => shellWord(resolve(directory, file));
-  return `# Points the cashe command at the cluster, as its admin. Load this file with the shell's ".".
+  return `# Source this file to point the cashe command at the cluster, as its admin.
 export CASHE_URL=${shellWord(urlOf(hosts))}
 export CASHE_TLS_CA=${path('ca.crt')}
 export CASHE_TLS_CERT=${path(`${ADMIN}.crt`)}

@@ -32,6 +32,8 @@ export interface Program {
 
 interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>;
+  readonly peerDependencies?: Readonly<Record<string, string>>;
+  readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>;
   readonly files?: readonly string[];
 }
 
@@ -57,7 +59,7 @@ function packagesByTarget(): Map<string, string> {
   const placed = new Map([[SERVER, realpathSync(packaged('.'))]]);
   // The loop also visits the entries that it adds.
   for (const [target, source] of placed) {
-    for (const name of Object.keys(manifestOf(source).dependencies ?? {})) {
+    for (const name of neededBy(manifestOf(source))) {
       const found = lookupPaths(source, name).find((path) => existsSync(path));
       const wanted = realpathSync(found ?? fail(`${source} lacks ${name}; install Cashe again`));
       const visible = lookupPaths(target, name).find((path) => placed.has(path));
@@ -66,6 +68,17 @@ function packagesByTarget(): Map<string, string> {
     }
   }
   return placed;
+}
+
+function neededBy({
+  dependencies = {},
+  peerDependencies = {},
+  peerDependenciesMeta = {},
+}: Manifest): string[] {
+  const peers = Object.keys(peerDependencies).filter(
+    (name) => !peerDependenciesMeta[name]?.optional,
+  );
+  return [...Object.keys(dependencies), ...peers];
 }
 
 /** Where Node.js looks for a package, nearest first. */

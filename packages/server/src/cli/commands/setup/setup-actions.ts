@@ -12,10 +12,13 @@ import { fail } from './setup-files.js';
 import { DAY_MS } from './x509.js';
 
 const INSTALL = "Install each host's directory again";
+const SPREAD = `${INSTALL}, and give ca.crt to all clients and to Prometheus.\n`;
 const afterStep: Readonly<Record<RotationStep, string>> = {
-  start: `ca.crt now also has the new CA. ${INSTALL}, and give ca.crt to all clients and to Prometheus.\nThen run: cashe cert rotate-ca switch\n`,
-  switch: `The new CA now signs. ${INSTALL}, and give the clients their new certificates.\nThen run: cashe cert rotate-ca finish\n`,
-  finish: `ca.crt now has only the new CA. ${INSTALL}, and give ca.crt to all clients and to Prometheus.\n`,
+  start: `ca.crt now also has the new CA.\n${SPREAD}Then run: cashe cert rotate-ca switch\n`,
+  switch:
+    `The new CA now signs.\n${INSTALL}, and give the clients their new certificates.\n` +
+    'Then run: cashe cert rotate-ca finish\n',
+  finish: `ca.crt now has only the new CA.\n${SPREAD}`,
 };
 
 const setup: Setup = {
