@@ -283,7 +283,7 @@ export {
   WOKEN_COMMAND,
 } from './commands/wait.js';
 export { waitBatch, waitIn } from './commands/wait-batch.js';
-export { KEEP_DELETED, TIDY_COMMAND } from './commands/worker-commands.js';
+export { KEEP_CANCELLED, KEEP_DELETED, TIDY_COMMAND } from './commands/worker-commands.js';
 export type { Crossing, ScriptWrites } from './compat/result-marks.js';
 export { CodecError, unlessMalformed } from './errors.js';
 export {

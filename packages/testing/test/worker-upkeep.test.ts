@@ -70,6 +70,14 @@ describe('a running job', () => {
     expect([job.signal.aborted, await charge(job)]).toEqual([false, [1]]);
   });
 
+  it.each([0, 5000])('commits once %i ms after XDEL if cancelOnDelete is false', async (ms) => {
+    const job = await start({ cancelOnDelete: false });
+    await xdel();
+    await cluster.advance(ms);
+    expect([job.signal.aborted, await charge(job), await pendingCount()]).toEqual([false, [1], 0]);
+    await expect(charge(job)).rejects.toMatchObject({ code: GONE });
+  });
+
   it('may delete its own entry in its commit', async () => {
     const job = await start();
     expect(await job.commit((tx) => [tx.xdel('jobs', job.id)])).toEqual([1]);

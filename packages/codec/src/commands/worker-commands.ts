@@ -7,5 +7,8 @@
  */
 export const KEEP_DELETED = 'cashe.keepdeleted';
 
+/** An option of XCLAIM, with which a renewal also keeps the entries that XDEL has deleted. */
+export const KEEP_CANCELLED = 'cashe.keepcancelled';
+
 /** Removes what a consumer group no longer needs, and reports the entries that it has lost. */
 export const TIDY_COMMAND = 'cashe.xtidy';

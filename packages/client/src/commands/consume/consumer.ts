@@ -70,7 +70,7 @@ export class Consumer implements JobOwner {
     this.commands = ports.commands;
     this.as = ports.as;
     this.maxDeliveries = maxDeliveries ?? Infinity;
-    this.group = new Group(ports, key, group, consumer);
+    this.group = new Group(ports, key, group, consumer, options.cancelOnDelete !== false);
     this.deadLetter =
       options.deadLetter ?? (this.maxDeliveries < Infinity ? this.group.deadKey : undefined);
     this.leases = new Leases(this.group, ports.time, claimAfterMs, this.report);

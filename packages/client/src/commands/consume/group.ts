@@ -3,6 +3,7 @@ import {
   type Bytes,
   deliveryToken,
   isArrayReply,
+  KEEP_CANCELLED,
   KEEP_DELETED,
   type Reply,
   TIDY_COMMAND,
@@ -60,13 +61,15 @@ export class Group {
   readonly key: Text;
   readonly name: Text;
   readonly consumer: Text;
+  readonly cancelsOnDelete: boolean;
   readonly #ports: GroupPorts;
   /** The ID of an entry of this stream, to distinguish it from a new stream of the same name. */
   #knownId: string | undefined;
   /** Whether the leader was last seen to lack TIDY_COMMAND and KEEP_DELETED. */
   #isLeaderOld = false;
 
-  constructor(ports: GroupPorts, key: Text, name: Text, consumer: Text) {
+  constructor(ports: GroupPorts, key: Text, name: Text, consumer: Text, cancelsOnDelete: boolean) {
+    this.cancelsOnDelete = cancelsOnDelete;
     this.#ports = ports;
     this.key = key;
     this.name = name;
@@ -207,9 +210,17 @@ export class Group {
 
   /** Resets the idle times and changes the counts, except of entries taken since the listing. */
   async touch(listed: readonly Pending[], change: number, limits?: CallLimits): Promise<void> {
-    const claims = batchesOf(listed).map((batch) =>
-      this.#claim(batch, ['RETRYCOUNT', batch[0]!.deliveries + change, 'JUSTID'], limits),
-    );
+    const claims = batchesOf(listed).map((batch) => {
+      const count = ['RETRYCOUNT', batch[0]!.deliveries + change];
+      if (this.cancelsOnDelete) return this.#claim(batch, [...count, 'JUSTID'], limits);
+      return this.#claim(batch, [...count, 'JUSTID', KEEP_CANCELLED], limits).catch(
+        (error: unknown) => {
+          if (!mentions(error, KEEP_CANCELLED)) throw error;
+          // Release 0.7.0 keeps them in a claim without JUSTID, at the cost of sending all fields.
+          return this.#claim(batch, count, limits);
+        },
+      );
+    });
     await Promise.all(claims);
   }
 
@@ -265,8 +276,11 @@ export class Group {
       if (replies !== null) return replies;
       const now = (await this.states([entry])).get(entry.id);
       if (!this.isCurrent(entry, now)) return null;
-      // A cancelled entry stays pending until it is renewed.
-      if ((await this.fateOf(entry)) === 'deleted') await this.touch([now], 0);
+      if ((await this.fateOf(entry)) === 'deleted') {
+        // A renewal drops a cancelled entry, or with KEEP_CANCELLED makes its token valid again.
+        await this.touch([now], 0);
+        if (attempt === 0 && !this.cancelsOnDelete) continue;
+      }
       // A leader of an older release does not know the token, so watch the whole stream instead.
       watched = await commands.watch(Buffer.from(argumentOf(this.key, 0), 'latin1'));
       if (!(await this.isPending(entry))) return null;

@@ -129,7 +129,9 @@ export class Leases {
     if (!this.#holds(lease)) return;
     const wasClaimable = missedMs - lease.confirmedMs >= this.#claimAfterMs;
     // The stream may have been evicted, so the entries that were fetched ahead are still processed.
-    const isWanted = fate === 'trimmed' || (fate === 'streamGone' && !lease.isStarted);
+    const isWanted = this.#group.cancelsOnDelete
+      ? fate === 'trimmed' || (fate === 'streamGone' && !lease.isStarted)
+      : fate !== 'present';
     lease.isOrphan = isWanted && !wasClaimable;
     if (lease.isOrphan) return;
     this.#lose(lease);

@@ -26,6 +26,11 @@ export interface ConsumeOptions {
    * reported and handed back. Default: no limit.
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * If false, a fetched entry stays valid and can be committed after XDEL, as after a trim. Use it
+   * if another consumer group deletes the entries that it has finished. Default: true.
+   */
+  readonly cancelOnDelete?: boolean | undefined;
   /** If false, the consumer ends with `NOGROUP` once its stream or group is gone. Default: true. */
   readonly recreateStream?: boolean | undefined;
   /**

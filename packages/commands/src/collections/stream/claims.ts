@@ -1,5 +1,12 @@
 /** XCLAIM and XAUTOCLAIM, which hand pending entries to another consumer. */
-import { type Bytes, type CommandArgs, KEEP_DELETED, NULL_ARRAY, type Reply } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandArgs,
+  KEEP_CANCELLED,
+  KEEP_DELETED,
+  NULL_ARRAY,
+  type Reply,
+} from '@cashe/codec';
 import { INT64_MAX, int64Of, integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
@@ -54,6 +61,7 @@ function claimOptionsOf(context: CommandContext, args: CommandArgs, first: numbe
   const claim = newClaim(context, args[3]!);
   const nowMs = claim.deliveredMs;
   let isForced = false;
+  let keepsCancelled = false;
   let lastId: StreamId = MIN_ID;
   for (let at = first; at < args.length; at++) {
     const option = args[at]!.toLowerCase();
@@ -62,6 +70,7 @@ function claimOptionsOf(context: CommandContext, args: CommandArgs, first: numbe
     if (option === 'force') isForced = true;
     else if (option === 'justid') claim.isJustId = true;
     else if (option === KEEP_DELETED) claim.keepsDeleted = true;
+    else if (option === KEEP_CANCELLED) keepsCancelled = true;
     else if (valued === 'idle') claim.deliveredMs = nowMs - integerOf(args[++at]!, invalid);
     else if (valued === 'time') claim.deliveredMs = integerOf(args[++at]!, invalid);
     else if (valued === 'retrycount') claim.deliveries = int64Of(args[++at]!, invalid);
@@ -69,7 +78,7 @@ function claimOptionsOf(context: CommandContext, args: CommandArgs, first: numbe
     else throw new CommandError(`ERR Unrecognized XCLAIM option '${args[at]}'`);
   }
   if (claim.deliveredMs < 0 || claim.deliveredMs > nowMs) claim.deliveredMs = nowMs;
-  return { claim, isForced, lastId };
+  return { claim, isForced, keepsCancelled, lastId };
 }
 
 function claimListed(context: CommandContext, args: CommandArgs): Reply {
@@ -77,14 +86,14 @@ function claimListed(context: CommandContext, args: CommandArgs): Reply {
   const idleMsMin = integerOf(args[4]!, 'ERR Invalid min-idle-time argument for XCLAIM');
   let idsEnd = FIRST_ID;
   while (idsEnd < args.length && isId(args[idsEnd]!)) idsEnd++;
-  const { claim, isForced, lastId } = claimOptionsOf(context, args, idsEnd);
+  const { claim, isForced, keepsCancelled, lastId } = claimOptionsOf(context, args, idsEnd);
   const { entriesRead } = group.position;
   if (lastId > group.position.lastId) group.moveTo({ lastId, entriesRead });
   const claimed: Reply[] = [];
   for (const text of args.slice(FIRST_ID, idsEnd)) {
     const id = parseId(text);
     const [old, entry] = [group.pending(id), group.stream.get(id)];
-    const isKept = claim.keepsDeleted && !(claim.isJustId && old?.isCancelled);
+    const isKept = claim.keepsDeleted && (keepsCancelled || !(claim.isJustId && old?.isCancelled));
     if (entry === undefined && (old === undefined || !isKept)) {
       if (old !== undefined) group.acknowledge([old]);
     } else if (old === undefined ? isForced : idleMsOf(context, old.deliveredMs) >= idleMsMin) {
