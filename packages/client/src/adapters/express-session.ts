@@ -3,7 +3,14 @@ import type { Writable } from 'node:stream';
 import type { Cashe } from '../api/cashe.js';
 import { invalid } from '../options/known-options.js';
 import { type ClientSource, checkOptions, clientOf } from './options.js';
-import { hasSameData, load, renew, type Session, type StoredSession } from './stored-sessions.js';
+import {
+  hasSameCookie,
+  hasSameData,
+  load,
+  renew,
+  type Session,
+  storeCookie,
+} from './stored-sessions.js';
 
 export interface SessionStoreOptions {
   /** Precedes every session ID. Default: `sess:`. */
@@ -12,9 +19,14 @@ export interface SessionStoreOptions {
   readonly ttlMs?: number | undefined;
   /** Renews a session's expiry only when it is saved, not with each request. Default: false. */
   readonly disableTouch?: boolean | undefined;
+  /**
+   * Closes the connection if changes cannot be saved at the end of a request, so that a failed
+   * login does not look successful. If false, the response is sent. Default: true.
+   */
+  readonly abortOnFailedSave?: boolean | undefined;
 }
 
-interface ListsIds {
+export interface ListsIds {
   ids(done: (error: unknown, ids?: string[]) => void): void;
 }
 
@@ -23,6 +35,15 @@ interface Request {
   readonly stream?: Partial<Writable>;
   readonly socket?: Partial<Writable>;
   readonly res?: { readonly headersSent: boolean; readonly writableEnded: boolean };
+}
+
+/** What a request has done with its session. A change counts even after it has been undone. */
+interface History {
+  /** The session as it was loaded. A new one has no data. */
+  readonly original: Session;
+  isStored: boolean;
+  hasChangedData: boolean;
+  hasChangedCookie: boolean;
 }
 
 type Callback = (error: unknown, result?: unknown) => void;
@@ -40,6 +61,7 @@ export function createSessionStore<Store extends object>(
     keyPrefix = 'sess:',
     ttlMs: defaultTtlMs = 86_400_000,
     disableTouch = false,
+    abortOnFailedSave = true,
   }: SessionStoreOptions = {},
 ): Store & Required<Store> & ListsIds {
   const Base: unknown = expressSession?.Store;
@@ -47,96 +69,111 @@ export function createSessionStore<Store extends object>(
     throw invalid('the first argument must be the express-session module');
   const connected = clientOf(client);
   checkOptions(keyPrefix, defaultTtlMs);
-  /** The results of `get`, from which express-session creates the sessions of requests. */
-  const loaded = new WeakMap<Session, StoredSession>();
-  /** What each session object was when it was last loaded or saved. */
-  const stored = new WeakMap<Session, StoredSession>();
+  const histories = new WeakMap<Session, History>();
+  /**
+   * The client keeps the calls on a key in order. Only storing a cookie takes several, so the
+   * session's later calls wait for it here.
+   */
+  const cookieWrites = new Map<string, Promise<Cashe>>();
 
-  /** Only a request's session has its ID. Any other object is stored as it is given. */
-  function storedAs(id: string, session: Session): StoredSession | undefined {
-    return Reflect.get(session, 'id') === id ? stored.get(session) : undefined;
+  function inTurn<T>(id: string, call: (cashe: Cashe, key: string) => Promise<T>): Promise<T> {
+    return (cookieWrites.get(id) ?? connected).then((cashe) => call(cashe, keyPrefix + id));
   }
 
-  async function save(cashe: Cashe, id: string, session: Session, isTouch: boolean): Promise<void> {
-    const key = keyPrefix + id;
+  function exclusively(
+    id: string,
+    call: (cashe: Cashe, key: string) => Promise<void>,
+  ): Promise<void> {
+    const written = inTurn(id, call);
+    const turn = Promise.allSettled([written]).then(() => connected);
+    const forget = (): boolean => cookieWrites.get(id) === turn && cookieWrites.delete(id);
+    turn.then(forget, forget);
+    cookieWrites.set(id, turn);
+    return written;
+  }
+
+  /** Stores the parts that the request has changed, as they are at the time of this call. */
+  async function save(id: string, session: Session, isTouch: boolean): Promise<unknown> {
     const ttlMs = ttlOf(session);
-    const before = storedAs(id, session);
-    if (ttlMs <= 0) {
-      await cashe.delete(key);
-    } else if (before !== undefined && (isTouch || hasSameData(before, session))) {
-      if (!(await renew(cashe, key, before, session, ttlMs))) return;
-      const value = JSON.stringify({ ...JSON.parse(before.value), cookie: session.cookie });
-      stored.set(session, { ...before, value });
-    } else if (isTouch) {
-      await cashe.touch(key, { ttlMs });
-    } else {
-      const value = JSON.stringify(session);
-      const { applied, revision } = await cashe.set(key, value, {
-        ttlMs,
-        ifPresent: before !== undefined,
-      });
-      if (applied && Reflect.get(session, 'id') === id) stored.set(session, { value, revision });
+    if (ttlMs <= 0) return inTurn(id, (cashe, key) => cashe.delete(key));
+    const value = JSON.stringify(session);
+    // Only a request's session has its ID. Any other object is stored as it is given.
+    if (Reflect.get(session, 'id') !== id || (isTouch && !histories.has(session))) {
+      return inTurn<unknown>(id, (cashe, key) =>
+        isTouch ? cashe.touch(key, { ttlMs }) : cashe.set(key, value, { ttlMs }),
+      );
     }
+    const copy = JSON.parse(value) as Session;
+    const history = histories.get(session) ?? historyOf({ cookie: copy.cookie ?? {} }, false);
+    histories.set(session, history);
+    history.hasChangedData ||= !hasSameData(history.original, copy);
+    history.hasChangedCookie ||= !hasSameCookie(history.original, copy);
+    const { hasChangedCookie, hasChangedData, isStored } = history;
+    if (!isTouch && (hasChangedData || !isStored)) {
+      return inTurn(id, async (cashe, key) => {
+        await cashe.set(key, value, { ttlMs, ifPresent: isStored });
+        history.isStored = true;
+      });
+    }
+    if (hasChangedCookie)
+      return exclusively(id, (cashe, key) => storeCookie(cashe, key, copy, ttlMs));
+    return inTurn(id, (cashe, key) => renew(cashe, key, copy, ttlMs));
   }
 
   function ttlOf({ cookie }: Session): number {
     return cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : defaultTtlMs;
   }
 
-  /** Calls back outside the promise chain, so that the callback's exceptions are not caught. */
-  function run(
-    done: Callback | undefined,
-    call: (cashe: Cashe) => Promise<unknown>,
-    onSettled?: (hasFailed: boolean) => void,
-  ): void {
-    connected.then(call).then(
-      (result) => {
-        onSettled?.(false);
-        if (done) process.nextTick(done, null, result);
-      },
-      (error) => {
-        onSettled?.(true);
-        if (done) process.nextTick(done, error);
-        else process.emitWarning(error);
-      },
-    );
+  function run(done: Callback | undefined, call: (cashe: Cashe) => Promise<unknown>): void {
+    callBack(done, connected.then(call));
   }
 
   class CasheStore extends (Base as BaseStore) {
     override createSession(request: unknown, data: Session): Session {
       const session = super.createSession(request, data);
-      // Data that did not come straight from `get` has a revision that matches no key.
-      stored.set(
-        session,
-        loaded.get(data) ?? { value: JSON.stringify(session), revision: Number.MAX_SAFE_INTEGER },
-      );
+      histories.set(session, historyOf(JSON.parse(JSON.stringify(session)), true));
       return session;
     }
 
     get(id: string, done: Callback): void {
-      run(done, async (cashe) => {
-        const entry = await load(cashe, keyPrefix + id);
+      const loaded = inTurn(id, load).then((entry) => {
         if (entry === undefined) return null;
         const session = JSON.parse(entry.value) as Session;
         // `touch` renews only the TTL, so the stored date may be outdated.
         if (session.cookie?.expires && entry.ttlMs) {
           session.cookie.expires = new Date(Date.now() + entry.ttlMs).toISOString();
         }
-        loaded.set(session, entry);
         return session;
       });
+      callBack(done, loaded);
     }
 
     set(id: string, session: Session, done?: Callback): void {
-      run(done, (cashe) => save(cashe, id, session, false), holdResponse(session));
+      const release = holdResponse(session);
+      const saved = save(id, session, false).then(
+        () => release(false),
+        (error: unknown) => {
+          const { hasChangedData = true, hasChangedCookie = true } = histories.get(session) ?? {};
+          release(abortOnFailedSave && (hasChangedData || hasChangedCookie));
+          throw error;
+        },
+      );
+      callBack(done, saved);
     }
 
     touch(id: string, session: Session, done?: Callback): void {
-      run(done, async (cashe) => (disableTouch ? undefined : save(cashe, id, session, true)));
+      const touched = disableTouch ? connected : save(id, session, true);
+      callBack(
+        done,
+        touched.then(() => undefined),
+      );
     }
 
     destroy(id: string, done?: Callback): void {
-      run(done, (cashe) => cashe.delete(keyPrefix + id));
+      callBack(
+        done,
+        inTurn(id, (cashe, key) => cashe.delete(key)),
+      );
     }
 
     length(done: Callback): void {
@@ -170,10 +207,22 @@ export function createSessionStore<Store extends object>(
   return store as Store & Required<Store> & ListsIds;
 }
 
+function historyOf(original: Session, isStored: boolean): History {
+  return { original, isStored, hasChangedData: false, hasChangedCookie: false };
+}
+
+/** Calls back outside the promise chain, so that the callback's exceptions are not caught. */
+function callBack(done: Callback | undefined, call: Promise<unknown>): void {
+  call.then(
+    (result) => done && process.nextTick(done, null, result),
+    (error) => (done ? process.nextTick(done, error) : process.emitWarning(error)),
+  );
+}
+
 /**
  * express-session sends the headers while it saves, so a browser could follow a redirect and read
  * the old session. This buffers the output of the session's request until the result is called.
- * If the save has failed, it is too late to change a buffered status, so the response is aborted.
+ * If changes were lost, it is too late to change a buffered status, so the response is aborted.
  */
 function holdResponse(session: Session): (hasFailed: boolean) => void {
   const request = (session as { req?: Request } | undefined)?.req;

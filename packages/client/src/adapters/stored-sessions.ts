@@ -1,26 +1,19 @@
-/** Reads and writes sessions, so that a request which changed nothing undoes nothing. */
+/** Reads and renews sessions, so that a request which changed no data overwrites none. */
 import type { Cashe } from '../api/cashe.js';
 import { CasheError } from '../core/error.js';
+import type { Entry } from '../options/options.js';
 
 export interface Session {
   readonly cookie?: { expires?: Date | string | null; readonly originalMaxAge?: number | null };
 }
 
-export interface StoredSession {
-  readonly value: string;
-  readonly revision: number;
-}
-
 /** With `failOpen`, an outage would look like a miss and replace the user's cookie. */
 const READ_TEXT = { as: 'string', failOpen: false } as const;
-/** An attempt is repeated only if another request has just saved the session, and so renewed it. */
-const RENEW_ATTEMPTS_MAX = 16;
+/** An attempt is repeated only if another process has just saved the session. */
+const COOKIE_ATTEMPTS_MAX = 100;
 
 /** After a miss, it looks again behind the writes in flight, one of which may be the login. */
-export async function load(
-  cashe: Cashe,
-  key: string,
-): Promise<(StoredSession & { readonly ttlMs?: number | null | undefined }) | undefined> {
+export async function load(cashe: Cashe, key: string): Promise<Entry<string> | undefined> {
   const entry = await cashe.getEntry(key, READ_TEXT);
   if (entry !== undefined) return entry;
   try {
@@ -32,46 +25,51 @@ export async function load(
   return cashe.getEntry(key, READ_TEXT);
 }
 
-/**
- * Renews the session that a request has loaded, and stores its cookie if the request changed that.
- * It keeps the data, and any lifetime, that other requests have saved meanwhile. Returns whether it
- * has stored the cookie.
- */
+/** Renews the expiry, unless another request has given the session another lifetime. */
 export async function renew(
   cashe: Cashe,
   key: string,
-  loaded: StoredSession,
-  { cookie }: Session,
+  session: Session,
   ttlMs: number,
-): Promise<boolean> {
-  const before = JSON.parse(loaded.value) as Session;
-  const hasNewCookie = !isSameCookie(before.cookie, cookie);
-  let current: StoredSession | undefined = loaded;
-  for (let attempts = 0; current !== undefined && attempts < RENEW_ATTEMPTS_MAX; attempts++) {
-    const session = current === loaded ? before : (JSON.parse(current.value) as Session);
-    if (!hasNewCookie && !isSameCookie(session.cookie, cookie)) break;
-    const step = hasNewCookie
-      ? { set: key, value: JSON.stringify({ ...session, cookie }), ttlMs }
-      : { touch: key, ttlMs };
-    const { succeeded } = await cashe.transaction({
-      if: [{ key, revision: current.revision }],
-      then: [step],
-    });
-    if (succeeded) return hasNewCookie;
-    current = await cashe.getEntry(key, READ_TEXT);
-  }
-  return false;
+): Promise<void> {
+  const entry = await cashe.getEntry(key, READ_TEXT);
+  if (entry === undefined || !hasSameAge(JSON.parse(entry.value), session)) return;
+  // If the condition fails, a save has just renewed the session.
+  await cashe.transaction({
+    if: [{ key, revision: entry.revision }],
+    then: [{ touch: key, ttlMs }],
+  });
 }
 
-export function hasSameData({ value }: StoredSession, session: Session): boolean {
-  const dataOf = (one: Session): string => JSON.stringify({ ...one, cookie: undefined });
-  return dataOf(JSON.parse(value)) === dataOf(session);
+/** Replaces the cookie and the expiry, and keeps the stored data. */
+export async function storeCookie(
+  cashe: Cashe,
+  key: string,
+  { cookie }: Session,
+  ttlMs: number,
+): Promise<void> {
+  for (let attempts = 0; attempts < COOKIE_ATTEMPTS_MAX; attempts++) {
+    const entry = await cashe.getEntry(key, READ_TEXT);
+    if (entry === undefined) return;
+    const value = JSON.stringify({ ...JSON.parse(entry.value), cookie });
+    if ((await cashe.set(key, value, { ttlMs, ifRevision: entry.revision })).applied) return;
+  }
+  const message = 'the session changes too often for its cookie to be stored';
+  throw new CasheError('ABORTED', message, { outcome: 'notCommitted', key });
+}
+
+export function hasSameData(one: Session, other: Session): boolean {
+  const dataOf = (session: Session): string => JSON.stringify({ ...session, cookie: undefined });
+  return dataOf(one) === dataOf(other);
+}
+
+export function hasSameCookie(one: Session, other: Session): boolean {
+  return hasSameAge(one, other) && attributesOf(one.cookie) === attributesOf(other.cookie);
 }
 
 /** express-session derives the age from two readings of the clock, so it drifts a little. */
-function isSameCookie(one: Session['cookie'], other: Session['cookie']): boolean {
-  const driftMs = Math.abs((one?.originalMaxAge ?? 0) - (other?.originalMaxAge ?? 0));
-  return driftMs < 1000 && attributesOf(one) === attributesOf(other);
+function hasSameAge({ cookie: one }: Session, { cookie: other }: Session): boolean {
+  return Math.abs((one?.originalMaxAge ?? 0) - (other?.originalMaxAge ?? 0)) < 1000;
 }
 
 function attributesOf(cookie: Session['cookie']): string {
