@@ -1,4 +1,5 @@
 // Races and faults, on the in-memory cluster. test/system/frameworks.test.ts has the frameworks.
+import { PassThrough } from 'node:stream';
 import { promisify } from 'node:util';
 import { waitUntil } from '@cashe/bench';
 import { TestCluster } from '@cashe/testing';
@@ -115,19 +116,38 @@ describe('the Next.js cache handler', () => {
     expect((await b.visit()).html).toBe('new');
   });
 
-  it('outdates a render that began before res.revalidate, which then stores nothing', async () => {
+  it('outdates a render that res.revalidate joins, but not for a forged header', async () => {
     const [a, b] = [instance(), instance()];
     for (const [secret, html] of [
       ['guess', 'old'],
       ['secret', undefined],
     ]) {
-      const slow = await b.visit();
+      const slow = await a.visit();
       await a.visit('/page', secret);
       await slow.store('old');
       expect((await b.visit()).html).toBe(html);
     }
     await (await a.visit('/page', 'secret')).store('new');
     expect((await b.visit()).html).toBe('new');
+  });
+
+  it('keeps the page during and after revalidations that overlap and fail', async () => {
+    const [a, b] = [instance(), instance()];
+    await (await a.visit()).store('good');
+    const hooks = [await a.visit('/page', 'secret'), await b.visit('/page', 'secret')];
+    expect((await a.visit()).html).toBe('good');
+    await hooks[0].fail();
+    await inOutage(hooks[1].fail);
+    expect((await b.visit()).html).toBe('good');
+  });
+
+  it('caches again if the cache is emptied during res.revalidate', async () => {
+    const { visit } = instance();
+    const hook = await visit('/page', 'secret');
+    await cashe.clear({ all: true });
+    await hook.store('old');
+    await (await visit()).store('new');
+    expect((await visit()).html).toBe('new');
   });
 
   it('removes the previous page if a full cache or an outage rejects the new one', async () => {
@@ -286,6 +306,23 @@ describe('the session store', () => {
       delete: (...args) => cashe.set('sess:id', '{"user":"ada"}').then(() => cashe.delete(...args)),
     });
     expect(await call('get', 'id')).toEqual({ user: 'ada' });
+  });
+
+  it.each([
+    ['sends', 'an empty new session', {}, {}],
+    ['aborts', 'a login', { user: 'ada' }, {}],
+    ['sends', 'a login without abortOnFailedSave', { user: 'ada' }, { abortOnFailedSave: false }],
+  ])('%s the response after failing to save %s', async (action, _what, data, options) => {
+    const req = { socket: new PassThrough(), res: { headersSent: false } };
+    const hidden = { id: { value: 'id' }, req: { value: req } };
+    const session = Object.defineProperties({ cookie: {}, ...data }, hidden);
+    await inOutage(() => {
+      const saved = storeOn(cashe, options)('set', 'id', session);
+      req.res.headersSent = true;
+      return expect(saved).rejects.toThrow('DEADLINE_EXCEEDED');
+    });
+    const { destroyed, writableCorked } = req.socket;
+    expect([destroyed, writableCorked]).toEqual(action === 'sends' ? [false, 0] : [true, 1]);
   });
 
   it('reports an outage even if the client fails open', async () => {

@@ -35,8 +35,11 @@ export interface Entries {
   get(key: string, tags: readonly string[]): Promise<FoundEntry | undefined>;
   /** Keeps the entry of a later render. If the write fails, an earlier one is outdated instead. */
   set(key: string, entry: NewEntry): Promise<void>;
-  /** Outdates the key's entry, and those whose renders have begun. */
-  expire(key: string): Promise<void>;
+  /**
+   * Announces a render on demand. Once this process has stored a new entry, all renders that began
+   * before now are outdated. Until then nothing is, because the render may fail.
+   */
+  demand(key: string): Promise<void>;
   revalidate(tags: readonly string[], durations: Durations | undefined): Promise<void>;
 }
 
@@ -51,6 +54,8 @@ interface SharedOptions {
 
 /** An attempt is repeated only if an earlier render was stored meanwhile. */
 const WRITE_ATTEMPTS_MAX = 16;
+/** A demand is left over if its render has failed. Beyond this many, the oldest is forgotten. */
+const DEMANDS_MAX = 100_000;
 const READ_BYTES = { as: 'bytes', failOpen: false } as const;
 const BUILD_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -59,6 +64,7 @@ export function sharedEntries(
   { keyPrefix, ttlMs, onError, failRevalidations }: SharedOptions,
 ): Entries {
   const revalidations = new Revalidations(client, `${keyPrefix}tags`, ttlMs);
+  const demands = new Map<string, Version | undefined>();
   // Inside a render, Next.js would notice the client's use of time and random numbers, and the
   // client's sockets would keep that request in memory.
   const outsideRender = AsyncLocalStorage.snapshot();
@@ -109,6 +115,17 @@ export function sharedEntries(
     await cashe.delete(key);
   }
 
+  /**
+   * Next.js lets a demand join a render in progress, whose entry is then outdated too. Another
+   * demand can join while this runs.
+   */
+  async function settleDemands(key: string): Promise<void> {
+    for (let version = demands.get(key); version !== undefined; version = demands.get(key)) {
+      demands.delete(key);
+      if (!(await revalidations.expireBefore(key, version))) await (await client()).delete(key);
+    }
+  }
+
   /** Removes the entry that a failed write should have replaced. A full cache accepts that too. */
   async function discard(key: string, cause: unknown): Promise<void> {
     if (isOutage(cause)) return revalidations.recordLater([key]);
@@ -137,18 +154,26 @@ export function sharedEntries(
         const lifeMs = Math.min(ttlMs, Math.ceil((entry.expireSeconds ?? Infinity) * 1000));
         if (lifeMs <= 0) return;
         if (version === undefined) return revalidations.recordLater([key]);
+        // Putting a page back after a failed render replaces nothing.
+        if (entry.order !== undefined) return write(key, { ...entry, version }, lifeMs);
         try {
           await write(key, { ...entry, version }, lifeMs);
+          await settleDemands(key);
         } catch (error) {
           await discard(key, error);
           throw error;
         }
       }),
-    expire: (key) =>
+    demand: (given) =>
       attempt(async () => {
-        await revalidations.record([storedKey(key)], 0);
-        // The render that follows gets the new version.
-        await revalidations.check(undefined, []);
+        const key = storedKey(given);
+        await revalidations.advance().catch((error: unknown) => {
+          if (!hasCode(error, 'CLOSED')) revalidations.recordLater([key]);
+          throw error;
+        });
+        demands.delete(key);
+        demands.set(key, revalidations.versionAt(nowMs()));
+        if (demands.size > DEMANDS_MAX) demands.delete(demands.keys().next().value as string);
       }, failRevalidations),
     revalidate: (tags, durations) =>
       attempt(async () => {
@@ -189,7 +214,7 @@ export function buildEntries(): Entries {
       entries.set(key, bytes);
     },
     // Next.js rejects revalidations during a build.
-    async expire() {},
+    async demand() {},
     async revalidate() {},
   };
 }

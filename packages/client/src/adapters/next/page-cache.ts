@@ -3,7 +3,7 @@ import { BuildInfo, type ServerContext } from './build-info.js';
 import type { Durations, Entries, Order } from './entries.js';
 import { nowMs } from './revalidations.js';
 
-interface CallContext {
+export interface CallContext {
   readonly kind?: string;
   readonly tags?: readonly string[];
   /** The tags of the path that is being rendered. */
@@ -11,13 +11,13 @@ interface CallContext {
   readonly cacheControl?: { readonly revalidate: number | false; readonly expire?: number };
 }
 
-interface Value {
+export interface Value {
   readonly kind: string;
   readonly headers?: Readonly<Record<string, unknown>>;
   readonly pageData?: unknown;
 }
 
-interface Cached {
+export interface Cached {
   /** Null for a page that was not found. */
   readonly value: Value | null;
   readonly lastModified: number;
@@ -70,7 +70,7 @@ export function pageCache(entries: Entries): PageCache {
       const scoped = this.#scoped(key, kind);
       const found = await entries.get(scoped, [...tags, ...softTags]);
       // Next.js only renders and stores the page, which would not stop the renders in progress.
-      if (isPage(kind) && this.#build.isRevalidation(this.#server)) await entries.expire(scoped);
+      if (isPage(kind) && this.#build.isRevalidation(this.#server)) await entries.demand(scoped);
       this.#firstReadMs ??= nowMs();
       if (found === undefined) {
         return kind === 'PAGES' && this.#build.wasNotFound(key) ? RENDER_AGAIN : null;

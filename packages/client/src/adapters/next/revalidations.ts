@@ -35,6 +35,14 @@ const RECORD = `
     redis.call('HPEXPIRE', KEYS[1], ARGV[1], 'FIELDS', 1, ARGV[at])
   end`;
 
+/** ARGV: TTL, field, clock. A mark never falls, and never exceeds a clock that has been reset. */
+const EXPIRE_BEFORE = `
+  local now = tonumber(redis.call('HGET', KEYS[1], 'clock')) or 0
+  local mark = string.match(redis.call('HGET', KEYS[1], ARGV[2]) or '0', '%d+')
+  local clock = math.min(now, math.max(tonumber(mark), tonumber(ARGV[3])))
+  redis.call('HSET', KEYS[1], ARGV[2], string.format('%.0f 0', clock))
+  redis.call('HPEXPIRE', KEYS[1], ARGV[1], 'FIELDS', 1, ARGV[2])`;
+
 /** Next.js's clock. It treats a render that calls `Date.now` as dynamic. */
 export function nowMs(): number {
   return performance.timeOrigin + performance.now();
@@ -104,20 +112,38 @@ export class Revalidations {
     }
   }
 
+  /** Starts a new version without outdating anything. A full cache stays at its version. */
+  async advance(): Promise<void> {
+    await this.#run(RECORD, [0]);
+    await this.check(undefined, []);
+  }
+
+  /** Expires the tag's entries of earlier versions. Returns false if the cache is full. */
+  expireBefore(tag: string, { clock }: Version): Promise<boolean> {
+    return this.#run(EXPIRE_BEFORE, [`expired:${tag}`, clock]);
+  }
+
+  /** Returns false if the cache is full. */
+  async #run(script: string, args: readonly (string | number)[]): Promise<boolean> {
+    const { commands } = await this.#client();
+    try {
+      await commands.defineScript(script)([this.#key], [this.#ttlMs, ...args]);
+      return true;
+    } catch (error) {
+      if (hasCode(error, 'RESOURCE_EXHAUSTED')) return false;
+      throw error;
+    }
+  }
+
   async #write(tags: readonly string[], staleMs: number): Promise<void> {
     const { commands } = await this.#client();
     if (tags.length <= UNSENT_TAGS_MAX) {
       const [kind, untilMs] =
         staleMs > 0 ? ['stale', Math.ceil(nowMs() + staleMs)] : ['expired', 0];
       const fields = tags.map((tag) => `${kind}:${tag}`);
-      try {
-        await commands.defineScript(RECORD)([this.#key], [this.#ttlMs, `${untilMs}`, ...fields]);
-        return;
-      } catch (error) {
-        // A full cache still accepts a delete.
-        if (!hasCode(error, 'RESOURCE_EXHAUSTED')) throw error;
-      }
+      if (await this.#run(RECORD, [`${untilMs}`, ...fields])) return;
     }
+    // A full cache still accepts a delete.
     await commands.del(this.#key);
   }
 
