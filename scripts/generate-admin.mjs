@@ -179,7 +179,7 @@ const types = [...enums.map(({ name }) => `${name}Name`), ...messages.map(({ nam
 const exported = [...enums.map(({ name }) => name), ...types.map((name) => `type ${name}`)];
 write(
   'index.ts',
-  `export { type AdminConnection, connectAdmin } from '../connect-admin.js';
+  `export { type AdminConnection, connectAdmin, type EncodedBackup } from '../connect-admin.js';
 export { RpcError } from '../rpc-error.js';
 export type { AdminCallOptions, Input } from '../types.js';
 export type { Admin } from './admin.js';

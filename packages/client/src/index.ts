@@ -1,4 +1,5 @@
-export type { Admin } from './admin/gen/admin.js';
+// Through that entry point, so that a program's declarations can name the messages of `Admin`.
+export type { Admin } from './admin/gen/index.js';
 export {
   AutoSplit,
   Eviction,
@@ -15,6 +16,7 @@ export type { AdminCallOptions } from './admin/types.js';
 export { Cashe } from './api/cashe.js';
 export type { Namespace } from './api/namespace.js';
 export type {
+  BranchResult,
   KeyCondition,
   TransactionOptions,
   TransactionRequest,

@@ -13,7 +13,7 @@ export interface AdminConnection extends Admin {
   close(): void;
 }
 
-interface EncodedBackup {
+export interface EncodedBackup {
   /** Like `backup`, but yields each BackupResponse as protobuf bytes, which is much faster. */
   backupEncoded(...call: Parameters<Admin['backup']>): AsyncIterable<Uint8Array>;
 }

@@ -85,7 +85,7 @@ type Responses<Steps, V> = Steps extends readonly unknown[]
   ? { readonly [At in keyof Steps]: ResponseTo<Steps[At], V> }
   : readonly [];
 
-interface BranchResult<Succeeded, Results> {
+export interface BranchResult<Succeeded, Results> {
   /** True if all conditions held and `then` ran; false if `else` ran. */
   readonly succeeded: Succeeded;
   /** The revision that all writes of the transaction share. */

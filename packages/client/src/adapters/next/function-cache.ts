@@ -2,7 +2,7 @@
 import { buffer } from 'node:stream/consumers';
 import type { Durations, Entries } from './entries.js';
 
-interface Result<Value = ReadableStream<Uint8Array>> {
+export interface Result<Value = ReadableStream<Uint8Array>> {
   readonly value: Value;
   readonly tags: string[];
   /** When the function was called, in milliseconds. The other times are durations in seconds. */

@@ -8,6 +8,11 @@ import { buildEntries, sharedEntries } from './entries.js';
 import { type FunctionCache, functionCache } from './function-cache.js';
 import { type PageCache, pageCache } from './page-cache.js';
 
+export type { ServerContext } from './build-info.js';
+export type { Durations } from './entries.js';
+export type { FunctionCache, Result } from './function-cache.js';
+export type { Cached, CallContext, PageCache, Value } from './page-cache.js';
+
 export interface CacheHandlerOptions {
   /**
    * A URL, the options of `connect`, or a client. Default: `CASHE_URL`. The handler connects on
