@@ -7,8 +7,10 @@
 // bundled too wherever it cannot hoist them.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
-import { publishedPackages, root, stage } from './packages.mjs';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 // npm 10 runs `prepare` for `npx cashe` inside a checkout, where the bundle is not used.
 const { npm_command: command, npm_config_local_prefix: project } = process.env;
@@ -24,6 +26,8 @@ if (!existsSync(compiler)) {
   process.exit(1);
 }
 
+// This needs the development dependencies too.
+const { publishedPackages, stage } = await import('./packages.mjs');
 const packages = publishedPackages();
 const projects = packages.map(({ folder }) => join(folder, 'tsconfig.json')).filter(existsSync);
 // Source maps are not packed. One thread and fewer garbage collections take the least CPU time.
@@ -38,7 +42,12 @@ const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 for (const files of Object.values(exports)) {
   if (typeof files === 'string') continue;
   const name = basename(files.default, '.js').replace('-', '/');
-  for (const file of Object.values(files)) {
-    writeFileSync(join(root, file), `export * from '@cashe/${name}';\n`);
-  }
+  const exported = `export * from '@cashe/${name}';\n`;
+  writeFileSync(join(root, files.default), exported);
+  // A program's declarations can name only the types of entry points that the compiler has loaded.
+  const loaded = ['client', 'testing'].includes(name) ? ['client', 'client-admin'] : [];
+  const imports = loaded.map((other) => `import './${other}.js';\n`);
+  writeFileSync(join(root, files.types), imports.join('') + exported);
+  const copy = files['node-addons']?.require;
+  if (copy) writeFileSync(join(root, copy), `module.exports = require('@cashe/${name}');\n`);
 }

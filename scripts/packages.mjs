@@ -19,6 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { addCommonJs } from './commonjs.mjs';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -59,7 +60,8 @@ export function stage({ folder, manifest }, target) {
   }
   for (const file of filesIn(join(target, 'dist'))) dropMapReference(file);
   cpSync(join(root, 'LICENSE'), join(target, 'LICENSE'));
-  const { private: _, ...published } = { ...manifest, ...legacyTypes(manifest) };
+  const added = { ...legacyTypes(manifest), ...addCommonJs(manifest, target) };
+  const { private: _, ...published } = { ...manifest, ...added };
   writeFileSync(join(target, 'package.json'), `${JSON.stringify(published, null, 2)}\n`);
 }
 

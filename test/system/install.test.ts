@@ -181,6 +181,40 @@ describe.each(installs)('installed from $route by $installer', (install) => {
     expect(printed).toContain('service KV {');
   });
 
+  it('works in a CommonJS project under the default configuration of Jest', async () => {
+    const cluster = await ClusterProcess.start({ command, size: 1 });
+    project.write('shop/package.json', '{}');
+    project.write(
+      'shop/sdk.test.js',
+      `const { CasheError, connect } = require('${nameOf('client')}');
+      const { createKeyv } = require('${nameOf('keyv')}');
+      const { TestCluster } = require('${nameOf('testing')}');
+      for (const path of ['admin', 'express-session', 'next']) require('@cashe/client/' + path);
+      const options = { endpoints: ${JSON.stringify(cluster.endpoints)}, timeoutMs: 100_000 };
+      test.each([
+        ['a node', () => connect({ ...options, lazy: true })],
+        ['the test cluster', () => new TestCluster().connect()],
+      ])('%s', async (_, open) => {
+        const cashe = await open();
+        await createKeyv(cashe).set('a', 1);
+        expect(await createKeyv(cashe).get('a')).toBe(1);
+        expect(await cashe.commands.eval('return 6 * 7', 0)).toBe(42);
+        expect((await cashe.admin.listMembers()).members).toHaveLength(1);
+        await cashe.subscribe('news').ready;
+        await expect(cashe.get('')).rejects.toBeInstanceOf(CasheError);
+        await cashe.close();
+      }, 100_000);`,
+    );
+    try {
+      const jest = join(repository, 'node_modules/jest/bin/jest.js');
+      const flags = ['--config=shop/package.json', `--cacheDirectory=${project.path('cache')}`];
+      const report = await project.run('node', jest, ...flags, '--json');
+      expect(JSON.parse(report).numPassedTests).toBe(2);
+    } finally {
+      await cluster.stop('kill');
+    }
+  });
+
   it('has the service config for gRPC clients', async () => {
     const code = `Object.keys(require('${protos}/grpc-service-config.json'))`;
     expect(await project.run('node', '--print', code)).toContain('methodConfig');
@@ -208,6 +242,18 @@ describe.each(installs)('installed from $route by $installer', (install) => {
     const older = join(repository, 'node_modules/@arethetypeswrong/core/node_modules/typescript');
     const legacy = '--noEmit --strict --skipLibCheck --module commonjs --target es2022'.split(' ');
     expect(await project.run('node', join(older, 'bin/tsc'), ...legacy, 'types.ts')).toBe('');
+  });
+
+  it('lets a module with declarations export a client and its results', async () => {
+    project.write(
+      'exported.ts',
+      `import { TestCluster } from '${nameOf('testing')}';
+      export const cashe = new TestCluster().connect();
+      export const results = [cashe.getEntry('a'), cashe.admin.listMembers()] as const;`,
+    );
+    const flags = '--declaration --strict --skipLibCheck --module nodenext --types node'.split(' ');
+    const compiler = join(repository, 'node_modules/.bin/tsc');
+    expect(await project.run(compiler, ...flags, 'exported.ts')).toBe('');
   });
 
   if (route === 'tarballs') return;

@@ -119,7 +119,7 @@ describe('the packed client', () => {
     expect(files).toEqual(
       expect.arrayContaining(['dist/index.js', 'dist/index.d.ts', 'dist/core/index.js']),
     );
-    const known = /^(dist\/.*\.(js|d\.ts)|package\.json|README\.md|LICENSE)$/;
+    const known = /^(dist\/.*\.(js|d\.ts)|cjs\/.*\.js(on)?|package\.json|README\.md|LICENSE)$/;
     expect(files.filter((path) => !known.test(path))).toEqual([]);
   });
 
@@ -150,6 +150,19 @@ describe('the packed client', () => {
       const { stdout, stderr } = await run(process.execPath, [join(project, file)]);
       expect(stdout + stderr).toBe('');
     }
+  });
+
+  it('gives import and require the same classes, and shares errors with its CommonJS copy', async () => {
+    const code = `import('@cashe/client').then(async (esm) => {
+      const cjs = require('./node_modules/@cashe/client/cjs/index.js');
+      const errors = await Promise.all([esm, cjs].map((sdk) => sdk.connect('x').catch((e) => e)));
+      const { RpcError } = require('./node_modules/@cashe/client/cjs/admin/gen/index.js');
+      const isShared = errors[0] instanceof cjs.CasheError && errors[1] instanceof esm.CasheError &&
+        new RpcError('a:1', 'UNAVAILABLE', '') instanceof require('@cashe/client/admin').RpcError;
+      console.log(require('@cashe/client').Cashe === esm.Cashe, cjs.Cashe === esm.Cashe, isShared);
+    })`;
+    const { stdout } = await run(process.execPath, ['-e', code], { cwd: await makeProject() });
+    expect(stdout).toBe('true false true\n');
   });
 
   it('is fully covered by the consumer program', () => {
@@ -263,6 +276,22 @@ describe('every published package', () => {
     expect(JSON.parse(manifest).keywords).toContain('cashe');
   });
 
+  it("returns only types that a program's declarations can name", async () => {
+    const subpaths = ['client/admin', 'client/express-session', 'client/next', 'proto/data'];
+    const entries = ['client', 'keyv', 'testing', 'server', 'raft', 'proto', ...subpaths];
+    const project = await makeProject(published);
+    symlinkSync(join(root, 'node_modules/keyv'), join(project, 'node_modules/keyv'));
+    const script = join(root, 'test/compatibility/check-names.mjs');
+    const { stdout } = await run(process.execPath, [
+      script,
+      project,
+      ...entries.map((entry) => `@cashe/${entry}`),
+    ]);
+    const reports = JSON.parse(stdout);
+    expect(reports.flatMap(({ failures }) => failures)).toEqual([]);
+    expect(reports.filter(({ tried }) => tried > 0)).toHaveLength(entries.length);
+  }, 600_000);
+
   it('refers to no source map, because none is shipped', async () => {
     for (const { filename } of packed.values()) {
       const options = { cwd: directory, maxBuffer: 2 ** 26 };
@@ -278,6 +307,7 @@ describe('every published package', () => {
     for (const path of [...files, ...folders]) {
       cpSync(join(root, path), join(copy, path), { recursive: true, preserveTimestamps: true });
     }
+    symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
     return join(copy, 'packages');
   }
 

@@ -1,5 +1,10 @@
 /** The failure of one attempt at an admin call, and the CasheError that reports it. */
-import { CasheError, type CasheErrorCode, type CasheOutcome } from '../core/error.js';
+import {
+  CasheError,
+  type CasheErrorCode,
+  type CasheOutcome,
+  shareInstances,
+} from '../core/error.js';
 
 /** Indexed by gRPC status number: its name, and the closest error code of the SDK. */
 const statuses: readonly (readonly [string, CasheErrorCode])[] = [
@@ -24,6 +29,10 @@ const statuses: readonly (readonly [string, CasheErrorCode])[] = [
 
 /** The `cause` of the CasheError of an admin call that failed at a node, or on the way to it. */
 export class RpcError extends Error {
+  static {
+    shareInstances(RpcError, 'RpcError');
+  }
+
   override readonly name = 'RpcError';
   readonly endpoint: string;
   /** The name of the gRPC status, such as NOT_FOUND. */

@@ -38,19 +38,24 @@ export interface Failure {
   readonly outcome: CasheOutcome;
 }
 
-const BRAND = Symbol.for('cashe.CasheError');
+/**
+ * Makes `instanceof` accept the errors of every copy of the class. A process has several if it loads
+ * both module formats, or if a test runner resets its modules before a part of the SDK loads.
+ */
+export function shareInstances(type: { readonly prototype: object }, name: string): void {
+  const brand = Symbol.for(`cashe.${name}`);
+  function hasInstance(this: unknown, value: unknown): boolean {
+    if (this === type) return brand in Object(value);
+    return Function.prototype[Symbol.hasInstance].call(this, value);
+  }
+  Object.defineProperty(type.prototype, brand, { value: true });
+  Object.defineProperty(type, Symbol.hasInstance, { value: hasInstance });
+}
 
 /** The only error the client rejects with. */
 export class CasheError extends Error {
-  // Parts of the SDK load on first use. A test runner that has reset its modules by then loads a
-  // second copy of this class, whose errors must still pass the application's `instanceof`.
   static {
-    function hasInstance(this: unknown, value: unknown): boolean {
-      if (this === CasheError) return BRAND in Object(value);
-      return Function.prototype[Symbol.hasInstance].call(this, value);
-    }
-    Object.defineProperty(CasheError.prototype, BRAND, { value: true });
-    Object.defineProperty(CasheError, Symbol.hasInstance, { value: hasInstance });
+    shareInstances(CasheError, 'CasheError');
   }
 
   readonly code: CasheErrorCode;
