@@ -75,6 +75,25 @@ afterAll(async () => {
   project.remove();
 });
 
+it.each(['pages', 'sessions'])(
+  "shows visitors the same %s as the framework's own store",
+  async (name) => {
+    const seeds = 40;
+    const first = seeds * Number(process.env.TEST_SEED ?? 0);
+    const url = `CASHE_URL=cashe://${cluster.endpoints}`;
+    const seen = await project.run(
+      'env',
+      url,
+      'node',
+      `differential/${name}.js`,
+      `${first}`,
+      `${seeds}`,
+    );
+    expect(Number(seen)).toBeGreaterThan(10 * seeds);
+  },
+  SETUP_MS,
+);
+
 describe('Next.js', () => {
   let [a, b] = ['', ''];
   beforeAll(async () => {
@@ -130,6 +149,19 @@ describe('Next.js', () => {
     expect((await fetch(b + path)).status).toBe(500);
     article = () => 'live';
     for (const url of [b, a]) expect((await get(url + path)).numbers).toEqual(['live']);
+  });
+
+  it('serves the last good page during and after a res.revalidate that fails', async () => {
+    const path = '/articles/failing';
+    await publish(path, 'good');
+    let during: unknown;
+    article = async () => {
+      article = () => 'broken';
+      during = (await fetch(b + path)).status;
+      return 'broken';
+    };
+    expect([(await fetch(`${a}/api/publish?path=${path}`)).status, during]).toEqual([500, 200]);
+    for (const url of [b, a]) expect((await get(url + path)).numbers).toEqual(['good']);
   });
 
   it.each(['kept', 'evicted'])(
