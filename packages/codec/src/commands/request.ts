@@ -59,6 +59,8 @@ export interface CommandRequest {
   readonly held?: HeldReplies | undefined;
   /** Lets a query contain writes, which only its later units see. Its replies are predictions. */
   readonly isDryRun?: boolean | undefined;
+  /** If above 0, it determines the random numbers, so that a dry run can predict them. */
+  readonly seed?: number | undefined;
 }
 
 export interface CommandResult<Large extends Uint8Array = never> extends MarkedFields {
@@ -121,9 +123,10 @@ function headOf({ database, protocol }: CommandRequest): Bytes {
 }
 
 function tailOf(request: CommandRequest): Bytes {
-  const { suppliesScripts, isDryRun, held, connection = 0, writer = 0 } = request;
+  const { suppliesScripts, seed = 0, isDryRun, held, connection = 0, writer = 0 } = request;
   return (
     (suppliesScripts ? SUPPLIES_FIELD : '') +
+    uintField(11, seed) +
     (isDryRun ? DRY_RUN_FIELD : '') +
     (held?.digests ? bytesField(13, held.digests) : '') +
     uintField(14, connection) +
@@ -190,6 +193,7 @@ export function decodeCommandRequest(
   let protocol: Protocol = 2;
   let suppliesScripts = false;
   let writer = 0;
+  let seed = 0;
   let isDryRun = false;
   let digests = '';
   let connection: number | undefined;
@@ -199,6 +203,7 @@ export function decodeCommandRequest(
     else if (tag === 0x10) protocol = reader.uint() === 0 ? 2 : 3;
     else if (tag === 0x22) scripts = appended(scripts, reader.bytes());
     else if (tag === 0x28) suppliesScripts = reader.uint() !== 0;
+    else if (tag === 0x58) seed = reader.uint();
     else if (tag === 0x60) isDryRun = reader.uint() !== 0;
     else if (tag === 0x6a) digests = reader.bytes();
     else if (tag === 0x70) connection = reader.uint();
@@ -207,6 +212,7 @@ export function decodeCommandRequest(
   }
   if (digests.length > HELD_DIGESTS_BYTES_MAX) throw new CodecError('too many held replies');
   let request: CommandRequest = { database, protocol, units, scripts, suppliesScripts, connection };
+  if (seed > 0) request = { ...request, seed };
   if (isDryRun) request = { ...request, isDryRun };
   if (digests !== '') request = { ...request, held: { digests } };
   return writer === 0 ? request : { ...request, writer };

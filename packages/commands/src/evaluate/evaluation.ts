@@ -5,6 +5,7 @@
 import {
   type Bytes,
   binaryOfText,
+  bytesOfBinary,
   COMMANDS_FORMAT,
   type CommandArgs,
   type CommandUnit,
@@ -20,6 +21,7 @@ import {
   keyOfStored,
   type LentReply,
   type LibraryTable,
+  murmur3,
   NULL_ARRAY,
   type Protocol,
   type Reply,
@@ -98,6 +100,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   readonly scripts: ScriptEngine | undefined;
   keyspace: Keyspace;
   protocol: Protocol = 2;
+  /** If above 0, the next random number derives from it. */
+  seed = 0;
   /** The work of all commands evaluated so far, in steps of about 0.2 µs. */
   stepsUsed = 0;
   /** The size of the overlay's output above which the current unit cannot succeed. */
@@ -564,7 +568,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   random(): number {
-    return this.environment.random();
+    if (this.seed === 0) return this.environment.random();
+    return murmur3(bytesOfBinary(`${this.seed++}`), 0) / 2 ** 32;
   }
 
   charge(steps: number): void {

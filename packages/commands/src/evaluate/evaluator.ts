@@ -185,6 +185,8 @@ export class Evaluator {
       return { replies, missingScripts, changes, bytes, needsLongRun, hasForeignKey, crossing };
     }
     this.#evaluation.begin(caller, request.database, protocol, budget.workLimit ?? shortLimit);
+    // Each part is evaluated by itself, so all would draw the same numbers.
+    this.#evaluation.seed = isPart ? 0 : (request.seed ?? 0);
     for (const unit of units) {
       if (replies.length > 0 && (bytes > REQUEST_BYTES_TARGET || budget.isOverdue())) break;
       const mayList = bytes + MISSING_SCRIPTS_MAX * DIGEST_BYTES <= budget.bytesLeft;

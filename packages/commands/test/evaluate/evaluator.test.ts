@@ -256,6 +256,11 @@ describe('slots', () => {
     expect(round(server, 'RENAMENX a c')).toEqual([1]);
   });
 
+  it("must all be there for a pipeline's command on all keys", () => {
+    expect(round(serverWith({ environment }), 'INCR a', 'FLUSHDB', 'INCR b')).toEqual([1]);
+    expect(round(serverWith({}), 'INCR a', 'DBSIZE', 'INCR b')).toEqual([1, 1, 1]);
+  });
+
   it("do not stop the coordinator's effects because an earlier request had a foreign one", () => {
     const change = [new NewEffect(EffectKind.PUT, 'b', '', '1', 0, 0)];
     const rules = { format: 0, mayUseReserve: false, ttlShiftMs: 0, clockShiftMs: 0 };

@@ -149,7 +149,7 @@ export class PortState {
   /** Whether every member understands the requests of `FeatureFormat.mixedRequests`. */
   get mixesRequests(): boolean {
     const outdated = this.dispatcher.calls.outdatedMember(FeatureFormat.mixedRequests);
-    return outdated === undefined && this.hasOldMember === false;
+    return outdated === undefined && this.hasOldMember !== undefined;
   }
 
   /** The mode that INFO and HELLO report, from which some clients choose their own. */

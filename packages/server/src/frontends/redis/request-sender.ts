@@ -2,6 +2,7 @@
  * Sends one request of a connection: reads to the local replica if possible, and others
  * through the principal's proxy session. A unit that needs several ops is left to the driver.
  */
+import { randomInt } from 'node:crypto';
 import { awaitApplied, runAcrossShards, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
@@ -52,6 +53,7 @@ export interface RequestListener {
 
 /** Covers an op's routing key and framing. */
 const OP_MARGIN_BYTES = 4096;
+const SEED_MAX = 2 ** 47;
 const none: readonly never[] = Object.freeze([]);
 const timedOut: CallFailure = {
   code: 'DEADLINE_EXCEEDED',
@@ -80,6 +82,8 @@ export class RequestSender implements Caller, Request {
   readonly #database: number;
   /** Set for a request whose result is logged, unless the driver runs it. */
   #holder: ReplyHolder | undefined;
+  /** Set if the request has dry runs. */
+  #seed = 0;
   #core: Core | undefined;
   // At most one of these three is set, depending on where the request is.
   #call: OpCall | undefined;
@@ -130,8 +134,12 @@ export class RequestSender implements Caller, Request {
     if (this.to === 'shard' || this.#port.mixesRequests) this.#holder = holder;
     const runs = this.#needsDryRun() ? dryRunsOf(units, isExact, this.#owner) : none;
     let waitingCount = runs.length;
-    if (waitingCount === 0) this.#sendWrite();
-    else this.#isReadingLocally = true;
+    if (waitingCount === 0) {
+      this.#sendWrite();
+      return;
+    }
+    this.#isReadingLocally = true;
+    this.#seed = randomInt(1, SEED_MAX);
     for (const run of runs) {
       this.#dryRun(run, isExact, (result) => {
         if (!this.#isReadingLocally) return;
@@ -318,6 +326,7 @@ export class RequestSender implements Caller, Request {
       scripts: none,
       suppliesScripts,
       held,
+      seed: this.#seed,
       writer,
       connection,
     };

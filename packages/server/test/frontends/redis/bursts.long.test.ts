@@ -285,6 +285,34 @@ describe('with one shard,', () => {
     ['the cluster port', opener(true, 'redisClusterAddress')],
   ])('%s needs few commits', (_name, open) => itNeedsFewCommits(open, false, true));
 
+  it('a follower needs few commits for large replies of scripts and random draws', async () => {
+    const client = cluster.connect(await nodeThat(false));
+    await client.pipeline(['SADD', 'members', ...items], ['SET', 'page:0', pages[0]]);
+    const script = ['EVAL_RO', "return redis.call('GET', 'page:0')", 0];
+    await client.call(...script);
+    for (const [read, distinctCount] of [
+      ['SRANDMEMBER members 650', PAIRS],
+      [script, 1],
+    ]) {
+      const commits = await commitsOf(async () => {
+        const replies = await client.pipeline(...range(PAIRS).flatMap(() => ['SET a 1', read]));
+        expect(new Set(replies.map(String)).size).toBe(1 + distinctCount);
+      });
+      expect(commits).toBeLessThanOrEqual(COMMITS_MAX);
+    }
+  });
+
+  it('a dry run changes nothing, and counts no hit', async () => {
+    const client = cluster.connect(await nodeThat(false));
+    const hits = async () => /keyspace_hits:\d+/.exec(await client.call('INFO', 'stats'))[0];
+    await client.call('RPUSH', 'dry', ...items);
+    await client.call('LLEN', 'dry');
+    const before = await hits();
+    await client.pipeline('LPOP dry', 'LRANGE dry 0 -1');
+    expect(await hits()).toBe(before);
+    expect(await client.call('LRANGE', 'dry', 0, -1)).toEqual(items.slice(1));
+  });
+
   it('messages keep their order, also among those of scripts and keyspace events', async () => {
     const node = await nodeThat(true);
     const subscriber = cluster.connect(node);
