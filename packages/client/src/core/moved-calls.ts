@@ -1,6 +1,6 @@
 /**
- * Keeps the order of one client's calls when some must be sent again: slots migrate, or a leader
- * skips commands. The rules are explained in docs/internals/requests.md#order-of-calls.
+ * Keeps the order of one client's calls when some must be sent again: slots migrate, or a command
+ * needs further ops. The rules are explained in docs/internals/requests.md#order-of-calls.
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import { byPosition, CallQueue } from './call-queue.js';
@@ -91,7 +91,7 @@ export class MovedCalls {
         this.#newlyBlocked.add(slot);
       }
     }
-    this.#collect();
+    this.#collect(0);
     for (const call of calls) this.#sent.delete(call);
     this.#holdAgain(calls.filter(({ isSettled }) => !isSettled));
   }
@@ -101,7 +101,7 @@ export class MovedCalls {
    * until a pause that has just begun ends.
    */
   take(nowMs: number): { readonly calls: OpCall[]; readonly pauseMs: number | undefined } {
-    this.#collect();
+    this.#collect(this.#held.peek()?.position ?? 0);
     const calls: OpCall[] = [];
     if (nowMs < this.#pauseEndMs && this.#unsettled().length === this.#awaited) {
       return { calls, pauseMs: undefined };
@@ -207,8 +207,10 @@ export class MovedCalls {
 
   /**
    * Finds the calls on the newly blocked slots, and takes back the writes that are not sent yet.
+   * Those before `keptBefore` stay queued unless their route has changed, so that a flush does not
+   * separate them from the invalidations among them.
    */
-  #collect(): void {
+  #collect(keptBefore: number): void {
     const unsent = new Set<OpCall>();
     const searched = new Set<number>();
     // A command on several slots blocks all of them, so repeat until no slot is added.
@@ -221,7 +223,8 @@ export class MovedCalls {
       const queued = this.#ports.queuedWrites().filter(isAffected);
       for (const call of sent) if (!this.#sent.has(call)) this.#sent.set(call, undefined);
       for (const call of queued) {
-        unsent.add(call);
+        if (call.position >= keptBefore || this.#isRouteInDoubt(call)) unsent.add(call);
+        else if (!this.#sent.has(call)) this.#sent.set(call, undefined);
         // Later writes may be queued on its other slots, even if those are blocked already.
         for (const slot of call.slots) if (!searched.has(slot)) this.#newlyBlocked.add(slot);
       }
