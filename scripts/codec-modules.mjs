@@ -86,7 +86,12 @@ const sessionBodies = {
     CloseSession: { kind: 'close' },
     ServerHello: {
       kind: 'hello',
-      fields: { limits: zeroIfAbsent, servesWaits: omittedIfZero, usesRedisHash: omittedIfZero },
+      fields: {
+        limits: zeroIfAbsent,
+        servesWaits: omittedIfZero,
+        acceptsMixedBatches: omittedIfZero,
+        usesRedisHash: omittedIfZero,
+      },
     },
     WriteResponse: {
       proto: 'WriteAnswer',

@@ -526,6 +526,12 @@ export {
 } from './session/forward.js';
 export { writeOpException } from './session/gen/bodies.js';
 export { LoadMeter, RESERVE_SHARE_MAX } from './session/load-meter.js';
+export {
+  decodeMixedResult,
+  encodeMixedResult,
+  type KeyEdit,
+  mayMix,
+} from './session/mixed-batches.js';
 export { exceptionFields, exceptionOf, withPayload } from './session/op-exception.js';
 export { hintBytesMax } from './session/read-keys.js';
 export {

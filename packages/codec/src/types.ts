@@ -372,6 +372,8 @@ export interface ServerHello {
   readonly slots: readonly number[];
   /** The long polls of blocked commands do not count against the flow-control window. */
   readonly servesWaits?: boolean;
+  /** Commands and key-value writes may share a batch. */
+  readonly acceptsMixedBatches?: boolean;
   readonly usesRedisHash?: boolean;
 }
 export interface WriteResponse {

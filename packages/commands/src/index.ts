@@ -37,6 +37,7 @@ export {
 } from './evaluate/evaluator.js';
 export { groupAdvice, REGROUPING } from './evaluate/key-scope.js';
 export { fansOut, firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
+export { OpUnit } from './evaluate/op-unit.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
 export { STALE_EFFECTS, StagedUnit, type Staging } from './evaluate/staged-unit.js';
 export { takes } from './evaluate/taking.js';

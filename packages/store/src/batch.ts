@@ -92,11 +92,11 @@ export function executeBatch(
 }
 
 /** Returns undefined if the op has succeeded and returns no data. */
-function executeOp(
+export function executeOp(
   engine: Engine,
   op: DecodedOp,
   index: number,
-  room: PreviousRoom,
+  room: { take(previous: Previous): boolean },
 ): OpException | undefined {
   if (op.kind === 'transaction') return { index, ...executeTransaction(engine, op) };
   if ((op.returnPrevious || op.kind === 'increment') && engine.isCollection(op)) {
@@ -134,7 +134,10 @@ class PreviousRoom {
  * After a split, returns WRONG_GROUP if another group owns the op's slot. Broadcast ops run and
  * report which slots this group owns.
  */
-function routeAfterSplit({ engine, slots }: BatchState, op: DecodedOp): OpResponse | undefined {
+export function routeAfterSplit(
+  { engine, slots }: Omit<BatchState, 'sessions'>,
+  op: DecodedOp,
+): OpResponse | undefined {
   if (opRule(op.kind).isForAll === true) {
     return {
       code: executeWrite(engine, op),

@@ -83,6 +83,7 @@ export type {
   DecodedEntry,
   KeyRange,
   NodeRecord,
+  OpTrials,
   PlacedReplica,
   RecordingView,
   Restorer,

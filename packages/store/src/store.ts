@@ -71,6 +71,7 @@ import {
 } from './limits.js';
 import { StagedEntry } from './log/parts.js';
 import type { DecodedOutcome } from './log/round.js';
+import { ScratchTrials, scratchEngine } from './op-trials.js';
 import { count, scan } from './order/scan.js';
 import { premisesHold, RecordingEngineView } from './premises.js';
 import type { RecencyHints } from './recency-hints.js';
@@ -105,6 +106,7 @@ import type {
   KeyRange,
   NodeRecord,
   NumberedBatch,
+  OpTrials,
   PlacedReplica,
   RecordingView,
   RoundAdmission,
@@ -153,6 +155,7 @@ export class Store implements StateMachine {
   readonly digests: StateDigests;
   readonly ages: KeyAges = new KeyAges();
   private snapshotScan: SnapshotScan | undefined = undefined;
+  private scratch: Engine | undefined = undefined;
 
   /** The tables that describe the cluster are taken over from `tables`, if that is given. */
   constructor(genesis: StoreGenesis, pageMemory?: PageMemory, tables?: Store) {
@@ -328,6 +331,11 @@ export class Store implements StateMachine {
 
   keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView {
     return createKeyView(this.engine, Math.max(this.engine.nowMs, clusterTimeMs), hints);
+  }
+
+  opTrials(clusterTimeMs: number): OpTrials {
+    this.scratch = scratchEngine(this.scratch, this.settings().defaultTtlMs);
+    return new ScratchTrials(this, this.scratch, clusterTimeMs);
   }
 
   recordingView(clusterTimeMs: number, hints?: RecencyHints): RecordingView {

@@ -10,7 +10,9 @@ import type {
   Code,
   CountPage,
   DecodedOp,
+  EffectList,
   EntryPayload,
+  KeyEdit,
   KeySpan,
   KeyView,
   OpException,
@@ -262,6 +264,8 @@ export interface StateMachine {
   keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView;
   /** Returns a `keyView` for an early round. */
   recordingView(clusterTimeMs: number, hints?: RecencyHints): RecordingView;
+  /** Begins the trials of the key-value ops in one round. */
+  opTrials(clusterTimeMs: number): OpTrials;
   /** The revision of the latest change. A key listener may read it. */
   readonly revision: number;
   /** Reports all future changes of keys to the listener. Undefined unsubscribes. */
@@ -392,4 +396,26 @@ export interface Restorer {
   finish(appliedIndex: number): StateMachine;
   /** Frees what has been restored so far. */
   abort(): void;
+}
+
+/** What a key-value op would do at its place in a round. */
+export interface OpTrial {
+  /** The revision that the op takes, or 0. */
+  readonly revision: number;
+  readonly exception: OpException | undefined;
+  readonly edits: readonly KeyEdit[];
+}
+
+export interface OpTrials {
+  /** The group to which the op must be redirected, if any. */
+  otherOwnerOf(op: DecodedOp): number | undefined;
+  /**
+   * `changes` are all of the round so far, and `keys` has their results. Returns undefined if only
+   * `apply` can run the op.
+   */
+  run(
+    op: DecodedOp,
+    changes: readonly EffectList[],
+    keys: Pick<KeyView, 'lookup'>,
+  ): OpTrial | undefined;
 }

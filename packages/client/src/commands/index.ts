@@ -22,6 +22,7 @@ export {
 } from './blocking/blocked-command.js';
 export { type PollPorts, Polls, type WaitPart } from './blocking/polls.js';
 export { createCommands } from './commands.js';
+export { commandTable } from './gen/table.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
 export { awaitApplied } from './routing/across-shards.js';

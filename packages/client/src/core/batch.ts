@@ -30,6 +30,8 @@ export class NumberedBatch {
   readonly calls: readonly OpCall[];
   readonly ops: Uint8Array;
   readonly omittedBytes: number = 0;
+  /** Whether it has both commands and key-value writes. */
+  readonly isMixed: boolean;
   /** Trace context of the first traced call. It is sent alongside the ops. */
   readonly traceparent: string | undefined;
   /** The latest deadline of its callers when it was last sent. A pause may extend them. */
@@ -54,13 +56,14 @@ export class NumberedBatch {
   rejection = '';
   /** Whether that response itself left the outcome unknown. */
   isRejectionInDoubt = false;
-  /** The calls that the group did not execute, because it does not own their slots. */
+  /** The calls that the group did not execute, and that are sent again. */
   redirected: ReadonlySet<OpCall> | undefined = undefined;
 
   constructor(calls: readonly OpCall[], ops: Uint8Array) {
     this.calls = calls;
     this.ops = ops;
     for (const call of calls) this.omittedBytes += call.omittedBytes;
+    this.isMixed = calls.some(({ isEvaluated }) => isEvaluated !== calls[0]!.isEvaluated);
     this.traceparent = traceOf(calls);
     this.deadlineMs = latestDeadline(calls);
     this.earliestMs = earliestDeadline(calls);
@@ -147,6 +150,8 @@ interface BatchBounds {
   readonly bytesMax: number;
   /** The batch ends before the first call that must wait. */
   readonly mustWait?: (call: OpCall) => boolean;
+  /** Lets commands and key-value writes share the batch. */
+  readonly mixes?: boolean;
   readonly deadlines?: DeadlineRules | undefined;
 }
 
@@ -203,9 +208,8 @@ export class Batcher {
         this.#ledger.failed(call, { code: 'TOO_LARGE', message, outcome: 'notCommitted' });
         continue;
       }
-      // Redis commands and plain writes never share a batch, because the leader evaluates commands
-      // before it proposes them, and proposes plain writes as they are.
-      if (call.isWrite && calls.length > 0 && call.isEvaluated !== calls[0]!.isEvaluated) break;
+      const isOtherKind = calls.length > 0 && call.isEvaluated !== calls[0]!.isEvaluated;
+      if (call.isWrite && isOtherKind && bounds.mixes !== true) break;
       weight += opWeight(call.op);
       if (calls.length > 0 && weight > limits.batchOpsMax) break;
       // `call.bytes` is an upper bound of the encoded size, and the nonce takes 8 bytes.

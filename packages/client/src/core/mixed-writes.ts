@@ -1,8 +1,10 @@
 /**
- * Commands and key-value writes never share a batch, and each change of kind within a session costs
- * a commit. So if a queue alternates between them, calls of one kind overtake the calls on other
- * keys. See docs/internals/requests.md#order-of-calls.
+ * Commands and key-value writes normally have separate batches, and each change of kind within a
+ * session costs a commit. So if a queue alternates between them, calls of one kind overtake the
+ * calls on other keys. If that is not enough, they share a batch, which costs the leader more. See
+ * docs/internals/requests.md#order-of-calls.
  */
+import { mayMix } from '@cashe/codec';
 import type { NumberedBatch } from './batch.js';
 import { KeyUses } from './key-uses.js';
 import type { OpCall } from './op-call.js';
@@ -11,6 +13,8 @@ import type { OpCall } from './op-call.js';
 export const LOOKAHEAD_CALLS = 4096;
 /** Fewer changes of kind cost little, so those calls keep their whole order. */
 const CHANGES_MIN = 2;
+/** Calls that would need more batches than this, sorted by kind, are mixed instead. */
+const SORTED_BATCHES_MAX = 3;
 /** More changes from key-value writes to commands would only queue up at the leader. */
 const RETURNS_IN_FLIGHT_MAX = 2;
 
@@ -38,32 +42,46 @@ export function alternates(calls: readonly OpCall[]): boolean {
   return changes >= CHANGES_MIN;
 }
 
-/**
- * Returns the calls with those of the next batch first. Key-value writes are preferred, because a
- * command often announces what one of them has stored.
- */
-export function nextBatchFirst(
+type Partition = [first: OpCall[], later: OpCall[]];
+
+/** Returns the calls that the next batch may have, and the others. */
+export function nextBatch(
   calls: readonly OpCall[],
   mustWait: (call: OpCall) => boolean,
-): OpCall[] {
-  const plain = partition(calls, false, mustWait);
-  return (plain[0].length > 0 ? plain : partition(calls, true, mustWait)).flat();
+  acceptsMixed: boolean,
+): Partition {
+  if (!acceptsMixed || !isMixable(calls[0]!) || sortsWell(calls)) return ofOneKind(calls, mustWait);
+  return partition(calls, (call) => isMixable(call) && !mustWait(call));
 }
 
-function partition(
-  calls: readonly OpCall[],
-  isEvaluated: boolean,
-  mustWait: (call: OpCall) => boolean,
-): [first: OpCall[], later: OpCall[]] {
-  const [first, later]: [OpCall[], OpCall[]] = [[], []];
+/** The core must be able to resend a command that is skipped, at its place. */
+function isMixable({ caller, isCoordinated, isEvaluated, needsPlainBatch, op }: OpCall): boolean {
+  if (isEvaluated) return caller.resendAfter !== undefined && !isCoordinated;
+  return !needsPlainBatch && mayMix(op);
+}
+
+function sortsWell(calls: readonly OpCall[]): boolean {
+  let left = calls;
+  for (let count = 0; count < SORTED_BATCHES_MAX; count++) left = ofOneKind(left, () => false)[1];
+  return left.length === 0;
+}
+
+/** Key-value writes go first, because a command often announces what one of them has stored. */
+function ofOneKind(calls: readonly OpCall[], mustWait: (call: OpCall) => boolean): Partition {
+  const plain = partition(calls, (call) => !call.isEvaluated && !mustWait(call));
+  if (plain[0].length > 0) return plain;
+  return partition(calls, (call) => call.isEvaluated && !mustWait(call));
+}
+
+function partition(calls: readonly OpCall[], mayJoin: (call: OpCall) => boolean): Partition {
+  const [first, later]: Partition = [[], []];
   const passed = new KeyUses();
   let isClosed = false;
   for (const call of calls) {
     const isFree =
       !isClosed &&
-      call.isEvaluated === isEvaluated &&
-      (later.length === 0 || (hasKeys(call) && !passed.includes(call))) &&
-      !mustWait(call);
+      mayJoin(call) &&
+      (later.length === 0 || (hasKeys(call) && !passed.includes(call)));
     (isFree ? first : later).push(call);
     if (isFree || isClosed) continue;
     passed.add(call);

@@ -120,6 +120,8 @@ export class OpCall {
   outcome: CasheOutcome | undefined = undefined;
   /** For an invalidation, has a 1 for each slot whose owner has run it. A change replaces it. */
   coveredSlots: Uint8Array | undefined = undefined;
+  /** True for a key-value write that the leader could not run among commands. */
+  needsPlainBatch = false;
   /** True for a call that is never sent, and only holds back later ones. See `Core.keepPlace`. */
   isPlace = false;
   #keyGroups: KeyGroups;

@@ -15,13 +15,19 @@ import {
   remainingMs,
 } from './lane-context.js';
 import { LateCalls } from './late-calls.js';
-import { alternates, alternatesTooOften, LOOKAHEAD_CALLS, nextBatchFirst } from './mixed-writes.js';
+import { alternates, alternatesTooOften, LOOKAHEAD_CALLS, nextBatch } from './mixed-writes.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep } from './retry.js';
 import type { BatchResponse, Transmission, TransmissionOwner } from './transmission.js';
 import { UnconfirmedCommands } from './unconfirmed-commands.js';
-import { settleRejected, settleWritten, skippedCount } from './write-results.js';
+import {
+  settleMixed,
+  settleRejected,
+  settleWritten,
+  skippedCalls,
+  skippedCount,
+} from './write-results.js';
 import { WriteSession } from './write-session.js';
 
 /** The flow-control cost of a message without ops, such as OpenSession. */
@@ -137,6 +143,9 @@ export class WriteLane implements TransmissionOwner {
     const limits = this.#context.limits();
     const bytesMax = this.#context.batchBytesMax();
     while (session.hasRoom(limits.sessionWindow)) {
+      // The leader may skip any part of a mixed batch, and later calls must not overtake that.
+      const last = session.outstanding.at(-1);
+      if (last?.isMixed && last.state === 'live') return;
       let batch = this.#carried[0];
       const first = this.#queue.peek();
       if (batch === undefined && first === undefined) return;
@@ -146,7 +155,7 @@ export class WriteLane implements TransmissionOwner {
       if (!this.#context.hasRoom(this.#group, link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
         if (first?.isEvaluated && alternatesTooOften(session.outstanding)) return;
-        batch = this.#seal(Math.min(bytesMax, link.roomBytes), nowMs);
+        batch = this.#seal(Math.min(bytesMax, link.roomBytes), link, nowMs);
         if (batch === undefined) return;
         this.unconfirmed.add(batch);
       } else {
@@ -157,20 +166,27 @@ export class WriteLane implements TransmissionOwner {
     }
   }
 
-  #seal(bytesMax: number, nowMs: number): NumberedBatch | undefined {
+  #seal(bytesMax: number, link: NodeLink, nowMs: number): NumberedBatch | undefined {
     const { batcher, limits, random } = this.#context;
     const queue = this.#queue;
-    const mustWait = this.unconfirmed.precede;
+    let mustWait = this.unconfirmed.precede;
     if (mustWait(queue.peek() as OpCall)) return undefined;
     const calls = queue.length > 2 ? queue.front(LOOKAHEAD_CALLS) : [];
-    const isMixed = alternates(calls);
-    if (isMixed) queue.reorder(nextBatchFirst(calls, mustWait));
+    const isSorted = alternates(calls);
+    if (isSorted) {
+      const [first, later] = nextBatch(calls, mustWait, link.hello?.acceptsMixedBatches === true);
+      queue.reorder([...first, ...later]);
+      const chosen = new Set(first);
+      mustWait = (call) => !chosen.has(call);
+    }
     this.late.batching(queue, this.#session?.outstanding.length !== 0, nowMs);
     const deadlines = this.late.rulesFor(queue, nowMs);
-    const bounds = { limits: limits(), bytesMax, mustWait, deadlines };
+    const bounds = { limits: limits(), bytesMax, mustWait, deadlines, mixes: isSorted };
     const sealed = batcher.seal(queue, bounds, () => random.bytes8());
     // `oldestPosition` relies on the oldest call being first.
-    if (isMixed) queue.reorder(queue.front(calls.length).sort(byPosition));
+    if (isSorted) queue.reorder(queue.front(calls.length).sort(byPosition));
+    // All chosen calls were shed or had been aborted, but others may be ready.
+    if (sealed === undefined && isSorted) this.#wake();
     return sealed && new NumberedBatch(sealed.calls, sealed.ops);
   }
 
@@ -295,9 +311,14 @@ export class WriteLane implements TransmissionOwner {
       this.late.served(transmission, batch.calls.length, skippedCount(batch, response));
       const redirects: Redirect[] = [];
       const { ledger } = this.#context;
-      const payloadBytes = settleWritten(ledger, batch, response, this.#group, redirects);
+      this.#requeueSkipped(batch, response);
+      const settle = batch.isMixed ? settleMixed : settleWritten;
+      const payloadBytes = settle(ledger, batch, response, redirects);
       if (redirects.length > 0) {
-        batch.redirected = new Set(redirects.map(({ call }) => call));
+        batch.redirected = new Set([
+          ...(batch.redirected ?? []),
+          ...redirects.map(({ call }) => call),
+        ]);
         this.#context.moved(redirects, this.#group);
       }
       if (this.#session !== undefined) this.#session.payloadBytes += payloadBytes;
@@ -311,6 +332,19 @@ export class WriteLane implements TransmissionOwner {
       this.#follow(next, transmission, batch, response);
     }
     this.#settleEvicted();
+  }
+
+  /**
+   * No call that must follow a skipped one has been sent, so that simply returns to the queue. It
+   * must be there before an earlier call is redirected or keeps its place, which holds it back too.
+   */
+  #requeueSkipped(batch: NumberedBatch, response: WriteResponse): void {
+    const skipped = skippedCalls(batch, response);
+    if (skipped.length === 0) return;
+    batch.redirected = new Set(skipped);
+    const open = skipped.filter(({ isSettled }) => !isSettled);
+    for (const call of open) this.#context.ledger.unsealed(call);
+    this.insert(open);
   }
 
   #follow(

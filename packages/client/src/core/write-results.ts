@@ -1,11 +1,17 @@
-import { Code, type WriteResponse } from '@cashe/codec';
+import { Code, decodeMixedResult, unlessMalformed, type WriteResponse } from '@cashe/codec';
 import type { NumberedBatch } from './batch.js';
 import type { CallLedger } from './call-ledger.js';
+import type { Failure } from './error.js';
 import type { Redirect } from './lane-context.js';
 import type { OpCall } from './op-call.js';
 import { describeResponse, errorCodeOf } from './retry.js';
 
 const noBytes = new Uint8Array(0);
+const unreadable: Failure = {
+  code: 'UNKNOWN_OUTCOME',
+  message: "the node's response has no readable result for the write",
+  outcome: 'unknown',
+};
 
 /** Fails every call of a permanently rejected batch, with the op's own reason where it has one. */
 export function settleRejected(
@@ -23,18 +29,17 @@ export function settleRejected(
 
 /**
  * Settles every call of an executed batch. The response lists only the ops that have a special
- * result; each other op succeeded with the next consecutive revision. Ops that another group owns,
- * and skipped commands, are added to `redirects`. Returns the size of the result payloads, which
- * the server caches until the client acknowledges them.
+ * result; each other op succeeded with the next consecutive revision. Ops that another group owns
+ * are added to `redirects`, and those that were queued again are left alone. Returns the size of
+ * the result payloads, which the server caches until the client acknowledges them.
  */
 export function settleWritten(
   ledger: CallLedger,
-  batch: NumberedBatch,
-  response: WriteResponse,
-  group: number,
+  batch: Pick<NumberedBatch, 'calls' | 'redirected'>,
+  response: Pick<WriteResponse, 'exceptions' | 'firstRevision'>,
   redirects: Redirect[],
 ): number {
-  const { calls } = batch;
+  const { calls, redirected } = batch;
   const { exceptions } = response;
   let revision = response.firstRevision;
   let next = 0;
@@ -44,8 +49,7 @@ export function settleWritten(
     if (call === undefined) continue;
     const exception = exceptions[next];
     if (exception === undefined || exception.index !== index) {
-      if (isSkipped(call, noBytes)) redirects.push({ call, to: group });
-      else ledger.written(call, revision, true);
+      ledger.written(call, revision, true);
       revision += 1;
       continue;
     }
@@ -56,8 +60,7 @@ export function settleWritten(
     if (exception.code === Code.OK && isRepeat) {
       ledger.written(call, exception.revision, true, true, exception);
     } else if (exception.code === Code.OK) {
-      if (isSkipped(call, exception.result ?? noBytes)) redirects.push({ call, to: group });
-      else ledger.written(call, revision, true, true, exception);
+      if (!redirected?.has(call)) ledger.written(call, revision, true, true, exception);
       revision += 1;
     } else if (exception.code === Code.NOT_FOUND) {
       ledger.written(call, 0, false);
@@ -80,16 +83,62 @@ export function settleWritten(
   return payloadBytes;
 }
 
+/** Returns the calls that the leader has skipped, prepared to be sent again. */
+export function skippedCalls(
+  { calls, isMixed }: NumberedBatch,
+  { exceptions }: WriteResponse,
+): OpCall[] {
+  const skipped: OpCall[] = [];
+  if (!calls[0]?.isEvaluated && !isMixed) return skipped;
+  for (const { code, index, result = noBytes } of exceptions) {
+    const call = calls[index];
+    if (call !== undefined && code === Code.OK && isSkipped(call, result)) skipped.push(call);
+  }
+  if (skipped[0] !== undefined) skipped[0].needsPlainBatch = true;
+  return skipped;
+}
+
+/** Like `settleWritten`, for a mixed batch. Its response lists every op. */
+export function settleMixed(
+  ledger: CallLedger,
+  { calls, redirected }: NumberedBatch,
+  { exceptions }: WriteResponse,
+  redirects: Redirect[],
+): number {
+  let payloadBytes = 0;
+  for (const [index, call] of calls.entries()) {
+    if (redirected?.has(call)) continue;
+    const exception = exceptions[index];
+    const result = exception?.result ?? noBytes;
+    payloadBytes += result.length;
+    if (exception?.code === Code.OK && call.isEvaluated) {
+      ledger.written(call, 0, true, true, exception);
+      continue;
+    }
+    const own =
+      exception?.code === Code.OK
+        ? unlessMalformed(() => decodeMixedResult(result))
+        : exception && { firstRevision: 0, exceptions: [{ ...exception, index: 0 }] };
+    if (own === undefined) ledger.failed(call, unreadable);
+    else settleWritten(ledger, { calls: [call], redirected }, own, redirects);
+  }
+  return payloadBytes;
+}
+
 /** The number of commands that the leader has not even begun. */
-export function skippedCount({ calls }: NumberedBatch, { exceptions }: WriteResponse): number {
-  if (!calls[0]?.isEvaluated) return 0;
+export function skippedCount(
+  { calls, isMixed }: NumberedBatch,
+  { exceptions }: WriteResponse,
+): number {
+  if (!calls[0]?.isEvaluated && !isMixed) return 0;
   let count = 0;
   for (const { code, result } of exceptions) if (code === Code.OK && !result?.length) count += 1;
   return count;
 }
 
-/** If the leader skipped the command, prepares the call to be sent again and returns true. */
+/** If the leader skipped the call, prepares it to be sent again and returns true. */
 function isSkipped(call: OpCall, result: Uint8Array): boolean {
+  if (!call.isEvaluated) return result.length === 0;
   const op = call.caller.resendAfter?.(result);
   if (op !== undefined) call.replaceOp(op);
   return op !== undefined;

@@ -62,6 +62,8 @@ export const EffectKind = {
   TAG: 11,
   /** Replaces the function libraries with the table in `value`; see `encodeLibraries`. */
   LIBRARIES: 12,
+  /** Deletes all keys that have the one tag in `value`; see `encodeTags`. */
+  INVALIDATE_TAG: 13,
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
 
@@ -78,8 +80,12 @@ export function encodeTags(tags: readonly string[]): Bytes {
   return tags.map((tag) => bytesField(1, binaryOfText(tag))).join('');
 }
 
-/** Returns the tags of a TAG effect. Throws a CodecError if they are malformed. */
-export function tagsOfEffect({ bytes, valueStart, valueEnd }: DecodedEffect): string[] {
+/** Returns the tags in an effect's value. Throws a CodecError if they are malformed. */
+export function tagsOfEffect({
+  bytes,
+  valueStart,
+  valueEnd,
+}: Pick<DecodedEffect, 'bytes' | 'valueEnd' | 'valueStart'>): string[] {
   const reader = createReader(bytes, valueStart, valueEnd);
   const tags: string[] = [];
   for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -167,7 +173,7 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
 /** Throws a CodecError if the effect is invalid in any state. */
 export function checkEffect(effect: DecodedEffect): void {
   const { kind } = effect;
-  if (kind < EffectKind.PUT || kind > EffectKind.LIBRARIES) {
+  if (kind < EffectKind.PUT || kind > EffectKind.INVALIDATE_TAG) {
     throw new CodecError(`Effect: kind ${kind} is unknown`);
   }
   if (!isValid(effect)) {
@@ -182,6 +188,7 @@ function isValid(effect: DecodedEffect): boolean {
   if (!(first >= 0 && first <= INTEGER_MAX && second >= 0 && second <= INTEGER_MAX)) return false;
   if (kind === EffectKind.FLUSH) return first < DATABASE_COUNT;
   if (kind === EffectKind.LIBRARIES) return librariesOfEffect(effect).version > 0;
+  if (kind === EffectKind.INVALIDATE_TAG) return tagsOfEffect(effect).length === 1;
   if (!isKey(bytes, effect.keyStart, effect.keyEnd)) return false;
   if (isIdempotencyRecordAt(bytes, effect.keyStart)) return kind === EffectKind.PUT && first > 0;
   if (kind === EffectKind.CREATE) {

@@ -104,4 +104,6 @@ export const FeatureFormat = {
 
   /** A request may be a dry run, list held replies, and mix databases and commands on all keys. */
   mixedRequests: 21,
+  /** A round may hold key-value writes, and invalidate a tag. */
+  mixedBatches: 21,
 } as const;

@@ -49,6 +49,7 @@ import type { Authorizer, Environment } from './environment.js';
 import { KeyScope } from './key-scope.js';
 import { OverlayKeyspace } from './keyspace.js';
 import { MemoryRoom } from './memory-room.js';
+import { OpUnit } from './op-unit.js';
 import type { KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
 import { ForeignKey, ownedBounds } from './owned-slots.js';
@@ -256,6 +257,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const { commands, isTransaction, watches } = unit;
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
     this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
+    if (unit instanceof OpUnit) {
+      this.#keys.beginUnit(false);
+      this.#keys.beginCommand('cashe.op', true);
+      this.#absent = undefined;
+      return unit.run(this);
+    }
     if (unit instanceof StagedUnit) {
       this.#keys.beginCommand('cashe.staged', true);
       return replay(unit, this);

@@ -23,6 +23,7 @@ import {
   type ReplyMemory,
   ReplyShortener,
   type ScriptWrites,
+  type StoredValue,
 } from '@cashe/codec';
 import { isWrite } from '../command.js';
 import { CommandError, LimitError } from '../errors.js';
@@ -334,6 +335,11 @@ export class Evaluator {
   /** Whether the last unit may use the consumers' reserve. */
   get mayUseReserve(): boolean {
     return this.#evaluation.hasTaken || this.#evaluation.isRestoring;
+  }
+
+  /** Returns the value of a stored key after the writes so far. */
+  lookup(key: Bytes, isUse: boolean): StoredValue | undefined {
+    return this.#overlay.lookup(key, isUse);
   }
 
   savepoint(): Savepoint {

@@ -9,6 +9,7 @@ import {
   databaseOfStored,
   EffectKind,
   type EffectList,
+  encodeTags,
   IDEMPOTENCY_DATABASE,
   idempotencyCharge,
   isIdempotencyRecord,
@@ -61,7 +62,8 @@ type Undo =
       readonly position: number;
       readonly tagBytes: number;
     }
-  | { readonly key: undefined; readonly written: Written; readonly flushed: number };
+  | { readonly key: undefined; readonly written: Written; readonly flushed: number }
+  | { readonly key: undefined; readonly invalidTag: string };
 
 export type Footprint = Pick<StoredValue, 'dataBytes' | 'expireAtMs' | 'type'>;
 
@@ -84,6 +86,8 @@ export class Overlay {
    * hidden.
    */
   #flushed = 0;
+  /** The store's keys with one of these tags are hidden too. */
+  #invalidTags: Set<string> | undefined;
   readonly #undo: Undo[] = [];
   /** The index in `#undo` of the first write after the last savepoint. */
   #undoStart = 0;
@@ -107,7 +111,22 @@ export class Overlay {
     const written = this.#written.size === 0 ? undefined : this.#written.get(key);
     if (written !== undefined) return written ?? undefined;
     const isFlushed = this.#flushed !== 0 && this.#isFlushed(databaseOf(key));
-    return isFlushed ? undefined : this.view.lookup(key, isUse);
+    const stored = isFlushed ? undefined : this.view.lookup(key, isUse);
+    return this.#invalidTags !== undefined && this.#isInvalid(stored) ? undefined : stored;
+  }
+
+  #isInvalid(stored: StoredValue | undefined): boolean {
+    return stored?.metadata?.().tags.some((tag) => this.#invalidTags!.has(tag)) === true;
+  }
+
+  /** Buffered values have no tags, so the caller lists the `writtenKeys` that have this one. */
+  invalidateTag(tag: string, writtenKeys: readonly Bytes[]): void {
+    for (const key of writtenKeys) this.set(key, null);
+    this.#invalidTags ??= new Set();
+    if (!this.#invalidTags.has(tag)) this.#undo.push({ key: undefined, invalidTag: tag });
+    this.#invalidTags.add(tag);
+    this.version++;
+    this.record(EffectKind.INVALIDATE_TAG, '', '', encodeTags([tag]), 0, 0);
   }
 
   idempotencyBytesLeft(key: Bytes, pool: RecordPool): number {
@@ -309,8 +328,11 @@ export class Overlay {
     const page = isFlushed
       ? { keys: [], cursor: 0 }
       : this.view.scan(database, cursor, count, prefix);
-    if (this.#written.size === 0) return page;
-    const keys = page.keys.filter((key) => this.#written.get(key) !== null);
+    const hidesTags = this.#invalidTags !== undefined;
+    if (this.#written.size === 0 && !hidesTags) return page;
+    const keys = page.keys.filter((key) =>
+      hidesTags ? this.lookup(key, false) !== undefined : this.#written.get(key) !== null,
+    );
     if (page.cursor !== 0) return { keys, cursor: page.cursor };
     for (const [key, value] of this.#written) {
       if (value === null || databaseOf(key) !== database) continue;
@@ -351,6 +373,10 @@ export class Overlay {
     const restored = new Map<Bytes, readonly [Draft | StringDraft, position: number]>();
     while (this.#undo.length > undoCount) {
       const undo = this.#undo.pop()!;
+      if ('invalidTag' in undo) {
+        this.#invalidTags!.delete(undo.invalidTag);
+        continue;
+      }
       if (undo.key === undefined) {
         this.#written = undo.written;
         this.#flushed = undo.flushed;

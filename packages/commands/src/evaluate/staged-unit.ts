@@ -157,6 +157,7 @@ function repeat(
       break;
     }
     case EffectKind.FLUSH:
+    case EffectKind.INVALIDATE_TAG:
     case EffectKind.LIBRARIES:
       throw new LimitError(STALE_EFFECTS);
   }

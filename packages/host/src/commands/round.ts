@@ -24,6 +24,7 @@ import {
   envelopeBytesMax,
   layOutEntry,
   type OpOutcome,
+  type OpTrials,
   OUTCOME_OVERHEAD_BYTES,
   outcomesBytes,
   type RecencyHints,
@@ -43,6 +44,7 @@ import {
 import type { BuiltEntry, EntryStamp, QueuedWrite } from '../writes/writes.js';
 import { type EarlyRound, PREMISES_BYTES_MAX } from './early-round.js';
 import type { LongWrites } from './long-writes.js';
+import { evaluateMixedOp } from './mixed-op.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { Reservations } from './reservations.js';
 import type { DecidingSpan, RoundSpans } from './round-spans.js';
@@ -51,7 +53,7 @@ import { BatchBudget } from './work-budget.js';
 type Outcome = OpOutcome<Bytes, EffectList>;
 
 interface Leader {
-  readonly store: StoreView<'sessionBytesMax'>;
+  readonly store: StoreView<'opTrials' | 'sessionBytesMax'>;
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly longWrites: LongWrites;
@@ -96,8 +98,9 @@ export class Round {
   readonly #unlogged: UnloggedResult[] = [];
   #bytes = HEADER_BYTES;
   #ops = 0;
-  /** The revisions that the commands evaluated so far will create. */
-  #revisions = 0;
+  /** The changes of the ops evaluated so far. Each will create a revision. */
+  readonly #changes: EffectList[] = [];
+  #trials: OpTrials | undefined;
   readonly #longRun: LongRun | undefined;
   /** The transactions across shards that this round decides. */
   readonly #span: DecidingSpan | undefined;
@@ -152,15 +155,17 @@ export class Round {
     const needsSpan = this.#leader.spans.needsSpan(write);
     if (needsSpan && !this.#span?.includes(write, this.#admission.admits(envelope))) return false;
     this.#bytes += envelopeBytesMax(origin.principal, 0);
+    // The evaluator checks only the permissions of commands.
+    const permitted = write.isMixed && !this.#early ? this.#leader.access.permit(write) : write;
     // A batch that the session table will not execute, such as a duplicate, is logged without being
     // evaluated. The state machine produces its response when it applies the entry.
     const outcomes = this.#early
       ? this.#evaluateEarly(this.#early, write, envelope)
       : this.#admission.admits(envelope)
-        ? this.#evaluate(write, envelope)
+        ? this.#evaluate(write, envelope, permitted)
         : [];
     if (this.#isParked) return false;
-    this.#writes.push(write);
+    this.#writes.push(permitted);
     this.#envelopes.push(envelope);
     const size = outcomesBytes(outcomes);
     this.#outcomes.push(outcomes);
@@ -250,6 +255,8 @@ export class Round {
     const { commands, lookups } = this.#leader;
     const { hits, misses } = lookups;
     this.#isParked = batchBytes(write.batch) > ROUND_BYTES_MAX || !this.#admission.admits(envelope);
+    // The results of key-value ops have revisions, which an early round cannot know.
+    this.#isParked ||= write.isMixed === true;
     const outcomes = this.#isParked ? [] : this.#evaluate(write, envelope);
     if (this.#isParked) {
       early.stop();
@@ -261,8 +268,12 @@ export class Round {
     return outcomes;
   }
 
-  #evaluate(write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
-    const { ops, origin, rejections } = write;
+  #evaluate(
+    write: QueuedWrite,
+    envelope: BatchEnvelope,
+    permitted: QueuedWrite = write,
+  ): Outcome[] {
+    const { ops, origin, rejections } = permitted;
     const { access, commands, limits, store } = this.#leader;
     // An early round uses no key that has waiters.
     const admits =
@@ -285,9 +296,14 @@ export class Round {
         ? undefined
         : new SkippedSlots(store.slots.keys.groups);
     const outcomes = ops.map((op, index) => {
-      return op === undefined || this.#isParked
-        ? leftUndone
-        : this.#evaluateOp(write, op, index, caller, budget, skipped);
+      if (op === undefined || this.#isParked) return leftUndone;
+      const outcome =
+        op.kind === 'execute'
+          ? this.#evaluateOp(write, op, index, caller, budget, skipped)
+          : this.#evaluateMixed(op, budget);
+      // A mixed batch ends at the first op that does not run: an invalidation concerns any key.
+      if (write.isMixed && outcome.result === '') budget.exhaust();
+      return outcome;
     });
     if (this.#isParked) {
       this.#evaluator.rollBack(savepoint);
@@ -300,6 +316,16 @@ export class Round {
     const cachedBytes = replyBytes - budget.replyBytesLeft + (ops.length + 1) * CACHED_OP_BYTES;
     this.#admission.executed(envelope, cachedBytes);
     return outcomes;
+  }
+
+  #evaluateMixed(op: DecodedOp, budget: BatchBudget): Outcome {
+    this.#trials ??= this.#leader.store.opTrials(this.#clusterTimeMs);
+    const owner = this.#trials.otherOwnerOf(op);
+    if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
+    if (budget.isOverdue() || this.#span !== undefined) return leftUndone;
+    const outcome = evaluateMixedOp(op, this.#trials, this.#changes, this.#evaluator, budget);
+    this.#addChanges(undefined, outcome?.changes ?? noChanges);
+    return outcome ?? leftUndone;
   }
 
   #admitsOf(origin: Origin): RequestContext['admits'] {
@@ -355,6 +381,8 @@ export class Round {
     else if (mayRunLong && this.#longRun?.unit !== undefined) budget.renew();
     if (this.#isParked) return leftUndone;
     skipped?.evaluated(request, evaluated);
+    const isWhole = evaluated.replies.length === request.units.length && !evaluated.hasForeignKey;
+    if (write.isMixed && !isWhole) budget.exhaust();
     if (
       span === undefined &&
       this.#reservations.enqueues(write.origin, request, evaluated.replies)
@@ -365,7 +393,7 @@ export class Round {
     if (early) this.#uncounted.push([request, evaluated.replies.length]);
     else this.#leader.commands.evaluated(request, evaluated.replies.length);
     this.#leader.commands.noteFlushes(write.origin, evaluated.changes);
-    this.#attribute(request.writer, evaluated.changes.length);
+    this.#addChanges(request.writer, evaluated.changes);
     const result = loggedResult(
       evaluated,
       budget.keptReplyBytesMax,
@@ -397,10 +425,11 @@ export class Round {
     this.#isParked = this.#leader.longWrites.parks(write, signature, isAlone);
   }
 
-  #attribute(writer: number | undefined, revisions: number): void {
+  #addChanges(writer: number | undefined, changes: readonly EffectList[]): void {
     const { commands, store } = this.#leader;
-    if (writer) commands.keyFeed.attribute(writer, store.revision + this.#revisions + 1, revisions);
-    this.#revisions += revisions;
+    const revision = store.revision + this.#changes.length + 1;
+    if (writer) commands.keyFeed.attribute(writer, revision, changes.length);
+    for (const change of changes) this.#changes.push(change);
   }
 }
 

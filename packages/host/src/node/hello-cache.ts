@@ -1,5 +1,5 @@
-import { type DerivedLimits, packSlots, type Settings } from '@cashe/codec';
-import { type GroupsState, isResharded, type StateMachine } from '@cashe/store';
+import { type DerivedLimits, FeatureFormat, packSlots, type Settings } from '@cashe/codec';
+import { type GroupsState, isResharded, type NodeRecord, type StateMachine } from '@cashe/store';
 import { SizeLimits } from '../context/size-limits.js';
 import type { HelloView } from '../requests/calls.js';
 import type { ClusterIdentity } from './cluster-ports.js';
@@ -7,7 +7,7 @@ import type { ClusterIdentity } from './cluster-ports.js';
 interface CachedHello {
   readonly settings: Settings;
   readonly groups: GroupsState;
-  readonly limits: DerivedLimits;
+  readonly nodes: readonly NodeRecord[];
   readonly hello: HelloView;
 }
 
@@ -30,12 +30,13 @@ export class HelloCache {
   of(store: StateMachine): HelloView {
     const settings = store.settings();
     const groups = store.groups();
-    const limits = this.#limits.of(settings, store.nodes());
+    const nodes = store.nodes();
     const last = this.#last;
-    if (last?.settings === settings && last.groups === groups && last.limits === limits) {
+    if (last?.settings === settings && last.groups === groups && last.nodes === nodes) {
       return last.hello;
     }
-    this.#last = { settings, groups, limits, hello: this.#make(store, limits) };
+    const limits = this.#limits.of(settings, nodes);
+    this.#last = { settings, groups, nodes, hello: this.#make(store, limits) };
     return this.#last.hello;
   }
 
@@ -63,6 +64,9 @@ export class HelloCache {
       slots,
       keyGroups: store.slots.keys.groups,
       pipelineOrder: settings.pipelineOrder,
+      acceptsMixedBatches: store
+        .nodes()
+        .every((node) => node.formatVersionMax >= FeatureFormat.mixedBatches),
     };
   }
 }

@@ -63,8 +63,10 @@ export function submitWrite(
   }
   const { ops, rejections, format, weight } = decoded;
   const isEvaluated = format >= COMMANDS_FORMAT && ops.some((op) => op?.kind === 'execute');
-  if (isEvaluated && ops.some((op) => op !== undefined && op.kind !== 'execute')) {
-    const message = 'commands cannot share a write batch with other ops';
+  const isMixed = isEvaluated && ops.some((op) => op !== undefined && op.kind !== 'execute');
+  if (isMixed && (batch.ignoresKeyGroups || ops.some((op) => op && isCoordinated(op)))) {
+    const whose = batch.ignoresKeyGroups ? 'of a client that ignores key groups' : 'across shards';
+    const message = `commands ${whose} cannot share a write batch with other ops`;
     done(rejectedWrite({ batch }, Code.INVALID_ARGUMENT, message));
     return;
   }
@@ -87,7 +89,7 @@ export function submitWrite(
   // `knownToAll` lowers the format again while a member is too old for it.
   const checksTtls = !isEvaluated && replica.store.settings().eviction === 'volatile-lru';
   const loggedFormat = checksTtls ? Math.max(format, FeatureFormat.checkedTtls) : format;
-  const decodedOps = { ops, rejections, format: loggedFormat, weight, isEvaluated };
+  const decodedOps = { ops, rejections, format: loggedFormat, weight, isEvaluated, isMixed };
   const served = replica.observed(ops, done);
   const write = { batch, origin, ...decodedOps, crc, deadlineMs, done: served, released };
   const deniedCount = replica.access.countDenied(origin, ops);

@@ -15,6 +15,8 @@ export interface QueuedWrite {
    * results.
    */
   readonly isEvaluated: boolean;
+  /** Whether it has key-value ops beside its commands. */
+  readonly isMixed?: boolean;
   /** The batch has been rejected, and only uses up its sequence number. */
   readonly isPlaceholder?: boolean;
   readonly crc: number;

@@ -1,6 +1,7 @@
-import { Code, Consistency, opFor, SplitHold } from '@cashe/codec';
+import { Code, Consistency, FeatureFormat, opFor, SplitHold, tagged } from '@cashe/codec';
 import { encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
+import { announce } from '../support/announce.js';
 import { execute, multi, query, repliesOf, startCommands } from '../support/command-client.js';
 import { HostClient, set } from '../support/host-client.js';
 
@@ -153,10 +154,39 @@ describe('a round', () => {
     expect(await read('EXISTS big', 'EXISTS other')).toEqual([1, 1]);
   });
 
-  it('rejects a batch that mixes commands with other writes', async () => {
+  it('publishes the events of a mixed batch in order', async () => {
     const { client, leader } = await startCommands();
-    const response = await client.write(leader, [set('a', '1'), execute('INCR a')]);
-    expect(response).toMatchObject({ code: Code.INVALID_ARGUMENT });
+    leader.wantsEvents = true;
+    await client.write(leader, [
+      set('a', '1'),
+      execute('INCR a'),
+      opFor.touch('a', 9000),
+      opFor.delete('a'),
+    ]);
+    expect(leader.published.map(({ event }) => event)).toEqual(['set', 'incrby', 'expire', 'del']);
+  });
+
+  it('invalidates the keys of its earlier batches, and hides them from later ones', async () => {
+    const { sim, client, leader, connect, together } = await startCommands();
+    const [first, last] = [await connect(), await connect()];
+    await client.write(leader, [tagged(set('a', '1'), ['t']), set('b', '1'), set('kept', '1')]);
+    const responses = await together(
+      [first, [execute('COPY a copy', 'SETTAGS b t')]],
+      [client, [execute('INCR kept'), opFor.invalidateTag('t')]],
+      [last, [execute('KEYS *', 'INCR a', 'INCR b', 'INCR copy')]],
+    );
+    expect(repliesOf(responses[2])).toEqual([['kept'], 1, 1, 1]);
+    await sim.converge();
+    expect(digestsOf(sim).size).toBe(1);
+  });
+
+  it('ends a mixed batch at its first key-value write while a member is too old', async () => {
+    const { sim, client, leader } = await startCommands();
+    const follower = sim.nodes.find((node) => node !== leader);
+    await announce(client, leader, follower, FeatureFormat.mixedBatches - 1);
+    expect(leader.calls.hello().acceptsMixedBatches).toBe(false);
+    await client.write(leader, [execute('INCR a'), opFor.invalidateTag('t'), execute('INCR a')]);
+    expect(await client.text(leader, 'a')).toBe('1');
   });
 
   it('rejects a malformed request alone', async () => {

@@ -125,6 +125,10 @@ function applyRun(
     case EffectKind.TAG:
       open.close(effect);
       return retag(engine, effect);
+    case EffectKind.INVALIDATE_TAG:
+      open.closeAll();
+      engine.invalidateTag(tagsOfEffect(effect)[0]!);
+      return 0;
     case EffectKind.LIBRARIES:
       engine.libraries.adopt(librariesOfEffect(effect));
       return 0;

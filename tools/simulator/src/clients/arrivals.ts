@@ -69,7 +69,9 @@ export class Arrivals {
     this.#sdks = ['c0', 'c1', 'c2'].map((name) => {
       return new SimClient(world, name, endpoints, endpoints.length, 'leader');
     });
-    this.#unary = new UnaryClient(world, 'u0', this.#fronts, () => this.#random.pick(world.nodes));
+    this.#unary = new UnaryClient(world, 'u0', new UnaryFronts(world), () =>
+      this.#random.pick(world.nodes),
+    );
   }
 
   get records(): readonly CallRecord[] {

@@ -4,7 +4,14 @@
  * every client call must be consistent with this history.
  */
 
-import { Code, databaseOfStored, type Previous, type Settings } from '@cashe/codec';
+import {
+  Code,
+  databaseOfStored,
+  decodeMixedResult,
+  type Previous,
+  type Settings,
+  unlessMalformed,
+} from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import type { AppliedEntry, BatchResponse, StateMachine } from '@cashe/store';
 import type { History } from '../checker/history.js';
@@ -142,10 +149,13 @@ export class Ledger {
         this.#tags.set(tag, this.index);
         this.#principal = envelope.principal;
       },
-      onEvaluated: (op) =>
-        diversion.listener || spans.hasResult(op.result)
-          ? op.applyEffects()
-          : commands.evaluated(this.group, op),
+      onEvaluated: (op) => {
+        this.#principal = op.principal;
+        const hasOtherCheck =
+          diversion.listener || isKeyValueResult(op.result) || spans.hasResult(op.result);
+        if (hasOtherCheck) op.applyEffects();
+        else commands.evaluated(this.group, op);
+      },
       onArrived: (key) => {
         this.#arrived.add(key);
         ttlCheck.moved(key);
@@ -363,6 +373,10 @@ export class Ledger {
     this.#sets.set(value, { index: this.index, key, revision, before, order: this.#sets.size });
     this.#checkAllowed(key, value);
   }
+}
+
+function isKeyValueResult(result: Uint8Array): boolean {
+  return unlessMalformed(() => decodeMixedResult(result))?.code === Code.OK;
 }
 
 function countBefore(changes: readonly Effect[], revision: number): number {

@@ -491,7 +491,7 @@ export class ReferenceCache {
       case 'getAndTouch':
         return this.#touch(op);
       case 'invalidateTag':
-        this.revision += 1;
+        if (!this.#isAtomic) this.revision += 1;
         this.#invalid.delete(key);
         this.#invalid.set(key, this.revision);
         return Code.OK;

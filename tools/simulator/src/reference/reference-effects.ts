@@ -2,7 +2,14 @@
  * Applies effects to the reference cache. Effects are the writes that the leader logs after it has
  * run a Redis command.
  */
-import { type Bytes, binaryOf, type DecodedEffect, EffectKind, opFor } from '@cashe/codec';
+import {
+  type Bytes,
+  binaryOf,
+  type DecodedEffect,
+  EffectKind,
+  opFor,
+  tagsOfEffect,
+} from '@cashe/codec';
 import { fail } from '../run/failure.js';
 import type { ReferenceCache, ReferenceRecord } from './reference-cache.js';
 import { type Elements, withElement, withoutRanks } from './reference-elements.js';
@@ -14,6 +21,7 @@ interface PlainEffect {
   readonly value: Bytes;
   readonly first: number;
   readonly second: number;
+  readonly tags: readonly string[];
 }
 
 /** Applies the effects of one command or transaction under one revision, and evicts nothing. */
@@ -87,7 +95,10 @@ function apply(cache: ReferenceCache, effect: PlainEffect, later: PlainEffect[])
       cache.flush(first);
       break;
     case EffectKind.TAG:
-      fail(`no simulated client causes an effect of kind ${kind}`);
+      cache.put(key, { ...existing(), tags: effect.tags });
+      break;
+    case EffectKind.INVALIDATE_TAG:
+      cache.execute(opFor.invalidateTag(effect.tags[0] ?? ''));
   }
 }
 
@@ -105,5 +116,6 @@ function plainOf(effect: DecodedEffect): PlainEffect {
   const key = binaryOf(bytes, effect.keyStart, effect.keyEnd);
   const argument = binaryOf(bytes, effect.argumentStart, effect.argumentEnd);
   const value = binaryOf(bytes, effect.valueStart, effect.valueEnd);
-  return { kind, key, argument, value, first, second };
+  const hasTags = kind === EffectKind.TAG || kind === EffectKind.INVALIDATE_TAG;
+  return { kind, key, argument, value, first, second, tags: hasTags ? tagsOfEffect(effect) : [] };
 }

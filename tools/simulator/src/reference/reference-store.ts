@@ -80,6 +80,7 @@ export interface EvaluatedOp {
   readonly defaultTtlMs: number;
   /** Also returns a record that has expired but is not removed yet. */
   recordOf(key: string): ReferenceRecord | undefined;
+  readonly principal: string;
   owns(key: string): boolean;
   applyEffects(): void;
 }
@@ -250,6 +251,7 @@ export class ReferenceStore {
         if (code !== Code.OK) return { index: place, code, message: '', revision: group };
         this.#listener.onEvaluated({
           result,
+          principal: envelope.principal,
           changeCount: changes.length,
           nowMs,
           defaultTtlMs: this.#settings.defaultTtlMs,
@@ -499,7 +501,9 @@ export class ReferenceStore {
 
   #executeOp(op: DecodedOp): Code {
     const isElsewhere = !this.slots.hasInitialSlots && !this.slots.has(op.key);
-    return isElsewhere ? Code.WRONG_GROUP : this.#cache.execute(op);
+    if (isElsewhere) return Code.WRONG_GROUP;
+    const isWrongType = op.returnPrevious && this.#cache.recordOf(op.key)?.elements !== undefined;
+    return isWrongType ? Code.INVALID_ARGUMENT : this.#cache.execute(op);
   }
 
   /** The result payload of an increment that succeeded or was out of bounds. */
@@ -616,7 +620,11 @@ function isSame(one: Settings, other: Settings): boolean {
 /** Executes a transaction and returns its encoded result, or undefined if its writes do not fit. */
 function transact(cache: ReferenceCache, request: Transaction): Uint8Array | undefined {
   const { conditions, elseOps, ops } = request;
-  const succeeded = conditions.every(({ key, revision }) => cache.revisionOf(key) === revision);
+  const succeeded = conditions.every(({ key, revision, version }) =>
+    version === undefined
+      ? cache.revisionOf(key) === revision
+      : (cache.recordOf(key)?.version ?? 0) === version,
+  );
   const results: StepResult[] = [];
   const isDone = cache.atomically(succeeded ? ops : elseOps, (op) => {
     if (op.kind === 'get') results.push(stepResultOf(cache.recordOf(op.key), cache.nowMs));

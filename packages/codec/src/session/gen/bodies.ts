@@ -332,6 +332,7 @@ export function readServerHello(reader: WireReader): ServerHello {
   const slots$: number[] = [];
   let servesWaits$: boolean | undefined;
   let usesRedisHash$: boolean | undefined;
+  let acceptsMixedBatches$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -370,6 +371,9 @@ export function readServerHello(reader: WireReader): ServerHello {
       case 176:
         usesRedisHash$ = reader.bool();
         break;
+      case 184:
+        acceptsMixedBatches$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -390,6 +394,7 @@ export function readServerHello(reader: WireReader): ServerHello {
   };
   if (servesWaits$) message.servesWaits = servesWaits$;
   if (usesRedisHash$) message.usesRedisHash = usesRedisHash$;
+  if (acceptsMixedBatches$) message.acceptsMixedBatches = acceptsMixedBatches$;
   return message;
 }
 
@@ -412,6 +417,9 @@ export function writeServerHello(writer: WireWriter, message: ServerHelloInput):
   }
   if (message.usesRedisHash !== undefined) {
     writer.bool(22, message.usesRedisHash);
+  }
+  if (message.acceptsMixedBatches !== undefined) {
+    writer.bool(23, message.acceptsMixedBatches);
   }
 }
 
@@ -802,6 +810,7 @@ interface ServerHello {
   readonly slots: number[];
   servesWaits?: boolean;
   usesRedisHash?: boolean;
+  acceptsMixedBatches?: boolean;
 }
 
 interface Limits {
@@ -868,6 +877,7 @@ interface ServerHelloInput {
   readonly slots: readonly number[];
   readonly servesWaits?: boolean | undefined;
   readonly usesRedisHash?: boolean | undefined;
+  readonly acceptsMixedBatches?: boolean | undefined;
 }
 
 function writeLimits(writer: WireWriter, message: LimitsInput): void {

@@ -64,6 +64,21 @@ describe('proxy sessions', () => {
     expect(calls.writes.length).toBe(2);
   });
 
+  it('are separate for commands, which would take turns with key-value writes', async () => {
+    const { sessions, calls } = start(1);
+    const origin = { principal: 'client/a', address: '127.0.0.1' };
+    const options = {
+      deadlineMs: performance.now() + 5000,
+      isStale: false,
+      onCancelled: () => undefined,
+    };
+    for (const kind of ['set', 'execute', 'set'] as const) {
+      await sessions.run(origin, [opFor[kind]('k', new Uint8Array(1))], options);
+    }
+    const [first, second, third] = calls.writes.map(({ session }) => session);
+    expect([second === first, third === first]).toEqual([false, true]);
+  });
+
   it('stay open from call to call', async () => {
     const { sessions, calls } = start(2);
     for (const key of ['a', 'b', 'c']) await set(sessions.core('client/a'), key);

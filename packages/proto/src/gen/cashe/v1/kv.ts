@@ -1292,7 +1292,7 @@ export interface Op {
     | //
     /**
      * Evaluate commands on the leader. In a read batch they may only read. In a write batch all ops
-     * must be of this kind. The op's result is an encoded CommandResult.
+     * must then be commands, unless the node `accepts_mixed_batches`.
      */
     { $case: "commands"; value: CommandOp }
     | undefined;
@@ -1631,7 +1631,14 @@ export interface ServerHello {
     | boolean
     | undefined;
   /** Whether `cluster.slot_hash` is `redis`. WatchTopology reports later changes. */
-  usesRedisHash?: boolean | undefined;
+  usesRedisHash?:
+    | boolean
+    | undefined;
+  /**
+   * Whether commands and key-value writes may share a write batch. The `result` of such a write is
+   * the SessionResponse that it would get alone, or empty if the leader has skipped it.
+   */
+  acceptsMixedBatches?: boolean | undefined;
 }
 
 /**
@@ -11067,6 +11074,7 @@ function createBaseServerHello(): ServerHello {
     slots: [],
     servesWaits: undefined,
     usesRedisHash: undefined,
+    acceptsMixedBatches: undefined,
   };
 }
 
@@ -11111,6 +11119,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     }
     if (message.usesRedisHash !== undefined) {
       writer.uint32(176).bool(message.usesRedisHash);
+    }
+    if (message.acceptsMixedBatches !== undefined) {
+      writer.uint32(184).bool(message.acceptsMixedBatches);
     }
     return writer;
   },
@@ -11234,6 +11245,14 @@ export const ServerHello: MessageFns<ServerHello> = {
             message.usesRedisHash = reader.bool();
             continue;
           }
+          case 23: {
+            if (tag !== 184) {
+              break;
+            }
+
+            message.acceptsMixedBatches = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11302,6 +11321,11 @@ export const ServerHello: MessageFns<ServerHello> = {
         : isSet(object.uses_redis_hash)
         ? globalThis.Boolean(object.uses_redis_hash)
         : undefined,
+      acceptsMixedBatches: isSet(object.acceptsMixedBatches)
+        ? globalThis.Boolean(object.acceptsMixedBatches)
+        : isSet(object.accepts_mixed_batches)
+        ? globalThis.Boolean(object.accepts_mixed_batches)
+        : undefined,
     };
   },
 
@@ -11343,6 +11367,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     if (message.usesRedisHash !== undefined) {
       obj.usesRedisHash = message.usesRedisHash;
     }
+    if (message.acceptsMixedBatches !== undefined) {
+      obj.acceptsMixedBatches = message.acceptsMixedBatches;
+    }
     return obj;
   },
 
@@ -11365,6 +11392,7 @@ export const ServerHello: MessageFns<ServerHello> = {
     message.slots = object.slots?.map((e) => e) || [];
     message.servesWaits = object.servesWaits ?? undefined;
     message.usesRedisHash = object.usesRedisHash ?? undefined;
+    message.acceptsMixedBatches = object.acceptsMixedBatches ?? undefined;
     return message;
   },
 };

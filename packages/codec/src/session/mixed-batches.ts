@@ -1,0 +1,57 @@
+/** Key-value ops in a batch of commands. See docs/internals/commands.md#mixed-batches. */
+
+import { Code, Outcome } from '../code.js';
+import { type Bytes, binaryOf } from '../commands/binary.js';
+import { CodecError } from '../errors.js';
+import type { Op } from '../ops/ops.js';
+import type { OpException, WriteResponse } from '../types.js';
+import { decodeSessionResponse, encodeSessionResponse } from './session-messages.js';
+
+/** So few larger ops fit in a batch that mixing would save hardly any commits. */
+const MIXED_BYTES_MAX = 256 * 1024;
+
+/** What a key-value op does to the store. A TTL of 0 means no expiry. */
+export type KeyEdit =
+  | { readonly kind: 'delete'; readonly key: Bytes }
+  | { readonly kind: 'touch'; readonly key: Bytes; readonly ttlMs: number }
+  | {
+      readonly kind: 'set';
+      readonly key: Bytes;
+      readonly value: Bytes;
+      /** Undefined keeps the TTL and the tags. Otherwise the key loses its tags. */
+      readonly ttlMs: number | undefined;
+      /** Replaces the tags afterwards. */
+      readonly tags: readonly string[] | undefined;
+    }
+  | {
+      readonly kind: 'invalidate';
+      readonly tag: string;
+      /** The keys with the tag that the round has changed. */
+      readonly writtenKeys: readonly Bytes[];
+    };
+
+/** Effects cannot express a lock's holder, a clear's watch event or an op's idempotency record. */
+export function mayMix({ clearing, idempotency, lock, value }: Op): boolean {
+  return !clearing && !lock && idempotency === undefined && value.length <= MIXED_BYTES_MAX;
+}
+
+/** Encodes the response that a batch with only this op would get. */
+export function encodeMixedResult(revision: number, exception: OpException | undefined): Bytes {
+  return binaryOf(
+    encodeSessionResponse({
+      kind: 'write',
+      transmission: 0,
+      code: Code.OK,
+      outcome: Outcome.COMMITTED,
+      message: '',
+      firstRevision: revision,
+      exceptions: exception === undefined ? [] : [exception],
+    }),
+  );
+}
+
+export function decodeMixedResult(result: Uint8Array): WriteResponse {
+  const response = decodeSessionResponse(result);
+  if (response.kind === 'write') return response;
+  throw new CodecError('a key-value write among commands has a result of another kind');
+}

@@ -1,0 +1,139 @@
+// The calls that an SDK client has waiting cost a few sequential commits, whatever their mix. All
+// links have the same latency, so a burst's virtual time divided by that of one write counts them.
+import { Cashe } from '@cashe/client';
+import { commandTable } from '@cashe/client/commands';
+import { describe, expect, it } from '@jest/globals';
+import { links, startSdk } from '../support/sdk-scenario.js';
+
+const COMMITS_MAX = 8;
+/** Enough to exceed the limit if each request costs even half a commit. */
+const REQUESTS = 20;
+const TEST_MS = 240_000;
+
+type Call = (cashe: Cashe, key: string) => Promise<unknown>;
+type Calls = Record<string, Call>;
+
+const incrementing = (key: string) => JSON.stringify([['INCR', key]]);
+
+const writes: Calls = {
+  increment: (cashe, key) => cashe.increment(key),
+  invalidateTag: (cashe, key) => cashe.invalidateTag(key),
+  'commands.append': ({ commands }, key) => commands.append(key, '1'),
+};
+const moreWrites: Calls = {
+  set: (cashe, key) => cashe.set(key, '1', { tags: [key] }),
+  delete: (cashe, key) => cashe.delete(key),
+  touch: (cashe, key) => cashe.touch(key, { ttlMs: 1e7 }),
+  transaction: (cashe, key) =>
+    cashe.transaction({ if: [{ key, version: 0 }], else: [{ set: key, value: '1' }] }),
+  publish: (cashe, key) => cashe.publish(key, 'text'),
+  'commands.transaction': ({ commands }, key) => commands.transaction([['incr', key]]),
+  'commands.defineScript': ({ commands }, key) =>
+    commands.defineScript('s')([key], [incrementing(key)]),
+};
+const methods: Calls = {
+  ...writes,
+  ...moreWrites,
+  get: (cashe, key) => cashe.get(key),
+  'get of 100 KB': (cashe) => cashe.get('large'),
+  'commands.get of 100 KB': ({ commands }) => commands.get('large'),
+  getEntry: (cashe, key) => cashe.getEntry(key),
+  getOrSet: (cashe, key) => cashe.getOrSet(key, () => '1'),
+  has: (cashe, key) => cashe.has(key),
+  ttl: (cashe, key) => cashe.ttl(key),
+  getAndTouch: (cashe, key) => cashe.getAndTouch(key, { ttlMs: 1e7 }),
+  clear: (cashe, prefix) => cashe.clear({ prefix }),
+  count: (cashe, prefix) => cashe.count({ prefix }),
+  scan: (cashe, prefix) => cashe.scan({ prefix }).next(),
+  setMany: (cashe, key) => cashe.setMany({ [key]: '1', other: '1' }),
+  getMany: (cashe, key) => cashe.getMany([key, 'other']),
+  deleteMany: (cashe, key) => cashe.deleteMany([key, 'other']),
+  namespace: (cashe, key) => cashe.namespace('space').set(key, 1),
+  elected: (cashe, key) => cashe.elected(key),
+  'commands.scanIterator': ({ commands }) => commands.scanIterator({ count: 1000 }).next(),
+  'three kinds': (cashe, key) =>
+    Promise.all([
+      cashe.commands.hset(`h${key}`, { f: 1 }),
+      cashe.invalidateTag(key),
+      cashe.increment(key),
+    ]),
+};
+
+/** These are listed in docs/guarantees.md#what-a-call-waits-for. */
+const exemptMethods = ['lock', 'withLock', 'elect'];
+const isExempt = (flags: string): boolean => /t|wg/i.test(flags);
+const withoutBatches = 'constructor commands watch subscribe followElected status onStatus close';
+
+/** Only the keys are valid arguments, but an error reply takes the same way as any other. */
+const tableCommands: Calls = Object.fromEntries(
+  commandTable.flatMap(([names, flags, , , , countAt]) =>
+    (isExempt(flags) ? [] : names.split(' ')).map((name): [string, Call] => [
+      name.toUpperCase(),
+      ({ commands }, key) => {
+        const counted = [...Array<string>(Math.max(0, countAt - 1)).fill(key), '1', key];
+        const args = flags.includes('s')
+          ? ['streams', key, '0']
+          : countAt
+            ? counted
+            : [key, '9999'];
+        return commands.execute([name, ...args]).catch((error) => {
+          if (error.replyCode === undefined) throw error;
+        });
+      },
+    ]),
+  ),
+);
+
+/** Returns the pairs that fail or take too many commits. */
+async function slowPairs(
+  { cashe, scenario, settle }: Awaited<ReturnType<typeof startSdk>>,
+  [firsts, seconds]: readonly [Calls, Calls],
+  keyCount: number,
+): Promise<string[]> {
+  const { time } = scenario.simulation;
+  const keys = Array.from({ length: REQUESTS }, (_, at) => `key${at % keyCount}.`);
+  const slow: string[] = [];
+  await settle([cashe.set('large', 'x'.repeat(100_000))]);
+  const startMs = time.nowMs;
+  await settle([cashe.set('one', '1')]);
+  const commitMs = time.nowMs - startMs;
+  for (const [firstName, first] of Object.entries(firsts)) {
+    for (const [secondName, second] of Object.entries(seconds)) {
+      await settle(Array.from(new Set(keys), (key) => cashe.set(key, '1')));
+      const sinceMs = time.nowMs;
+      const results = await settle(keys.flatMap((key) => [first(cashe, key), second(cashe, key)]));
+      const commits = Math.round((time.nowMs - sinceMs) / commitMs);
+      // One call of a pair may leave a value that the other rejects.
+      const error = results.find((one) =>
+        /^[A-Z_]+: (?!.*(WRONGTYPE|integer|counter|collection|overflow))/.test(`${one}`),
+      );
+      if (commits > COMMITS_MAX || error)
+        slow.push(`${firstName} + ${secondName}: ${error ?? commits}`);
+    }
+  }
+  return slow;
+}
+
+describe('a burst takes at most 8 commits', () => {
+  const cluster = { network: links(2), diskMs: 0.01, syncMs: 0.01, valueBytesMax: 128 * 1024 };
+
+  it('is checked for every method', () => {
+    const known = [...Object.keys(methods), ...exemptMethods, ...withoutBatches.split(' ')];
+    const names = Object.getOwnPropertyNames(Cashe.prototype);
+    expect(names.filter((name) => !known.includes(name))).toEqual([]);
+  });
+
+  it.each([
+    ['each method on one key', 1, 'leader', [{ ...writes, ...moreWrites }, methods], 1],
+    ['each method on many keys', 1, 'follower', [writes, methods], REQUESTS],
+    ['each method on three shards', 3, 'leader', [writes, methods], 2],
+    ['each command', 1, 'leader', [writes, tableCommands], 1],
+  ] as const)(
+    'if it pairs a write with %s',
+    async (_, shardCount, way, pairs, keyCount) => {
+      const sdk = await startSdk({ ...cluster, shardCount }, way);
+      expect(await slowPairs(sdk, pairs, keyCount)).toEqual([]);
+    },
+    TEST_MS,
+  );
+});
