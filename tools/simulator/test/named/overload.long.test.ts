@@ -63,9 +63,7 @@ describe.each(['sdk', 'proxy'] as const)('through the %s', (way) => {
       await finish();
       const scripts = spike.filter(({ description }) => !description.startsWith('set'));
       expect(count(scripts, 'committed')).toBeGreaterThan(0.8 * 3 * CAPACITY);
-      // Writes of both kinds also wait in the client, so their batches span more deadlines.
-      const unknownShare = types.length > 1 ? 0.15 : 0.1;
-      expect(count(spike, 'unknown')).toBeLessThan(unknownShare * count(spike, 'notCommitted'));
+      expect(count(spike, 'unknown')).toBeLessThan(0.1 * count(spike, 'notCommitted'));
       expect(count(later, 'committed')).toBe(later.length);
     },
     TEST_MS,
