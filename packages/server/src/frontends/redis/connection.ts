@@ -76,6 +76,7 @@ export class Connection implements Client, PipelineOwner {
   readonly clusterMap: ClusterMap | undefined;
   readonly redirects: Redirects | undefined;
   hasAskedInfo = false;
+  hasAskedNodes = false;
   /** The INFO commands that have run since the connection was last idle. */
   burstInfoCount = 0;
   caller: Authenticated;

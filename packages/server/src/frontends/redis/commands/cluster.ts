@@ -68,7 +68,10 @@ export function clusterCommands(
     info: { arity: 2, run: (client) => whenSettled(layoutFor(client).then(info)) },
     slots: map(slots),
     shards: map(shards),
-    nodes: map(nodes),
+    nodes: map((layout, client) => {
+      client.hasAskedNodes = true;
+      return nodes(layout);
+    }),
     replicas: query(3, replicasOf),
     slaves: query(3, replicasOf),
     myid: { arity: 2, run: ({ port }) => runIdOf(port.dispatcher.calls.status().nodeUid) },

@@ -40,9 +40,10 @@ export function syncCommands(parts: SyncParts): readonly PortCommand[] {
       client.subscriptions > 0 ||
       client.tracking !== undefined ||
       client.port.monitors.clients.has(client);
-    // `redis-cli --cluster backup` announces nothing, and collects one file from each primary.
-    const isPerPrimary = !kinds.has(client);
-    if (kinds.get(client) === 'replica' || getsPushes) throw new CommandError(ONLY_FILES);
+    // `redis-cli --cluster backup` sends only CLUSTER NODES first, and visits each primary.
+    const isPerPrimary = client.hasAskedNodes && !kinds.has(client);
+    const isTool = isPerPrimary || kinds.get(client) === 'tool';
+    if (!isTool || getsPushes) throw new CommandError(ONLY_FILES);
     if (isBusy) throw new CommandError('TRYAGAIN this node is already sending an RDB file');
     isBusy = true;
     return (responder) =>
