@@ -11,7 +11,7 @@ import { HintPace } from './hint-pace.js';
 type Context = Pick<ReplicaContext, 'clock' | 'config' | 'wake'>;
 
 /** While reads go on, all shards together log one entry of hints in this time. */
-const INTERVAL_MS = 250;
+const INTERVAL_MS = 1_000;
 /** Writes wait at most this long for hints. */
 const HOLD_MS_MAX = 2_000;
 const IN_FLIGHT_MAX = 64;

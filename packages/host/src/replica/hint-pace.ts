@@ -5,14 +5,14 @@ import type { RecencyHints } from '@cashe/store';
 /** The room for hints in such an entry or message. The longest key fits. */
 export const HINT_BYTES_MAX: number = 64 * 1024;
 /** After this long without a read, a long queue of hints is passed on at every tick. */
-const IDLE_MS = 50;
+const IDLE_MS = 200;
 
 export class HintPace {
   #takenMs = 0;
   #readMs = 0;
   #reads = 0;
 
-  /** Called at every tick. Returns whether hints have waited long enough. */
+  /** Called at every tick. Returns whether to pass hints on: after `intervalMs`, or if idle. */
   tick({ mayEvictSoon, reads, size }: RecencyHints, nowMs: number, intervalMs: number): boolean {
     if (reads !== this.#reads) this.#readMs = nowMs;
     this.#reads = reads;

@@ -2,7 +2,7 @@
  * A follower's side of a forwarded ReadIndex: requests read indexes from the leader, and reports
  * the keys that reads have found. See docs/internals/reads.md#reads-on-followers.
  */
-import { type Bytes, binaryOf } from '@cashe/codec';
+import { type Bytes, binaryOf, RECENCY_HINTS_MAX } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
 import { recencyHintBytesMax } from '@cashe/store';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
@@ -17,6 +17,8 @@ type Context = Pick<ReplicaContext, 'clock' | 'random' | 'send' | 'wake'>;
 const RESEND_MS = 100;
 /** Recency hints wait this long for a message that is sent anyway, and then get their own. */
 const HINT_DELAY_MS = 100;
+/** The same for a long queue, whose repeated reads would cost the leader too much. */
+const BACKLOG_DELAY_MS = 500;
 /** Limit on the due hints per tick. They share their queue with heartbeat responses. */
 const TICK_HINT_BYTES_MAX = 128 * 1024;
 /** Fewer due hints than this wait for the next tick. */
@@ -89,7 +91,9 @@ export class ReadIndexClient {
   tick(nowMs: number, hasUnconfirmed: boolean): void {
     if (hasUnconfirmed && nowMs - this.#sentMs >= RESEND_MS) this.request();
     this.#hintBytesLeft = TICK_HINT_BYTES_MAX;
-    if (this.#pace.tick(this.#replica.store.hints, nowMs, HINT_DELAY_MS)) this.#send(0, 0);
+    const { hints } = this.#replica.store;
+    const delayMs = hints.size > RECENCY_HINTS_MAX ? BACKLOG_DELAY_MS : HINT_DELAY_MS;
+    if (this.#pace.tick(hints, nowMs, delayMs)) this.#send(0, 0);
     this.sendDueHints(1);
   }
 

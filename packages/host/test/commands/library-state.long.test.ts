@@ -11,7 +11,7 @@ const code = `#!lua name=memo
   local calls = 0
   local function get() value = value or redis.call('GET', 'k') return value end
   redis.register_function{function_name = 'get', callback = get, flags = {'no-writes'}}
-  redis.register_function('put', function(_, args) value = args[1] redis.call('SET', 'k', value) end)
+  redis.register_function('put', function(_, new) value = new[1] redis.call('SET', 'k', value) end)
   redis.register_function('count', function() calls = calls + 1 return calls end)`;
 
 async function start() {

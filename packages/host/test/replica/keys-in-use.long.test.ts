@@ -100,7 +100,7 @@ it.each(['crashes', 'is replaced'])('keeps them if the leader %s', async (event)
   const { sim, leader, use, lost } = await fullCache([...hot, ...named('cold', 3000)]);
   await use('get', hot);
   if (event === 'crashes') {
-    await sim.time.run(150);
+    await sim.time.run(300);
     leader.crash();
   } else {
     const { replicaId } = sim.nodes.find((node) => node !== leader).replica;
