@@ -26,7 +26,8 @@ export class HintEntries {
   readonly #pace = new HintPace();
   /** When the queued writes began to wait. They do so once, or reads could starve them. */
   #heldSinceMs: number | undefined;
-  #unitHeldMs: number = Number.NEGATIVE_INFINITY;
+  /** When the last held unit returned, or undefined until it has, which may take any time. */
+  #unitReturnedMs: number | undefined = Number.NEGATIVE_INFINITY;
 
   /** `append` proposes the next hints, or returns false if the log takes no entry now. */
   constructor(replica: ReplicaView, context: Context, writes: Writes, append: () => boolean) {
@@ -59,11 +60,12 @@ export class HintEntries {
     const { hints } = this.#replica.store;
     const nowMs = this.#context.clock.nowMs();
     if (hints.due > 0) return true;
-    if (nowMs - this.#unitHeldMs < 2 * HOLD_MS_MAX) return false;
+    this.#unitReturnedMs ??= nowMs;
+    if (nowMs - this.#unitReturnedMs < HOLD_MS_MAX) return false;
     hints.protect(added, this.#unapplied());
     if (hints.due === 0) return false;
     hints.makeAllDue();
-    this.#unitHeldMs = nowMs;
+    this.#unitReturnedMs = undefined;
     return true;
   }
 
