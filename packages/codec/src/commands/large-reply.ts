@@ -8,7 +8,7 @@ import { type Bytes, binaryOf, writeBinary } from './binary.js';
 import { BinaryBuilder } from './binary-builder.js';
 import { encodeReply, type Protocol, type Reply } from './reply.js';
 
-/** A value, which if it is large may be a view of the store that is valid until the next write. */
+/** A value, which if it is large may be a view that is valid until the store's next write. */
 export type LentValue = Bytes | Uint8Array;
 export type LentReply = Reply | LentValue | readonly LentReply[];
 

@@ -5,7 +5,7 @@
  * depends on the collection's type, except that the head VERBATIM stands for an element and its
  * value as two texts.
  */
-import { type Bytes, CodecError } from '@cashe/codec';
+import { type Bytes, CodecError, type LentValue } from '@cashe/codec';
 import { type Layout, NewEntry } from './layout.js';
 import {
   checkedLengthEnd,
@@ -144,13 +144,13 @@ export class EntryBuilder {
   }
 
   /** Finishes the entry with a text: what has been written up to `end`, then `rest`. */
-  withText(layout: Layout, form: number, end: number, rest: Bytes): NewEntry {
+  withText(layout: Layout, form: number, end: number, rest: LentValue): NewEntry {
     const head = form * CODES * CODES + this.head + TEXT;
     const start = this.frame(head, end - this.end + rest.length);
     return new NewEntry(layout, this.buffer, start, end, '', rest);
   }
 
-  verbatim(layout: Layout, element: Bytes, value: Bytes): NewEntry {
+  verbatim(layout: Layout, element: Bytes, value: LentValue): NewEntry {
     this.firstBytes = element.length;
     const start = this.frame(VERBATIM, value.length);
     return new NewEntry(layout, this.buffer, start, PARTS_START, element, value);

@@ -87,18 +87,21 @@ export class CompactLayout implements Layout {
     throw new CodecError('a stream has a malformed table of field names');
   }
 
-  encode(element: Bytes, value: Bytes): NewEntry {
+  encode(element: Bytes, value: LentValue): NewEntry {
     return this.pack(element, value) ?? builder.verbatim(this, element, value);
   }
 
-  private pack(element: Bytes, value: Bytes): NewEntry | undefined {
+  private pack(element: Bytes, value: LentValue): NewEntry | undefined {
     const { buffer } = builder;
     const { type } = this;
     if (type === 'stream') {
       const end = packId(element, buffer, PARTS_START);
       if (end === NOT_PACKED) return undefined;
       builder.begin(end, false);
-      return this.withFields(value) ?? this.withValue(0, value);
+      return (
+        this.withFields(typeof value === 'string' ? value : binaryOf(value)) ??
+        this.withValue(0, value)
+      );
     }
     if (type === 'list') {
       const end = packPosition(element, buffer, PARTS_START);
@@ -112,12 +115,16 @@ export class CompactLayout implements Layout {
     }
     if (!beginName(element, HASH_BYTES) || !startsWithHash(element)) return undefined;
     if (type !== 'zset') return this.withValue(0, value);
-    if (value.length !== SCORE_BYTES) return undefined;
+    if (typeof value !== 'string' || value.length !== SCORE_BYTES) return undefined;
     return builder.withNumber(this, 0, packScore(value, 0, buffer, builder.end));
   }
 
-  private withValue(form: number, value: Bytes): NewEntry {
-    const end = packDecimal(value, 0, value.length, builder.buffer, builder.end);
+  private withValue(form: number, value: LentValue): NewEntry {
+    // A view is too long for a number.
+    const end =
+      typeof value === 'string'
+        ? packDecimal(value, 0, value.length, builder.buffer, builder.end)
+        : NOT_PACKED;
     if (end === NOT_PACKED) return builder.withText(this, form, builder.end, value);
     return builder.withNumber(this, form, end);
   }

@@ -140,7 +140,7 @@ export class ElementTree implements OrderedMap {
     return { leaf: node, index };
   }
 
-  put(element: Bytes, value: Bytes): boolean {
+  put(element: Bytes, value: LentValue): boolean {
     const entry = this.encode(element, value);
     if (this.putLast(element, entry)) return true;
     const { size } = this.root;
@@ -149,7 +149,7 @@ export class ElementTree implements OrderedMap {
   }
 
   /** Encodes an entry that is about to be put. */
-  encode(element: Bytes, value: Bytes): NewEntry {
+  encode(element: Bytes, value: LentValue): NewEntry {
     const entry = this.owner.layout.encode(element, value);
     this.owner.layout = entry.layout;
     return entry;

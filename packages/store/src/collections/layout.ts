@@ -17,7 +17,7 @@ export interface Layout {
   /** A collection whose entries take at most this much is stored in its record's value. */
   readonly packedBytesMax: number;
   /** The result is valid until the next call of any layout's `encode`. */
-  encode(element: Bytes, value: Bytes): NewEntry;
+  encode(element: Bytes, value: LentValue): NewEntry;
   /** Returns the offset that is `count` entries later. */
   skip(run: Uint8Array, entry: number, count: number): number;
   count(run: Uint8Array): number;
@@ -42,7 +42,7 @@ export class NewEntry {
   private readonly start: number;
   private readonly end: number;
   private readonly first: Bytes;
-  private readonly second: Bytes;
+  private readonly second: LentValue;
 
   constructor(
     layout: Layout,
@@ -50,7 +50,7 @@ export class NewEntry {
     start: number,
     end: number,
     first: Bytes,
-    second: Bytes,
+    second: LentValue,
   ) {
     this.layout = layout;
     this.length = end - start + first.length + second.length;
@@ -63,7 +63,10 @@ export class NewEntry {
 
   writeTo(run: Uint8Array, entry: number): void {
     const at = copy(this.buffer, this.start, this.end, run, entry);
-    writeBinary(this.second, run, writeBinary(this.first, run, at));
+    const { second } = this;
+    const secondStart = writeBinary(this.first, run, at);
+    if (typeof second === 'string') writeBinary(second, run, secondStart);
+    else run.set(second, secondStart);
   }
 }
 

@@ -19,7 +19,7 @@ class PlainLayout implements Layout {
   readonly header: Bytes = '';
   readonly packedBytesMax = 2048;
 
-  encode(element: Bytes, value: Bytes): NewEntry {
+  encode(element: Bytes, value: LentValue): NewEntry {
     const end = writeLength(lengths, writeLength(lengths, 0, element.length), value.length);
     return new NewEntry(this, lengths, 0, end, element, value);
   }

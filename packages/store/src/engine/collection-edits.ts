@@ -3,7 +3,7 @@
  * hot list or stream stays open and is stored once. Each edit still advances the key's revision,
  * version and LRU position, so the result is the same as if each had been stored.
  */
-import { binaryOf, type DecodedEffect, EffectKind, type KeySpan } from '@cashe/codec';
+import { binaryOf, type DecodedEffect, EffectKind, type KeySpan, lentValue } from '@cashe/codec';
 import type { ElementTree } from '../collections/element-tree.js';
 import type { LeafMemory } from '../collections/leaf-memory.js';
 import { putSorted } from '../collections/sorted-puts.js';
@@ -72,7 +72,7 @@ export class EditedCollection {
     const elements = this.#elements;
     elements.put(
       binaryOf(bytes, argumentStart, argumentEnd),
-      binaryOf(bytes, valueStart, valueEnd),
+      lentValue(bytes, valueStart, valueEnd),
     );
     if (!elements.isSmall) this.#elements = elements.toStored(this.#memory);
   }
