@@ -11,6 +11,8 @@ import { EXTENDED_KEY_MARK } from '@cashe/codec';
 
 const START_HIGH = 0x3c6ef372;
 const START_LOW = 0x510e527f;
+/** Long values are hashed in blocks. V8 optimizes many short calls sooner than one long loop. */
+export const BLOCK_BYTES = 1024;
 
 export class Hash64 {
   high = 0;
@@ -56,14 +58,41 @@ export class Hash64 {
     this.word(length);
   }
 
+  /** Hashes the whole blocks at the start of the range, and returns their size. */
+  blocks(source: DataView, start: number, end: number): number {
+    let at = start;
+    for (; at + BLOCK_BYTES <= end; at += BLOCK_BYTES) this.block(source, at);
+    return at - start;
+  }
+
+  private block(source: DataView, start: number): void {
+    let high = this.high | 0;
+    let low = this.low | 0;
+    for (let at = start | 0, end = at + BLOCK_BYTES; at < end; at += 8) {
+      const first = source.getInt32(at, true);
+      const second = source.getInt32(at + 4, true);
+      low = mixLow(mixLow(low, first), second);
+      high = mixHigh(mixHigh(high, first), second);
+    }
+    this.high = high;
+    this.low = low;
+  }
+
   /**
    * Hashes like `bytes` while copying the range as little-endian words to `target`, from index
-   * `into`. Pads the last word with zeros.
+   * `into`. Pads the last word with zeros. Skips the start that `blocks` has `hashed`.
    */
-  copy(source: DataView, start: number, end: number, target: Int32Array, into: number): void {
+  copy(
+    source: DataView,
+    start: number,
+    end: number,
+    target: Int32Array,
+    into: number,
+    hashed = 0,
+  ): void {
     let { high, low } = this;
-    let at = start | 0;
-    let to = into | 0;
+    let at = (start + hashed) | 0;
+    let to = (into + (hashed >>> 2)) | 0;
     // Unrolled to four words, because V8 repeats its checks of both views on every iteration.
     for (; at + 16 <= end; at += 16, to += 4) {
       const first = source.getInt32(at, true);

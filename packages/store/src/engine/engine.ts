@@ -792,7 +792,7 @@ export class Engine {
     const isSummed = this.edits.isSummed(item.valueEnd - item.valueStart, revision);
     this.hash.startFrom(this.hashes.high, this.hashes.low);
     this.pages.place(record, item, isSummed ? undefined : this.hash);
-    if (isSummed) addSum(this.hash, this.pages.peek(record));
+    if (isSummed) addSum(this.hash, item);
     if (content !== undefined || this.records.hasKinds) this.setContent(record, content);
   }
 

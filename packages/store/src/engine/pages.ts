@@ -33,7 +33,7 @@ const KEY_LENGTH_MASK: number = (1 << KEY_LENGTH_BITS) - 1;
  * Its header holds this number plus the bytes of padding.
  */
 const LONG_VALUE: number = (1 << (32 - KEY_LENGTH_BITS)) - 4;
-export const IS_LITTLE_ENDIAN: boolean = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
+const IS_LITTLE_ENDIAN: boolean = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
 /** Words per CPU cache line. */
 const LINE_WORDS = 16;
 /**
@@ -133,8 +133,10 @@ export class Pages {
     for (; from + 4 <= keyEnd; from += 4, to += 4)
       words[to >>> 2] = source.getInt32(from, IS_LITTLE_ENDIAN);
     while (from < keyEnd) page.bytes[to++] = source.getUint8(from++);
-    hash?.copy(source, valueStart, valueEnd, words, (to + 3) >>> 2);
-    if (hash !== undefined && IS_LITTLE_ENDIAN) return;
+    // For a long value, the native copy is faster than storing each word as it is hashed.
+    const hashed = hash?.blocks(source, valueStart, valueEnd) ?? 0;
+    hash?.copy(source, valueStart, valueEnd, words, (to + 3) >>> 2, hashed);
+    if (hash !== undefined && hashed === 0 && IS_LITTLE_ENDIAN) return;
     page.bytes.set(bytes.subarray(valueStart, valueEnd), (to + 3) & ~3);
   }
 

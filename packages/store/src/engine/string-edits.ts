@@ -8,8 +8,8 @@
  * choice, since both give the same state.
  */
 import { type DecodedEffect, EDITABLE_BYTES_MIN } from '@cashe/codec';
-import type { Hash64 } from '../digest/hash.js';
-import { IS_LITTLE_ENDIAN, type Item, type Pages } from './pages.js';
+import { BLOCK_BYTES, type Hash64 } from '../digest/hash.js';
+import type { Item, Pages } from './pages.js';
 import { Counter, type Records, Word } from './records.js';
 
 export class StringEdits {
@@ -56,24 +56,29 @@ export function endOf({ first, valueStart, valueEnd }: DecodedEffect): number {
   return first + valueEnd - valueStart;
 }
 
-/** Adds the sum of the value of an item in a page to `hash`. */
+/** Adds the sum of the item's value to `hash`. */
 export function addSum(hash: Hash64, item: Item): void {
   const { bytes, valueStart, valueEnd } = item;
-  const count = IS_LITTLE_ENDIAN ? (valueEnd - valueStart) >>> 2 : 0;
-  addWords(hash, new Int32Array(bytes.buffer, bytes.byteOffset + valueStart, count), count);
-  addTerms(hash, item, 4 * count, valueEnd - valueStart, 1);
+  const value = new DataView(bytes.buffer, bytes.byteOffset + valueStart, valueEnd - valueStart);
+  let at = 0;
+  for (; at + BLOCK_BYTES <= value.byteLength; at += BLOCK_BYTES) addBlock(hash, value, at);
+  addTerms(hash, item, at, value.byteLength, 1);
 }
 
-/** Adds the terms of a value's first words, without assembling each from its bytes. */
-function addWords(hash: Hash64, words: Int32Array, count: number): void {
-  let high = hash.high | 0;
-  let low = hash.low | 0;
-  for (let number = 0, end = count | 0; number < end; number++) {
-    const word = words[number]!;
-    high = (high + termHigh(word, number)) | 0;
-    low = (low + termLow(word, number)) | 0;
+/** Adds a block's terms. Their last multiplication is factored out, and their factors are stepped. */
+function addBlock(hash: Hash64, value: DataView, start: number): void {
+  let highFactor = imul((start >>> 1) + 1, HIGH_INNER);
+  let lowFactor = imul((start >>> 1) + 1, LOW_INNER);
+  let high = 0;
+  let low = 0;
+  for (let at = start | 0, end = at + BLOCK_BYTES; at < end; at += 4) {
+    const word = value.getInt32(at, true);
+    high = (high + mixHigh(word, highFactor)) | 0;
+    low = (low + mixLow(word, lowFactor)) | 0;
+    highFactor = (highFactor + (HIGH_INNER << 1)) | 0;
+    lowFactor = (lowFactor + (LOW_INNER << 1)) | 0;
   }
-  hash.startFrom(high, low);
+  hash.startFrom((hash.high + imul(high, HIGH_OUTER)) | 0, (hash.low + imul(low, LOW_OUTER)) | 0);
 }
 
 /**
@@ -97,14 +102,24 @@ function addTerms(hash: Hash64, item: Item, start: number, end: number, sign: 1 
 }
 
 const { imul } = Math;
+const HIGH_INNER = 0x85ebca6b | 0;
+const HIGH_OUTER = 0xc2b2ae35 | 0;
+const LOW_INNER = 0xcc9e2d51 | 0;
+const LOW_OUTER = 0x1b873593;
 
 /** Each step is a bijection for a given `number`, so changing one word always changes the sum. */
-const termHigh = (word: number, number: number): number => {
-  const mixed = imul(word ^ (word >>> 16), imul(2 * number + 1, 0x85ebca6b));
-  return imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
+const termHigh = (word: number, number: number): number =>
+  imul(mixHigh(word, imul(2 * number + 1, HIGH_INNER)), HIGH_OUTER);
+
+const termLow = (word: number, number: number): number =>
+  imul(mixLow(word, imul(2 * number + 1, LOW_INNER)), LOW_OUTER);
+
+const mixHigh = (word: number, factor: number): number => {
+  const mixed = imul(word ^ (word >>> 16), factor);
+  return mixed ^ (mixed >>> 13);
 };
 
-const termLow = (word: number, number: number): number => {
-  const mixed = imul(word ^ (word >>> 15), imul(2 * number + 1, 0xcc9e2d51));
-  return imul(mixed ^ (mixed >>> 17), 0x1b873593);
+const mixLow = (word: number, factor: number): number => {
+  const mixed = imul(word ^ (word >>> 15), factor);
+  return mixed ^ (mixed >>> 17);
 };
