@@ -14,6 +14,8 @@ const FIXED32 = 5;
 const SCALAR_BYTES_MAX = 16;
 /** A large message starts with this buffer, which suffices if nearly all of it is large values. */
 const FIRST_BYTES = 2048;
+/** A buffer that grows for a large value must not double for the small fields after it. */
+const SLACK_BYTES = 128;
 
 /** A large value, and the position in the buffer before which it belongs. */
 interface Reference {
@@ -213,7 +215,7 @@ export class WireWriter {
     if (needed <= this.#bytes.length) return;
     // The hint includes the values by reference, so it is of no use once there is one.
     const hinted = this.#referencedBytes === 0 ? this.#bytesHint : 0;
-    const grown = allocate(Math.max(needed, hinted, 2 * this.#bytes.length));
+    const grown = allocate(Math.max(needed + SLACK_BYTES, hinted, 2 * this.#bytes.length));
     grown.set(this.#bytes.subarray(0, this.#pos));
     this.#bytes = grown;
   }
