@@ -3,7 +3,6 @@ import {
   hasOldLimits,
   limitSource,
   opFor,
-  ownedBytes,
   type Previous,
   type ReadResult,
   VALUE_BYTES_MAX_DEFAULT,
@@ -40,6 +39,7 @@ import {
 } from './schemas.js';
 import { rejectedByHttp } from './status.js';
 import { addTtlRoutes } from './ttl-routes.js';
+import { bodyOfValue } from './value-body.js';
 
 interface PutQuery {
   readonly ttl?: number;
@@ -176,8 +176,7 @@ function sendHit(request: FastifyRequest, reply: FastifyReply, result: ReadResul
   }
   reply.type('application/octet-stream');
   // Copy the value: it is a view of memory that may be reused before the response is sent.
-  const { buffer, byteOffset, length } = ownedBytes(result.value);
-  return reply.send(Buffer.from(buffer, byteOffset, length));
+  return reply.send(bodyOfValue(result.value));
 }
 
 function conditionFailed(

@@ -20,6 +20,7 @@ import {
   timeout,
   ttl,
 } from './schemas.js';
+import { bodyOfValue } from './value-body.js';
 
 interface TouchQuery {
   readonly ttl?: number;
@@ -56,7 +57,7 @@ const getAndTouchKey: Work = async (request, reply, call) => {
   reply.header('cashe-outcome', 'committed').header('etag', etagOf(previous.revision));
   reply.header('cache-control', 'no-store').header('x-content-type-options', 'nosniff');
   reply.type('application/octet-stream');
-  return reply.send(Buffer.from(previous.value));
+  return reply.send(bodyOfValue(previous.value));
 };
 
 async function touched(
