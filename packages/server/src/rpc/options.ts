@@ -18,9 +18,9 @@ export interface TransportLimits extends ConnectionLimits {
   readonly peerUrgentBytesMax: number;
   /** The target frame size. Small frames let heartbeats through between batches of entries. */
   readonly frameBytesTarget: number;
-  /** Unsent bytes allowed inside grpc-js, where heartbeats can no longer overtake them. */
+  /** Unsent bytes allowed inside the stream, where heartbeats can no longer overtake them. */
   readonly writeAheadBytesMax: number;
-  /** Unsent frames allowed inside grpc-js. Must stay below the gRPC stream's `highWaterMark`. */
+  /** Unsent frames allowed inside the stream. Must stay below the gRPC stream's `highWaterMark`. */
   readonly writeAheadFramesMax: number;
   /** Limits on the memory that incoming streams can use, per connection and in total. */
   readonly traffic: TrafficLimits;
