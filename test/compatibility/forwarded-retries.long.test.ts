@@ -1,4 +1,4 @@
-// A session knows a retry by the CRC of its batch. A node logs its own commands with blanks while it
+// A session knows a retry by the CRC of its batch. A node logs its commands with blanks while it
 // leads, and fills those in when it retries at another leader, which may run another release.
 import { crc32 } from 'node:zlib';
 import { blankFor, fillBlanks, OpsEncoder, omittedBytesOf, opFor, unitOf } from '@cashe/codec';

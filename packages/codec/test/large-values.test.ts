@@ -23,7 +23,7 @@ const { tree } = fc.letrec((tie) => ({
   tree: fc.array(fc.oneof({ maxDepth: 3 }, value, fc.nat(), tie('tree')), { maxLength: 4 }),
 }));
 
-it('a message in pieces has the same bytes whatever its hints, and holds large values themselves', () => {
+it('a message in pieces has the same bytes, and holds large values themselves', () => {
   const write = (writer, items, hint) => {
     for (const item of items) {
       if (Array.isArray(item)) {

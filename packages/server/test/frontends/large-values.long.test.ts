@@ -40,7 +40,7 @@ describe.each([
   });
   afterAll(() => cluster.stop());
 
-  it('a slow reader gets its replies unchanged by overwrites, evictions and other readers', async () => {
+  it('replies to a slow reader outlast overwrites, evictions and other readers', async () => {
     const [writer, slow] = [open(), open()];
     const values = SIZES.map(randomText);
     await writer.pipeline(...keys.map((key, at) => ['SET', key, values[at]]));
@@ -99,7 +99,7 @@ describe.each([
   });
 });
 
-it("the SDK's results stay intact beside cancelled calls and writes through every node", async () => {
+it("the SDK's results stay intact beside cancelled calls and writes on every node", async () => {
   const cluster = await startRedisNodes(3);
   const endpoints = cluster.nodes.map(({ clientAddress }) => clientAddress);
   const cashe = await connect({ endpoints, timeoutMs: 60_000 });

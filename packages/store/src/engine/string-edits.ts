@@ -65,7 +65,7 @@ export function addSum(hash: Hash64, item: Item): void {
   addTerms(hash, item, at, value.byteLength, 1);
 }
 
-/** Adds a block's terms. Their last multiplication is factored out, and their factors are stepped. */
+/** Adds a block's terms, with their last multiplication factored out. */
 function addBlock(hash: Hash64, value: DataView, start: number): void {
   let highFactor = imul((start >>> 1) + 1, HIGH_INNER);
   let lowFactor = imul((start >>> 1) + 1, LOW_INNER);
