@@ -168,7 +168,6 @@ export {
   NewEffect,
 } from './commands/effect-writer.js';
 export {
-  COMMANDS_FORMAT,
   DecodedEffect,
   decodeEffects,
   EffectKind,
@@ -430,6 +429,7 @@ export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {
   asLock,
+  COMMANDS_FORMAT,
   CONDITIONS_FORMAT,
   formatOf,
   INCREMENT_FORMAT,

@@ -19,12 +19,6 @@ import { decodeLibraries, type LibraryTable } from './libraries.js';
 import { DATABASE_COUNT, isStoredKey } from './stored-key.js';
 
 /**
- * The log format that added Redis commands, collections, and keys that are binary or outside
- * database 0 (extended keys).
- */
-export const COMMANDS_FORMAT = 16;
-
-/**
  * The kinds of primitive writes. The comments name the fields of an effect. Keys are in the form
  * that `storedKeyOf` returns. A TTL counts from the log entry's cluster time; 0 means no expiry.
  */

@@ -13,10 +13,9 @@ import {
   settingNames,
 } from '../cluster/settings.js';
 import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
-import { COMMANDS_FORMAT } from '../commands/effects.js';
 import { LIBRARIES_FORMAT } from '../commands/libraries.js';
 import { LARGE_FORMAT } from '../limits.js';
-import { opsFormat } from '../ops/ops.js';
+import { COMMANDS_FORMAT, opsFormat } from '../ops/ops.js';
 import type { ControlOp } from '../types.js';
 import { FeatureFormat } from './feature-formats.js';
 import {

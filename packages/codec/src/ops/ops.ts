@@ -6,7 +6,6 @@
 
 import { Code } from '../code.js';
 import type { Bytes } from '../commands/binary.js';
-import { COMMANDS_FORMAT } from '../commands/effects.js';
 import type { CommandRequest, QueryResult } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
@@ -95,6 +94,12 @@ export const WIDE_COUNTS_FORMAT = 14;
 
 /** The format that added locks to sets, snapshots and slot migrations. */
 export const LOCKS_FORMAT = 15;
+
+/**
+ * The log format that added Redis commands, collections, and keys that are binary or outside
+ * database 0 (extended keys).
+ */
+export const COMMANDS_FORMAT = 16;
 
 /** Protobuf tag byte of the key field, the same in every op. */
 export const KEY_TAG = 0x0a;
