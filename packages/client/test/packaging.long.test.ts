@@ -152,7 +152,7 @@ describe('the packed client', () => {
     }
   });
 
-  it('gives import and require the same classes, and shares errors with its CommonJS copy', async () => {
+  it('shares classes between import and require, and errors with its CommonJS copy', async () => {
     const code = `import('@cashe/client').then(async (esm) => {
       const cjs = require('./node_modules/@cashe/client/cjs/index.js');
       const errors = await Promise.all([esm, cjs].map((sdk) => sdk.connect('x').catch((e) => e)));

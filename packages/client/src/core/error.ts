@@ -39,8 +39,8 @@ export interface Failure {
 }
 
 /**
- * Makes `instanceof` accept the errors of every copy of the class. A process has several if it loads
- * both module formats, or if a test runner resets its modules before a part of the SDK loads.
+ * Makes `instanceof` accept the errors of every copy of the class. A process has several if it
+ * loads both module formats, or if a test runner resets its modules before a part of the SDK loads.
  */
 export function shareInstances(type: { readonly prototype: object }, name: string): void {
   const brand = Symbol.for(`cashe.${name}`);

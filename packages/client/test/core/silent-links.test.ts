@@ -12,7 +12,7 @@ function cluster(size: number) {
   const nodes = Array.from({ length: size }, (_, at) => harness.net.add(`n${at}`));
   for (const node of nodes) serve(node, group);
   const openLinks = () => nodes.flatMap(({ links }) => links).filter(({ isOver }) => !isOver);
-  /** Connects through a load balancer that chooses these nodes in turn, and then stays at the last. */
+  /** Connects through a balancer that chooses these nodes in turn, and then stays at the last. */
   function balance(choices: FakeNode[]): void {
     const connect = harness.net.connect.bind(harness.net);
     harness.net.connect = (_address, handler) =>
