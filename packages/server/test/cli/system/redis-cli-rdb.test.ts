@@ -19,7 +19,7 @@ const download = (file, node = cluster.nodes[0]) =>
   });
 
 beforeAll(async () => {
-  cluster = await startRedisNodes(2, {
+  cluster = await startRedisNodes(3, {
     redisCluster: '127.0.0.1:0',
     tuning: { api: { callDeadlineMs: 60_000 } },
   });
