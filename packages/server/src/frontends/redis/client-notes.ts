@@ -3,11 +3,10 @@
  * a client, so that the others can ask. Notes are hints: a restart or a silent peer loses them.
  */
 import { createHash } from 'node:crypto';
-import type { Bytes } from '@cashe/codec';
+import type { Bytes, Origin } from '@cashe/codec';
 import { byNode, type Calls } from '@cashe/host';
 import { realClock } from '../../system/real-time.js';
 import type { Relay, RelaySink } from '../../wire/relay.js';
-import type { Client } from './client.js';
 
 export interface Note {
   readonly text: string;
@@ -15,7 +14,10 @@ export interface Note {
   readonly atMs: number;
 }
 
-export type NotedClient = Pick<Client, 'libraryName' | 'origin'>;
+export interface NotedClient {
+  readonly libraryName: Bytes;
+  readonly origin: Origin;
+}
 
 /** Beyond this many, the oldest notes are dropped. */
 const NOTES_MAX = 16_384;

@@ -118,7 +118,7 @@ export class Connection implements Client, PipelineOwner {
   /** An upper bound on the part of the unsent output that came from `push`. */
   #pushedBytes = 0;
   #isOverQuota = false;
-  /** The error of a partly received command. The writes that follow it without a pause get it too. */
+  /** The error of a partly received command. The writes that directly follow get it too. */
   #uploadError: Bytes | undefined;
   #work = 0;
   #isScheduled = false;

@@ -18,7 +18,7 @@ const PROBE_MS = 500;
 const IDLE_PROBE_MS = 5000;
 /** A peer that started this much earlier may have led before this node could see it. */
 const ELDER_MS = 10_000;
-/** How long after an outage clients come back. By default, ioredis subscribes again every minute. */
+/** How long after an outage clients come back. By default, ioredis tries every minute. */
 const RETURN_MS = 180_000;
 /** A client that has asked for the primary this shortly before it subscribes has missed nothing. */
 const QUERY_MS = 3_000;

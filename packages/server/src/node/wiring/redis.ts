@@ -98,7 +98,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     members,
     commands: [
       ...pubsubCommands(pubsub, {
-        // Beside a cluster port, the ordinary one serves standalone clients, which need the total.
+        // Beside a cluster port, the ordinary one has standalone clients. They need the total.
         scopeFor: ({ clusterMap }) =>
           clusterMap === cluster ? options.redis.pubsubCounts : 'cluster',
         onSubscribed: (client, channels, deliver) => events.onSubscribed(client, channels, deliver),

@@ -1,4 +1,4 @@
-/** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. No index has a slot's keys, so they scan its shard. */
+/** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. Slots have no index, so both scan the shard. */
 import {
   type Bytes,
   ChangingGroups,
