@@ -34,6 +34,13 @@ beforeAll(async () => {
     return splitting === undefined || undefined;
   });
   admin.close();
+  // A download fails if a leader changes.
+  for (const node of cluster.nodes) {
+    const seed = new RespClient(node.redisClusterAddress);
+    await waitUntil('the leaders to spread', 60_000, async () => {
+      return (await seed.call('CLUSTER', 'INFO')).includes('cluster_size:2') || undefined;
+    }).finally(() => seed.close());
+  }
   await client.pipeline(
     ...keys.map((key) => ['SET', key, key]),
     ['RPUSH', 'list', ...keys.map((key) => key.padEnd(30_000))],
