@@ -23,7 +23,7 @@ const LONG_REPLY_BYTES = 256 * 1024;
 const LONG_REPLY_PAUSE_MS = 20;
 /** The error replies that end without the client's help. */
 export const TRANSIENT_REPLY: RegExp =
-  /^(ERR -?)?(BUSY|LOADING|MASTERDOWN|NOMASTERLINK|CLUSTERDOWN|TRYAGAIN|NOTRUN|max number of clients)\b/;
+  /^(ERR -?)?(BUSY|LOADING|MASTERDOWN|NOMASTERLINK|CLUSTERDOWN|TRYAGAIN|NOTRUN|max number of)\b/;
 
 /** An error reply. The connection stays usable. */
 export class RedisError extends Error {

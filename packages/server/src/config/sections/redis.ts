@@ -48,8 +48,8 @@ export class RedisSection {
     schema: oneOf(['cluster', 'node']),
     flag: { name: '--redis-pubsub-counts', argument: 'SCOPE' },
     help:
-      'whose subscribers PUBSUB reports: cluster, or node for Redis Cluster clients, which add up ' +
-      'the counts of all nodes; with --redis-cluster-addr it applies only to that port',
+      'whose subscribers PUBSUB reports: cluster, or node for Redis Cluster clients, which add ' +
+      'up the counts of all nodes; with --redis-cluster-addr it applies only to that port',
     fallback: 'cluster',
   };
   readonly 'redis.client_auth': OptionSpec<ClientAuth> = {
