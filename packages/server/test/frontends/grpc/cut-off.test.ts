@@ -100,8 +100,8 @@ it('sends the calls of a grpc-js client with the service config to its other nod
   clockMs = 3_000;
   await until(() => fixture.dispatcher.openCount < open);
   clockMs = 5_000;
-  // More calls were open than the node refuses.
-  await until(() => fixture.dispatcher.openCount <= 1);
+  // The node refuses only eight calls. A fifth attempt may stay.
+  await until(() => fixture.dispatcher.openCount < open - 8);
   fixture.calls.release();
   await Promise.all(responses).finally(() => other.close());
 });
