@@ -66,7 +66,7 @@ function entriesOfFollower(): Entry[] {
         },
       },
     ]);
-    const { messages } = decodeFrame(Buffer.concat([frame]));
+    const { messages } = decodeFrame(Buffer.concat(frame));
     return messages.flatMap(({ message }) => ('entries' in message ? message.entries : []));
   });
 }
