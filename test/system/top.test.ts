@@ -33,6 +33,8 @@ it.each(['q', 'Ctrl-C', 'SIGTERM'])('restores the terminal after %s', async (end
   await until(() => output.includes('cashe top'), 'the first frame');
   await redis.call('GET', key);
   await until(() => output.includes('\\u001b]0;title\\u0007'), 'the escaped key');
+  terminal.stdin.write('p');
+  await until(() => /\[q\]uit\r*\n\S*MEMORY/.test(output), 'the view of prefixes');
   if (ending === 'SIGTERM') process.kill(Number(/pid (\d+)/.exec(output)?.[1]), ending);
   else terminal.stdin.write(ending === 'q' ? 'q' : '\x03');
   await closed;

@@ -67,7 +67,7 @@ export interface Environment {
   subscribers(channel: Bytes, isSharded: boolean): number;
   random(): number;
   /** Counts a cache hit or miss. */
-  looked(found: boolean): void;
+  looked(found: boolean, storedKey: Bytes): void;
 }
 
 /** Learns which keys are used together. */

@@ -641,8 +641,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (missing !== undefined) throw new NotTriedError(`NOPERM ${missing}`);
   }
 
-  looked(found: boolean): void {
-    if (this.#isReading) this.environment.looked(found);
+  looked(found: boolean, storedKey: Bytes): void {
+    if (this.#isReading) this.environment.looked(found, storedKey);
   }
 
   mayRead(key: Bytes): boolean {

@@ -326,7 +326,7 @@ export class OverlayKeyspace implements Keyspace {
 
   #use(stored: Bytes, type: ValueType): StoredValue | undefined {
     const found = this.#overlay.lookup(stored, true);
-    this.#user.looked(found !== undefined);
+    this.#user.looked(found !== undefined, stored);
     if (found !== undefined && found.type !== type) throw new CommandError(WRONG_TYPE);
     return found;
   }

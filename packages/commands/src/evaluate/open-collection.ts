@@ -43,7 +43,7 @@ export interface KeyspaceUser {
   /** Called for every key that is accessed. Throws if its slot is not allowed. */
   useKey(key: Bytes, database: number): void;
   /** Reports a cache hit or miss. */
-  looked(found: boolean): void;
+  looked(found: boolean, storedKey: Bytes): void;
   mayRead(key: Bytes): boolean;
   /** Registers an edited collection, so that its `finish` is called after the current command. */
   edited(collection: OpenCollection): void;

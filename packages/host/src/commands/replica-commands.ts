@@ -371,7 +371,10 @@ export class ReplicaCommands {
   readonly #outdatedMember = (format: number): string | undefined =>
     this.#context.members().find((node) => node.formatVersionMax < format)?.nodeId;
 
-  readonly #looked = (found: boolean): void => this.#replica.lookups.count(found);
+  readonly #looked = (found: boolean, key: Bytes): void => {
+    this.#replica.lookups.count(found);
+    this.#context.activity?.looked(found, key);
+  };
 
   readonly #noteManyKeys = (): void => {
     this.manyKeysAtMs = this.#context.clock.nowMs();

@@ -106,6 +106,16 @@ export interface NodeView {
   readonly uptimeMs: number;
   /** Computed on demand, because most readers of the view do not need it. */
   readonly health?: () => HealthView;
+  readonly resources?: () => ResourcesView;
+}
+
+/** As `cashe.v1.NodeResources`. */
+interface ResourcesView {
+  readonly syncUs?: number | undefined;
+  readonly diskFreeBytes?: number | undefined;
+  readonly diskBytes?: number | undefined;
+  readonly certificateExpiryMs?: number | undefined;
+  readonly notices: string[];
 }
 
 /**

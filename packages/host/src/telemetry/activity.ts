@@ -1,11 +1,24 @@
 /** Receives the traffic that a replica serves, for statistics and sampling. */
-import { Code, type CommandRequest, type DecodedOp, type Origin } from '@cashe/codec';
+import {
+  type Bytes,
+  Code,
+  type CommandRequest,
+  type DecodedOp,
+  type Origin,
+  type ReadResult,
+} from '@cashe/codec';
 import type { Pause } from '../pauses/pauses.js';
 import type { Clock } from '../ports.js';
 
 export interface ActivityObserver {
   /** A batch was executed, `ms` after it reached this replica. Rejected ops are undefined. */
-  served(ops: readonly (DecodedOp | undefined)[], ms: number): void;
+  served(
+    ops: readonly (DecodedOp | undefined)[],
+    ms: number,
+    results?: readonly ReadResult[],
+  ): void;
+  /** A command has read a key, which is given as the store holds it. */
+  looked(found: boolean, key: Bytes): void;
   /**
    * The request's first `unitCount` Redis commands were evaluated. A MULTI transaction counts as
    * one.
@@ -17,8 +30,14 @@ export interface ActivityObserver {
   paused(pause: Pause): void;
 }
 
+interface Observed {
+  readonly code: Code;
+  /** Those of a read batch, one per op. */
+  readonly results?: readonly ReadResult[];
+}
+
 /** Returns a callback that reports a successful batch, and then calls `done`. */
-export function observed<Response extends { readonly code: Code }>(
+export function observed<Response extends Observed>(
   { activity, clock }: { readonly activity?: ActivityObserver | undefined; readonly clock: Clock },
   ops: readonly (DecodedOp | undefined)[],
   done: (response: Response) => void,
@@ -26,7 +45,7 @@ export function observed<Response extends { readonly code: Code }>(
   if (activity === undefined) return done;
   const sinceMs = clock.nowMs();
   return (response) => {
-    if (response.code === Code.OK) activity.served(ops, clock.nowMs() - sinceMs);
+    if (response.code === Code.OK) activity.served(ops, clock.nowMs() - sinceMs, response.results);
     done(response);
   };
 }

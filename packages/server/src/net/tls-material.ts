@@ -39,7 +39,7 @@ const POLL_MS = 1_000;
 const FILE_BYTES_MAX = 1024 * 1024;
 const DAY_MS = 86_400_000;
 /** A certificate that expires sooner than this triggers a warning at startup and once a day. */
-const EXPIRY_WARNING_DAYS = 30;
+export const EXPIRY_WARNING_DAYS = 30;
 
 export class TlsMaterial {
   readonly #options: TlsMaterialOptions;
@@ -86,6 +86,10 @@ export class TlsMaterial {
   /** Expiry of the certificate in use, in Unix ms. */
   get notAfterMs(): number {
     return this.#current.notAfterMs;
+  }
+
+  get caNotAfterMs(): number {
+    return this.#current.caNotAfterMs;
   }
 
   /** Why the changed files on disk failed to load; undefined if no failure has been reported. */

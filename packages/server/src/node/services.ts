@@ -1,4 +1,5 @@
 /** Creates a node's components, and opens and closes its ports. */
+import { statfs } from 'node:fs/promises';
 import { getHeapStatistics } from 'node:v8';
 import { crc32 } from 'node:zlib';
 import { FeatureFormat, FORMAT_VERSION } from '@cashe/codec';
@@ -37,6 +38,7 @@ import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { NodeSources } from '../telemetry/metrics/sources.js';
 import { HEALTH_SAMPLE_MS, NodeHealth } from '../telemetry/node-health.js';
+import { Resources } from '../telemetry/resources.js';
 import { SATURATION_SAMPLE_MS, saturationCheck } from '../telemetry/saturation.js';
 import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
@@ -92,6 +94,7 @@ export class NodeServices {
   readonly startProgress: ProgressMeter;
   readonly activity: Activity;
   readonly #health: NodeHealth;
+  readonly #resources: Resources;
   #timers: readonly TimerHandle[] = [];
   readonly #facts: NodeFacts;
   readonly #overview: Overview;
@@ -137,6 +140,12 @@ export class NodeServices {
       ending: () => (this.state.exit?.kind === 'stopped' ? 'draining' : this.state.exit?.kind),
     };
     this.#health = new NodeHealth(sources, this.calls, log);
+    this.#resources = new Resources({
+      statfs: () => statfs(options.dataDir),
+      recentWrites: () => this.state.cluster?.host.commit.recentWrites(),
+      certificate: material,
+    });
+    void this.#resources.sample();
     this.observation = new Observation(options.id, options.http, sources);
     const { reporters, tracing } = this.observation;
     this.access = createAccess(options, this.calls, log, reporters);
@@ -248,6 +257,7 @@ export class NodeServices {
     warnOfFewMappings(this.log, heapBytesMax, mappingsMax());
     this.#timers = [
       realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample()),
+      realScheduler.every(HEALTH_SAMPLE_MS, () => void this.#resources.sample()),
       realScheduler.every(SATURATION_SAMPLE_MS, saturationCheck(this.log, this.io?.count ?? 0)),
     ];
     this.http = await HttpPorts.open({
@@ -331,6 +341,7 @@ export class NodeServices {
       suggestedBytesMax: this.suggestion()?.(this.state.cluster?.settings().bytesMax ?? 0) ?? 0,
       uptimeMs: Math.round(realClock.nowMs() - this.#startedMs),
       health: () => this.#health.of(view, realClock.wallMs()),
+      resources: () => this.#resources.of(view, realClock.wallMs()),
     };
     return view;
   }

@@ -44,6 +44,7 @@ export function statusResponse({ node, limits, version }: StatusParts): StatusRe
     suggestedBytesMax: node.suggestedBytesMax || undefined,
     uptimeMs: Math.floor(node.uptimeMs),
     health: healthMessage(node),
+    resources: node.resources?.(),
   };
 }
 

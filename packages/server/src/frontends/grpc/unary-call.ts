@@ -1,7 +1,7 @@
 /** One unary call: receives its request, runs it through the dispatcher, and responds. */
 
 import { constants, type IncomingHttpHeaders } from 'node:http2';
-import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT } from '@cashe/codec';
+import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, piecesBytes } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
@@ -142,7 +142,7 @@ export class UnaryCall {
       const response = await served;
       this.#hasSucceeded = true;
       const message = this.#method.definition.responseSerialize(response);
-      this.#meter!.sentBytes = message.length;
+      this.#meter!.sentBytes = ArrayBuffer.isView(message) ? message.length : piecesBytes(message);
       sendResponse(stream, message);
     } catch (error) {
       this.#fail(error);

@@ -31,7 +31,12 @@ export function createOverview({ calls, clients, cluster, log, relay }: Overview
     groups: () => cluster()?.groups() ?? [],
     ledShards: () => {
       const led = [...(cluster()?.host.replicas.values() ?? [])].filter(({ leads }) => leads);
-      return new Map(led.map(({ group, store }) => [group, store.keyView(0)]));
+      return new Map(
+        led.map(({ group, store }) => [
+          group,
+          { keys: store.keyView(0), bytes: store.stats().bytes },
+        ]),
+      );
     },
   });
   const overview = new Overview(
@@ -39,6 +44,9 @@ export function createOverview({ calls, clients, cluster, log, relay }: Overview
       calls,
       activity,
       version: packageVersion(),
+      isAdmin: (origin) =>
+        calls.access() !== undefined &&
+        cluster()?.host.replicas.get(0)?.access.isAdmin(origin) === true,
       readableBy: (origin) => {
         const guard = cluster()?.host.replicas.get(0)?.access;
         // A node that has just joined does not know the access policy yet.

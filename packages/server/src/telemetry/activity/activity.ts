@@ -5,7 +5,9 @@ import type { ActivityPoint } from '@cashe/proto';
 import type { Clients } from './clients.js';
 import { EvictionWarning } from './eviction-warning.js';
 import type { KeyRate } from './hot-keys.js';
-import { type KeySize, LargestKeys, type ShardViews } from './largest-keys.js';
+import type { PatternRow } from './key-patterns.js';
+import { KeyScan } from './key-scan.js';
+import type { KeySize, ShardViews } from './largest-keys.js';
 import { Traffic } from './traffic.js';
 
 interface ActivityPorts {
@@ -27,11 +29,24 @@ interface Counters {
 export const HISTORY_SECONDS_MAX = 300;
 /** More hot keys are kept than shown, because those that a caller may not read are filtered out. */
 const HOT_KEYS_MAX = 128;
-/** The scan for the largest keys runs 1 ms in every 200, and only for a minute after a request. */
+/** The scan runs 1 ms in every 200, and only for a minute after a request. */
 const WALK_STEP_MS = 1;
 const WALK_PAUSE_MS = 200;
 const WALK_REST_MS = 3_000;
 const WALK_WANTED_MS = 60_000;
+/** It pauses less in its first steps, and until a quiet node has seen all its keys. */
+const WALK_SHORT_PAUSE_MS = 10;
+const FIRST_STEPS = 50;
+const QUIET_OPS_MAX = 100;
+/** A request that finds no sample reads this many pages at once. */
+const FIRST_PAGES = 16;
+
+interface Scanned {
+  readonly largestKeys: readonly KeySize[];
+  /** A pattern can have several rows. */
+  readonly patterns: readonly PatternRow[];
+  readonly examinedCount: number;
+}
 
 export class Activity {
   readonly traffic: Traffic;
@@ -41,12 +56,13 @@ export class Activity {
   history: readonly ActivityPoint[] = [];
   hotKeys: readonly KeyRate[] = [];
   readonly #ports: ActivityPorts;
-  readonly #largest = new LargestKeys();
+  readonly #scan = new KeyScan();
   #counters = new Map<number, Counters>();
   #seconds = 0;
   #tickTimer: TimerHandle | undefined;
   #walkTimer: TimerHandle | undefined;
   #walkUntilMs = 0;
+  #stepCount = 0;
 
   constructor(ports: ActivityPorts) {
     this.#ports = ports;
@@ -76,12 +92,23 @@ export class Activity {
     this.#tickTimer = undefined;
   }
 
-  /** Returns the largest keys found so far, and keeps the walk going for the next minute. */
-  largestKeys(): { readonly keys: readonly KeySize[]; readonly examinedCount: number } {
+  /** Returns what the scan has found so far, and keeps it going for the next minute. */
+  scanned(): Scanned {
+    const scan = this.#scan;
+    const views = this.#ports.ledShards();
     this.#walkUntilMs = this.#ports.clock.nowMs() + WALK_WANTED_MS;
-    if (this.#walkTimer === undefined && this.#tickTimer !== undefined) this.#walk();
-    const keys = this.#largest.all(this.#ports.ledShards());
-    return { keys, examinedCount: this.#largest.examinedCount };
+    if (this.#walkTimer === undefined) {
+      this.#stepCount = 0;
+      scan.restart();
+    }
+    const lacksSample = scan.lacksSample(views);
+    if (lacksSample) scan.step(views, (pages) => pages >= FIRST_PAGES);
+    if ((lacksSample || this.#walkTimer === undefined) && this.#tickTimer !== undefined) {
+      this.#walkTimer?.cancel();
+      this.#walk();
+    }
+    const patterns = [...scan.estimates(views), ...this.traffic.patterns.rows()];
+    return { largestKeys: scan.largest.all(views), patterns, examinedCount: scan.examinedCount };
   }
 
   #walk(): void {
@@ -90,9 +117,11 @@ export class Activity {
     this.#walkTimer = undefined;
     if (startedMs > this.#walkUntilMs) return;
     const isOverdue = (): boolean => clock.nowMs() - startedMs >= WALK_STEP_MS;
-    const isComplete = this.#largest.step(this.#ports.ledShards(), isOverdue);
-    const pauseMs = isComplete ? WALK_REST_MS : WALK_PAUSE_MS;
-    this.#walkTimer = scheduler.after(pauseMs, () => this.#walk());
+    const isComplete = this.#scan.step(this.#ports.ledShards(), isOverdue);
+    const { reads = 0, writes = 0 } = this.history.at(-1) ?? {};
+    const mayHurry = ++this.#stepCount < FIRST_STEPS || reads + writes <= QUIET_OPS_MAX;
+    const pauseMs = mayHurry && this.#scan.isEstimating ? WALK_SHORT_PAUSE_MS : WALK_PAUSE_MS;
+    this.#walkTimer = scheduler.after(isComplete ? WALK_REST_MS : pauseMs, () => this.#walk());
   }
 
   #tick(): void {

@@ -40,6 +40,8 @@ interface Assignment extends Pick<MeteredClient, 'caller' | 'name'> {
  */
 const ROWS_MAX = 1_024;
 const ROWS_KEPT = 768;
+/** Connections are read last in a second, so they have further rows that calls cannot take. */
+const CONNECTION_ROWS = 256;
 /** A client without a connection is forgotten after this time. */
 const IDLE_SECONDS_MAX = 600;
 /** When clients are ranked, this many bytes count as one op. */
@@ -68,7 +70,7 @@ export class Clients {
 
   close(meter: ClientMeter): void {
     this.#open.delete(meter);
-    collect(meter, this.#rowOf(meter));
+    collect(meter, this.#rowOf(meter, ROWS_MAX));
   }
 
   /** Call this once per second. */
@@ -93,7 +95,7 @@ export class Clients {
     // A connection that has lost its row must stay visible, because it may use an old secret.
     for (const [meter, assigned] of this.#open) {
       if (!assigned?.row.isForgotten) continue;
-      const row = this.#rowOf(meter, true);
+      const row = this.#rowOf(meter, 0);
       row.connections += 1;
       this.#open.set(meter, { ...assigned, row });
     }
@@ -108,7 +110,7 @@ export class Clients {
     const { caller } = meter.client;
     const isSame = assigned?.caller === caller && assigned.name === name;
     if (isSame && !this.#hasOutgrown(meter, assigned.row)) return assigned.row;
-    const row = this.#rowOf(meter);
+    const row = this.#rowOf(meter, ROWS_MAX + CONNECTION_ROWS);
     this.#open.set(meter, { caller, name, row });
     return row;
   }
@@ -116,14 +118,14 @@ export class Clients {
   /** Whether a connection is much busier than those with which it shares a row. */
   #hasOutgrown(meter: ClientMeter, row: ClientRow): boolean {
     if (row.identity.address !== '*') return false;
-    return loadOf(meter) > loadOf(row.perSecond) / (ROWS_MAX - ROWS_KEPT);
+    return loadOf(meter) > loadOf(row.perSecond) / CONNECTION_ROWS;
   }
 
-  #rowOf({ client, name, protocol }: ClientMeter, isShared = false): ClientRow {
+  #rowOf({ client, name, protocol }: ClientMeter, rowsMax: number): ClientRow {
     const { origin, tokenSha256 } = client.caller;
     const address = origin.address.slice(0, origin.address.lastIndexOf(':'));
     const own = { protocol, principal: origin.principal, tokenSha256, name, address };
-    const row = isShared ? undefined : this.#find(own, ROWS_MAX);
+    const row = this.#find(own, rowsMax);
     if (row !== undefined) return row;
     const shared = { ...own, name: '*', address: '*' };
     return (

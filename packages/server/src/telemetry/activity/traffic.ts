@@ -4,7 +4,9 @@
  */
 
 import {
+  type Bytes,
   binaryOf,
+  Code,
   type CommandRequest,
   type CommandUnit,
   type DecodedOp,
@@ -12,14 +14,17 @@ import {
   KEY_BYTES_MAX,
   type Origin,
   opRule,
+  type ReadResult,
   storedKeyOf,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, keysOf } from '@cashe/commands';
 import type { ActivityObserver, Pause } from '@cashe/host';
 import type { FlushLog } from './flush-log.js';
-import { HotKeys } from './hot-keys.js';
+import { HotKeys, RATE_DECAY } from './hot-keys.js';
+import { PatternTable } from './key-patterns.js';
 import { Latencies } from './latencies.js';
 import { RecentPauses } from './recent-pauses.js';
+import { Sampler } from './sampler.js';
 import { SlowBatches } from './slow-batches.js';
 
 /** The traffic of one second. */
@@ -36,36 +41,39 @@ interface TrafficPorts {
   random(): number;
 }
 
-const SAMPLES_PER_SECOND = 200;
-/** At most this many keys of a sampled command or transaction count towards the hot keys. */
+/** Hits and misses cover about 30 seconds, because a ratio needs more samples than a rate. */
+const LOOKUP_DECAY = 29 / 30;
+/** About this many keys of a sampled command or transaction are looked at. */
 const KEYS_PER_SAMPLE_MAX = 8;
 
 export class Traffic implements ActivityObserver {
   readonly hotKeys: HotKeys = new HotKeys();
+  readonly patterns: PatternTable = new PatternTable();
   readonly slowBatches: SlowBatches = new SlowBatches();
   readonly pauses: RecentPauses = new RecentPauses();
   readonly #latencies = new Latencies();
   readonly #ports: TrafficPorts;
-  /** The mean number of ops per sample. */
-  #interval = 1;
-  /** The number of ops from the previous sample to the next, and how many of them remain. */
-  #gap = 1;
-  #untilSample = 1;
-  /**
-   * Ops in the current second up to the latest sample, and an estimate of the writes among them.
-   */
+  readonly #opSampler: Sampler;
+  readonly #lookupSampler: Sampler;
+  /** The ops and the writes that this second's samples stand for. */
   #ops = 0;
   #writes = 0;
-  #samples = 0;
 
   constructor(ports: TrafficPorts) {
     this.#ports = ports;
+    this.#opSampler = new Sampler(ports.random);
+    this.#lookupSampler = new Sampler(ports.random);
   }
 
-  served(ops: readonly (DecodedOp | undefined)[], ms: number): void {
-    for (const op of ops) {
+  served(
+    ops: readonly (DecodedOp | undefined)[],
+    ms: number,
+    results?: readonly ReadResult[],
+  ): void {
+    for (let at = 0; at < ops.length; at++) {
+      const op = ops[at];
       if (op === undefined || op.kind === 'execute' || op.kind === 'query') continue;
-      if (--this.#untilSample === 0) this.#sampleOp(op);
+      if (this.#opSampler.isDue()) this.#sampleOp(op, results?.[at]);
     }
     this.#latencies.add(ms);
     if (ms > this.slowBatches.thresholdMs) this.slowBatches.add(ops, ms, this.#ports.wallMs());
@@ -76,6 +84,10 @@ export class Traffic implements ActivityObserver {
     this.#ports.flushes.add('flushed', principal, { ...sender, group, databases });
   }
 
+  looked(found: boolean, key: Bytes): void {
+    if (this.#lookupSampler.isDue()) this.#addLookup(key, found, this.#lookupSampler.take());
+  }
+
   paused(pause: Pause): void {
     this.pauses.add(pause);
   }
@@ -83,61 +95,81 @@ export class Traffic implements ActivityObserver {
   evaluated({ database, units }: CommandRequest, unitCount: number): void {
     for (let at = 0; at < unitCount; at++) {
       const unit = units[at]!;
-      if (--this.#untilSample === 0) this.#sampleUnit(unit, unit.otherDatabase ?? database);
+      if (this.#opSampler.isDue()) this.#sampleUnit(unit, unit.otherDatabase ?? database);
     }
   }
 
   /** Call this once per second. Returns that second's traffic, and adapts the sampling interval. */
   tick(): TrafficSecond {
-    const ops = this.#ops + this.#gap - this.#untilSample;
+    const ops = this.#opSampler.tick();
     const writes = this.#ops === 0 ? 0 : Math.round((ops * this.#writes) / this.#ops);
     const latencyP50Us = this.#latencies.quantileUs(0.5);
     const latencyP99Us = this.#latencies.quantileUs(0.99);
     this.#latencies.clear();
     this.#ops = 0;
     this.#writes = 0;
-    this.#samples = 0;
-    this.#interval = Math.max(1, Math.ceil(ops / SAMPLES_PER_SECOND));
-    this.#drawGap();
+    this.#lookupSampler.tick();
+    this.#decayPatterns();
     return { reads: ops - writes, writes, latencyP50Us, latencyP99Us };
   }
 
-  #sampleOp(op: DecodedOp): void {
+  #sampleOp(op: DecodedOp, result: ReadResult | undefined): void {
     const writes = isWrite(op.kind);
     const weight = this.#sample(writes);
-    const { isForAll, isRange } = opRule(op.kind);
+    const { isForAll, isRange, isUse } = opRule(op.kind);
     if (isForAll || isRange) return;
-    this.hotKeys.add(binaryOf(op.bytes, op.keyStart, op.keyEnd), writes, weight);
+    const key = binaryOf(op.bytes, op.keyStart, op.keyEnd);
+    this.#addUse(key, writes, weight);
+    const isServed = result?.code === Code.OK || result?.code === Code.UNSPECIFIED;
+    if (isUse && isServed) this.#addLookup(key, result.found, weight);
   }
 
   #sampleUnit(unit: CommandUnit, database: number): void {
     const weight = this.#sample(!isReadOnlyUnit(unit));
-    let left = KEYS_PER_SAMPLE_MAX;
-    for (const args of unit.commands.slice(0, KEYS_PER_SAMPLE_MAX)) {
+    // The keys are picked evenly from a random start, because a pattern may have its own places.
+    const stride = Math.ceil(unit.commands.length / KEYS_PER_SAMPLE_MAX);
+    const keysMax = Math.ceil(KEYS_PER_SAMPLE_MAX / unit.commands.length);
+    const startOf = (step: number): number =>
+      step > 1 ? Math.floor(this.#ports.random() * step) : 0;
+    for (let at = startOf(stride); at < unit.commands.length; at += stride) {
+      const args = unit.commands[at]!;
       const command = commandNamed(args[0] ?? '');
-      if (command === undefined) continue;
-      for (const key of keysOf(command, args)) {
-        if (left-- <= 0) return;
-        if (key.length > KEY_BYTES_MAX) continue;
-        this.hotKeys.add(storedKeyOf(database, key), command.access === 'write', weight);
+      const keys = command === undefined ? [] : keysOf(command, args);
+      const step = Math.ceil(keys.length / keysMax);
+      for (let index = startOf(step); index < keys.length; index += step) {
+        if (keys[index]!.length > KEY_BYTES_MAX) continue;
+        const key = storedKeyOf(database, keys[index]!);
+        this.#addUse(key, command?.access === 'write', weight, stride * step);
       }
     }
   }
 
+  #addUse(key: Bytes, writes: boolean, weight: number, keysPerSampled = 1): void {
+    this.hotKeys.add(key, writes, weight);
+    // The sum grows during a second and decays at its end. This factor makes its mean the rate.
+    const perMinute = (120 * (1 - RATE_DECAY)) / (1 + RATE_DECAY);
+    this.patterns.rowOf(key).opsPerMinute += weight * keysPerSampled * perMinute;
+  }
+
+  #addLookup(key: Bytes, found: boolean, weight: number): void {
+    this.patterns.rowOf(key)[found ? 'hits' : 'misses'] += weight;
+  }
+
   /** Counts a sample, and returns the number of ops that it stands for. */
   #sample(writes: boolean): number {
-    const weight = this.#gap;
+    const weight = this.#opSampler.take();
     this.#ops += weight;
     if (writes) this.#writes += weight;
-    // Far more samples than planned means a burst after a quiet second: sample less often.
-    if (++this.#samples % (2 * SAMPLES_PER_SECOND) === 0) this.#interval *= 16;
-    this.#drawGap();
     return weight;
   }
 
-  /** The gap is random, because a fixed one could always hit the same op of a repeating pattern. */
-  #drawGap(): void {
-    this.#gap = 1 + Math.floor(this.#ports.random() * (2 * this.#interval - 1));
-    this.#untilSample = this.#gap;
+  #decayPatterns(): void {
+    const rows = this.patterns.rows();
+    for (const row of rows) {
+      row.opsPerMinute *= RATE_DECAY;
+      row.hits *= LOOKUP_DECAY;
+      row.misses *= LOOKUP_DECAY;
+    }
+    this.patterns.replace(rows.filter((row) => row.opsPerMinute + row.hits + row.misses >= 0.5));
   }
 }

@@ -1,6 +1,6 @@
 /** Node-level metrics (readiness, WAL, peers, load, certificate), read at every scrape. */
 
-import type { WalState } from '@cashe/host';
+import type { GroupView, WalState } from '@cashe/host';
 import type { Gauge } from 'prom-client';
 import type { Check } from './health.js';
 import { countAll, type Instruments, setAll } from './instruments.js';
@@ -24,6 +24,7 @@ export class NodeMetrics {
       identity(instruments),
       readiness(instruments),
       log(instruments),
+      disk(instruments),
       peers(instruments),
       load(instruments),
       capacity(instruments),
@@ -62,8 +63,23 @@ function readiness(instruments: Instruments): Refresh {
   const check = instruments.gauge('cashe_ready_check', '1 while the readiness check passes', [
     'check',
   ]);
-  return (_sources, checks) => {
-    ready.set(checks.every(({ problem }) => problem === undefined) ? 1 : 0);
+  const voter = instruments.gauge(
+    'cashe_raft_voter_ready',
+    '1 while the replica votes and can store writes, as counted by cashe status',
+    ['group'],
+  );
+  return (sources, checks) => {
+    const isReady = checks.every(({ problem }) => problem === undefined);
+    const { groups, waitingFor } = sources.view();
+    const serves = isReady && waitingFor === '';
+    ready.set(isReady ? 1 : 0);
+    setAll(
+      voter,
+      groups.map((view) => ({
+        labels: { group: String(view.group) },
+        value: serves && isWorkingVoter(view) ? 1 : 0,
+      })),
+    );
     setAll(
       check,
       checks.map(({ name, problem }) => ({
@@ -72,6 +88,11 @@ function readiness(instruments: Instruments): Refresh {
       })),
     );
   };
+}
+
+function isWorkingVoter({ arriving, raft }: GroupView): boolean {
+  const hasLeader = raft.role === 'leader' || raft.role === 'follower';
+  return hasLeader && arriving === undefined && raft.configuration.voters.includes(raft.replicaId);
 }
 
 function log(instruments: Instruments): Refresh {
@@ -99,6 +120,18 @@ function log(instruments: Instruments): Refresh {
     disk.set(status?.diskBytes ?? 0);
     diskMax.set(status?.diskBytesMax ?? 0);
     segments.set(status?.segmentCount ?? 0);
+  };
+}
+
+function disk(instruments: Instruments): Refresh {
+  const free = instruments.gauge('cashe_disk_free_bytes', 'Usable space for the data directory');
+  const size = instruments.gauge('cashe_disk_size_bytes', "Size of the data directory's disk");
+  return (sources) => {
+    const { diskBytes, diskFreeBytes } = sources.view().resources?.() ?? {};
+    if (diskFreeBytes === undefined) free.remove();
+    else free.set(diskFreeBytes);
+    if (diskBytes === undefined) size.remove();
+    else size.set(diskBytes);
   };
 }
 

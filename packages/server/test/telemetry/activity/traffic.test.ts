@@ -1,4 +1,4 @@
-import { DecodedOp, encodeCommandRequest, opFor, storedKeyOf, unitOf } from '@cashe/codec';
+import { Code, DecodedOp, encodeCommandRequest, opFor, storedKeyOf, unitOf } from '@cashe/codec';
 import { expect, it, jest } from '@jest/globals';
 import { Traffic } from '../../../src/telemetry/activity/traffic.js';
 
@@ -82,4 +82,28 @@ it('names no unknown command, which could be any text of a client', () => {
   const malformed = DecodedOp.of(opFor.query('k', Uint8Array.of(0xff)));
   traffic.served([DecodedOp.of(opFor.query('k', request)), malformed], 1);
   expect(traffic.slowBatches.all()).toMatchObject([{ names: ['DBSIZE'], key: undefined }]);
+});
+
+it('estimates the ops and the hit ratio of prefixes, for ops and for commands', () => {
+  const traffic = newTraffic();
+  const ops = Array.from({ length: 1_000 }, (_, at) => get(`page:${at}`));
+  const results = ops.map((_, at) => ({ code: Code.OK, found: at % 10 > 0 }));
+  const keys = Array.from({ length: 20 }, (_, at) => `${at < 10 ? 'user' : 'price'}:${at}`);
+  const request = requestOf(0, ...Array(200).fill(`MGET ${keys.join(' ')}`));
+  for (let second = 0; second < 30; second++) {
+    traffic.served(ops, 1, results);
+    traffic.evaluated(request, 200);
+    for (let at = 0; at < 2_000; at++) traffic.looked(at % 4 === 0, `price:${at}`);
+    traffic.tick();
+  }
+  for (const [key, rate, ratio] of [
+    ['page:1', 1_000, 0.9],
+    ['price:1', 2_000, 0.25],
+  ] as const) {
+    const { hits, misses, opsPerMinute } = traffic.patterns.rowOf(key);
+    expect(Math.abs(opsPerMinute / 60 / rate - 1)).toBeLessThan(0.25);
+    expect(hits / (hits + misses)).toBeCloseTo(ratio, 1);
+  }
+  for (let second = 0; second < 600; second++) traffic.tick();
+  expect(traffic.patterns.rows()).toEqual([]);
 });

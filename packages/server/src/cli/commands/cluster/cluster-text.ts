@@ -180,6 +180,7 @@ function summary(reports: readonly NodeReport[]): string {
     else if (response.waitingFor !== '') lines.push(`${nodeId} waits for ${response.waitingFor}`);
   }
   lines.push(...responses.flatMap((response) => healthLines(response, responses)));
+  lines.push(...responses.flatMap(({ resources }) => resources?.notices ?? []));
   for (const { nodeId, steps } of responses) {
     for (const step of steps) lines.push(`${nodeId} is ${progressText(step)}`);
   }

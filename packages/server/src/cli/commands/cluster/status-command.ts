@@ -124,13 +124,16 @@ function textsTo(io: Io): (seen: Seen) => Promise<void> {
   return (seen) => screen.show('error' in seen ? `no node responds: ${seen.error}\n` : seen.text);
 }
 
-/** Prints one JSON document per line, whenever something other than the clocks has changed. */
+/** Fields that change although nothing happens in the cluster. */
+const DRIFTING: ReadonlySet<string> = new Set(['uptimeMs', 'clusterTimeMs', 'diskFreeBytes']);
+
+/** Prints one JSON document per line, whenever something else has changed. */
 function documentsTo(io: Io): (seen: Seen) => Promise<void> {
   let last = '';
   return async (seen) => {
     const document = 'error' in seen ? seen : documentOf(seen.reports, seen.availability);
     const news = JSON.stringify(document, (name, value: unknown) =>
-      name === 'uptimeMs' || name === 'clusterTimeMs' ? undefined : value,
+      DRIFTING.has(name) ? undefined : value,
     );
     if (news === last) return;
     last = news;

@@ -24,6 +24,7 @@ export class FullScreen {
   readonly #io: Io;
   readonly #render: Render;
   #onQuit = (): void => undefined;
+  #onKey = (_key: string): void => undefined;
 
   /** `render` must return lines without control characters. */
   constructor(io: Io, render: Render) {
@@ -31,7 +32,9 @@ export class FullScreen {
     this.#render = render;
   }
 
-  open(onQuit: () => void): void {
+  /** The screen is drawn again after `onKey`. */
+  open(onQuit: () => void, onKey: (key: string) => void): void {
+    this.#onKey = onKey;
     this.#onQuit = onQuit;
     for (const signal of SIGNALS) process.on(signal, this.#quit);
     process.on('exit', this.close);
@@ -71,12 +74,18 @@ export class FullScreen {
   };
 
   readonly #onKeys = (keys: Buffer): void => {
-    if (QUIT_KEYS.includes(keys.toString('latin1', 0, 1))) this.#quit();
+    const key = keys.toString('latin1', 0, 1);
+    if (QUIT_KEYS.includes(key)) {
+      this.#quit();
+      return;
+    }
+    this.#onKey(key);
+    this.#redraw();
   };
 }
 
 /** Highlights the title, the problems and the table headings, which are in capitals. */
 function styled(line: string, at: number): string {
   if (line.startsWith('! ') && !process.env['NO_COLOR']) return `${RED}${line}${PLAIN}`;
-  return at === 0 || /^[A-Z/ ]+$/.test(line) ? `${BOLD}${line}${PLAIN}` : line;
+  return at === 0 || /^[A-Z/ ]+(\(.*\))?$/.test(line) ? `${BOLD}${line}${PLAIN}` : line;
 }

@@ -1,5 +1,5 @@
 /** Flags and help of `cashe top`. */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import {
   type CallOptions,
   callOptions,
@@ -7,7 +7,11 @@ import {
   withCallOptions,
 } from '../../connection/call-options.js';
 
+export const topViews = ['all', 'keys', 'clients', 'prefixes'] as const;
+export type TopView = (typeof topViews)[number];
+
 export interface TopOptions extends CallOptions {
+  readonly view?: TopView;
   readonly json: boolean;
   readonly watch: boolean;
 }
@@ -22,8 +26,11 @@ export function addTopCommand(
   finish: (run: Promise<number>) => Promise<void>,
 ): void {
   withCallOptions(program.command('top'), callTimeoutMs)
-    .description('show throughput, nodes and the hottest keys; live on a terminal, where q quits')
+    .description(
+      'show throughput, nodes, hot keys, clients and prefixes; live on a terminal, where q quits',
+    )
     .option('--json', 'print one JSON document; exit code 1 if it lists problems', false)
     .option('--watch', 'with --json or without a terminal, print again every second', false)
+    .addOption(new Option('--view <LIST>', 'show only this list').choices(topViews))
     .action((options: TopOptions) => finish(actions.top(callOptions(options))));
 }

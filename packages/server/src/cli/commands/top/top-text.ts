@@ -1,9 +1,11 @@
 /** Lays out the cluster overview for a terminal of a given size. */
 
 import { printable } from '@cashe/codec';
-import type { ActivityPoint, GetOverviewResponse, KeyName, NodeOverview } from '@cashe/proto';
+import type { ActivityPoint, GetOverviewResponse, NodeOverview } from '@cashe/proto';
 import { sizeText } from '../../io/size-text.js';
 import { table } from '../../io/table.js';
+import type { TopView } from './top-command.js';
+import { count, listsOf, type TopList, totalOf } from './top-lists.js';
 
 interface Size {
   readonly columns: number;
@@ -13,13 +15,22 @@ interface Size {
 const BARS = '▁▂▃▄▅▆▇█';
 /** The width of a measurement's name and value, which its sparkline follows. */
 const MEASUREMENT_COLUMNS = 34;
+const VIEW_KEYS = '[a]ll  [k]eys  [c]lients  [p]refixes  [q]uit';
+const NODE_MEASURES = ['LAG', 'OPS/S', 'DATA', 'PROCESS', 'SYNC', 'DISK FREE', 'CERT'];
+const NODE_HEAD = ['NODE', 'STATUS', 'ROLE', ...NODE_MEASURES, 'ADDRESS'];
+const DAY_MS = 86_400_000;
 
 /**
  * Returns lines that fit the size and have no control characters. If `overview` is a string, it is
  * shown as an error message.
  */
-export function topLines(overview: GetOverviewResponse | string, size: Size): string[] {
-  const lines = typeof overview === 'string' ? [`! ${overview}`] : overviewLines(overview, size);
+export function topLines(
+  overview: GetOverviewResponse | string,
+  size: Size,
+  view: TopView = 'all',
+): string[] {
+  const lines =
+    typeof overview === 'string' ? [`! ${overview}`] : overviewLines(overview, size, view);
   return lines.slice(0, size.rows).map((line) => {
     const characters = [...printable(line)];
     if (characters.length <= size.columns) return characters.join('');
@@ -27,37 +38,45 @@ export function topLines(overview: GetOverviewResponse | string, size: Size): st
   });
 }
 
-function overviewLines(overview: GetOverviewResponse, size: Size): string[] {
-  const { nodes, shards, problems, moves, samples } = overview;
+function overviewLines(overview: GetOverviewResponse, size: Size, view: TopView): string[] {
+  const { nodes, shards, problems, moves } = overview;
+  const notices = nodes.flatMap(({ resources }) => resources?.notices ?? []);
   const title = [
     `cashe top  ${new Date(overview.timeMs).toLocaleTimeString('en-GB')}`,
     counted(nodes.length, 'node'),
     counted(shards.filter(({ slots }) => slots > 0).length, 'shard'),
-    counted(
-      shards.reduce((total, { entries }) => total + entries, 0),
-      'key',
-    ),
-    problems.length === 0 ? 'healthy' : counted(problems.length, 'problem'),
+    counted(totalOf(overview, 'entries'), 'key'),
+    ...(problems.length > 0 ? [counted(problems.length, 'problem')] : []),
+    ...(notices.length > 0 ? [counted(notices.length, 'notice')] : []),
+    ...(problems.length + notices.length === 0 ? ['healthy'] : []),
   ];
   const head = [
     title.join('  '),
-    ...problems.map((error) => `! ${error}`),
+    ...[...problems, ...notices].map((error) => `! ${error}`),
     ...moves.map((move) => `moving: ${move}`),
-    '',
-    ...measurements(overview, size.columns - MEASUREMENT_COLUMNS),
-    '',
-    ...tableLines(
-      ['NODE', 'STATUS', 'ROLE', 'LAG', 'OPS/S', 'DATA', 'PROCESS', 'ADDRESS'],
-      nodes.map((node) => nodeRow(node, shards.length)),
-    ),
+    Number.isFinite(size.rows) ? VIEW_KEYS : '',
   ];
-  const hot = (samples?.hotKeys ?? []).map(({ key, readsPerMinute, writesPerMinute }) => [
-    count(readsPerMinute / 60),
-    count(writesPerMinute / 60),
-    keyText(key),
-  ]);
-  if (hot.length === 0) return [...head, '', 'No key that you may read was used recently.'];
-  return [...head, '', ...tableLines(['READS/S', 'WRITES/S', 'HOTTEST KEYS'], hot)];
+  if (view === 'all') {
+    const rows = nodes.map((node) => nodeRow(node, overview));
+    const charts = measurements(overview, size.columns - MEASUREMENT_COLUMNS);
+    head.push(...charts, '', ...tableLines(NODE_HEAD, rows), '');
+  }
+  return [...head, ...listLines(listsOf(overview, view), size.rows - head.length)];
+}
+
+/** Shortens the longest lists until all fit, with an empty line between them. */
+function listLines(lists: readonly TopList[], linesMax: number): string[] {
+  const counts = lists.map(({ rows }) => rows.length);
+  const lineCount = (): number => counts.reduce((sum, rows) => sum + rows + 2, -1);
+  while (lineCount() > linesMax && Math.max(...counts) > 1) {
+    counts[counts.indexOf(Math.max(...counts))]! -= 1;
+  }
+  return lists
+    .flatMap(({ empty, head, rows }, at) => [
+      '',
+      ...(rows.length === 0 ? [empty] : tableLines(head, rows.slice(0, counts[at]))),
+    ])
+    .slice(1);
 }
 
 function measurements({ history, bytesMax }: GetOverviewResponse, width: number): string[] {
@@ -102,32 +121,31 @@ function sparkline(values: readonly number[], limit: number): string {
   return values.map((value) => BARS[Math.round((value / highest) * 7)] ?? ' ').join('');
 }
 
-function nodeRow(node: NodeOverview, groupCount: number): string[] {
+function nodeRow(node: NodeOverview, { shards, timeMs }: GetOverviewResponse): string[] {
+  const unknown = NODE_MEASURES.map(() => '');
   const { nodeId, clientAddress, leads } = node;
-  if (!node.reachable) return [nodeId, 'unreachable', '', '', '', '', '', clientAddress];
+  if (!node.reachable) return [nodeId, 'unreachable', '', ...unknown, clientAddress];
   let status = node.ready ? 'ready' : 'not ready';
   if (node.ready && node.cordoned) status = 'cordoned';
   if (node.leaving) status = 'draining';
   let role = node.voter ? 'follower' : 'learner';
-  if (leads.length > 0) role = groupCount === 1 ? 'leader' : `leads ${leads.length}`;
-  if (node.outdated) return [nodeId, 'older release', role, '', '', '', '', clientAddress];
+  if (leads.length > 0) role = shards.length === 1 ? 'leader' : `leads ${leads.length}`;
+  if (node.outdated) return [nodeId, 'older release', role, ...unknown, clientAddress];
   const load = [count(node.lagEntries), count(node.opsPerSecond)];
   const memory = [sizeText(node.bytes), sizeText(node.residentBytes)];
-  return [nodeId, status, role, ...load, ...memory, clientAddress];
+  const { certificateExpiryMs: expiryMs, diskFreeBytes, syncUs } = node.resources ?? {};
+  const resources = [
+    syncUs === undefined ? '-' : `${(syncUs / 1000).toFixed(1)} ms`,
+    diskFreeBytes === undefined ? '-' : sizeText(diskFreeBytes),
+    expiryMs === undefined ? '-' : `${Math.floor((expiryMs - timeMs) / DAY_MS)} d`,
+  ];
+  return [nodeId, status, role, ...load, ...memory, ...resources, clientAddress];
 }
 
 /** Cells are escaped first, so that a line feed in one cannot start a line of its own. */
 function tableLines(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const escaped = rows.map((row) => row.map((cell) => printable(cell)));
   return table(head, escaped).trimEnd().split('\n');
-}
-
-function keyText(key: KeyName | undefined): string {
-  return key?.database ? `${key.name} (database ${key.database})` : (key?.name ?? '');
-}
-
-function count(value: number): string {
-  return Math.round(value).toLocaleString('en-US');
 }
 
 function counted(value: number, noun: string): string {

@@ -6,13 +6,15 @@ import { messageOf, withNode } from '../../connection/with-node.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { FullScreen } from './full-screen.js';
-import type { TopOptions } from './top-command.js';
+import { type TopOptions, type TopView, topViews } from './top-command.js';
+import { totalOf } from './top-lists.js';
 import { topLines } from './top-text.js';
 
 const POLL_MS = 1_000;
 /** The request timeout. It exceeds the time that the queried node waits for another member. */
 const RESPONSE_MS = 3_000;
 const SPARKLINE_SECONDS = 60;
+const SAMPLE_KEYS_MIN = 10_000;
 const PRINTED_SIZE = { columns: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
 
 type Seen = GetOverviewResponse | { readonly error: string };
@@ -21,10 +23,19 @@ export async function top(open: OpenCluster, io: Io, options: TopOptions): Promi
   const poller = new Poller(open, options);
   try {
     // Only a failure of the first poll is fatal.
-    const first = await poller.first();
-    if (io.screen !== undefined && !options.json) return await draw(io, poller, first);
+    let first = await poller.first();
+    if (io.screen !== undefined && !options.json)
+      return await draw(io, poller, first, options.view);
+    // The first request starts the nodes' scans, whose estimates are much better a moment later.
+    const examined = first.samples?.keysExamined ?? 0;
+    if (!options.watch && examined < Math.min(SAMPLE_KEYS_MIN, totalOf(first, 'entries') / 2)) {
+      const second = await poller.next();
+      if (!('error' in second)) first = second;
+    }
     const print = (seen: Seen): Promise<void> =>
-      io.write(options.json ? jsonOf(seen) : `${linesOf(seen, PRINTED_SIZE).join('\n')}\n\n`);
+      io.write(
+        options.json ? jsonOf(seen) : `${linesOf(seen, PRINTED_SIZE, options.view).join('\n')}\n\n`,
+      );
     await print(first);
     if (!options.watch) return first.problems.length === 0 ? exitCodes.ok : exitCodes.negative;
     while (!io.isStdoutClosed) await print(await poller.next());
@@ -34,12 +45,23 @@ export async function top(open: OpenCluster, io: Io, options: TopOptions): Promi
   }
 }
 
-async function draw(io: Io, poller: Poller, first: GetOverviewResponse): Promise<number> {
+async function draw(
+  io: Io,
+  poller: Poller,
+  first: GetOverviewResponse,
+  firstView?: TopView,
+): Promise<number> {
+  let view = firstView;
+  const choose = (key: string): void => {
+    view = topViews.find((name) => name[0] === key) ?? view;
+  };
   let seen: Seen | undefined = first;
-  const screen = new FullScreen(io, (size) => (seen === undefined ? [] : linesOf(seen, size)));
+  const screen = new FullScreen(io, (size) =>
+    seen === undefined ? [] : linesOf(seen, size, view),
+  );
   let interrupt = (): void => undefined;
   try {
-    screen.open(() => interrupt());
+    screen.open(() => interrupt(), choose);
     while (seen !== undefined && !screen.isQuit) {
       await screen.draw();
       seen = await new Promise<Seen | undefined>((resolve, reject) => {
@@ -53,8 +75,12 @@ async function draw(io: Io, poller: Poller, first: GetOverviewResponse): Promise
   }
 }
 
-function linesOf(seen: Seen, size: Parameters<typeof topLines>[1]): readonly string[] {
-  return topLines('error' in seen ? `no node responds: ${seen.error}` : seen, size);
+function linesOf(
+  seen: Seen,
+  size: Parameters<typeof topLines>[1],
+  view?: TopView,
+): readonly string[] {
+  return topLines('error' in seen ? `no node responds: ${seen.error}` : seen, size, view);
 }
 
 /** Formats one line of JSON, and escapes characters that JSON allows but a terminal interprets. */

@@ -1,9 +1,12 @@
 /** One node's part of the cluster overview, as a given caller may see it. */
+
 import { type Bytes, databaseOfStored, keyOfStored, type Origin, textOfBinary } from '@cashe/codec';
 import type { Calls } from '@cashe/host';
 import type { GetOverviewRequest, KeyName, NodeReport } from '@cashe/proto';
 import type { Activity } from '../../../telemetry/activity/activity.js';
+import { bounded, converted, literalStartOf } from '../../../telemetry/activity/key-patterns.js';
 import { healthMessage } from '../../../wire/cluster-views.js';
+import { clientUses, listedClients } from './client-uses.js';
 
 export interface ReportSources {
   readonly calls: Calls;
@@ -11,6 +14,7 @@ export interface ReportSources {
   readonly version: string;
   /** Returns a check of the caller's read permission that leaves no audit record. */
   readableBy(origin: Origin): (key: Bytes) => boolean;
+  isAdmin(origin: Origin): boolean;
 }
 
 /** Maximum length of the lists of hot keys, largest keys and slow requests. */
@@ -31,6 +35,7 @@ export function nodeReport(
     residentBytes: process.memoryUsage.rss(),
     problems: health?.problems ?? [],
     health,
+    resources: node.resources?.(),
     steps: [...steps],
     evictsCollections: activity.evictionWarning.isActive && node.settings?.eviction === 'lru',
     replicas: groups.map(({ group, raft, stats }) => ({
@@ -43,18 +48,22 @@ export function nodeReport(
       bytes: stats.bytes,
     })),
     history: activity.history.slice(-Math.max(1, request.historySeconds)),
-    samples: request.samples ? samplesOf(nodeId, activity, sources.readableBy(origin)) : undefined,
+    samples: request.samples ? samplesOf(nodeId, sources, origin) : undefined,
   };
 }
 
-function samplesOf(
-  nodeId: string,
-  activity: Activity,
-  mayRead: (key: Bytes) => boolean,
-): NodeReport['samples'] {
+function samplesOf(nodeId: string, sources: ReportSources, origin: Origin): NodeReport['samples'] {
+  const { activity, calls } = sources;
+  const mayRead = sources.readableBy(origin);
+  const isAdmin = sources.isAdmin(origin);
   const isVisible = ({ key }: { readonly key: Bytes }): boolean => mayRead(keyOfStored(key));
-  const largest = activity.largestKeys();
+  const { examinedCount, largestKeys, patterns } = activity.scanned();
+  const clients = clientUses(activity.clients, calls.access());
   return {
+    clients: listedClients(clients.filter((one) => isAdmin || one.principal === origin.principal)),
+    prefixes: bounded(patterns.filter(({ pattern }) => mayRead(literalStartOf(pattern)))).map(
+      (row) => ({ ...converted(row, Math.round), pattern: textOf(row.pattern) }),
+    ),
     hotKeys: activity.hotKeys
       .filter(isVisible)
       .slice(0, LISTED_MAX)
@@ -63,11 +72,11 @@ function samplesOf(
         readsPerMinute: Math.round(60 * readsPerSecond),
         writesPerMinute: Math.round(60 * writesPerSecond),
       })),
-    largestKeys: largest.keys
+    largestKeys: largestKeys
       .filter(isVisible)
       .slice(0, LISTED_MAX)
       .map(({ key, type, bytes }) => ({ key: nameOf(key), type, bytes })),
-    keysExamined: largest.examinedCount,
+    keysExamined: examinedCount,
     pauses: activity.traffic.pauses.all(Date.now()).map((pause) => ({ nodeId, ...pause })),
     slowRequests: activity.traffic.slowBatches
       .all()
@@ -84,11 +93,11 @@ function samplesOf(
 
 function nameOf(stored: Bytes): KeyName {
   const key = keyOfStored(stored);
-  const text = textOfBinary(key);
+  const escaped = textOfBinary(key) === undefined;
+  return { name: textOf(key), escaped, database: databaseOfStored(stored) };
+}
+
+function textOf(key: Bytes): string {
   const hex = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  return {
-    name: text ?? key.replace(/[^ -[\]-~]/g, hex),
-    escaped: text === undefined,
-    database: databaseOfStored(stored),
-  };
+  return textOfBinary(key) ?? key.replace(/[^ -[\]-~]/g, hex);
 }

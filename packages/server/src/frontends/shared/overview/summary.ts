@@ -1,4 +1,5 @@
 /** Combines the reports of all nodes into the cluster overview. */
+
 import { progressText, type Settings, type StepProgress, unpackSlots } from '@cashe/codec';
 import type { MemberView, TopologyView } from '@cashe/host';
 import type {
@@ -12,6 +13,8 @@ import type {
   ShardOverview,
 } from '@cashe/proto';
 import { EVICTION_WARNING } from '../../../telemetry/activity/eviction-warning.js';
+import { asPrefixes } from '../../../telemetry/activity/key-patterns.js';
+import { listedClients } from './client-uses.js';
 import { LISTED_MAX } from './node-report.js';
 
 /** The report of each member, by node id; undefined if the member did not respond. */
@@ -108,6 +111,7 @@ function nodeOf(
     opsPerSecond: last === undefined ? 0 : last.reads + last.writes,
     version: report?.version ?? '',
     uptimeMs: report?.uptimeMs ?? 0,
+    resources: report?.resources,
   };
 }
 
@@ -207,6 +211,8 @@ function samplesOf(reports: readonly NodeReport[]): Samples | undefined {
       all.flatMap(({ pauses }) => pauses),
       ({ timeMs }) => timeMs,
     ),
+    clients: listedClients(all.flatMap(({ clients }) => clients ?? [])),
+    prefixes: asPrefixes(all.flatMap(({ prefixes }) => prefixes ?? [])),
     keysExamined: sum(all, ({ keysExamined }) => keysExamined),
   };
 }

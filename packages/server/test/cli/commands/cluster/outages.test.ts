@@ -18,6 +18,7 @@ function cluster({
   leadersAreReachable = false,
   later,
   health = {},
+  resources,
   learners = '',
   onConnect = () => undefined,
   waitsFor = ['replicas wait for nodes'],
@@ -32,14 +33,14 @@ function cluster({
     const role = voters[0].includes(nodeId) ? MemberRole.VOTER : MemberRole.LEARNER;
     return { nodeId, clientAddress: nodeId, role };
   });
-  const metaLeader = Object.keys(roles).find((nodeId) => roles[nodeId][0] === Role.LEADER);
+  const metaLeader = () => Object.keys(roles).find((nodeId) => roles[nodeId][0] === Role.LEADER);
   const open = (nodeId) => ({
     ready: async () => onConnect(),
     close: () => undefined,
     status: async () => {
       if (!(nodeId in roles)) throw new Error('connection refused');
       const groups = Object.entries(roles[nodeId]).map(([group, role]) => {
-        return { group: Number(group), role, leader: { nodeId: metaLeader ?? '' } };
+        return { group: Number(group), role, leader: { nodeId: metaLeader() ?? '' } };
       });
       return StatusResponse.create({
         nodeId,
@@ -48,10 +49,11 @@ function cluster({
         groups,
         cache,
         health: health[nodeId],
+        resources,
       });
     },
     listMembers: async () => {
-      if (metaLeader === undefined) throw new Error('no leader');
+      if (metaLeader() === undefined) throw new Error('no leader');
       Object.assign(roles, later);
       return { replicas, slots, waitsFor };
     },
@@ -252,7 +254,7 @@ describe('status --wait', () => {
     const roles = {};
     const steps = [{}, rolesIn(['abc'], 'c'), rolesIn(['abc'])];
     const onConnect = () => void Object.assign(roles, steps.shift());
-    const { code, out } = await waitFor({ voters: ['abc'], roles, onConnect }, 600);
+    const { code, out } = await waitFor({ voters: ['abc'], roles, onConnect }, 60);
     expect([code, out.match(/^survives \d/gm)]).toEqual([0, ['survives 1']]);
   });
 
@@ -273,3 +275,9 @@ it.each(['', 'de'])(
     expect(out.includes('split')).toBe(learners !== '');
   },
 );
+
+it('status prints notices, which do not change its exit code', async () => {
+  const resources = { notices: ['The disk of a is slow.'] };
+  const run = cluster({ voters: ['a'], roles: rolesIn(['a']), resources });
+  expect(await run('status')).toEqual({ code: 0, out: expect.stringContaining('a is slow.') });
+});

@@ -40,3 +40,38 @@ it.each([
   expect(lines.length).toBeLessThanOrEqual(rows);
   expect(Math.max(...lines.map((line) => line.length))).toBe(columns);
 });
+
+const busy = GetOverviewResponse.create({
+  nodes: ['a', 'b', 'c'].map((nodeId) => {
+    const notices = nodeId === 'a' ? ['The disk of a is slow.'] : [];
+    const resources = {
+      syncUs: 300_000,
+      diskFreeBytes: 2 ** 31,
+      certificateExpiryMs: 4e9,
+      notices,
+    };
+    return { nodeId, reachable: true, ready: true, resources };
+  }),
+  shards: [{ slots: 1024, entries: 900, bytes: 4_096 }],
+  samples: {
+    keysExamined: 90,
+    hotKeys: Array(20).fill({ key: { name: 'hot' } }),
+    clients: Array(50).fill({ principal: 'token/app', name: 'web\n!', usesOldSecret: true }),
+    prefixes: [
+      { pattern: 'sess:*', bytes: 3_072, keys: 800, keysWithoutTtl: 80, hits: 1, misses: 1 },
+    ],
+  },
+});
+
+it('shows resources and a part of every list on a small terminal', () => {
+  const text = topLines(busy, { columns: 100, rows: 24 }).join('\n');
+  expect(text).toContain('900 keys  1 notice\n! The disk of a is slow.');
+  expect(text).toMatch(/^b .* 300\.0 ms +2 GiB +46 d$/m);
+  expect(text).toMatch(/token\/app \(old secret, idle 0 s\) +web\\u000a!$/m);
+  expect(text).toMatch(/estimated from 90 keys\)\n3 KiB +75% +800 +10% +0 +50% +sess:\*$/m);
+});
+
+it('gives the whole screen to one list', () => {
+  const lines = topLines(busy, { columns: 100, rows: 24 }, 'clients');
+  expect(lines.filter((line) => line.includes('token/app'))).toHaveLength(20);
+});

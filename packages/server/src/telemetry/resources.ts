@@ -1,0 +1,88 @@
+/** Watches a node's disk and certificates, to give notice before they cause an outage. */
+import { quantity } from '@cashe/codec';
+import type { NodeView } from '@cashe/host';
+import type { NodeResources } from '@cashe/proto';
+import { EXPIRY_WARNING_DAYS } from '../net/tls-material.js';
+
+interface ResourcePorts {
+  /** Of the data directory. */
+  statfs(): Promise<{ readonly bavail: number; readonly blocks: number; readonly bsize: number }>;
+  recentWrites(): { readonly medianMs: number; readonly count: number } | undefined;
+  readonly certificate: { readonly notAfterMs: number; readonly caNotAfterMs: number } | undefined;
+}
+
+const MIB = 1024 * 1024;
+const DAY_MS = 86_400_000;
+/** These are the thresholds of the alerts CasheDiskSlow and CasheDiskSpaceLow. */
+const SLOW_SYNC_MS = 100;
+const SPARE_BYTES = 1024 * MIB;
+const SPARE_SNAPSHOTS = 2;
+/** After this many samples without a write, nothing shows that the disk is still slow. */
+const IDLE_SAMPLES_MAX = 30;
+
+export class Resources {
+  readonly #ports: ResourcePorts;
+  #disk: { readonly diskFreeBytes: number; readonly diskBytes: number } | undefined;
+  #isMeasuring = false;
+  #writeCount = 0;
+  #idleSamples = 0;
+
+  constructor(ports: ResourcePorts) {
+    this.#ports = ports;
+  }
+
+  /** Call this once per second. It never rejects. */
+  async sample(): Promise<void> {
+    const count = this.#ports.recentWrites()?.count ?? 0;
+    this.#idleSamples = count === this.#writeCount ? this.#idleSamples + 1 : 0;
+    this.#writeCount = count;
+    // A disk that hangs must not take up more than one thread.
+    if (this.#isMeasuring) return;
+    this.#isMeasuring = true;
+    const {
+      bavail = 0,
+      blocks = 0,
+      bsize = 0,
+    } = (await this.#ports.statfs().catch(() => undefined)) ?? {};
+    // Elastic file systems report no size, or exabytes.
+    const isSized = blocks > 0 && Number.isSafeInteger(Math.max(blocks, bavail) * bsize);
+    this.#disk = isSized ? { diskFreeBytes: bavail * bsize, diskBytes: blocks * bsize } : undefined;
+    this.#isMeasuring = false;
+  }
+
+  of({ groups, nodeId }: Pick<NodeView, 'groups' | 'nodeId'>, wallMs: number): NodeResources {
+    const { certificate } = this.#ports;
+    const { count = 0, medianMs = 0 } = this.#ports.recentWrites() ?? {};
+    const notices: string[] = [];
+    if (medianMs > SLOW_SYNC_MS && this.#idleSamples < IDLE_SAMPLES_MAX) {
+      notices.push(`The disk of ${nodeId} is slow: a sync takes ${Math.round(medianMs)} ms.`);
+    }
+    const storedBytes = groups.reduce((sum, { stats }) => sum + stats.bytes, 0);
+    const wantedBytes = SPARE_BYTES + SPARE_SNAPSHOTS * storedBytes;
+    if (this.#disk !== undefined && this.#disk.diskFreeBytes < wantedBytes) {
+      const [free, wanted] = [this.#disk.diskFreeBytes, wantedBytes].map((one) =>
+        Math.floor(one / MIB),
+      );
+      notices.push(
+        `The disk of ${nodeId} has ${free} MiB free; keep ${wanted} MiB for its log and snapshots.`,
+      );
+    }
+    const ends = { certificate: certificate?.notAfterMs, CA: certificate?.caNotAfterMs };
+    for (const [name, endMs = Infinity] of Object.entries(ends)) {
+      const days = Math.floor((endMs - wallMs) / DAY_MS);
+      if (days < EXPIRY_WARNING_DAYS) notices.push(`The ${name} of ${nodeId} ${expiryText(days)}.`);
+    }
+    return {
+      syncUs: count === 0 ? undefined : Math.round(medianMs * 1000),
+      ...this.#disk,
+      certificateExpiryMs:
+        certificate && Math.min(certificate.notAfterMs, certificate.caNotAfterMs),
+      notices,
+    };
+  }
+}
+
+function expiryText(days: number): string {
+  if (days < 0) return 'has expired';
+  return days === 0 ? 'expires within a day' : `expires in ${quantity(days, 'day')}`;
+}
