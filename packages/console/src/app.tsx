@@ -1,7 +1,9 @@
 /** The frame around the pages: navigation, cluster health, theme and sign-in. */
+
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { Api, hasCode, messageOf } from './api/client.js';
+import { noticesOf } from './api/overview.js';
 import { ChannelsPage } from './channels/channels-page.js';
 import { CommandsPage } from './commands/commands-page.js';
 import { clearHistory } from './commands/history.js';
@@ -13,10 +15,12 @@ import { OverviewPage } from './overview/overview-page.js';
 import { counted, timeOfDay } from './ui/format.js';
 import { Badge } from './ui/parts.js';
 import { goTo, linkTo, useRoute } from './ui/route.js';
+import { UsagePage } from './usage/usage-page.js';
 import { type Polled, useOverview } from './use-overview.js';
 
 const titles: Readonly<Record<string, string>> = {
   overview: 'Overview',
+  usage: 'Usage',
   keys: 'Keys',
   commands: 'Commands',
   channels: 'Pub/sub',
@@ -97,6 +101,7 @@ function Session({ api, setToken }: { api: Api; setToken(token: string): void })
           <div class="stack">
             <Problems {...polled} />
             {page === 'overview' && <OverviewPage api={api} overview={polled.overview} />}
+            {page === 'usage' && <UsagePage overview={polled.overview} />}
             {page === 'keys' && <KeysPage api={api} route={route} />}
             {page === 'commands' && <CommandsPage shell={shell} />}
             {page === 'channels' && <ChannelsPage api={api} />}
@@ -110,10 +115,12 @@ function Session({ api, setToken }: { api: Api; setToken(token: string): void })
 
 function Health({ overview, error }: Polled): VNode {
   const problems = overview?.problems.length ?? 0;
+  const notices = noticesOf(overview).length;
   let badge = <Badge tone="good">Healthy</Badge>;
   if (error !== undefined) badge = <Badge tone="bad">Disconnected</Badge>;
   else if (overview === undefined) badge = <Badge>Connecting</Badge>;
   else if (problems > 0) badge = <Badge tone="bad">{counted(problems, 'problem')}</Badge>;
+  else if (notices > 0) badge = <Badge tone="warn">{counted(notices, 'notice')}</Badge>;
   return <output aria-label="Cluster health">{badge}</output>;
 }
 
@@ -126,12 +133,25 @@ function Problems({ overview, error }: Polled): VNode | null {
       </p>
     );
   }
-  if (overview === undefined || overview.problems.length === 0) return null;
   return (
-    <section class="notice bad" aria-label="Problems">
+    <>
+      <Sentences label="Problems" tone="bad" sentences={overview?.problems ?? []} />
+      <Sentences label="Notices" tone="warn" sentences={noticesOf(overview)} />
+    </>
+  );
+}
+
+function Sentences(props: {
+  label: string;
+  tone: string;
+  sentences: readonly string[];
+}): VNode | null {
+  if (props.sentences.length === 0) return null;
+  return (
+    <section class={`notice ${props.tone}`} aria-label={props.label}>
       <ul>
-        {overview.problems.map((problem) => (
-          <li key={problem}>{problem}</li>
+        {props.sentences.map((sentence) => (
+          <li key={sentence}>{sentence}</li>
         ))}
       </ul>
     </section>

@@ -18,7 +18,7 @@ export function useOverview(api: Api, page: string): Polled {
   useEffect(() => {
     const query = {
       history_seconds: page === 'overview' ? CHART_SECONDS : 1,
-      samples: page === 'live',
+      samples: page === 'live' || page === 'usage',
     };
     let isOver = false;
     const poll = async (): Promise<void> => {

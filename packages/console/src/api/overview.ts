@@ -36,6 +36,12 @@ export interface NodeOverview {
   readonly ops_per_second: number;
   readonly version: string;
   readonly uptime_ms: number;
+  readonly resources?: {
+    readonly sync_us?: number;
+    readonly disk_free_bytes?: number;
+    readonly certificate_expiry_ms?: number;
+    readonly notices: readonly string[];
+  };
 }
 
 export interface ShardOverview {
@@ -97,6 +103,36 @@ export interface Samples {
     readonly failed: boolean;
   }[];
   readonly keys_examined: number;
+  readonly clients: readonly ClientUse[];
+  readonly prefixes: readonly PrefixUse[];
+}
+
+export interface ClientUse {
+  readonly protocol: string;
+  readonly principal: string;
+  readonly name: string;
+  readonly address: string;
+  readonly uses_old_secret: boolean;
+  readonly connections: number;
+  readonly ops_per_minute: number;
+  readonly received_bytes_per_second: number;
+  readonly sent_bytes_per_second: number;
+  readonly idle_seconds: number;
+}
+
+export interface PrefixUse {
+  readonly pattern: string;
+  readonly database: number;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly keys_without_ttl: number;
+  readonly ops_per_minute: number;
+  readonly hits: number;
+  readonly misses: number;
+}
+
+export function noticesOf(overview: Overview | undefined): string[] {
+  return overview?.nodes.flatMap(({ resources }) => resources?.notices ?? []) ?? [];
 }
 
 export function keyCountOf({ shards }: Overview): number {

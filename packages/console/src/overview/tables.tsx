@@ -1,7 +1,7 @@
 /** The tables of nodes and shards. */
 import type { VNode } from 'preact';
 import type { NodeOverview, Overview, ShardOverview } from '../api/overview.js';
-import { count, duration, size } from '../ui/format.js';
+import { count, counted, duration, latency, size } from '../ui/format.js';
 import { Badge, Card, type Column, Table } from '../ui/parts.js';
 import type { Action } from './actions.js';
 
@@ -42,9 +42,18 @@ function measure(title: string, text: (node: NodeOverview) => string): Column<No
   };
 }
 
+function known(value: number | undefined, text: (value: number) => string): string {
+  return value === undefined ? '–' : text(value);
+}
+
 export function Nodes({ overview, act }: TableProps): VNode {
   const { nodes, shards } = overview;
   const zone: Column<NodeOverview> = { title: 'Zone', cell: (node) => node.zone };
+  const daysUntil = (ms: number): string =>
+    counted(Math.floor((ms - overview.time_ms) / 86_400_000), 'day');
+  const certificate = measure('Certificate', ({ resources }) =>
+    known(resources?.certificate_expiry_ms, daysUntil),
+  );
   const columns: Column<NodeOverview>[] = [
     { title: 'Node', cell: (node) => <strong>{node.node_id}</strong> },
     { title: 'Status', cell: statusOf },
@@ -55,6 +64,9 @@ export function Nodes({ overview, act }: TableProps): VNode {
     measure('Ops/s', (node) => count(node.ops_per_second)),
     measure('Data', (node) => size(node.bytes)),
     measure('Process', (node) => size(node.resident_bytes)),
+    measure('Sync', ({ resources }) => known(resources?.sync_us, latency)),
+    measure('Disk free', ({ resources }) => known(resources?.disk_free_bytes, size)),
+    ...(nodes.some(({ resources }) => resources?.certificate_expiry_ms) ? [certificate] : []),
     measure('Uptime', (node) => duration(node.uptime_ms)),
     measure('Version', (node) => node.version),
     {
