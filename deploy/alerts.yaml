@@ -30,12 +30,24 @@ groups:
           summary: "group {{ $labels.group }} of {{ $labels.job }} has no leader"
           runbook: docs/monitoring.md#cashenoleader
       - alert: CasheQuorumAtRisk
+        # Fires when `cashe status` says "survives 0". Nodes before 0.8.0 do not report whether they
+        # vote, so with those, every replica that is silent or not ready counts as a lost voter.
         expr: |
-          sum by (job) (cashe_ready) <= floor(max by (job) (cashe_raft_voters) / 2) + 1
-          and max by (job) (cashe_raft_voters) > 2
-          or count by (job) (
-            count by (job, group) (cashe_raft_peer_silent_seconds{group!="0"} < 10)
-            <= floor(max by (job, group) (cashe_raft_voters) / 2)
+          count by (job) (
+            (
+              (
+                sum by (job, group) (cashe_raft_voter_ready)
+                unless count by (job, group) (cashe_raft_voters unless cashe_raft_voter_ready)
+              ) <= floor(max by (job, group) (cashe_raft_voters) / 2) + 1
+              or (
+                count by (job, group) (
+                  cashe_raft_peer_silent_seconds >= 10
+                  or cashe_raft_voters and on (job, instance) cashe_ready == 0
+                ) >= floor((max by (job, group) (cashe_raft_voters) - 1) / 2)
+                and count by (job, group) (cashe_raft_voters unless cashe_raft_voter_ready)
+              )
+              or count by (job, group) (cashe_raft_voters) <= floor(max by (job, group) (cashe_raft_voters) / 2) + 1
+            )
             and max by (job, group) (cashe_raft_voters) > 2
           )
         for: 5m
@@ -102,6 +114,16 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} is stalled or full"
           runbook: docs/monitoring.md#cashediskstalled
+      - alert: CasheDiskSpaceLow
+        # Room for two snapshots and 1 GiB of log.
+        expr: |
+          cashe_disk_free_bytes
+          < on (job, instance) 2 * sum by (job, instance) (cashe_stored_bytes) + 1024 ^ 3
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "the disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B free"
+          runbook: docs/monitoring.md#cashediskspacelow
       - alert: CasheLogNearBound
         expr: cashe_wal_disk_bytes / cashe_wal_disk_bytes_max > 0.8
         for: 5m

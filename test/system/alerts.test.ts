@@ -1,0 +1,72 @@
+// Evaluates the alert rules with Prometheus's promtool, which must be on the PATH.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from '@jest/globals';
+
+type Series = readonly [name: string, node: number, value: number, labels?: string];
+
+const home = mkdtempSync(join(tmpdir(), 'cashe-alerts-'));
+afterAll(() => rmSync(home, { recursive: true }));
+
+function expectAlert(alert: string, fires: boolean, all: readonly Series[]): void {
+  const series = all.map(([name, node, value, labels = '']) => ({
+    series: `cashe_${name}{job="cashe",instance="n${node}",${labels}}`,
+    values: `${value}+0x10`,
+  }));
+  const expr = `count(ALERTS{alertname="${alert}",alertstate="firing"})`;
+  const check = { expr, eval_time: '9m', exp_samples: fires ? [{ labels: '{}', value: 1 }] : [] };
+  const tests = [{ interval: '1m', input_series: series, promql_expr_test: [check] }];
+  const file = join(home, 'test.yaml');
+  writeFileSync(
+    file,
+    JSON.stringify({ rule_files: [join(__dirname, '../../deploy/alerts.yaml')], tests }),
+  );
+  const { error, stderr, stdout } = spawnSync('promtool', ['test', 'rules', file]);
+  expect(`${error ?? ''}${stdout}${stderr}`).toContain('SUCCESS');
+}
+
+/** A letter per node: a Voter, an Unready voter or a Learner. Lower case is down, and n0 leads. */
+function groupOf(nodes: string, group: number, oldNodes: number): Series[] {
+  const labels = `group="${group}"`;
+  return [...nodes].flatMap((state, node) => {
+    const isUp = /[A-Z]/.test(state);
+    const series: Series[] = [];
+    if (node > 0)
+      series.push(['raft_peer_silent_seconds', 0, isUp ? 0 : 99, `${labels},peer="n${node}"`]);
+    if (!isUp) return series;
+    if (group === 0) series.push(['ready', node, state === 'U' ? 0 : 1]);
+    if (node >= oldNodes) series.push(['raft_voter_ready', node, state === 'V' ? 1 : 0, labels]);
+    return [...series, ['raft_voters', node, nodes.replace(/l/gi, '').length, labels] as const];
+  });
+}
+
+it.each([
+  ['V', 0, false],
+  ['VVV', 0, false],
+  ['VVU', 0, true],
+  ['VVvLL', 0, true],
+  ['VVVll', 0, false],
+  ['VVVVv', 0, false],
+  ['VVVUv', 0, true],
+  ['VVVl VVLv', 0, true],
+  ['VVV', 1, false],
+  ['VVU', 3, true],
+  ['VVvLL', 5, true],
+  ['VVVVv', 5, false],
+])('CasheQuorumAtRisk for %s with %i nodes of 0.7.0 is %s', (groups, oldNodes, fires) => {
+  const series = groups.split(' ').flatMap((nodes, group) => groupOf(nodes, group, oldNodes));
+  expectAlert('CasheQuorumAtRisk', fires, series);
+});
+
+it.each([
+  [4.9, true],
+  [5.1, false],
+])('CasheDiskSpaceLow with %d GiB free for 2 GiB of data is %s', (free, fires) => {
+  expectAlert('CasheDiskSpaceLow', fires, [
+    ['disk_free_bytes', 0, free * 2 ** 30],
+    ['stored_bytes', 0, 2 ** 30, 'group="1"'],
+    ['stored_bytes', 0, 2 ** 30, 'group="2"'],
+  ]);
+});
