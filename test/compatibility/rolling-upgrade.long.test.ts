@@ -1,5 +1,6 @@
 // Upgrades a full cache of real processes from the previous release, under checked load from both
 // releases' SDKs and from Redis clients. Runs on dist: build first.
+
 import {
   changeSettings,
   freePorts,
@@ -11,6 +12,7 @@ import { type Cashe, connect } from '@cashe/client';
 import { FORMAT_VERSION } from '@cashe/codec';
 import { AutoSplit } from '@cashe/proto';
 import { afterEach, expect, it } from '@jest/globals';
+import { cashe } from '../../packages/server/test/cli/support/command.js';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
@@ -41,11 +43,11 @@ class MixedCluster {
     this.#config = [hand.founders('cashe.json', initial, cache, others), `--groups=${groups}`];
   }
 
-  async start(id: string, checkout: string): Promise<ServerProcess> {
+  async start(id: string, checkout: string, ...extra: string[]): Promise<ServerProcess> {
     const { client, raft, dataDir } = this.hand.place(id);
     const ports = [`--listenaddr=${client}`, `--raftaddr=${raft}`];
     const flags = [`--id=${id}`, `--data-dir=${dataDir}`, `--redisaddr=${this.redis.get(id)}`];
-    const args = [...this.#config, ...flags, ...ports];
+    const args = [...this.#config, ...flags, ...ports, ...extra];
     const node = this.hand.keep(new ServerProcess(args, commandOf(checkout)));
     this.nodes.set(id, node);
     await node.serves();
@@ -242,3 +244,54 @@ it('merges the shards that the old release split, under the SDKs of all releases
   await oldSdk.commands.defineScript(script)(['a', 'b']);
   expect(await oldSdk.get('b')).toBe('moved');
 });
+
+it('goes back to the previous release while the nodes keep its log format', async () => {
+  const old = builtRelease(previousRelease);
+  const { cluster, step, oldSdk } = await startLoaded(old, 2);
+  const format = (await cluster.hand.status('a')).formatVersionMax;
+  const keep = `--max-log-format=${format}`;
+  const status = async (): Promise<string> => {
+    const { code, text } = await cashe([
+      'status',
+      '--wait',
+      `--endpoint=${cluster.hand.place('a').client}`,
+    ]);
+    expect(code).toBe(0);
+    return text;
+  };
+  const restart = (nodeIds: readonly string[], checkout: string, ...flags: string[]) =>
+    step(async () => {
+      for (const id of nodeIds) {
+        await cluster.stop(id);
+        await cluster.start(id, checkout, ...flags);
+        await status();
+      }
+    });
+  await changeSettings(cluster.hand.place('a').client, { autoSplit: AutoSplit.OFF }, WAIT_MS);
+  await step(async () => {}, 25);
+  await restart(initial, current, keep);
+  await step(() => Promise.all(initial.map((id) => cluster.compacts(id))));
+  await step(() => cluster.start('d', current, keep));
+  const isNewer = format < FORMAT_VERSION;
+  expect((await status()).includes(`log format ${format} is kept by a, b, c, d`)).toBe(isNewer);
+
+  // These would use the new format.
+  const redis = new RespClient(cluster.redis.get('a') ?? '');
+  const text = 'x'.repeat(70_000);
+  const mixed = [
+    ['SET', '{m}a', text],
+    'GET {m}a',
+    'SELECT 1',
+    'INCR {m}n',
+    'SELECT 0',
+    'DEL {m}a',
+  ];
+  const replies = await redis.pipeline(...mixed).finally(() => redis.close());
+  expect(replies).toEqual(['OK', text, 'OK', 1, 'OK', 1]);
+  const newSdk = await connect({ endpoints: cluster.hand.endpoints('a'), timeoutMs: WAIT_MS });
+  const writes = [1, 2, 3].flatMap(() => [newSdk.set('{m}b', 'v'), newSdk.commands.incr('{m}c')]);
+  await Promise.all([...writes, newSdk.invalidateTag('m')]).finally(() => newSdk.close());
+
+  await restart(ids, old);
+  expect(await oldSdk.commands.mget('{m}b', '{m}c')).toEqual(['v', '3']);
+}, 600_000);

@@ -138,11 +138,14 @@ export class Admission {
       return rejection(Code.CLUSTER_MISMATCH, message);
     }
     const same = this.#node((node) => node.nodeUid === call.nodeUid);
-    // Only a new node must support the current log format. An existing member on an older release
+    // Only a new node must support the log format in use. An existing member on an older release
     // may be calling to update its address.
-    if (same === undefined && call.formatVersionMax < FORMAT_VERSION) {
+    const formatsOfMembers = this.#meta.store.nodes().map((node) => node.formatVersionMax);
+    const format = Math.min(FORMAT_VERSION, ...formatsOfMembers);
+    if (same === undefined && call.formatVersionMax < format) {
       const formats = `the node supports log formats up to ${call.formatVersionMax}`;
-      const message = `${formats}, this cluster writes ${FORMAT_VERSION}: use a newer release`;
+      const remedy = 'use a newer release, without cluster.max_log_format';
+      const message = `${formats}, this cluster writes ${format}: ${remedy}`;
       return rejection(Code.INVALID_ARGUMENT, message);
     }
     if (same?.leaving === true) {

@@ -91,6 +91,8 @@ export interface NodeView {
   /** The Session streams of SDKs that do not know the hash of Redis. */
   readonly olderSdkStreams?: number;
   readonly formatVersionMax: number;
+  /** Set while `cluster.max_log_format` keeps `formatVersionMax` below this. */
+  readonly releaseFormatVersion?: number | undefined;
   /** What the node is waiting for. Empty while it is serving. */
   readonly waitingFor: string;
   /** What the node is doing to start or to catch up. */

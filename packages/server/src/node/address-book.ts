@@ -1,5 +1,7 @@
 /** This node's listen and advertised addresses, and the routes to the initial members. */
+
 import { FORMAT_VERSION } from '@cashe/codec';
+import type { NodeRecord } from '@cashe/store';
 import { advertisedAddress, type BindPlan, bindPlan, thisMachine } from '../config/listen.js';
 import { localAddressTowards } from '../config/local-address.js';
 import { memoryBudgetIn } from '../config/memory.js';
@@ -11,19 +13,33 @@ const PROBE_MS = 1000;
 export class AddressBook implements LocalIdentity {
   readonly nodeId: string;
   readonly nodeUid: string;
-  readonly formatVersionMax: number = FORMAT_VERSION;
   readonly roomBytes: number;
   readonly zone: string;
   readonly #options: NodeOptions;
+  readonly #members: () => readonly NodeRecord[];
   #clientAddress = '';
   #raftAddress = '';
 
-  constructor(options: NodeOptions, nodeUid: string, memoryBytes: number) {
+  /** `members` returns the node records that this node has applied. */
+  constructor(
+    options: NodeOptions,
+    nodeUid: string,
+    memoryBytes: number,
+    members: () => readonly NodeRecord[],
+  ) {
+    this.#members = members;
     this.nodeId = options.id;
     this.zone = options.zone;
     this.nodeUid = nodeUid;
     this.roomBytes = memoryBudgetIn(memoryBytes, options.raft.tailBytesMax);
     this.#options = options;
+  }
+
+  /** The option never takes back a format, because the cluster may already have written it. */
+  get formatVersionMax(): number {
+    const { maxLogFormat = FORMAT_VERSION } = this.#options;
+    const record = this.#members().find(({ nodeUid }) => nodeUid === this.nodeUid);
+    return Math.min(FORMAT_VERSION, Math.max(maxLogFormat, record?.formatVersionMax ?? 0));
   }
 
   /** The advertised client address. Empty until the ports are bound. */

@@ -1,5 +1,4 @@
 /** A node's own membership tasks: updating its record, and leader transfer at shutdown. */
-import { FORMAT_VERSION } from '@cashe/codec';
 import {
   byNode,
   knowZones,
@@ -38,15 +37,15 @@ export function keepRecordCurrent(
     const { clusterId } = calls.topology();
     const members = cluster.members();
     const record = members.find((member) => member.nodeUid === own.nodeUid);
-    const { nodeId, nodeUid, clientAddress, raftAddress, zone } = own;
+    const { nodeId, nodeUid, clientAddress, raftAddress, zone, formatVersionMax } = own;
     if (pausing.signal.aborted || busy || !calls.serving()) return;
     if (record === undefined || record.leaving) return;
     const isMoved = record.clientAddress !== clientAddress || record.raftAddress !== raftAddress;
     const isElsewhere = record.zone !== zone && knowZones(members);
-    if (!isMoved && !isElsewhere && record.formatVersionMax === FORMAT_VERSION) return;
+    if (!isMoved && !isElsewhere && record.formatVersionMax === formatVersionMax) return;
     busy = true;
     const node = { nodeId, nodeUid, clientAddress, raftAddress, zone, clusterId };
-    const call = { kind: 'addMember', ...node, formatVersionMax: FORMAT_VERSION } as const;
+    const call = { kind: 'addMember', ...node, formatVersionMax } as const;
     calls.admin(
       { ...call, rejoin: false, roomBytes: own.roomBytes },
       byNode(nodeId),

@@ -119,7 +119,12 @@ export class NodeServices {
       ownMemory(() => this.io?.collectGarbage()),
     );
     this.genesisTerms = genesisTerms(options, defaultBytesMax(memory, options.raft.tailBytesMax));
-    this.addresses = new AddressBook(options, storage.nodeUid, memory.bytes);
+    this.addresses = new AddressBook(
+      options,
+      storage.nodeUid,
+      memory.bytes,
+      () => this.state.cluster?.host.replicas.get(0)?.store.nodes() ?? [],
+    );
     this.calls = new NodeCalls({
       clock: realClock,
       scheduler: realScheduler,
@@ -319,6 +324,7 @@ export class NodeServices {
         peers.find((one) => one.nodeUid === record.nodeUid) ?? record;
       return { ...record, clientAddress, raftAddress };
     });
+    const { formatVersionMax } = this.addresses;
     const view: NodeView = {
       clusterId: this.state.admission?.genesis.clusterId ?? '',
       nodeId: this.options.id,
@@ -328,7 +334,8 @@ export class NodeServices {
       redisAddress: this.redis?.address,
       redisCluster: this.redis?.cluster?.status(),
       olderSdkStreams: this.grpc.olderSdkStreams(),
-      formatVersionMax: FORMAT_VERSION,
+      formatVersionMax,
+      releaseFormatVersion: formatVersionMax < FORMAT_VERSION ? FORMAT_VERSION : undefined,
       waitingFor:
         this.state.cluster?.historyError ??
         this.state.rediscovery?.waitingFor ??

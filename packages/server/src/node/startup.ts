@@ -91,6 +91,7 @@ export class Startup {
       raftAddress,
       roomBytes,
       zone,
+      formatVersionMax: addresses.formatVersionMax,
       waitFor: (what) => {
         this.#waitFor(what);
         this.#life.onStarted();

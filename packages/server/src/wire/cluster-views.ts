@@ -35,6 +35,7 @@ export function statusResponse({ node, limits, version }: StatusParts): StatusRe
     olderSdkStreams: node.olderSdkStreams || undefined,
     version,
     formatVersionMax: node.formatVersionMax,
+    releaseFormatVersion: node.releaseFormatVersion,
     waitingFor: node.waitingFor,
     steps: [...(node.steps ?? [])],
     groups: node.groups.map(groupStatus),

@@ -178,7 +178,7 @@ describe('a node whose addresses or release changed', () => {
   const own = {
     nodeId: 'n0',
     nodeUid: 'uid',
-    formatVersionMax: 1,
+    formatVersionMax: FORMAT_VERSION,
     roomBytes: 0,
     zone: 'west',
     clientAddress: 'new:3000',

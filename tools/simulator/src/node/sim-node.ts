@@ -186,6 +186,7 @@ export class SimNode implements SimulatedNode {
       ...this.#pausing(process),
       roomBytes: 0,
       zone: '',
+      formatVersionMax: FORMAT_VERSION,
       waitFor: (what) => this.world.trace(() => `${nodeId} waits for ${what}`),
     };
   }

@@ -99,6 +99,16 @@ export class ClusterSection {
     fallback: false,
     embedded: 'waitForJoin',
   };
+  readonly 'cluster.max_log_format': OptionSpec<number> = {
+    schema: integer(20, 1_000),
+    flag: { name: '--max-log-format', argument: 'N' },
+    help:
+      'keep the cluster on this log format, so that an upgrade can be undone; release 0.7.0 has ' +
+      'format 20. No effect on a node that has already run with a newer format',
+    defaultText: 'the newest of this release',
+    example: '20',
+    embedded: 'maxLogFormat',
+  };
   readonly 'cluster.peer_routes': OptionSpec<ReadonlyMap<string, string>> = {
     schema: peerRoutes,
     flag: { name: '--peer-route', argument: 'ID=HOST:PORT', repeatable: true },

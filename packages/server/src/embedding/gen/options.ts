@@ -195,6 +195,12 @@ export interface DeclaredOptions {
    */
   readonly waitForJoin?: EmbeddedValue<'cluster.wait_for_join'>;
   /**
+   * `cluster.max_log_format`: keep the cluster on this log format, so that an upgrade can be
+   * undone; release 0.7.0 has format 20. No effect on a node that has already run with a newer
+   * format. Default: the newest of this release.
+   */
+  readonly maxLogFormat?: EmbeddedValue<'cluster.max_log_format'>;
+  /**
    * `cluster.peer_routes`: reach a node at this address instead of its advertised Raft address
    * (NAT, proxies). Default: none.
    */

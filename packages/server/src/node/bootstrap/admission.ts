@@ -42,7 +42,7 @@ export interface Pausing {
 }
 
 /** The node's identity and callbacks, as needed for bootstrapping or joining a cluster. */
-export interface AdmissionContext extends Pausing, Omit<LocalIdentity, 'formatVersionMax'> {
+export interface AdmissionContext extends Pausing, LocalIdentity {
   /** Reports what startup is waiting for, in the node's status and once in the log. */
   waitFor(what: string): void;
 }

@@ -6,13 +6,7 @@
  * as a new member. See docs/internals/membership.md.
  */
 import { createHash } from 'node:crypto';
-import {
-  FORMAT_VERSION,
-  type Settings,
-  settingNames,
-  settingRules,
-  settingsInUse,
-} from '@cashe/codec';
+import { type Settings, settingNames, settingRules, settingsInUse } from '@cashe/codec';
 import { memoryBudgetError, type Room } from '@cashe/host';
 import type { Founder } from '../../config/options.js';
 import type {
@@ -138,7 +132,7 @@ export class Bootstrap implements BootstrapHandler {
       joining: this.#recoveredAt !== undefined,
       roomBytes: this.#context.roomBytes,
       zone: this.#context.zone,
-      formatVersionMax: FORMAT_VERSION,
+      formatVersionMax: this.#context.formatVersionMax,
     };
   }
 
@@ -226,7 +220,7 @@ export class Bootstrap implements BootstrapHandler {
       this.#context.waitFor(error);
       return undefined;
     }
-    const own = { ...this.#context, formatVersionMax: FORMAT_VERSION };
+    const own = this.#context;
     const reported = new Map<string, ReportedFields>([[own.nodeId, own]]);
     for (const one of polls) if ('response' in one) reported.set(one.founder.id, one.response);
     return this.#options.founders.map(({ id, client, raft }) => {
@@ -318,7 +312,7 @@ export class BootstrapResponder implements BootstrapHandler {
   readonly #onRecovery: ((notice: RecoveryNotice) => void) | undefined;
 
   constructor(
-    { nodeId, nodeUid, roomBytes, zone }: LocalIdentity,
+    { nodeId, nodeUid, roomBytes, zone, formatVersionMax }: LocalIdentity,
     genesis: Genesis,
     hash: string,
     onRecovery?: (notice: RecoveryNotice) => void,
@@ -331,7 +325,7 @@ export class BootstrapResponder implements BootstrapHandler {
       ...record,
       roomBytes,
       zone,
-      formatVersionMax: FORMAT_VERSION,
+      formatVersionMax,
     };
   }
 

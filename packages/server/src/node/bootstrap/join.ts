@@ -1,5 +1,4 @@
 /** Joins an existing cluster through the client port of any member. */
-import { FORMAT_VERSION } from '@cashe/codec';
 import type { AdminCall } from '@cashe/host';
 import type { NodeRecord } from '@cashe/store';
 import { type Admission, type AdmissionContext, AdmissionError, pause } from './admission.js';
@@ -86,7 +85,7 @@ async function addMember(
 ): Promise<Admission> {
   const { nodeId, nodeUid, clientAddress, raftAddress, roomBytes, zone } = context;
   const addresses = { clientAddress, raftAddress };
-  const node = { nodeId, nodeUid, ...addresses, formatVersionMax: FORMAT_VERSION };
+  const node = { nodeId, nodeUid, ...addresses, formatVersionMax: context.formatVersionMax };
   const call = { kind: 'addMember', ...node, clusterId: '', rejoin, roomBytes, zone } as const;
   const { replicaId, genesisRecord, members } = await client.addMember(call);
   try {

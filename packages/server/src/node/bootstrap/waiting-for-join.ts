@@ -3,7 +3,6 @@
  * member that is given the node's Raft address asks for its identity, adds it to the cluster and
  * sends it the genesis record. Every step is idempotent and can be retried by any member.
  */
-import { FORMAT_VERSION } from '@cashe/codec';
 import type {
   Admitting,
   Introduced,
@@ -122,7 +121,7 @@ export class Introductions implements IntroductionHandler {
     const isMeant = isWaiting && request.nodeId === nodeId;
     const error = isMeant ? (this.#waiting?.errorWith(request) ?? '') : '';
     const addresses = { clientAddress, raftAddress };
-    const formatVersionMax = FORMAT_VERSION;
+    const { formatVersionMax } = this.#own;
     const state = { clusterId, waiting: isWaiting, problem: error };
     return { nodeId, nodeUid, ...addresses, formatVersionMax, ...state, roomBytes, zone };
   }

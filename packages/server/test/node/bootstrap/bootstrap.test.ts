@@ -50,6 +50,7 @@ class Lone {
       clientAddress: '',
       raftAddress: '',
       roomBytes: 0,
+      formatVersionMax: FORMAT_VERSION,
       zone: `zone-${nodeId}`,
       signal: this.stop.signal,
       waitFor: (what: string) => this.waits.push(what),

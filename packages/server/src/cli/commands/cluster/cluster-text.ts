@@ -157,6 +157,7 @@ function summary(reports: readonly NodeReport[]): string {
       `cluster ${best.clusterId || '(none yet)'}, ${who}, ${quantity(reports.length, 'node')}`,
     );
     lines.push(settingsText(best));
+    lines.push(...keptFormatLines(responses));
     const raise = cacheLimitText(responses);
     if (raise !== '') lines.push(raise);
     const held = heldSplits(best, hasSeveralShards(reports));
@@ -185,6 +186,18 @@ function summary(reports: readonly NodeReport[]): string {
     for (const step of steps) lines.push(`${nodeId} is ${progressText(step)}`);
   }
   return lines.join('\n');
+}
+
+function keptFormatLines(responses: readonly StatusResponse[]): string[] {
+  // A node that has not replayed its log cannot know whether the option came too late.
+  const keeping = responses.filter((one) => one.releaseFormatVersion && one.waitingFor === '');
+  if (keeping.length === 0) return [];
+  const format = Math.min(...keeping.map(({ formatVersionMax }) => formatVersionMax));
+  const nodeIds = keeping.map(({ nodeId }) => nodeId).join(', ');
+  return [
+    `the upgrade can be undone: log format ${format} is kept by ${nodeIds}`,
+    'to finish it, restart each of them without cluster.max_log_format',
+  ];
 }
 
 /** Leaves out what other lines say: what a node waits for, and which nodes do not respond. */
