@@ -95,7 +95,10 @@ it.each([
   async (client, violations, row) => {
     jest.useFakeTimers();
     try {
-      const response = new Promise((resolve) => setTimeout(resolve, 43_000));
+      let respond = () => {};
+      const response = new Promise<void>((resolve) => {
+        respond = resolve;
+      });
       const load = new Load();
       load.add([{ client, name: 'read', weight: 1, run: () => response }]);
       load.setRate(100);
@@ -103,6 +106,7 @@ it.each([
       const endMs = Date.now();
       load.setRate(0);
       jest.advanceTimersByTime(40_000);
+      respond();
       await response;
       const result = { ...load.endPeriod(), event: { title: 'E', kind: 'fault' }, endMs };
       expect(result).toMatchObject({ calls: 300, failures: [{ count: 300 }] });

@@ -11,7 +11,7 @@ import { type RoundOptions, roundFlags, roundOptionsOf, roundUsage } from '../ro
 
 const caseNames = ['pages', 'requests', 'sizes', 'batches'] as const;
 const systemNames = ['sdk', 'port', 'grpc', 'redis', 'redis-replicated', 'etcd'] as const;
-export type SystemName = (typeof systemNames)[number];
+type SystemName = (typeof systemNames)[number];
 
 export interface WorkloadOptions extends RoundOptions {
   readonly cases: readonly (typeof caseNames)[number][];

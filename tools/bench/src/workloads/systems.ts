@@ -1,4 +1,4 @@
-/** The measured systems. Each is a client in a process of its own, and the servers that it calls. */
+/** The measured systems. Each is a client in a process of its own, with its servers. */
 import type { ClusterProcess } from '../cluster/cluster-process.js';
 import { RivalServer } from '../compare/rival-server.js';
 import type { ClientKind } from '../load/load-messages.js';

@@ -27,7 +27,7 @@ const drainMsOf = ({ drainedMs, endMs }: EventResult): number => Math.max(0, dra
 const hitRatioOf = ({ hits, misses }: Period): number =>
   misses === 0 ? 1 : hits / (hits + misses);
 
-/** The rules that an event broke. With `isCi`, a fault may fail any call until the cluster recovers. */
+/** The rules that an event broke. With `isCi`, a fault may fail any call. */
 export function violationsOf(result: EventResult, isCi: boolean): string[] {
   const { event, failures } = result;
   const violations: string[] = [];
