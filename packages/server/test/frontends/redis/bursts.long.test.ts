@@ -1,5 +1,5 @@
 // The commands that a connection has waiting cost a constant number of commits, whatever their mix.
-// Commits are counted as log entries, so the machine's speed does not matter.
+// Commits are counted as log entries, and the bursts are far below a batch's limit on time.
 import { createHash } from 'node:crypto';
 import { waitUntil } from '@cashe/bench';
 import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client/admin';
