@@ -288,7 +288,8 @@ export class Pipeline implements RequestListener {
   #sendSources(driven: PendingUnit): void {
     let bytesLeft = Math.min(this.#owner.port.requestBytesMax, BATCH_BYTES_TARGET);
     for (const unit of this.#units) {
-      if (unit === driven || unit.sendsSources || unit.scripts.length === 0) continue;
+      if (unit === driven || unit.crosses || unit.sendsSources || unit.scripts.length === 0)
+        continue;
       const bytes =
         unit.commands.length * Math.max(...unit.scripts.map(({ source }) => source.length));
       bytesLeft -= bytes;
@@ -315,6 +316,8 @@ export class Pipeline implements RequestListener {
     for (const unit of this.#units) {
       if (!unit.isScripting || unit.isGlobal || unit.commands[0]![1] !== script) continue;
       unit.crosses = true;
+      // The coordinator knows by its digest that a script needs gathering.
+      unit.sendsSources = false;
       unit.lane = undefined;
     }
   }
