@@ -1,7 +1,7 @@
 /** `cashe backup` and `export`: stream the entries of every shard into a file, with retries. */
 
 import { setTimeout } from 'node:timers/promises';
-import { policyMessage, quantity } from '@cashe/codec';
+import { quantity } from '@cashe/codec';
 import type { AccessPolicy, CacheSettings, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
 import { PartialFile } from '../../../calls.js';
@@ -10,7 +10,6 @@ import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js
 import { isUnavailable, withNode } from '../../connection/with-node.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
-import { regroup } from '../cluster/regroup.js';
 import { membersBetweenSplits } from '../cluster/split-wait.js';
 import type { OpenKv } from '../keys/kv-commands.js';
 import type { AccessFlag, BackupActions } from './backup-command.js';
@@ -18,6 +17,7 @@ import { type BackupFormat, BackupWriter } from './backup-file.js';
 import { Progress } from './backup-progress.js';
 import { type BackupSummary, summarizeBackupMessage } from './backup-summary.js';
 import { restore } from './restore.js';
+import { policyWithHashes } from './saved-access.js';
 
 /** Limits the retries of one shard after a failover, and of the whole backup after a split. */
 const attemptsMax = 10;
@@ -87,26 +87,8 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       await io.write(`${losses.join('\n')}\n`);
       return exitCodes.negative;
     },
-    restore: (file, options) => {
-      const call = <T>(run: (api: ClusterApi) => Promise<T>): Promise<T> =>
-        withNode(openCluster, options, run);
-      return restore(openKv, io, file, options, {
-        readSettings: async () => (await call((api) => api.status())).cache,
-        setKeyGroups: (keyGroups) => call((api) => regroup(api, keyGroups, io)),
-        prepareAccess: async (policy) => {
-          const { revision } = await call((api) => api.getAccess());
-          return () => call((api) => api.setAccess(policy, revision));
-        },
-      });
-    },
+    restore: (file, options) => restore(openKv, io, file, options, openCluster),
   };
-}
-
-async function policyWithHashes(api: ClusterApi): Promise<AccessPolicy> {
-  const { policy } = await api.getAccess(true);
-  if (policy.tokens.every(({ sha256 }) => sha256 !== '')) return policyMessage(policy);
-  const message = '--with-access needs release 0.8.0 on the nodes, which sent no token hashes';
-  throw new CommandError(exitCodes.refused, message);
 }
 
 interface SavedGroup {

@@ -36,7 +36,7 @@ export function settingDifferences(saved: CacheSettings, current: CacheSettings)
 }
 
 /** Sets `cluster.key_groups`. Rejects with a CommandError. */
-export type SetKeyGroups = (text: string) => Promise<unknown>;
+type SetKeyGroups = (text: string) => Promise<unknown>;
 
 /**
  * Adds the backup's key groups before their keys, which would otherwise have to move. The

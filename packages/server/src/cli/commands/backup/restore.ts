@@ -1,17 +1,20 @@
 /** `cashe restore`: writes the entries of a backup, then checks which of them the cluster holds. */
 import type { Cashe, CasheError, CallOptions as SdkCallOptions } from '@cashe/client';
-import { type AccessPolicy, isOpenPolicy, policyOf, quantity, quoted } from '@cashe/codec';
+import { quantity, quoted } from '@cashe/codec';
 import { clusterDestination, type Destination } from '@cashe/migration/writing';
-import type { BackupEntry, BackupPart, BackupStart, CacheSettings } from '@cashe/proto';
+import type { BackupEntry, BackupPart } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
+import type { OpenCluster } from '../../connection/cluster-client.js';
+import { withNode } from '../../connection/with-node.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { regroup } from '../cluster/regroup.js';
 import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { type Batch, forEachBatch, inspect } from './backup-batches.js';
 import type { RestoreFlags } from './backup-command.js';
 import { Progress } from './backup-progress.js';
 import { writeEntry } from './entry-writer.js';
-import { addKeyGroups, isAsLarge, type SetKeyGroups, settingDifferences } from './kept-settings.js';
+import { addKeyGroups, isAsLarge, settingDifferences } from './kept-settings.js';
 import {
   itemsTtlMs,
   type KeyOutcome,
@@ -19,38 +22,38 @@ import {
   withReserve,
   writeLibrary,
 } from './part-writer.js';
+import { planAccess } from './saved-access.js';
 import { StagingNames } from './staged-key.js';
 
 /** Rejected or existing keys beyond this many are counted but not listed. */
 const listedMax = 10;
-
-/** The admin calls of a restore. They reject with a CommandError. */
-interface RestoreAdmin {
-  readSettings(): Promise<CacheSettings | undefined>;
-  readonly setKeyGroups: SetKeyGroups;
-  /** Fails unless the caller is an admin. Resolves to a function that replaces the policy. */
-  prepareAccess(policy: AccessPolicy): Promise<() => Promise<unknown>>;
-}
 
 export async function restore(
   open: OpenKv,
   io: Io,
   file: string,
   options: CallOptions & RestoreFlags,
-  admin: RestoreAdmin,
+  openCluster: OpenCluster,
 ): Promise<number> {
   const { dryRun = false, ifAbsent = false, keepTtl: keepsTtl, prefix = [] } = options;
   const selection = { file, prefixes: prefix.map((one) => Buffer.from(one)) };
   const { total, head } = await inspect(selection);
   const settings = head?.cache;
-  const applyAccess = options.withAccess && (await admin.prepareAccess(savedPolicy(file, head)));
+  const access = options.withAccess
+    ? await planAccess(openCluster, options, head?.access)
+    : undefined;
+  const caller = access?.caller ?? options;
+  const readSettings = async () =>
+    (await withNode(openCluster, caller, (api) => api.status())).cache;
+  const setKeyGroups = (text: string) =>
+    withNode(openCluster, caller, (api) => regroup(api, text, io));
   if (total === 0 && prefix.length > 0) {
     io.printError('cashe: warning: no key of the backup matches --prefix, which is not a pattern');
   }
-  const exitCode = await withKv(open, options, async (kv) => {
-    const current = settings && (await admin.readSettings());
+  const exitCode = await withKv(open, caller, async (kv) => {
+    const current = settings && (await readSettings());
     if (settings && current && !dryRun) {
-      const notes = await addKeyGroups(settings, current, admin.setKeyGroups);
+      const notes = await addKeyGroups(settings, current, setKeyGroups);
       for (const note of notes) io.printError(`cashe: ${note}`);
     }
     // A backup of a release before 0.5.0 does not say how large its cluster was.
@@ -58,7 +61,7 @@ export async function restore(
       settings === undefined || (current !== undefined && isAsLarge(settings, current));
     const staging =
       ifAbsent && !dryRun
-        ? await StagingNames.open(clusterDestination(kv), await admin.readSettings())
+        ? await StagingNames.open(clusterDestination(kv), await readSettings())
         : undefined;
     const run = new Restore(kv, io, total, { dryRun, ifAbsent, keepsTtl, staging, usesReserve });
     if (dryRun) await forEachBatch(selection, (batch) => run.preview(batch));
@@ -69,20 +72,11 @@ export async function restore(
     }
     return exitCode;
   });
-  if (!applyAccess) return exitCode;
+  if (access === undefined) return exitCode;
   // The policy comes last, because it may take away the caller's permission to write.
-  if (!dryRun) await applyAccess();
+  if (!dryRun) await access.apply();
   await io.write(`the access policy ${dryRun ? 'would be' : 'was'} replaced\n`);
   return exitCode;
-}
-
-function savedPolicy(file: string, head: BackupStart | undefined): AccessPolicy {
-  const policy = head?.access && policyOf(head.access);
-  if (policy !== undefined && !isOpenPolicy(policy)) return policy;
-  const reason = policy
-    ? 'its access policy is empty, which would open the cluster to everyone'
-    : 'it has no access policy, which only cashe backup --with-access saves';
-  throw new CommandError(exitCodes.refused, `${file}: ${reason}; leave out --with-access`);
 }
 
 interface Policy {

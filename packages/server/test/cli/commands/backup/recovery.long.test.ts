@@ -160,6 +160,14 @@ it('carries the access policy to another cluster, only if both commands ask for 
   expect((await exec(target, 'DEL', 'shop:set')).code).toBe(0);
   // This token may not write temporary keys outside its prefix.
   expect((await asShop('restore', file, '--if-absent')).text).toBe('1 entry restored\n');
+
+  const open = await nodes.one({ id: 'open' });
+  const close = (token: string) =>
+    runAt(open, 'restore', file, '--with-access', `--token=${token}`);
+  expect((await close('shop')).text).toMatch(/^cashe: .*would lock you out/);
+  expect((await close('ops')).text).toBe('1 entry restored\nthe access policy was replaced\n');
+  expect((await runAt(open, 'access', 'get')).code).toBe(5);
+  expect((await exec(open, 'SMEMBERS', 'shop:set')).text).toContain('member');
 });
 
 it('ends a backup with the reason why snapshots fail, and warns only while they do', async () => {
