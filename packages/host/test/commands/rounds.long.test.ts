@@ -180,6 +180,13 @@ describe('a round', () => {
     expect(digestsOf(sim).size).toBe(1);
   });
 
+  it('ends a mixed batch at a skipped command', async () => {
+    const { client, leader, read, write } = await startCommands();
+    await write('SET big x', 'SETRANGE big 100000 x');
+    await client.write(leader, [set('a', '1'), execute('DEL a', 'GET big'), opFor.delete('big')]);
+    expect(await read('EXISTS a', 'EXISTS big')).toEqual([0, 1]);
+  });
+
   it('ends a mixed batch at its first key-value write while a member is too old', async () => {
     const { sim, client, leader } = await startCommands();
     const follower = sim.nodes.find((node) => node !== leader);

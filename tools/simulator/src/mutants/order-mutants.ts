@@ -65,7 +65,7 @@ export const orderMutants: readonly Mutant[] = [
   {
     name: 'mixed-batch-runs-on',
     breaks: 'the leader runs the key-value writes that follow a skipped command',
-    test: 'have the results of awaited ones through failovers',
+    test: 'ends a mixed batch at a skipped command',
     isSimulated: false,
     find: 'if (write.isMixed && !isWhole) budget.exhaust();',
     put: '',
