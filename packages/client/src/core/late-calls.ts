@@ -79,7 +79,7 @@ export class LateCalls {
     if (!isTight && this.#meter.overload(nowMs) === 0) return undefined;
     const catchUpMs = queue.peek()?.isEvaluated ? this.#catchUpMs : 0;
     return {
-      cutoffMs: this.#cutoffMs(queue, nowMs),
+      cutoffMs: this.#cutoffMs(queue, nowMs, catchUpMs),
       shed: this.shed,
       latestWith: (deadlineMs) =>
         Math.max(
@@ -97,7 +97,7 @@ export class LateCalls {
     );
   }
 
-  #cutoffMs(queue: CallQueue, nowMs: number): number {
+  #cutoffMs(queue: CallQueue, nowMs: number, catchUpMs: number): number {
     const { latencyMs } = this.#meter;
     const overload = this.#meter.overload(nowMs);
     if (overload === 0 && !this.#hasBacklog) return Number.NEGATIVE_INFINITY;
@@ -105,7 +105,10 @@ export class LateCalls {
     if (overload === 0) return nowMs + leastMs;
     // The calls with the most time are sent, so that the lane notices when the overload ends.
     const mostMs = RESERVE_SHARE_MAX * (queue.latestDeadlineMs - nowMs);
-    const reserveMs = Math.min(latencyMs * (1 + 2 * overload), mostMs);
+    // A batch that catches up may take as much longer as it is larger, and the node cannot shed
+    // only its earliest calls.
+    const largeBatchMs = Math.min(catchUpMs, CATCH_UP_FACTOR * this.#lastLatencyMs);
+    const reserveMs = Math.min(Math.max(latencyMs * (1 + 2 * overload), largeBatchMs), mostMs);
     return nowMs + (this.#hasBacklog ? Math.max(leastMs, reserveMs) : reserveMs);
   }
 
