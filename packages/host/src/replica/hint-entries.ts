@@ -5,7 +5,8 @@
 import { RECENCY_HINTS_MAX, SLOT_COUNT } from '@cashe/codec';
 import { TTL_BYTES, type Usage } from '@cashe/store';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
-import { changesBudget, type Writes } from '../writes/writes.js';
+import { argumentCount } from '../writes/argument-count.js';
+import { changesBudget, type QueuedWrite, type Writes } from '../writes/writes.js';
 import { HintPace } from './hint-pace.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config' | 'wake'>;
@@ -15,8 +16,6 @@ const INTERVAL_MS = 1_000;
 /** Writes wait at most this long for hints. */
 const HOLD_MS_MAX = 2_000;
 const IN_FLIGHT_MAX = 64;
-/** Commands have not been decoded yet, so their size must tell how many keys they may add. */
-const [COMMAND_BYTES_MIN, COMMANDS_MAX] = [16, 8192];
 
 export class HintEntries {
   readonly #replica: ReplicaView;
@@ -94,10 +93,7 @@ export class HintEntries {
       return;
     }
     const entryBytes = store.settings().entryBytes + TTL_BYTES;
-    const { bytes, entries } = writes.pendingUsage(entryBytes);
-    const requestBytes = writes.awaitsRound ? bytes - entries * entryBytes : 0;
-    const commands = Math.min(requestBytes / COMMAND_BYTES_MIN, COMMANDS_MAX);
-    const added = { bytes: bytes + commands * entryBytes, entries: entries + commands };
+    const added = writes.pendingUsage(entryBytes, keysAddedBy);
     store.hints.protect(added, this.#unapplied());
   }
 
@@ -108,4 +104,9 @@ export class HintEntries {
     }
     return count;
   }
+}
+
+/** Commands have not been evaluated yet, but as a rule a new key takes two arguments or more. */
+function keysAddedBy(write: QueuedWrite): number {
+  return write.weight + (write.isEvaluated ? Math.ceil(argumentCount(write) / 2) : 0);
 }

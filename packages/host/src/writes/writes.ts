@@ -135,12 +135,14 @@ export class Writes {
    * Estimates the memory that the unapplied and the queued batches will add. A client resends a
    * batch that waits for memory, so only a session's rising sequence numbers count.
    */
-  pendingUsage(entryBytes: number): Usage {
+  pendingUsage(entryBytes: number, keysOf?: (write: QueuedWrite) => number): Usage {
     const usage = { bytes: 0, entries: 0 };
     const sequences = new Map<number, number>();
-    const add = ({ batch, weight }: QueuedWrite): void => {
+    const add = (write: QueuedWrite): void => {
+      const { batch } = write;
       if (batch.sequence <= (sequences.get(batch.session) ?? -1)) return;
       sequences.set(batch.session, batch.sequence);
+      const weight = keysOf?.(write) ?? write.weight;
       usage.bytes += batchBytes(batch) + weight * entryBytes;
       usage.entries += weight;
     };

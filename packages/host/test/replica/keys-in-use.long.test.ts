@@ -1,6 +1,7 @@
 // However keys are read and written, a full cache evicts those that were used longest ago.
-import { Consistency, opFor } from '@cashe/codec';
+import { Consistency, opFor, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
+import { newEngine } from '../../../lua/test/support/script-server.js';
 import { execute, query, repliesOf } from '../support/command-client.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -15,12 +16,12 @@ const chunks = (keys: string[], size = 500) =>
 /** Fills a cache with `keys`, of which the first are the coldest. */
 async function fullCache(keys: string[], eviction = 'lru') {
   const settings = { entriesMax: keys.length, eviction, defaultTtlMs: 3_600_000 };
-  const sim = await HostCluster.start({ nodes: 3, settings });
+  const sim = await HostCluster.start({ nodes: 3, settings, scripts: () => newEngine() });
   const leader = await sim.waitForLeader();
   const follower = sim.nodes.find((node) => node !== leader);
   const client = new HostClient(sim);
   await client.open(leader);
-  const untilDone = async (commands: string[]) => {
+  const untilDone = async (commands: unknown[]) => {
     while (commands.length > 0) {
       commands.splice(
         0,
@@ -39,6 +40,8 @@ async function fullCache(keys: string[], eviction = 'lru') {
         some.map((key) => opFor.set(key, Uint8Array.of(1), 0)),
       ),
     SET: (some) => untilDone(some.map((key) => `SET ${key} v`)),
+    EVAL: ({ length }) =>
+      untilDone([unitOf(['EVAL', `for n = 1, ${length} do redis.call('SET', n, 1) end`, '0'])]),
     MSET: (some) => untilDone([`MSET ${some.join(' v ')} v`]),
   };
   const use = async (way: string, all: string[], size?: number) => {
@@ -70,11 +73,11 @@ it.each([
   expect([lost(hot), lost(cold)]).toEqual([0, count]);
 });
 
-it('keeps them when a command adds more keys than its size suggests', async () => {
+it.each(['MSET', 'EVAL'])('keeps them when a short %s adds many keys', async (way) => {
   const [cold, hot] = [named('cold', 1000), named('hot', 1000)];
   const { use, lost } = await fullCache([...cold.slice(0, 900), ...hot, ...cold.slice(900)]);
   await use('get', hot);
-  await use('MSET', named('', 1000), 1000);
+  await use(way, named('', 1000), 1000);
   expect([lost(hot), lost(cold)]).toEqual([0, 1000]);
 });
 
@@ -124,3 +127,26 @@ it.each(['get', 'stale'])('passes on few hints under a load of only reads (%s)',
   expect(store.appliedIndex - appliedIndex).toBeLessThan(20);
   if (way === 'stale') expect(store.hints.reads).toBeLessThan(5 * keys.length);
 });
+
+it.each([1000, 30_000])(
+  'seldom logs hints ahead of a steady load of %i-byte values',
+  async (bytes) => {
+    const keys = named('key', 10_000);
+    const { sim, leader, client, use } = await fullCache(keys.toReversed());
+    const { store } = leader.replica;
+    const { appliedIndex } = store;
+    const writes = 100;
+    let draws = 0;
+    // Zipf's law, from an evenly spread sequence.
+    const skewed = () => keys[Math.floor(keys.length ** ((++draws * Math.SQRT2) % 1))];
+    for (const key of named('new', writes)) {
+      await use('get', Array.from({ length: 100 }, skewed));
+      await client.write(leader, [execute(`SET ${key} ${'v'.repeat(bytes)}`)]);
+    }
+    const entries = store.appliedIndex - appliedIndex;
+    await use('stale', keys);
+    await sim.time.run(3_000);
+    expect(sim.nodes.map(({ replica }) => replica.store.hints.size)).toEqual([0, 0, 0]);
+    expect(entries).toBeLessThan(1.1 * writes);
+  },
+);
