@@ -81,6 +81,7 @@ export type {
   ScriptContext,
   ScriptEngine,
 } from './scripts/script-engine.js';
+export type { Speculation } from './scripts/speculation.js';
 export { commandNamed, commands, resolveCommand, unchangedCommand } from './table.js';
 export { waitPlanOf } from './wait-plan.js';
 export { waiterIdOf } from './woken.js';

@@ -54,7 +54,7 @@ interface Loaded extends Script {
   /** The evaluation that has last used the local variables, and its version at that time. */
   user: FunctionCall['speculation'] | undefined;
   version: number;
-  /** Whether an evaluation has committed with other local variables since these were created. */
+  /** Whether a round that used these local variables was lost, or one with others has committed. */
   isOutdated: boolean;
 }
 
@@ -139,9 +139,10 @@ export class Interpreter {
     if (loaded.user === speculation) return loaded;
     loaded.user = speculation;
     loaded.version = speculation.version;
-    speculation.onKept.set(name, () => {
+    speculation.onSettled.set(name, (isKept) => {
       const current = this.#loaded.use(name);
-      if (current !== undefined && current !== loaded) current.isOutdated = true;
+      if (!isKept) loaded.isOutdated = true;
+      else if (current !== undefined && current !== loaded) current.isOutdated = true;
     });
     return loaded;
   }
@@ -296,7 +297,7 @@ export class Interpreter {
 
 function mayUse(next: FunctionCall['speculation'], { isOutdated, user, version }: Loaded): boolean {
   if (user === undefined) return true;
-  return !isOutdated && user.version === version && (user === next || user.isKept);
+  return !isOutdated && user.version === version && (user === next || user.isShared);
 }
 
 /** Checks the message, because `instanceof` fails for an error from another V8 context. */

@@ -98,7 +98,7 @@ export class TestCommands {
     );
     // Subscribers get the messages asynchronously, and so after the entry has been applied.
     this.#channels.publish(evaluator.publications);
-    evaluator.takeSpeculation()?.keep();
+    evaluator.takeSpeculation()?.settle(true);
     return outcomes.bytes;
   }
 

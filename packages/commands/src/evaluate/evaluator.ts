@@ -267,7 +267,7 @@ export class Evaluator {
       break;
     }
     if (overlay.speculation && caller.isReadOnly && !isPart && !this.metUnloggedExpiry)
-      this.takeSpeculation()?.keep();
+      this.takeSpeculation()?.settle(true);
     return {
       replies,
       missingScripts,

@@ -1,20 +1,25 @@
 /**
  * The function calls of one evaluation, which may still be discarded. A library keeps its local
- * variables, so no other evaluation may see those before `keep`. Discarding needs no call.
+ * variables, which pass to other evaluations only once these calls are logged or kept.
  */
 export class Speculation {
   /** The number of calls so far. */
   calls = 0;
   /** Rises whenever calls are rolled back. */
   version = 0;
-  isKept = false;
-  /** By library, what to do once the calls are kept. */
-  readonly onKept: Map<string, () => void> = new Map();
+  isShared = false;
+  /** By library, what to do once the outcome is known. */
+  readonly onSettled: Map<string, (isKept: boolean) => void> = new Map();
 
-  /** Called once the calls have committed, or if they have only read committed state. */
-  keep(): void {
-    this.isKept = true;
-    for (const listener of this.onKept.values()) listener();
-    this.onKept.clear();
+  /** Called when the calls are in the log. `settle` must follow. */
+  share(): void {
+    this.isShared = true;
+  }
+
+  /** Calls are kept if they have committed, or have only read committed state. */
+  settle(isKept: boolean): void {
+    this.isShared = isKept;
+    for (const listener of this.onSettled.values()) listener(isKept);
+    this.onSettled.clear();
   }
 }

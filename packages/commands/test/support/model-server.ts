@@ -94,7 +94,7 @@ export class ModelServer {
       for (const effect of decodeEffects(bytesOfBinary(change))) this.#apply(effect);
     }
     this.publications.push(...evaluator.publications);
-    evaluator.takeSpeculation()?.keep();
+    evaluator.takeSpeculation()?.settle(true);
     return { ...result, changes };
   }
 

@@ -2,7 +2,7 @@
  * Decides which batches may join a round that is evaluated while other entries are in flight, and
  * collects the premises that `apply` checks. See docs/internals/commands.md#early-rounds.
  */
-import type { Bytes, CommandRequest, RoundPremises } from '@cashe/codec';
+import type { Bytes, CommandRequest, CommandUnit, RoundPremises } from '@cashe/codec';
 import { type Evaluator, waiterIdOf } from '@cashe/commands';
 import type { LogIndex } from '@cashe/raft';
 import { type RecordingView, type RoundAdmission, seenKeyBytesMax } from '@cashe/store';
@@ -52,6 +52,8 @@ export class EarlyRound {
    */
   mayEvaluate({ units, writer }: CommandRequest): boolean {
     if (writer) return false;
+    // `mayKeep` would discard the call, and with it the local variables of its library.
+    if (units.some(callsFunction)) return false;
     return units.every((unit) => unit.watches.length === 0 && waiterIdOf(unit) === undefined);
   }
 
@@ -79,4 +81,8 @@ export class EarlyRound {
     const keys = this.view.seen.slice(0, this.#keptKeys);
     return { keys, roomBytes: this.#roomBytes, roomEntries: this.#roomEntries };
   }
+}
+
+function callsFunction({ commands }: CommandUnit): boolean {
+  return commands.some((args) => /^fcall/i.test(args[0]!));
 }

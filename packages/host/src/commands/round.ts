@@ -219,17 +219,13 @@ export class Round {
     const { data, batches } = layOutEntry(header, this.#sizes);
     const outcomes = this.#outcomes.map((one, at) => encodeOutcomes(one, batches[at]).decoded);
     const { publications } = this.#evaluator;
-    const speculation = this.#evaluator.takeSpeculation();
-    const onAccepted = (): void => {
-      speculation?.keep();
-      if (publications.length > 0) commands.publish(publications);
-    };
     return {
       data,
       decoded: { payload: { header, batches }, ops: [], outcomes },
       writes: this.#writes,
       control: undefined,
-      onAccepted,
+      speculation: this.#evaluator.takeSpeculation(),
+      onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
       onAbandoned: publications.some(({ kind }) => kind !== 'call')
         ? commands.reportGap
         : undefined,

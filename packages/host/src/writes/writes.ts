@@ -17,6 +17,7 @@ import {
   type WriteBatch,
   type WriteResponse,
 } from '@cashe/codec';
+import type { Speculation } from '@cashe/commands';
 import type { LogIndex, Term } from '@cashe/raft';
 import {
   type AppliedEntry,
@@ -74,6 +75,7 @@ export interface BuiltEntry {
   readonly onAccepted?: (() => void) | undefined;
   /** Called instead if leadership is lost first. The entry may still commit. */
   readonly onAbandoned?: (() => void) | undefined;
+  readonly speculation?: Speculation | undefined;
   /** Whether the entry is an early round, whose batches are queued again if it is rejected. */
   readonly isEarly?: boolean | undefined;
   /** The results of those commands that the entry does not hold, because they are too large. */
@@ -450,12 +452,14 @@ export class Writes {
         control,
         onAccepted,
         onAbandoned,
+        speculation: entry.speculation,
         unlogged,
         isEarly,
         term,
         startedMs: endsSpan ? this.#spanStartedMs : this.shedder.nowMs,
       };
       this.#waiters.set(firstIndex + i, waiter);
+      entry.speculation?.share();
       this.proposedCount += writes.length;
       this.evaluatedOps += evaluatedOpsOf(entry);
     }
@@ -513,11 +517,13 @@ export class Writes {
     this.proposedCount -= waiter.writes.length;
     this.evaluatedOps -= evaluatedOpsOf(waiter);
     if (waiter.term !== term || result === undefined) {
+      waiter.speculation?.settle(false);
       this.reject([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
     }
     // The state machine rejects every batch of a round that it ignores.
     const isAccepted = result.responses.some(isExecuted);
+    waiter.speculation?.settle(isAccepted);
     if (waiter.isEarly) this.#onEarlyRound?.(isAccepted);
     if (waiter.isEarly && !isAccepted) {
       this.#requeue(waiter.writes);
@@ -566,6 +572,7 @@ export class Writes {
     const message = 'leadership was lost after the batch was proposed';
     for (const waiter of waiters) {
       waiter.onAbandoned?.();
+      waiter.speculation?.settle(false);
       for (const write of waiter.writes) {
         const response = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
         this.#completeWrite(write, response);

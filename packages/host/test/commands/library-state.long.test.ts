@@ -29,7 +29,7 @@ async function start() {
     client.send(node, [execute('FCALL put 0 new')], () => undefined);
     await sim.time.run(20);
   };
-  return { sim, node, run, get, putUncommitted };
+  return { sim, node, client, run, get, putUncommitted };
 }
 
 it('keeps them from one round or read to the next', async () => {
@@ -48,17 +48,24 @@ it('forgets a unit that was rolled back', async () => {
 it('forgets a round that a new leader has overwritten', async () => {
   const { sim, node, get, putUncommitted } = await start();
   await putUncommitted();
+  await get();
   await sim.waitForLeader(node);
   sim.isolate(node, false);
   await sim.converge();
   expect(await get()).toBe('old');
 });
 
-it('shows a round only once it has committed', async () => {
-  const { sim, node, get, putUncommitted } = await start();
-  await putUncommitted();
-  expect(await get()).toBe('old');
+it('keeps them while calls overlap', async () => {
+  const { sim, node, client, get } = await start();
+  const counts = [];
+  const numbers = { firstOutstanding: client.sequence + 1 };
+  sim.isolate(node, true);
+  for (let call = 0; call < 4; call++) {
+    client.send(node, [execute('FCALL count 0')], (one) => counts.push(...repliesOf(one)), numbers);
+    await sim.time.run(10);
+    await get();
+  }
   sim.isolate(node, false);
   await sim.time.run(500);
-  expect(await get()).toBe('new');
+  expect(counts).toEqual([1, 2, 3, 4]);
 });
