@@ -19,6 +19,10 @@ export interface NotedClient {
   readonly origin: Origin;
 }
 
+interface NoteSource {
+  noteFor(key: string): Note | undefined;
+}
+
 /** Beyond this many, the oldest notes are dropped. */
 const NOTES_MAX = 16_384;
 const RESPONSE_MS = 1_000;
@@ -32,6 +36,8 @@ export function noteKey({ libraryName, origin }: NotedClient, ...subject: Bytes[
 }
 
 export class ClientNotes {
+  /** Open connections, whose notes end with them. Of those with one key, the oldest counts. */
+  readonly sources: Set<NoteSource> = new Set();
   readonly #calls: Pick<Calls, 'hello' | 'topology'>;
   readonly #relay: Relay;
   readonly #notes = new Map<string, Note>();
@@ -42,7 +48,12 @@ export class ClientNotes {
   }
 
   own(key: string): Note | undefined {
-    return this.#notes.get(key);
+    let oldest = this.#notes.get(key);
+    for (const source of this.sources) {
+      const note = source.noteFor(key);
+      if (note !== undefined && note.atMs < (oldest?.atMs ?? Infinity)) oldest = note;
+    }
+    return oldest;
   }
 
   set(key: string, text: string): void {

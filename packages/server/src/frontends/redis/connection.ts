@@ -685,6 +685,7 @@ export class Connection implements Client, PipelineOwner {
   #onClosed(): void {
     this.#state = 'closed';
     this.#output.close();
+    this.redirects?.heldMap.close();
     this.port.dispatcher.clients.close(this.#meter);
     if (this.#chargedBytes > 0) this.port.input.give(this.peer, this.#chargedBytes);
     this.#chargedBytes = 0;

@@ -180,6 +180,27 @@ it('the primaries of any map, however old, cover all shards', async () => {
   await fc.assert(property, { seed: 1, numRuns: 30, examples: [[partition]] });
 });
 
+it('covers for the old map of a live process whose neighbour has a new one', async () => {
+  const { byShard, lead, maps } = await cluster('aabb');
+  const connect = (id) => new HeldMap(maps[id], clientAt('app'));
+  const flushed = async () => byShard(await connect('b').slotsCoveredBy(['FLUSHALL']), Number);
+  await pass(100);
+  const old = connect('a');
+  old.onMap(await maps.a.layout());
+  await pass(100);
+  lead('aabc');
+  await pass(12_000);
+  connect('a').onMap(await maps.a.layout());
+  expect(await flushed()).toBe('0011');
+  old.close();
+  expect(await flushed()).toBe('0010');
+  // Every map since those connections has had all three primaries.
+  await pass(100);
+  lead('abcc');
+  await pass(12_000);
+  expect(await flushed()).toBe('0100');
+});
+
 it('repeats no keys for a client that knows the new primary', async () => {
   const { byShard, lead, maps } = await cluster('aaaa');
   const [ioredis, other] = ['ioredis', ''].map(

@@ -58,6 +58,8 @@ export class ClusterMap {
   /** The reachable nodes with a cluster port, sorted by id. */
   #nodes: readonly RedisMember[] = [];
   #owners: readonly RedisMember[] = [];
+  /** By node id, since when each primary has been one without a break. */
+  #primarySinceMs = new Map<string, number>();
   #targets: Targets = [];
   #updatedMs = -Infinity;
   #scannedMs = -Infinity;
@@ -137,15 +139,16 @@ export class ClusterMap {
    */
   slotsCoveredBy(
     [name = '', cursor]: CommandArgs,
-    knownMs: (nodeId: string) => number = () => Infinity,
+    knownMs: (nodeId: string, primarySinceMs: number) => number = () => Infinity,
   ): Uint8Array | undefined {
     if (!PER_PRIMARY.test(name)) return undefined;
     const isScan = /^scan$/i.test(name);
     if (isScan && cursor !== '0') this.#scannedMs = realClock.nowMs();
     this.#refresh();
-    return this.#coverage.slots(isScan, realClock.nowMs(), (slot) =>
-      knownMs(this.#owners[slot]!.nodeId),
-    );
+    return this.#coverage.slots(isScan, realClock.nowMs(), (slot) => {
+      const { nodeId } = this.#owners[slot]!;
+      return knownMs(nodeId, this.#primarySinceMs.get(nodeId)!);
+    });
   }
 
   #peerIds(): string[] {
@@ -198,6 +201,12 @@ export class ClusterMap {
     const standIn = nodes.find((node) => leaders.includes(node)) ?? nodes[0]!;
     this.#nodes = nodes;
     this.#owners = shards.map((shard) => leaders[shard] ?? standIn);
+    this.#primarySinceMs = new Map(
+      [...new Set(this.#owners)].map(({ nodeId }) => [
+        nodeId,
+        this.#primarySinceMs.get(nodeId) ?? nowMs,
+      ]),
+    );
     this.#targets = targets.length === 0 ? [] : shards.map((shard) => targets[shard]);
     // While the key groups change, a key may move to any shard.
     const coversAll = keyGroups instanceof ChangingGroups;

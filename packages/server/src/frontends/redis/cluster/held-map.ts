@@ -22,12 +22,27 @@ export class HeldMap {
   #sinceMs: number = realClock.nowMs();
   /** The primaries in the client's last map, which may be older than the connection. */
   #noted: Promise<readonly Note[]> | readonly Note[] | undefined;
+  /** The oldest connections of its client. Any of them may belong to the same process. */
+  #siblings: Promise<readonly Note[]> | readonly Note[] | undefined;
+  #key: string | undefined;
   /** By node id, when the client last got MOVED to it. */
   readonly #redirectedMs = new Map<string, number>();
 
   constructor(map: Pick<ClusterMap, 'notes' | 'slotsCoveredBy'>, client: NotedClient) {
     this.#map = map;
     this.#client = client;
+    map.notes.sources.add(this);
+  }
+
+  close(): void {
+    this.#map.notes.sources.delete(this);
+  }
+
+  /** Clients without a library name are unrelated tools. The others log in before they send it. */
+  noteFor(key: string): Note | undefined {
+    if (this.#client.libraryName === '') return undefined;
+    this.#key ??= noteKey(this.#client, 'open');
+    return key === this.#key ? { text: '', atMs: this.#sinceMs } : undefined;
   }
 
   onMap({ primaries }: Layout): void {
@@ -50,11 +65,17 @@ export class HeldMap {
       return this.#map.slotsCoveredBy(args);
     }
     this.#noted ??= this.#map.notes.all(noteKey(this.#client, 'map'));
-    const [noted] = await this.#noted;
+    this.#siblings ??= this.#map.notes.all(noteKey(this.#client, 'open'));
+    const [[noted], siblings] = await Promise.all([this.#noted, this.#siblings]);
+    const oldestMs = siblings.at(-1)?.atMs ?? Infinity;
     const listed = new Set(noted?.text.split(' '));
-    return this.#map.slotsCoveredBy(args, (nodeId) => {
+    return this.#map.slotsCoveredBy(args, (nodeId, primarySinceMs) => {
       const isUnlisted = noted !== undefined && !listed.has(nodeId);
-      const loadedMs = isUnlisted ? Math.min(noted.atMs, this.#sinceMs) : this.#sinceMs;
+      const loadedMs = Math.min(
+        this.#sinceMs,
+        isUnlisted ? noted.atMs : Infinity,
+        oldestMs < primarySinceMs ? oldestMs : Infinity,
+      );
       return Math.max(loadedMs, this.#redirectedMs.get(nodeId) ?? -Infinity);
     });
   }
@@ -62,5 +83,6 @@ export class HeldMap {
   #onReload(): void {
     this.#sinceMs = realClock.nowMs();
     this.#noted = [];
+    this.#siblings = [];
   }
 }
