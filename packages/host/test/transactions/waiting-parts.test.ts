@@ -1,8 +1,8 @@
-import { Code } from '@cashe/codec';
+import { Code, Outcome } from '@cashe/codec';
 import { expect, it, jest } from '@jest/globals';
 import { setBudget } from '../../src/placement/split-budget.js';
 import { repliesOf } from '../support/command-client.js';
-import { start } from '../support/gathering-cluster.js';
+import { coordinated, start } from '../support/gathering-cluster.js';
 import { IN_1, IN_2, replicaOf } from '../support/groups.js';
 
 it('lets a shard log the budget that its part of a transaction waits for', async () => {
@@ -17,4 +17,18 @@ it('lets a shard log the budget that its part of a transaction waits for', async
   });
   await until(() => sent.response !== undefined);
   expect(repliesOf(sent.response)).toEqual(['OK']);
+});
+
+it('sheds no transaction of a running span, so that those after it commit', async () => {
+  const { client, send, sim, until } = await start();
+  const waiting = jest.spyOn(replicaOf(sim.nodes[1], 1).memory, 'holdsQueue').mockReturnValue(true);
+  const onFirst = jest.fn(() => waiting.mockRestore());
+  const first = coordinated(`MSET ${IN_1} a ${IN_2} a`);
+  client.send(sim.nodes[0], [first], onFirst, { remainingMs: 100 });
+  const second = send(`MSET ${IN_1} b ${IN_2} b`);
+  await until(() => second.response !== undefined);
+  expect(onFirst.mock.calls).toMatchObject([
+    [{ code: Code.DEADLINE_EXCEEDED, outcome: Outcome.UNKNOWN }],
+  ]);
+  expect(repliesOf(second.response)).toEqual(['OK']);
 });

@@ -81,4 +81,27 @@ export const regressionMutants: readonly Mutant[] = [
     find: 'const role = partNow(configurationCommitted, replicaId);',
     put: 'const role = partNow(configuration, replicaId);',
   },
+  {
+    name: 'small-group-pins-log',
+    breaks: 'a group that logs little keeps old segments until the WAL is half full',
+    test: 'snapshots a small group that pins a large log',
+    find: 'return isWorthSnapshot(diskBytes, bytes, this.#context.config.snapshotTriggerBytes);',
+    put: 'return bytes < 0 && isWorthSnapshot(diskBytes, bytes, 0);',
+    isSimulated: false,
+  },
+  {
+    name: 'running-span-shed',
+    breaks: 'a transaction of a running span is shed, which aborts those that depend on it',
+    test: 'sheds no transaction of a running span',
+    find: 'this.#log.writes.keepForSpan(admitted);',
+    put: 'this.#log.writes.keepForSpan([]);',
+  },
+  {
+    name: 'revoked-session-lingers',
+    breaks: 'a session with slow batches accepts new ones after its certificate is revoked',
+    test: 'serves a slow session beyond its maximum age, but not beyond a revocation',
+    find: 'stream.retire(isRevoked ? 0 : undefined);',
+    put: 'stream.retire(isRevoked ? undefined : undefined);',
+    isSimulated: false,
+  },
 ];
