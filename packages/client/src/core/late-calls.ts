@@ -23,7 +23,7 @@ const TIGHT_LATENCIES = 8;
 const SPREAD_MAX = 1.04;
 /** Calls with less time left than this may always share a batch. */
 const SPREAD_MS_MIN = 20;
-/** A lane that catches up sends this many times the calls that arrived since its last batches. */
+/** To catch up, a batch's deadlines may differ by this multiple of the time since the last one. */
 const CATCH_UP_FACTOR = 4;
 
 const overloaded: Failure = {

@@ -12,7 +12,7 @@ const DECAY_MS = 7_000;
 
 /**
  * Time is divided into periods. Each ends when a request that started in it succeeds, so an outage
- * of any length lies within one. Only what two consecutive periods both show is believed.
+ * of any length lies within one. The meter uses the lower measurement of the last two periods.
  */
 export class LoadMeter {
   /** The recent time from the start of a request to its result. */

@@ -24,7 +24,7 @@ interface Limit {
   readonly unusedSlots?: number;
 }
 
-/** A shard gives up its cold keys only for keys that are younger by this factor. */
+/** A shard gives up its cold keys if their age exceeds a growing shard's by this factor. */
 const AGE_RATIO = 9 / 8;
 /** The least fraction by which a shard can grow before it needs another plan. */
 const STEP = 1 / 32;

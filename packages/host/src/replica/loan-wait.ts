@@ -27,7 +27,7 @@ export const LARGE_NODE_PART: number = 1 / 32;
 const CERTAIN_PART = 63 / 64;
 /** After this long without progress, writes wait only for `Reach.unclaimed`. */
 const WAIT_MS_MAX = 2_000;
-/** After this part of a wait, the shard takes free memory without the planner. */
+/** After writes have waited this long, the shard takes free memory without the planner. */
 const OVERDUE_MS = 1_500;
 /** Waits without progress add up, unless they are this far apart. */
 const FORGET_MS = 10_000;

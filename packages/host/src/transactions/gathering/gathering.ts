@@ -25,16 +25,16 @@ import { FREEZE_MS } from './freeze.js';
 import { failure, movesTooMuch, Pass, type Source, type Unfinished, type Unit } from './pass.js';
 import type { PostponedUnits } from './postponed-units.js';
 
-/** After this many passes, or this share of `cache.max_command_ms`, a span waits for one unit. */
+/** After this many passes, or this share of `cache.max_command_ms`, a span favours one unit. */
 const PASSES_TARGET = 6;
 const COMMON_SHARE_MAX = 1 / 2;
 /** Predictions begin after this many passes, which most scripts never reach. */
 const PLAIN_PASSES = 2;
-/** A span or long run that takes more than this share is slow. */
+/** A span or long run is slow if it takes more than this share of `cache.max_command_ms`. */
 const SLOW_SHARE = 1 / 8;
-/** One round trip counts as at most this share. If it takes longer, a node has stalled. */
+/** A round trip counts as at most this share of `cache.max_command_ms`. The rest is a stall. */
 const ROUND_TRIP_SHARE_MAX = 1 / 4;
-/** A unit fails once its spans have taken this multiple of that limit. */
+/** A unit fails once its spans have taken this multiple of `cache.max_command_ms`. */
 const TOTAL_FACTOR = 2;
 /**
  * After this many passes, a unit fails rather than miss its deadline, once only this share of the

@@ -319,8 +319,8 @@ function writtenKeys(effects: EffectList): Set<Bytes> {
 }
 
 /**
- * A unit that has missed something may loop for ever on what it has assumed. So it goes on only for
- * the short budget, or for as long again as it has run.
+ * A unit that has missed something may loop for ever on what it has assumed. So it is stopped at
+ * twice the steps that it had taken before the miss, or at the short budget if that is more.
  */
 function untilMissed(limit: WorkLimit, hasMissed: () => boolean): Required<WorkLimit> {
   let certainSteps = 0;
