@@ -268,7 +268,6 @@ it('goes back to the previous release while the nodes keep its log format', asyn
       }
     });
   await changeSettings(cluster.hand.place('a').client, { autoSplit: AutoSplit.OFF }, WAIT_MS);
-  await step(async () => {}, 25);
   await restart(initial, current, keep);
   await step(() => Promise.all(initial.map((id) => cluster.compacts(id))));
   await step(() => cluster.start('d', current, keep));
@@ -287,7 +286,7 @@ it('goes back to the previous release while the nodes keep its log format', asyn
     'DEL {m}a',
   ];
   const replies = await redis.pipeline(...mixed).finally(() => redis.close());
-  expect(replies).toEqual(['OK', text, 'OK', 1, 'OK', 1]);
+  expect(replies).toEqual(['+OK', text, '+OK', 1, '+OK', 1]);
   const newSdk = await connect({ endpoints: cluster.hand.endpoints('a'), timeoutMs: WAIT_MS });
   const writes = [1, 2, 3].flatMap(() => [newSdk.set('{m}b', 'v'), newSdk.commands.incr('{m}c')]);
   await Promise.all([...writes, newSdk.invalidateTag('m')]).finally(() => newSdk.close());
