@@ -97,6 +97,14 @@ it('names the clients and the prefixes, with their traffic', async () => {
   expect(text).toMatch(/ 300 +0% .* 100% +sess:\*$/m);
 });
 
+it('exports the ready voters and the free space that the alerts use', async () => {
+  await eventually(async () => {
+    const text = await (await fetch(`http://${cluster.nodes[0].restAddress}/metrics`)).text();
+    expect(text.match(/^cashe_raft_voter_ready\{group="\d"\} 1$/gm)).toHaveLength(3);
+    expect(text).toMatch(/^cashe_disk_free_bytes [1-9]/m);
+  });
+});
+
 it('shows others only their own clients and the prefixes that they may read', async () => {
   await eventually(async () => {
     const { samples } = await overview('reader');
