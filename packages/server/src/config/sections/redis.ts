@@ -44,13 +44,14 @@ export class RedisSection {
     defaultText: 'the host of the advertised Redis or client address, with that port',
     example: '"127.0.0.1:7379"',
   };
-  readonly 'redis.pubsub_counts': Defaulted<'cluster' | 'node'> = {
+  readonly 'redis.pubsub_counts': OptionSpec<'cluster' | 'node'> = {
     schema: oneOf(['cluster', 'node']),
     flag: { name: '--redis-pubsub-counts', argument: 'SCOPE' },
     help:
       'whose subscribers PUBSUB reports: cluster, or node for Redis Cluster clients, which add ' +
       'up the counts of all nodes; with --redis-cluster-addr it applies only to that port',
-    fallback: 'cluster',
+    defaultText: 'cluster',
+    example: 'cluster',
   };
   readonly 'redis.client_auth': OptionSpec<ClientAuth> = {
     schema: oneOf(['none', 'request', 'require']),

@@ -100,7 +100,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
       ...pubsubCommands(pubsub, {
         // Beside a cluster port, the ordinary one has standalone clients. They need the total.
         scopeFor: ({ clusterMap }) =>
-          clusterMap === cluster ? options.redis.pubsubCounts : 'cluster',
+          clusterMap === cluster ? (options.redis.pubsubCounts ?? 'cluster') : 'cluster',
         onSubscribed: (client, channels, deliver) => events.onSubscribed(client, channels, deliver),
       }),
       ...blockingCommands(dispatcher.blocking),
