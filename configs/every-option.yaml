@@ -223,7 +223,7 @@ redis:
   # cluster_advertise: "127.0.0.1:7379"
   # --redis-pubsub-counts, CASHE_REDIS_PUBSUB_COUNTS: whose subscribers PUBSUB reports: cluster,
   # or node for Redis Cluster clients, which add up the counts of all nodes; with
-  # --redis-cluster-addr it applies only to that port.
+  # --redis-cluster-addr it applies only to that port. Default: cluster.
   # pubsub_counts: cluster
   # CASHE_REDIS_CLIENT_AUTH: client certificates on the Redis port: none, request or require.
   # Default: as --client-auth.

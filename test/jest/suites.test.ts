@@ -8,10 +8,9 @@ const root = join(__dirname, '../..');
 
 it.each([
   ['packages/raft/test/log.test.ts', 'quick'],
-  ['test/gen.test.ts', 'medium'],
+  ['test/gen.medium.test.ts', 'medium'],
   ['test/genesis.test.ts', 'quick'],
-  ['tools/bench/test/zipf.test.ts', 'medium'],
-  ['tools/chaos/test/chaos.long.test.ts', 'long'],
+  ['tools/chaos/test/chaos.heavy.long.test.ts', 'long'],
   ['packages/server/test/cli/system/import.test.ts', 'system'],
 ])('%s is a %s test', (file, suite) => {
   expect(suiteOf(file)).toBe(suite);
@@ -22,7 +21,7 @@ it('rejects a misspelled suite, whose tests would silently not run', () => {
 });
 
 it('runs each file either with the heavy ones or before them', () => {
-  const files = ['test/system/install.test.ts', 'test/compatibility/stored-data.long.test.ts'];
+  const files = ['test/system/helm.heavy.test.ts', 'test/compatibility/stored-data.long.test.ts'];
   expect([withHeavy('only', files), withHeavy('none', files)]).toEqual(files.map((one) => [one]));
   expect(withHeavy(undefined, files)).toEqual(files);
   expect(() => withHeavy('0', files)).toThrow('only or none');

@@ -28,7 +28,7 @@ const sections = readFileSync(join(repository, 'docs/grpc.md'), 'utf8')
     title: text.split('\n')[0],
     blocks: [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)],
   }))
-  // grpc-failover.test.ts runs those.
+  // grpc-failover.heavy.test.ts runs those.
   .filter(({ title }) => title !== 'Examples in Go and Python')
   .filter(({ blocks }) => blocks.length > 0);
 

@@ -1,4 +1,4 @@
-// `cashe cert` and `cashe init`, with OpenSSL as the judge. production.test.ts runs their files.
+// `cashe cert` and `cashe init`, with OpenSSL as the judge. The guide's test runs their files.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

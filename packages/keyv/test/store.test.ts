@@ -1,4 +1,4 @@
-// The store under Keyv 5, on the in-memory cluster. test/system/keyv.test.ts runs Keyv's own suite
+// The store under Keyv 5, on the in-memory cluster. A system test runs Keyv's own suite
 // against real nodes, under Keyv 5 and 6.
 import type { Cashe } from '@cashe/client';
 import { TestCluster } from '@cashe/testing';

@@ -1,4 +1,4 @@
-// Compiled, but never run, by command-types.test.ts. These uses see only a method's last overload,
+// Compiled, but never run, by the type test. These uses see only a method's last overload,
 // which must serve the positional form of 0.3.0 and the object form of 0.4.0.
 import type { Commands } from '@cashe/client';
 import { expect, jest } from '@jest/globals';

@@ -1,5 +1,5 @@
 // The rules of this code base that a machine can check. A failure lists what breaks the rule as
-// file:line; test/tidy/rules.test.ts shows that each rule finds what it looks for. Generated code
+// file:line; a test in tidy/ shows that each rule finds what it looks for. Generated code
 // (packages/proto) is exempt.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
