@@ -48,6 +48,7 @@ export function replaceUnsafeErrors(
   owner: PipelineOwner,
 ): void {
   const resendsPipelines = resentBy(owner) === 'pipelines';
+  const racing = racingResends(units, owner);
   // The keys of the later units that have run or still may.
   const [used, written] = [new KeySet(), new KeySet()];
   for (let at = units.length - 1; at >= 0; at--) {
@@ -61,11 +62,31 @@ export function replaceUnsafeErrors(
     } else if (at < count && unit.watches.length > 0) {
       unit.reply = encodeReply(NULL_ARRAY, owner.protocol);
     } else if (at < count && unit.done === undefined) {
-      const isOvertaken = written.overlaps(unit) || (!unit.isReadOnly && used.overlaps(unit));
+      const isOvertaken =
+        racing.has(unit) || written.overlaps(unit) || (!unit.isReadOnly && used.overlaps(unit));
       const isUnsafe = isOvertaken || owner.hasMoreCommands || unit.resendCount >= RESENDS_MAX;
       if (isUnsafe) unit.reply = withoutResend(binaryOfReply(unit.reply!), owner);
     }
   }
+}
+
+/**
+ * The rejected units whose resends could swap places on a key that one of them writes. ioredis
+ * sends each to a random primary, and only the cluster port lists more than one.
+ */
+function racingResends(units: readonly PendingUnit[], owner: PipelineOwner): Set<PendingUnit> {
+  const racing = new Set<PendingUnit>();
+  if (owner.clusterMap === undefined || !IOREDIS.test(owner.libraryName)) return racing;
+  const resent = units.filter((unit) => isRejected(unit) && unit.watches.length === 0);
+  for (const inOrder of [resent, resent.toReversed()]) {
+    const [used, written] = [new KeySet(), new KeySet()];
+    for (const unit of inOrder) {
+      if ((unit.isReadOnly ? written : used).overlaps(unit)) racing.add(unit);
+      used.add(unit);
+      if (!unit.isReadOnly) written.add(unit);
+    }
+  }
+  return racing;
 }
 
 /**
