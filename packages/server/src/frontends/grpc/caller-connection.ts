@@ -2,20 +2,18 @@
  * What the unary calls of one connection share, above all whether their client can use another
  * node. A first attempt does not say that, and grpc-js has no health watch to show it. But it
  * resends a refused stream once, even without a retry policy, and to its next node if it has one.
- * So a cut-off node refuses a few calls, and sees whether they all come back.
+ * So a cut-off node refuses a few calls, and sees whether they all come back. That fails them if
+ * retries are disabled, so it tries only calls with an idempotency key.
  */
 
 /** A client without another node sends a refused call again within this time. */
 const RETURN_MS_MAX = 1_000;
 const REFUSED_MAX = 8;
-/** A resent call has its first deadline, which tells it from a later call of the same kind. */
-const DEADLINE_DRIFT_MS_MAX = 400;
 /** A client's addresses may change, so what it has shown counts only for this long. */
 const KEPT_MS = 30_000;
 
 interface RefusedCall {
-  readonly name: string;
-  readonly deadlineMs: number;
+  readonly key: string;
   readonly atMs: number;
   hasReturned: boolean;
 }
@@ -37,9 +35,9 @@ export class CallerConnection {
   }
 
   /** Returns false if enough calls have been refused. */
-  refuse(name: string, deadlineMs: number, nowMs: number): boolean {
+  refuse(key: string, nowMs: number): boolean {
     if (this.#refused.length === REFUSED_MAX) return false;
-    this.#refused.push({ name, deadlineMs, atMs: nowMs, hasReturned: false });
+    this.#refused.push({ key, atMs: nowMs, hasReturned: false });
     return true;
   }
 
@@ -47,16 +45,11 @@ export class CallerConnection {
     return this.#refused.length > 0;
   }
 
-  /** Notes a new call, and returns whether it may have been refused before. */
-  arrived(name: string, deadlineMs: number, nowMs: number): boolean {
+  /** Notes a new call, and returns whether it has been refused before. */
+  arrived(key: string, nowMs: number): boolean {
     this.#forgetOld(nowMs);
-    const same = this.#refused.filter(
-      (call) => call.name === name && nowMs - call.atMs <= RETURN_MS_MAX,
-    );
-    const awaited = same.find(
-      (call) => !call.hasReturned && deadlineMs <= call.deadlineMs + DEADLINE_DRIFT_MS_MAX,
-    );
-    if (awaited !== undefined) awaited.hasReturned = true;
+    const same = this.#refused.filter((call) => call.key === key);
+    for (const call of same) call.hasReturned = true;
     return same.length > 0;
   }
 

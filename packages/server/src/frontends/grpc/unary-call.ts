@@ -159,18 +159,18 @@ export class UnaryCall {
     if (connection === undefined) return true;
     if (headers['grpc-previous-rpc-attempts'] === ATTEMPTS_BEFORE_LAST) return false;
     const caller = this.#ports.callers.get(connection)!;
+    if (caller.hasRetryPolicy || this.#ports.movesOn(connection)) return true;
+    if (this.#key === '') return false;
     const nowMs = this.#ports.dispatcher.calls.unpausedClockMs();
-    if (caller.hasRetryPolicy || caller.hasOtherNode(nowMs) || this.#ports.movesOn(connection)) {
-      return true;
-    }
+    if (caller.hasOtherNode(nowMs)) return true;
     const resends = this.#mayBeRefused && headers['user-agent']?.includes('grpc-node-js/');
-    if (!resends || !caller.refuse(this.#name, this.#deadlineMs, nowMs)) return false;
+    if (!resends || !caller.refuse(this.#key, nowMs)) return false;
     this.#stream.close(constants.NGHTTP2_REFUSED_STREAM);
     return true;
   }
 
-  get #name(): string {
-    return `${this.#method.verb} ${this.#headers['idempotency-key']}`;
+  get #key(): string {
+    return String(this.#headers['idempotency-key'] ?? '');
   }
 
   #join(connection: RpcConnection, requestBytes: number): void {
@@ -178,8 +178,7 @@ export class UnaryCall {
     const caller = callers.get(connection)!;
     caller.hasRetryPolicy ||= this.#headers['grpc-previous-rpc-attempts'] !== undefined;
     const isBack =
-      caller.hasRefused &&
-      caller.arrived(this.#name, this.#deadlineMs, dispatcher.calls.unpausedClockMs());
+      caller.hasRefused && caller.arrived(this.#key, dispatcher.calls.unpausedClockMs());
     this.#mayBeRefused = !isBack && requestBytes <= REFUSED_BYTES_MAX;
     this.#isCounted = caller.countedCalls < limits.callsPerConnectionMax;
     if (this.#isCounted) caller.countedCalls += 1;

@@ -85,6 +85,20 @@ it('holds the calls of a client that has no other node', async () => {
   await Promise.all(responses);
 });
 
+it('holds the calls without a key of a client that has disabled retries', async () => {
+  const options = { 'grpc.enable_retries': 0 };
+  const kv = fixture.track(new KVClient(fixture.address, credentials.createInsecure(), options));
+  const reads = Promise.allSettled([0, 1].map(() => responseOf((done) => kv.get(read, done))));
+  await until(() => fixture.dispatcher.openCount === 2);
+  clockMs = 3_000;
+  // A keyed call that does not come back says nothing about the others.
+  await failure((done) => kv.set(entry, keyed('a'), done));
+  clockMs = 10_000;
+  await failure((done) => kv.set(entry, keyed('b'), done));
+  fixture.calls.release();
+  expect(await reads).toMatchObject([{ value: { found: false } }, { value: { found: false } }]);
+});
+
 it('sends the calls of a grpc-js client with the service config to its other node', async () => {
   const other = await ApiFixture.start();
   const config = require('../../../../../proto/grpc-service-config.json');
