@@ -137,22 +137,29 @@ it('the primaries of any map, however old, cover all shards', async () => {
     later: fc.array(leaders, { maxLength: 2 }),
     seed: node,
     cut: fc.constantFrom('', 'ab', 'ac', 'bc'),
+    crashed: fc.constantFrom('', ...'abc'),
     connectsLate: fc.boolean(),
     name: fc.constantFrom('SCAN', 'KEYS', 'FLUSHDB', 'FLUSHALL'),
   });
   const property = fc.asyncProperty(
     history,
-    async ({ connectsLate, cut, first, later, name, seed }) => {
+    async ({ connectsLate, crashed, cut, first, later, name, seed }) => {
       jest.clearAllTimers();
-      const { byShard, cuts, lead, maps } = await cluster(first);
+      const { byShard, cuts, down, lead, maps } = await cluster(first);
       const connect = (id) => new HeldMap(maps[id], clientAt('app'));
       cuts.add(cut);
       await pass(4_000);
       const layout = await maps[seed].layout();
       connect(seed).onMap(layout);
-      const connectAll = () => layout.primaries.map((one) => connect(one.node.nodeId));
+      // ioredis forgets a primary whose connection ends, and loads a map only if none is left.
+      const kept = layout.primaries.filter(({ node }) => node.nodeId !== crashed);
+      fc.pre(kept.length > 0);
+      const connectAll = () => kept.map((one) => connect(one.node.nodeId));
       const early = connectAll();
-      await pass(100);
+      down.add(crashed);
+      await pass(1_000);
+      down.clear();
+      await pass(12_000);
       if (connectsLate) cuts.clear();
       for (const ids of later) {
         lead(ids);
@@ -174,10 +181,12 @@ it('the primaries of any map, however old, cover all shards', async () => {
     later: [],
     seed: 'c',
     cut: 'bc',
+    crashed: '',
     connectsLate: false,
     name: 'KEYS',
   };
-  await fc.assert(property, { seed: 1, numRuns: 30, examples: [[partition]] });
+  const crash = { ...partition, first: 'aacc', later: ['aabb', 'aabc'], cut: '', crashed: 'c' };
+  await fc.assert(property, { seed: 1, numRuns: 30, examples: [[partition], [crash]] });
 });
 
 it('covers for the old map of a live process whose neighbour has a new one', async () => {
@@ -216,6 +225,17 @@ it('repeats no keys for a client that knows the new primary', async () => {
   expect([await covered(ioredis), await covered(other)]).toEqual(['1100', '1101']);
   other.onMap(await maps.a.layout());
   expect(await covered(other)).toBe('1100');
+});
+
+it('repeats no keys after a short election, or a move between known primaries', async () => {
+  const { byShard, lead, maps } = await cluster('aabc');
+  const held = new HeldMap(maps.a, clientAt('app'));
+  await pass(100);
+  lead('aab-');
+  await pass(500);
+  lead('abbc');
+  await pass(12_000);
+  expect(byShard(await held.slotsCoveredBy(['FLUSHALL']), Number)).toBe('1000');
 });
 
 it('covers all shards on a replica, and for scripts', async () => {

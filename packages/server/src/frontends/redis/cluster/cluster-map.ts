@@ -50,7 +50,7 @@ export class ClusterMap {
   readonly notes: ClientNotes;
   readonly #parts: ClusterMapParts;
   readonly #calls: Calls;
-  readonly #coverage = new Coverage(realClock.nowMs());
+  readonly #coverage = new Coverage();
   readonly #stops: readonly (() => void)[];
   readonly #listeners = new Set<(foreign: Buffer) => void>();
   /** By shard. */
@@ -59,7 +59,7 @@ export class ClusterMap {
   #nodes: readonly RedisMember[] = [];
   #owners: readonly RedisMember[] = [];
   /** By node id, since when each primary has been one without a break. */
-  #primarySinceMs = new Map<string, number>();
+  readonly #primarySinceMs = new Map<string, number>();
   #targets: Targets = [];
   #updatedMs = -Infinity;
   #scannedMs = -Infinity;
@@ -139,7 +139,7 @@ export class ClusterMap {
    */
   slotsCoveredBy(
     [name = '', cursor]: CommandArgs,
-    knownMs: (nodeId: string, primarySinceMs: number) => number = () => Infinity,
+    knownMs: (nodeId: string) => number = () => Infinity,
   ): Uint8Array | undefined {
     if (!PER_PRIMARY.test(name)) return undefined;
     const isScan = /^scan$/i.test(name);
@@ -147,7 +147,7 @@ export class ClusterMap {
     this.#refresh();
     return this.#coverage.slots(isScan, realClock.nowMs(), (slot) => {
       const { nodeId } = this.#owners[slot]!;
-      return knownMs(nodeId, this.#primarySinceMs.get(nodeId)!);
+      return knownMs(nodeId) < this.#primarySinceMs.get(nodeId)!;
     });
   }
 
@@ -201,27 +201,28 @@ export class ClusterMap {
     const standIn = nodes.find((node) => leaders.includes(node)) ?? nodes[0]!;
     this.#nodes = nodes;
     this.#owners = shards.map((shard) => leaders[shard] ?? standIn);
-    this.#primarySinceMs = new Map(
-      [...new Set(this.#owners)].map(({ nodeId }) => [
-        nodeId,
-        this.#primarySinceMs.get(nodeId) ?? nowMs,
-      ]),
-    );
+    this.#followPrimaries(peerIds, nowMs);
     this.#targets = targets.length === 0 ? [] : shards.map((shard) => targets[shard]);
     // While the key groups change, a key may move to any shard.
     const coversAll = keyGroups instanceof ChangingGroups;
-    // No map names a stand-in during a short election, because `layout` waits for its end.
-    const isListed = (slot: number): boolean => {
-      const leader = this.#leaders.get(shards[slot]!);
-      const isLasting =
-        leader?.nodeId === ownId || nowMs - (leader?.sinceMs ?? nowMs) >= ELECTION_MS;
-      return isLasting && this.#owners[slot] === self;
-    };
-    this.#coverage.update((slot) => coversAll || this.#owners[slot] === self, isListed, nowMs);
+    this.#coverage.update((slot) => coversAll || this.#owners[slot] === self, nowMs);
     if (this.#listeners.size === 0) return;
     const isLed = (slot: number): boolean => Boolean(this.#leaders.get(shards[slot]!)?.nodeId);
     const foreign = Buffer.from(this.#owners.map((one, at) => Number(one !== self && isLed(at))));
     for (const listener of this.#listeners) listener(foreign);
+  }
+
+  #followPrimaries(peerIds: readonly string[], nowMs: number): void {
+    const known = this.#primarySinceMs;
+    const primaries = new Set(this.#owners.map(({ nodeId }) => nodeId));
+    // A short election is no break, because `layout` waits for its end. A lost connection is one.
+    const isElecting = [...this.#leaders.values()].some(
+      ({ nodeId, sinceMs }) => nodeId === '' && nowMs - sinceMs < ELECTION_MS,
+    );
+    for (const id of known.keys()) {
+      if (!primaries.has(id) && !(isElecting && peerIds.includes(id))) known.delete(id);
+    }
+    for (const id of primaries) if (!known.has(id)) known.set(id, nowMs);
   }
 
   #followLeaders(shards: ReadonlySet<number>, reachable: readonly string[], nowMs: number): void {

@@ -16,21 +16,9 @@ export class Coverage {
   /** No scan that began before this time is still in progress. */
   #quietMs = -Infinity;
 
-  /** By slot, when a map may last have named this node. Before its start, any may have. */
-  readonly #listedMs: Float64Array;
-
-  constructor(startedMs: number) {
-    this.#listedMs = new Float64Array(SLOT_COUNT).fill(startedMs);
-  }
-
-  update(
-    isOwn: (slot: number) => boolean,
-    isListed: (slot: number) => boolean,
-    nowMs: number,
-  ): void {
+  update(isOwn: (slot: number) => boolean, nowMs: number): void {
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
       this.#lostMs[slot] = isOwn(slot) ? Infinity : Math.min(this.#lostMs[slot]!, nowMs);
-      this.#listedMs[slot] = isListed(slot) ? Infinity : Math.min(this.#listedMs[slot]!, nowMs);
     }
   }
 
@@ -46,14 +34,18 @@ export class Coverage {
   }
 
   /**
-   * `knownMs` returns the time of the client's knowledge of a slot. Undefined stands for all slots:
+   * `mayMiss` tells whether the client may skip a slot's primary. Undefined stands for all slots:
    * only a client with an outdated map asks a node without any.
    */
-  slots(isScan: boolean, nowMs: number, knownMs: (slot: number) => number): Uint8Array | undefined {
+  slots(
+    isScan: boolean,
+    nowMs: number,
+    mayMiss: (slot: number) => boolean,
+  ): Uint8Array | undefined {
     if (!this.#lostMs.includes(Infinity)) return undefined;
     const sinceMs = this.#sinceMs(isScan, nowMs);
     return new Uint8Array(SLOT_COUNT).map((_, slot) =>
-      Number(this.#lostMs[slot]! > sinceMs || this.#listedMs[slot]! > knownMs(slot)),
+      Number(this.#lostMs[slot]! > sinceMs || mayMiss(slot)),
     );
   }
 

@@ -1,6 +1,6 @@
 /**
  * What a connection's client may know of the primaries. It scans or flushes only those that it
- * knows, so this node covers its former slots until their new primary is surely among them.
+ * knows, so this node also covers the slots of every primary that is newer than that knowledge.
  */
 import type { CommandArgs } from '@cashe/codec';
 import { realClock } from '../../../system/real-time.js';
@@ -69,13 +69,9 @@ export class HeldMap {
     const [[noted], siblings] = await Promise.all([this.#noted, this.#siblings]);
     const oldestMs = siblings.at(-1)?.atMs ?? Infinity;
     const listed = new Set(noted?.text.split(' '));
-    return this.#map.slotsCoveredBy(args, (nodeId, primarySinceMs) => {
+    return this.#map.slotsCoveredBy(args, (nodeId) => {
       const isUnlisted = noted !== undefined && !listed.has(nodeId);
-      const loadedMs = Math.min(
-        this.#sinceMs,
-        isUnlisted ? noted.atMs : Infinity,
-        oldestMs < primarySinceMs ? oldestMs : Infinity,
-      );
+      const loadedMs = Math.min(this.#sinceMs, isUnlisted ? noted.atMs : Infinity, oldestMs);
       return Math.max(loadedMs, this.#redirectedMs.get(nodeId) ?? -Infinity);
     });
   }
