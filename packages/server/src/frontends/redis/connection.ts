@@ -454,6 +454,8 @@ export class Connection implements Client, PipelineOwner {
       this.pipeline.add(unit);
     } else if (local !== undefined) {
       this.#running = route.statistics;
+      // MULTI and EXEC are part of a transaction, which is ordered by its keys.
+      if (local.inTransaction !== 'run') this.pipeline.fence();
       const timing = this.pipeline.length === 0 ? 'immediate' : timingOf(local, args, this);
       if (timing === 'immediate') this.#runLocal(local, args);
       else if (timing === 'alone') this.#held = { local, args };

@@ -58,6 +58,8 @@ export class Lanes {
       unit.lane ??= this.#laneOf(unit);
       const { bytes, lane } = unit;
       if (lane === ALONE || unit.needsDriver || bytes > port.requestBytesMax) break;
+      if (unit.followsFence && (at > 0 || (inFlight.length === 0 && this.areInterrupted(units))))
+        break;
       byLane ??= busyLanes(inFlight);
       const request = byLane.get(lane);
       if (request === undefined) {
@@ -74,7 +76,7 @@ export class Lanes {
     return requests;
   }
 
-  /** Whether the units without a lane would cost more commits than a span that has all units. */
+  /** Whether fences and units without a lane would cost more than one request with all units. */
   areInterrupted(units: readonly PendingUnit[]): boolean {
     let commits = 0;
     let hasWrite = false;
@@ -84,7 +86,7 @@ export class Lanes {
       unit.lane ??= this.#laneOf(unit);
       // A script earns its lane only by running outside a span.
       const isOnTrial = unit.isScripting && unit.key !== undefined;
-      if (unit.lane !== ALONE || isOnTrial || !hasWrite) continue;
+      if (!unit.followsFence && (unit.lane !== ALONE || isOnTrial || !hasWrite)) continue;
       if (++commits > SPAN_COMMITS) return true;
       hasWrite = false;
     }

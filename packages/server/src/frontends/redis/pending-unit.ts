@@ -76,6 +76,8 @@ export class PendingUnit implements CommandUnit {
   isMuted = false;
   /** The unit is sent only when all earlier commands have their replies. */
   waitsForEarlier = false;
+  /** A command without keys precedes it, so no unit from here on may overtake an earlier one. */
+  followsFence = false;
   /** Its scripts travel as sources, because the leader probably lacks them. */
   sendsSources = false;
   /** The replies to a transaction's MULTI and queued commands, if they are sent with its own. */

@@ -50,6 +50,7 @@ export class Pipeline implements RequestListener {
   #writeCount = 0;
   #publishCount = 0;
   #units: PendingUnit[] = [];
+  #endsWithFence = false;
   /** The requests in flight. Those that were sent together share a list. */
   readonly #waves: RequestSender[][] = [];
   #inputBytes = 0;
@@ -93,7 +94,7 @@ export class Pipeline implements RequestListener {
     return this.#waves.length > 0;
   }
 
-  get isOrderedPerKey(): boolean {
+  get #isOrderedPerKey(): boolean {
     const { clusterMap, port } = this.#owner;
     return clusterMap === undefined ? port.isOrderedPerKey : port.isSharded;
   }
@@ -103,6 +104,8 @@ export class Pipeline implements RequestListener {
     unit.isMuted ||= this.#owner.isMuted;
     // Its messages must not overtake those that this node has yet to publish.
     unit.waitsForEarlier = unit.mayPublish && !this.publishesViaLeader && this.#publishCount > 0;
+    unit.followsFence = this.#endsWithFence;
+    this.#endsWithFence = false;
     this.#owner.tracking?.queued(unit);
     if (unit.isTransaction) this.#joinReplies(unit);
     this.#units = pushed(this.#units, unit);
@@ -110,6 +113,11 @@ export class Pipeline implements RequestListener {
     this.isUsed = true;
     this.usesScripts ||= unit.isScripting;
     this.#counted(unit, 1);
+  }
+
+  /** Makes all later units take effect after all earlier ones, also with order per key. */
+  fence(): void {
+    this.#endsWithFence = this.#units.length > 0;
   }
 
   defer(command: DeferredCommand): void {
@@ -192,7 +200,7 @@ export class Pipeline implements RequestListener {
       return;
     }
     const owner = this.#owner;
-    const isPerKey = this.isOrderedPerKey;
+    const isPerKey = this.#isOrderedPerKey;
     if (isPerKey) {
       this.#lanes ??= new Lanes(owner);
       const requests = this.#lanes.nextRequests(this.#units, this.#unitsMax, waves);
@@ -238,7 +246,7 @@ export class Pipeline implements RequestListener {
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
       if (missingScripts.length > 0) this.#sendSources(next);
     }
-    if (to === 'shard' && this.usesScripts && this.isOrderedPerKey) {
+    if (to === 'shard' && this.usesScripts && this.#isOrderedPerKey) {
       for (const unit of units.slice(0, admitted.length)) {
         if (unit.isScripting) this.#owner.port.scriptReach.stayed(unit);
       }

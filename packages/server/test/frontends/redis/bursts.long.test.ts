@@ -245,7 +245,7 @@ function itNeedsFewCommits(
   if (!pairsAll) return;
   it('for a write paired with each command', async () => {
     const calls = (await everyCall(client)).filter(([name]) => {
-      return !isSharded || !(commandNamed(name)?.isGlobal || name.startsWith('wait'));
+      return !isSharded || !commandNamed(name)?.isGlobal;
     });
     expect(calls.length).toBeGreaterThan(200);
     // To save time, several commands share a burst, which is divided if it costs too much.
@@ -394,6 +394,20 @@ describe('with three shards', () => {
       ['another node', false],
     ])('%s needs few commits', (_name, leads) =>
       itNeedsFewCommits(opener(leads, 'redisAddress'), true, !leads),
+    );
+
+    it.each(['PING', 'PUBLISH quiet 1', 'SELECT 0', 'WAIT 0 0'])(
+      'no write overtakes %s',
+      async (fence) => {
+        const [writer, reader] = [cluster.connect(), cluster.connect()];
+        const [slow, ...later] = range(PAIRS).map(() => `fenced${serial++}`);
+        // Each of these needs a request of its own, so their shard falls behind the others.
+        const earlier = range(3).map((n) => ['HSET', slow, n, 'x'.repeat(600_000)]);
+        const written = writer.pipeline(...earlier, fence, ...later.map((key) => `SET ${key} 1`));
+        while ((await reader.call('EXISTS', ...later)) === 0);
+        expect(await reader.call('HLEN', slow)).toBe(earlier.length);
+        await written;
+      },
     );
   });
 });

@@ -136,8 +136,14 @@ async function play(steps, check = (_connection) => undefined) {
   const one = connection();
   const keysOfUnits = [];
   for (let run = 0; run < 16; run++) one.port.scriptReach.stayed({ commands: [SCRIPT] });
+  const fences = [];
   for (const { at, count, isPerKey, layout, units } of steps) {
     for (const commands of units ?? []) {
+      if (commands === 'fence') {
+        fences.push(keysOfUnits.length);
+        one.pipeline.fence();
+        continue;
+      }
       const numbered = commands.map((args) => [...args, `${keysOfUnits.length}`]);
       keysOfUnits.push(numbered.flatMap(listedKeys));
       one.add(...numbered);
@@ -152,7 +158,7 @@ async function play(steps, check = (_connection) => undefined) {
   await one.drain();
   expect(one.written).toEqual(keysOfUnits.map((_, number) => `${number}`));
   expect(one.pipeline.heldBytes).toBe(0);
-  return { effects: one.effects, keysOfUnits };
+  return { effects: one.effects, fences, keysOfUnits };
 }
 
 it('runs the units of each key once and in order, and replies in order', async () => {
@@ -168,6 +174,19 @@ it('runs the units of each key once and in order, and replies in order', async (
         .some((later) => later < number && areOrdered(keysOfUnits[later], keysOfUnits[number])),
     );
     expect(overtakers).toEqual([]);
+  });
+  await fc.assert(property, { numRuns: 100 });
+});
+
+it('lets no unit cross a fence', async () => {
+  const writes = anyUnit.filter(([[name]]) => name !== 'HGET');
+  const units = fc.oneof({ weight: 3, arbitrary: writes }, fc.constant('fence'));
+  const steps = stepsOf(units, fc.record({ isPerKey: fc.boolean() }));
+  const property = fc.asyncProperty(steps, async (given) => {
+    const { effects, fences, keysOfUnits } = await play(given);
+    expect(effects).toHaveLength(keysOfUnits.length);
+    const stretches = effects.map((number) => fences.filter((at) => at <= number).length);
+    expect(stretches).toEqual(stretches.toSorted((a, b) => a - b));
   });
   await fc.assert(property, { numRuns: 100 });
 });

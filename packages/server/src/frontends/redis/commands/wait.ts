@@ -28,9 +28,8 @@ export function waitCommands(replication: Replication): readonly PortCommand[] {
     const waitMs = Math.min(timeoutMs || WAIT_MS_MAX, WAIT_MS_MAX);
     return whenSettled(replication.waitFor(wanted, waitMs).then(replyOf));
   };
-  // With order per key, WAIT also keeps later writes from overtaking earlier ones.
-  const timingFor = (wanted: Bytes, { pipeline }: Connection): Timing =>
-    Number(wanted) > replication.guaranteedCount || pipeline.isOrderedPerKey ? 'alone' : 'deferred';
+  const timingFor = (wanted: Bytes): Timing =>
+    Number(wanted) > replication.guaranteedCount ? 'alone' : 'deferred';
   return [
     {
       name: 'wait',
@@ -38,7 +37,7 @@ export function waitCommands(replication: Replication): readonly PortCommand[] {
       summary: 'Returns the number of followers that have every acknowledged write.',
       syntax: 'numreplicas timeout',
       arity: 3,
-      timing: (args, client) => timingFor(args[1]!, client),
+      timing: (args) => timingFor(args[1]!),
       inTransaction: 'queue',
       run: (client, args) => wait(client, integerOf(args[1]!), args[2]!, (count) => count),
     },
@@ -48,7 +47,7 @@ export function waitCommands(replication: Replication): readonly PortCommand[] {
       summary: 'Returns 1 and the number of further disks with every acknowledged write.',
       syntax: 'numlocal numreplicas timeout',
       arity: 4,
-      timing: (args, client) => timingFor(args[2]!, client),
+      timing: (args) => timingFor(args[2]!),
       inTransaction: 'queue',
       run: (client, args) => {
         if (![0, 1].includes(integerOf(args[1]!))) throw new CommandError(LOCAL_RANGE);
