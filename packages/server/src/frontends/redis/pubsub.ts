@@ -268,7 +268,8 @@ function publishCommand(pubsub: PubSub, kind: 'channel' | 'shard'): ConnectionCo
     summary: `Sends a message to the subscribers of a ${isSharded ? 'shard ' : ''}channel.`,
     syntax: `${NOUNS[kind]} message`,
     arity: 3,
-    timing: 'deferred',
+    // The keyspace events of later writes must not overtake the message.
+    timing: () => (pubsub.wantsEvents ? 'alone' : 'deferred'),
     // Only the leader can put the message between the keyspace events of the writes around it.
     applies: (_args, client) => !(client.isWritingToOneShard && pubsub.wantsEvents),
     run: (client, args) => (responder) => {

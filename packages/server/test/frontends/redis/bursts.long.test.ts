@@ -329,6 +329,7 @@ describe('with one shard,', () => {
     expect(await received('SET a 1', ...many, script)).toBe(`${range(300).join(' ')} script`);
     await cluster.connect(node).call('CONFIG', 'SET', 'notify-keyspace-events', 'E$');
     expect(await received('SET a 1', 'PUBLISH news 1', 'SET b 1')).toBe('a 1 b');
+    expect(await received('GET a', 'PUBLISH news 1', 'SET b 1')).toBe('1 b');
     await cluster.connect(node).call('CONFIG', 'SET', 'notify-keyspace-events', '');
   });
 
@@ -409,5 +410,16 @@ describe('with three shards', () => {
         await written;
       },
     );
+  });
+
+  it('no keyspace event overtakes an earlier message', async () => {
+    const node = await nodeThat(true);
+    const [client, subscriber] = [cluster.connect(node), cluster.connect(node)];
+    await admin.changeSettings({ changes: { pipelineOrder: PipelineOrder.CONNECTION } });
+    await client.call('CONFIG', 'SET', 'notify-keyspace-events', 'E$');
+    await subscriber.call('PSUBSCRIBE', '*');
+    const numbers = range(300).map(String);
+    await client.pipeline('DEL a', ...numbers.map((n) => `PUBLISH news ${n}`), 'SET a 1');
+    for (const number of numbers) expect((await subscriber.read())[3]).toBe(number);
   });
 });
