@@ -72,7 +72,7 @@ export class PortState {
   readonly limitLog: LimitLog;
   /** The quota for buffered request bytes across all connections. */
   readonly input: Quotas;
-  /** The quota for the replies that requests in flight hold; see reply-holder.ts. */
+  /** The part of `input` that the held replies of requests may take; see reply-holder.ts. */
   readonly heldReplies: Quotas;
   /** Large commands take turns beyond this many bytes. */
   readonly largeBytesMax: () => number;

@@ -43,6 +43,10 @@ export class ReplyHolder implements HeldReplies {
     const { port, replyRoom } = this.#owner;
     if (this.#bytes + reply.length > Math.min(this.#bytesMax, replyRoom)) return undefined;
     if (!port.heldReplies.take(this.#origin, reply.length)) return undefined;
+    if (!port.input.take(this.#origin, reply.length)) {
+      port.heldReplies.give(this.#origin, reply.length);
+      return undefined;
+    }
     this.#bytes += reply.length;
     this.#latest ??= new Map();
     this.#latest.set(unitIndex, this.#pieces.length);
@@ -79,6 +83,7 @@ export class ReplyHolder implements HeldReplies {
     this.#bytesMax = 0;
     if (this.#bytes === 0) return;
     this.#owner.port.heldReplies.give(this.#origin, this.#bytes);
+    this.#owner.port.input.give(this.#origin, this.#bytes);
     this.#bytes = 0;
     this.#pieces = [];
   }

@@ -11,9 +11,14 @@ import { scriptedLeader } from './scripted-leader.js';
 const OK = '+OK\r\n';
 
 function holderWith(replyRoom = Infinity) {
+  const input = new Quotas('portBytes', () => 1 << 30);
   const heldReplies = new Quotas('portBytes', () => 1 << 30);
-  const owner = { origin: { principal: 'a', address: 'b' }, port: { heldReplies }, replyRoom };
-  return { heldReplies, holder: new ReplyHolder(owner, 0) };
+  const owner = {
+    origin: { principal: 'a', address: 'b' },
+    port: { heldReplies, input },
+    replyRoom,
+  };
+  return { heldReplies, input, holder: new ReplyHolder(owner, 0) };
 }
 
 describe('held replies', () => {
@@ -57,6 +62,15 @@ describe('held replies', () => {
       expect([holder.keep('late', 0), heldReplies.total]).toEqual([undefined, 0]);
     });
     fc.assert(property, { numRuns: 60 });
+  });
+
+  it('count as buffered input', () => {
+    const { heldReplies, holder, input } = holderWith();
+    expect([holder.keep(OK, 0), input.total]).toEqual([0, OK.length]);
+    input.add({ principal: 'other', address: 'c' }, 1 << 30);
+    expect(holder.keep(OK, 1)).toBeUndefined();
+    holder.release();
+    expect([heldReplies.total, input.total]).toEqual([0, 1 << 30]);
   });
 
   it('lose only a few pieces, and only once, if another client has changed a collection', () => {
