@@ -16,7 +16,8 @@ export class Transaction {
   /** Undefined after an error, which makes EXEC fail. */
   unit: PendingUnit | undefined = new PendingUnit(true);
   locals: QueuedLocal[] = [];
-  hasSelect = false;
+  /** The argument of the last SELECT. */
+  selected: Bytes | undefined;
   /** Why the transaction was aborted, if no queued command's error has told the client. */
   abortReason: Bytes | undefined;
   #argumentCount = 0;
@@ -41,7 +42,7 @@ export class Transaction {
     if (command !== undefined) unit.add(command, args, port.scripts);
     else if (!this.#admitLocal(args)) return TOO_MANY_LOCALS;
     else this.locals.push({ index: unit.commands.length + this.locals.length, args });
-    this.hasSelect ||= command?.name === 'select';
+    if (command?.name === 'select') this.selected = args[1];
     this.#argumentCount += args.length;
     // Short arguments take more memory on the heap than in the input.
     unit.heldBytes += Math.max(inputBytes, (args.length + 1) * ARGUMENT_HEAP_BYTES);

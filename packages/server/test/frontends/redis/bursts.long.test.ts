@@ -119,6 +119,10 @@ const mixes = {
     ['MULTI', `INCR ${key}`, 'ACL WHOAMI', 'EXEC'],
     [...queued(2), [n + 1, 'default']],
   ],
+  'a transaction that visits another database': (key, n) => [
+    ['MULTI', 'SELECT 2', `INCRBY ${key} 2`, 'SELECT 0', 'EXEC', `INCR ${key}`],
+    [...queued(3), ['+OK', 2 * n + 2, '+OK'], n + 1],
+  ],
   'a read of several keys': (key, n) => [
     [`INCR ${key}:${n}`, `MGET ${key}:${n} ${key}:${n + 1} ${key}:0`],
     [1, ['1', null, '1']],

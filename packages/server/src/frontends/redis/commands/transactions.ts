@@ -104,7 +104,7 @@ function exec(client: Connection): Reply | Later {
   if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
   client.transaction = undefined;
   client.watches = undefined;
-  const { unit, locals, hasSelect } = transaction;
+  const { unit, locals, selected } = transaction;
   if (unit === undefined) {
     const { abortReason } = transaction;
     const cause = abortReason === undefined ? ' previous errors.' : `: ${abortReason}`;
@@ -118,7 +118,11 @@ function exec(client: Connection): Reply | Later {
     const { statistics } = client.routes.named('exec')!;
     unit.sharesLatency(statistics);
     client.pipeline.add(unit);
-    if (locals.length === 0 && !hasSelect) {
+    const hasSelect = selected !== undefined;
+    // Otherwise the database of later commands depends on whether the transaction runs.
+    const keepsDatabase =
+      !hasSelect || (selected === `${unit.database}` && client.port.mixesRequests);
+    if (locals.length === 0 && keepsDatabase) {
       unit.statistics = statistics;
       responder.replyEncoded('');
       return;
