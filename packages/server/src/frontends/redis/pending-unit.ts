@@ -62,6 +62,8 @@ export class PendingUnit implements CommandUnit {
   heldBytes = 0;
   /** The scripts that these commands run, kept here because the script cache may evict them. */
   scripts: readonly Script[] = none;
+  /** Set if the unit is a SCRIPT LOAD. */
+  loadedSource: Bytes | undefined = undefined;
   /** If set, the reply goes to this callback and is not written to the client. */
   done: ((reply: Bytes) => void) | undefined = undefined;
   /** The counters of the client's command that this unit completes, if it has no `done`. */

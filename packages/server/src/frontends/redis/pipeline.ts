@@ -120,6 +120,10 @@ export class Pipeline implements RequestListener {
     this.#endsWithFence = this.#units.length > 0;
   }
 
+  lastUnsent(matches: (unit: PendingUnit) => boolean): PendingUnit | undefined {
+    return this.#units.findLast((one) => !one.isSent && one.reply === undefined && matches(one));
+  }
+
   defer(command: DeferredCommand): void {
     const last = this.#units.at(-1);
     if (last === undefined) this.due.addCommand(command);

@@ -127,6 +127,10 @@ const mixes = {
     [`INCR ${key}:${n}`, `MGET ${key}:${n} ${key}:${n + 1} ${key}:0`],
     [1, ['1', null, '1']],
   ],
+  'a script that is loaded again': (key, n) => [
+    [`INCR ${key}`, ['SCRIPT', 'LOAD', `return '${key}${n % 2}'`]],
+    [n + 1, sha1(`return '${key}${n % 2}'`)],
+  ],
   'an unknown script': (key, n) => [
     [`INCR ${key}`, `EVALSHA ${sha1(key + n)} 0`],
     [n + 1, expect.stringMatching(/^-NOSCRIPT/)],

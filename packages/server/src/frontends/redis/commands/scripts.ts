@@ -1,5 +1,5 @@
 /** SCRIPT. The node's cache decides which scripts exist; the leader compiles them. */
-import { binaryOfReply, type CommandArgs } from '@cashe/codec';
+import { type Bytes, binaryOfReply, type CommandArgs } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import type { Later } from '../client.js';
 import type { Connection } from '../connection.js';
@@ -28,17 +28,33 @@ function load(client: Connection, args: CommandArgs): Later {
   const source = args[2]!;
   const isNew = !scripts.has(source);
   const { digest } = scripts.add(source, false);
-  const unit = new PendingUnit(false);
-  unit.add(client.routes.named('script')!.command!, args, scripts);
-  unit.heldBytes = source.length;
-  unit.isMuted = true;
-  client.pipeline.add(unit);
+  const unit = waitingLoad(client, source) ?? queueLoad(client, args);
   return client.whenDue((responder) => {
     const reply = binaryOfReply(unit.reply!);
     if (!reply.startsWith('-')) scripts.add(source, true);
     else if (isNew) scripts.delete(digest);
     responder.replyEncoded(reply);
   });
+}
+
+/** A load visits each shard and so ends a request. Its repetitions share its reply instead. */
+function waitingLoad({ pipeline, port }: Connection, source: Bytes): PendingUnit | undefined {
+  if (!port.isSharded) return undefined;
+  // A transaction in between may flush the scripts.
+  const unit = pipeline.lastUnsent(
+    (one) => one.isGlobal && (one.isTransaction || one.loadedSource === source),
+  );
+  return unit?.isTransaction ? undefined : unit;
+}
+
+function queueLoad(client: Connection, args: CommandArgs): PendingUnit {
+  const unit = new PendingUnit(false);
+  unit.add(client.routes.named('script')!.command!, args, client.port.scripts);
+  unit.heldBytes = args[2]!.length;
+  unit.loadedSource = args[2];
+  unit.isMuted = true;
+  client.pipeline.add(unit);
+  return unit;
 }
 
 /** Looks twice: a later command may add a script, and an earlier one may fail to compile it. */
