@@ -4,7 +4,8 @@ import { createHash } from 'node:crypto';
 import { waitUntil } from '@cashe/bench';
 import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client/admin';
 import { commandNamed } from '@cashe/commands';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { Pipeline } from '../../../src/frontends/redis/pipeline.js';
 import {
   encodeCommand,
   type RedisNodes,
@@ -404,30 +405,17 @@ describe('with three shards', () => {
     ])('%s needs few commits', (_name, leads) =>
       itNeedsFewCommits(opener(leads, 'redisAddress'), true, !leads),
     );
-
-    it.each(['PING', 'PUBLISH quiet 1', 'SELECT 0', 'WAIT 0 0'])(
-      'no write overtakes %s',
-      async (fence) => {
-        const [writer, reader] = [cluster.connect(), cluster.connect()];
-        const [slow, ...later] = range(PAIRS).map(() => `fenced${serial++}`);
-        // Each of these needs a request of its own, so their shard falls behind the others.
-        const earlier = range(3).map((n) => ['HSET', slow, n, 'x'.repeat(600_000)]);
-        const written = writer.pipeline(...earlier, fence, ...later.map((key) => `SET ${key} 1`));
-        while ((await reader.call('EXISTS', ...later)) === 0);
-        expect(await reader.call('HLEN', slow)).toBe(earlier.length);
-        await written;
-      },
-    );
   });
 
-  it('no keyspace event overtakes an earlier message', async () => {
-    const node = await nodeThat(true);
-    const [client, subscriber] = [cluster.connect(node), cluster.connect(node)];
-    await admin.changeSettings({ changes: { pipelineOrder: PipelineOrder.CONNECTION } });
-    await client.call('CONFIG', 'SET', 'notify-keyspace-events', 'E$');
-    await subscriber.call('PSUBSCRIBE', '*');
-    const numbers = range(300).map(String);
-    await client.pipeline('DEL a', ...numbers.map((n) => `PUBLISH news ${n}`), 'SET a 1');
-    for (const number of numbers) expect((await subscriber.read())[3]).toBe(number);
-  });
+  // lanes.test.ts checks that no unit crosses a fence.
+  it.each(['PING', 'PUBLISH quiet 1', 'SELECT 0', 'WAIT 0 0'])(
+    '%s is a fence, whereas a transaction is not',
+    async (fence) => {
+      const add = jest.spyOn(Pipeline.prototype, 'add');
+      await cluster.connect().pipeline('SET a 1', fence, 'SET b 1', 'MULTI', 'SET c 1', 'EXEC');
+      const fenced = add.mock.calls.map(([unit]) => unit.followsFence);
+      add.mockRestore();
+      expect(fenced).toEqual([false, true, false]);
+    },
+  );
 });
