@@ -22,6 +22,7 @@ import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep }
 import type { BatchResponse, Transmission, TransmissionOwner } from './transmission.js';
 import { UnconfirmedCommands } from './unconfirmed-commands.js';
 import {
+  hasOvertaken,
   settleMixed,
   settleRejected,
   settleWritten,
@@ -311,7 +312,7 @@ export class WriteLane implements TransmissionOwner {
       this.late.served(transmission, batch.calls.length, skippedCount(batch, response));
       const redirects: Redirect[] = [];
       const { ledger } = this.#context;
-      this.#requeueSkipped(batch, response);
+      this.#requeueSkipped(batch, response, redirects);
       const settle = batch.isMixed ? settleMixed : settleWritten;
       const payloadBytes = settle(ledger, batch, response, redirects);
       if (redirects.length > 0) {
@@ -337,11 +338,17 @@ export class WriteLane implements TransmissionOwner {
   /**
    * No call that must follow a skipped one has been sent, so that simply returns to the queue. It
    * must be there before an earlier call is redirected or keeps its place, which holds it back too.
+   * A leader of an older release runs the rest of the batch, though. Its skipped calls then go
+   * through `redirects`, which fails those that were overtaken.
    */
-  #requeueSkipped(batch: NumberedBatch, response: WriteResponse): void {
+  #requeueSkipped(batch: NumberedBatch, response: WriteResponse, redirects: Redirect[]): void {
     const skipped = skippedCalls(batch, response);
     if (skipped.length === 0) return;
     batch.redirected = new Set(skipped);
+    if (hasOvertaken(batch, response, skipped)) {
+      for (const call of skipped) redirects.push({ call, to: this.#group });
+      return;
+    }
     const open = skipped.filter(({ isSettled }) => !isSettled);
     for (const call of open) this.#context.ledger.unsealed(call);
     this.insert(open);

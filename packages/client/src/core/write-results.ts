@@ -2,6 +2,7 @@ import { Code, decodeMixedResult, unlessMalformed, type WriteResponse } from '@c
 import type { NumberedBatch } from './batch.js';
 import type { CallLedger } from './call-ledger.js';
 import type { Failure } from './error.js';
+import { KeyUses } from './key-uses.js';
 import type { Redirect } from './lane-context.js';
 import type { OpCall } from './op-call.js';
 import { describeResponse, errorCodeOf } from './retry.js';
@@ -96,6 +97,20 @@ export function skippedCalls(
   }
   if (skipped[0] !== undefined) skipped[0].needsPlainBatch = true;
   return skipped;
+}
+
+/** Whether the leader has run a later call of the batch on a key of a skipped one. */
+export function hasOvertaken(
+  { calls }: NumberedBatch,
+  { exceptions }: WriteResponse,
+  skipped: readonly OpCall[],
+): boolean {
+  const undone = new Set<OpCall | undefined>(skipped);
+  for (const { code, index, result } of exceptions) {
+    if (code !== Code.OK || !result?.length) undone.add(calls[index]);
+  }
+  const done = new KeyUses(calls.filter((call) => !undone.has(call)));
+  return skipped.some((call) => done.includes(call, call.position));
 }
 
 /** Like `settleWritten`, for a mixed batch. Its response lists every op. */
