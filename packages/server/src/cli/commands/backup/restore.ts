@@ -14,6 +14,7 @@ import { type Batch, forEachBatch, inspect } from './backup-batches.js';
 import type { RestoreFlags } from './backup-command.js';
 import { Progress } from './backup-progress.js';
 import { writeEntry } from './entry-writer.js';
+import { countEvictions } from './evictions.js';
 import { addKeyGroups, isAsLarge, settingDifferences } from './kept-settings.js';
 import {
   itemsTtlMs,
@@ -64,8 +65,20 @@ export async function restore(
         ? await StagingNames.open(clusterDestination(kv), await readSettings())
         : undefined;
     const run = new Restore(kv, io, total, { dryRun, ifAbsent, keepsTtl, staging, usesReserve });
-    if (dryRun) await forEachBatch(selection, (batch) => run.preview(batch));
-    else await run.writeAndVerify((each) => forEachBatch(selection, each));
+    const evictions = ifAbsent && !dryRun ? await countEvictions(openCluster, caller) : undefined;
+    try {
+      if (dryRun) await forEachBatch(selection, (batch) => run.preview(batch));
+      else await run.writeAndVerify((each) => forEachBatch(selection, each));
+    } finally {
+      const evicted = await evictions?.();
+      if (evicted) {
+        io.printError(
+          `cashe: warning: the cluster evicted ${quantity(evicted, 'key')} during the restore, ` +
+            'so writes that are newer than the backup may be lost; to prevent that, ' +
+            'first run: cashe config set cache.eviction noeviction',
+        );
+      }
+    }
     const exitCode = await run.report();
     for (const difference of settings && current ? settingDifferences(settings, current) : []) {
       io.printError(`cashe: warning: ${difference}`);

@@ -117,6 +117,17 @@ describe('a restore into a sharded cluster that is in use', () => {
   });
 });
 
+it('warns if a restore with --if-absent evicts newer keys', async () => {
+  const config = configOf('small.json', { cache: { capacity: 2 } });
+  const node = await nodes.one({ id: 'small', config });
+  const restore = async () => (await runAt(node, 'restore', file, '--if-absent')).text;
+  await runAt(node, 'set', 'old', 'value');
+  await runAt(node, 'backup', file);
+  for (const key of ['new', 'newer']) await runAt(node, 'set', key, 'value');
+  expect(await restore()).toContain('evicted 1 key during the restore');
+  expect(await restore()).toBe('0 entries restored\n1 existing key kept\n');
+});
+
 it('carries the access policy to another cluster, only if both commands ask for it', async () => {
   const grants = (prefix: string, ...verbs: string[]) => verbs.map((verb) => ({ verb, prefix }));
   const secured = (...names: string[]) =>
