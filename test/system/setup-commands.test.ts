@@ -85,6 +85,21 @@ it('rotates the CA so that the files of consecutive steps trust each other', () 
   expect(sh('cat cluster/retired/*.key')).toBe(oldKey);
 });
 
+it('finishes a rotation only with a revocation list from the new CA', () => {
+  const writeList = () =>
+    sh(`cd cluster; touch revoked.txt
+      printf '[ca]\ndefault_ca=c\n[c]\ndatabase=revoked.txt\ndefault_md=sha256\n' >ca.cnf
+      openssl ca -config ca.cnf -cert ca.crt -keyfile ca.key -gencrl -crldays 1 -out ca.crl`);
+  init('a');
+  writeList();
+  cashe('cert rotate-ca start');
+  cashe('cert rotate-ca switch');
+  expect(cashe('cert rotate-ca finish', 2)).toContain('write it again with the new CA');
+  writeList();
+  cashe('cert rotate-ca finish');
+  verify('hosts/a/node', '-crl_check -CRLfile cluster/hosts/a/ca.crl', 'cluster/hosts/a/ca.crt');
+});
+
 it("keeps secrets private, and the operator's changes when it adds or replaces a host", () => {
   init('a b=10.0.0.2');
   sh('echo CASHE_NODE_ZONE=z >>cluster/hosts/a/node.env; sed -i s/9464/9000/ cluster/cashe.yaml');

@@ -7,6 +7,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorText } from '../../../calls.js';
+import { RevocationListError, readRevocationLists } from '../../../operator.js';
 import { readPemFile } from '../../connection/call-options.js';
 import { createFile, fail, namesIn, PUBLIC_MODE, readText, replaceFile } from './setup-files.js';
 import { newAuthority, type Signer } from './x509.js';
@@ -83,16 +84,31 @@ export class Authority {
 
   /** Retires every other CA. That needs no key, so a rotation also replaces a lost one. */
   switchToNext(): void {
-    const { fingerprint256 } = this.signer(this.#nextKeyFile).certificate;
-    const former = this.trusted().filter((one) => one.fingerprint256 !== fingerprint256);
+    const next = this.signer(this.#nextKeyFile).certificate;
+    const former = this.trusted().filter((one) => one.fingerprint256 !== next.fingerprint256);
+    // `openssl ca`, which writes the revocation list, pairs ca.key with the first certificate.
+    replaceFile(this.file, [next, ...former].join(''), PUBLIC_MODE);
     const base = join(this.#retired, `ca-${new Date().toISOString().replace(/[-:.]/g, '')}`);
     if (former.length > 0) createFile(`${base}.crt`, former.join(''), PUBLIC_MODE);
     if (existsSync(this.#keyFile)) renameSync(this.#keyFile, `${base}.key`);
     renameSync(this.#nextKeyFile, this.#keyFile);
   }
 
+  /** Fails if the nodes would then reject the revocation list. */
   distrustRetired(): void {
-    replaceFile(this.file, this.#unretired().join(''), PUBLIC_MODE);
+    const remaining = this.#unretired();
+    const list = join(this.#directory, 'ca.crl');
+    try {
+      if (existsSync(list)) readRevocationLists(Buffer.from(readText(list)), remaining);
+    } catch (error) {
+      if (!(error instanceof RevocationListError)) throw error;
+      fail(
+        `nodes with tls.crl could not start after this step: ${list} ${error.message}; ` +
+          'write it again with the new CA (openssl ca -gencrl, see "Revocation" in ' +
+          'docs/security.md), and repeat cashe cert rotate-ca finish',
+      );
+    }
+    replaceFile(this.file, remaining.join(''), PUBLIC_MODE);
   }
 
   /** Copies the trusted CAs and any revocation list to the directories that need them. */
