@@ -100,6 +100,14 @@ it('finishes a rotation only with a revocation list from the new CA', () => {
   verify('hosts/a/node', '-crl_check -CRLfile cluster/hosts/a/ca.crl', 'cluster/hosts/a/ca.crt');
 });
 
+it('makes an existing directory private, or warns if it has unrelated files', () => {
+  sh('mkdir -m 755 cluster site; touch site/index.html');
+  expect(init('a')).not.toContain('chmod');
+  expect(init('a --dir=site')).toContain('chmod 700 site');
+  const modes = ['cluster', 'site'].map((name) => statSync(join(cwd, name)).mode & 0o777);
+  expect(modes).toEqual([0o700, 0o755]);
+});
+
 it("keeps secrets private, and the operator's changes when it adds or replaces a host", () => {
   init('a b=10.0.0.2');
   sh('echo CASHE_NODE_ZONE=z >>cluster/hosts/a/node.env; sed -i s/9464/9000/ cluster/cashe.yaml');

@@ -2,7 +2,7 @@
  * `cashe init`. The CA, the certificates, `backup.token`, `cashe.yaml` and each host's `node.env`
  * are created once, and then belong to the operator. Every run derives all other files from them.
  */
-import { copyFileSync, existsSync, rmSync } from 'node:fs';
+import { chmodSync, copyFileSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseConfig, readConfigText } from '../../../config/index.js';
 import { newToken } from '../../../operator.js';
@@ -29,6 +29,10 @@ import {
   replaceFile,
 } from './setup-files.js';
 
+/** What `cashe cert` or the operator may put into the directory before the first run. */
+const PREPARED_NAME = /^(ca\..+|cashe\.yaml|backup\.token|admin|client|hosts|retired)$/;
+const STICKY_BIT = 0o1000;
+
 interface Plan {
   readonly hosts: readonly Host[];
   readonly config: string;
@@ -43,6 +47,7 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   const { backupToken, config, hosts } = plan;
   const authority = new Authority(flags.dir);
   if (!authority.exists) await authority.create();
+  const warning = makePrivate(flags.dir);
   const nodes = hosts.map(({ id, name }) => wantedIn(flags.dir, `node/${id}`, [name]));
   for (const wanted of [...nodes, wantedIn(flags.dir, ADMIN, [])]) {
     if (existsSync(wanted.file)) continue;
@@ -58,7 +63,25 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   replaceFile(at('prometheus/prometheus.yml'), prometheusText(hosts), PUBLIC_MODE);
   replaceFile(at('prometheus/alerts.yaml'), readText(packaged('deploy/alerts.yaml')), PUBLIC_MODE);
   authority.distribute();
-  return summaryOf(plan, flags.dir);
+  return summaryOf(plan, flags.dir) + warning;
+}
+
+/**
+ * Closes the directory to other users, because operators save tokens and backups there. Returns a
+ * warning instead if others may depend on it, as with `--dir=/srv`.
+ */
+function makePrivate(directory: string): string {
+  const { mode, uid } = statSync(directory);
+  if ((mode & 0o077) === 0 || process.getuid === undefined) return '';
+  const isOwn = uid === process.getuid() && (mode & STICKY_BIT) === 0;
+  if (isOwn && readdirSync(directory).every((name) => PREPARED_NAME.test(name))) {
+    chmodSync(directory, 0o700);
+    return '';
+  }
+  return (
+    `Warning: ${directory} is open to other users. Before you save a token or a backup there, ` +
+    `run: chmod 700 ${shellWord(directory)}\n`
+  );
 }
 
 /** Validates all input before anything is written. */
