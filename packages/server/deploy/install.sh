@@ -34,6 +34,14 @@ check_installed_node() {
     fail 'the new and the installed certificates do not trust each other: the files are for another cluster, or this host has missed a step of a CA rotation; --force installs them anyway'
 }
 
+check_data_dir() {
+  installed=$(sed -n 's/^RequiresMountsFor=//p' $units/cashe.service.d/host.conf 2>/dev/null || true)
+  # A node that was installed by hand has no host.conf.
+  if [ -z "$installed" ] && [ -d /var/lib/cashe/wal ]; then installed=/var/lib/cashe; fi
+  [ -z "$installed" ] || [ "$installed" = "$DATA_DIR" ] || [ "$installed" -ef "$DATA_DIR" ] ||
+    fail "the data directory would change from $installed to $DATA_DIR; to move it, stop the node, copy its data there, and pass --force"
+}
+
 # Renames the file $1 into place, because a running node reloads it. $2 is its mode.
 put() {
   install -m "${2:-640}" -g cashe "$1" "$etc/$1.new"
@@ -59,10 +67,12 @@ install_node() {
   put node.env
   install -d -m 700 -o cashe -g cashe "$DATA_DIR"
   install -m 644 systemd/* $units
+  set -- $(systemctl --version)
+  # Older versions reject a oneshot unit that has Restart=.
+  [ "$2" -ge 244 ] || sed -i '/^Restart/d' $units/cashe-backup.service
   mkdir -p $units/cashe.service.d
   {
     printf '# install.sh overwrites this file.\n[Unit]\nRequiresMountsFor=%s\n' "$DATA_DIR"
-    set -- $(systemctl --version)
     [ "$2" -ge 246 ] || printf '[Service]\nType=exec\n'
   } >$units/cashe.service.d/host.conf
   systemctl daemon-reload
@@ -92,13 +102,15 @@ node -e 'const [a, b] = process.versions.node.split("."); process.exit(a * 1000 
   fail 'Cashe is not in /opt/cashe/current; run cashe init without --no-program'
 trusts ca.crt node.crt || fail 'ca.crt is empty or has not signed node.crt; copy the directory again'
 [ $force = yes ] || [ ! -f $etc/node.env ] || check_installed_node
+systemctl is-active --quiet cashe || restart=yes
+[ $force = yes ] || [ $restart = no ] || check_data_dir
 
 id cashe >/dev/null 2>&1 || useradd --system --user-group --shell /usr/sbin/nologin cashe
 install -d -m 750 -g cashe $etc
 for file in ca.crt node.key node.crt; do put $file; done
 [ ! -f ca.crl ] || put ca.crl
 
-if [ $restart = no ] && systemctl is-active --quiet cashe; then
+if [ $restart = no ]; then
   echo "node $NODE_ID keeps running, and loads its certificates; other changes need --restart"
 else
   install_node
