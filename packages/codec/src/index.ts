@@ -197,6 +197,7 @@ export {
   PIECE_DIGEST_BYTES,
   piecesOf,
   ReplyShortener,
+  withoutRepeats,
 } from './commands/held-replies.js';
 export {
   type CollectionType,
@@ -313,6 +314,7 @@ export {
   PREVIOUS_OPS_MAX,
   PRINCIPAL_BYTES_MAX,
   RECENCY_HINTS_MAX,
+  SCANS_PER_BATCH_MAX,
   SHORT_KEY_BYTES_MAX,
   STALLING_BYTES_MIN,
   shardBytesMin,

@@ -58,6 +58,8 @@ export const TRANSACTION_OPS_MAX = 128;
 export const TRANSACTION_VALUE_BYTES_MAX: number = 256 * KIB;
 /** Maximum ops per batch that return the previous value, so that the response fits one message. */
 export const PREVIOUS_OPS_MAX = 4;
+/** A scan page takes 1-2 ms, so a batch of 1,024 scans would block the event loop. */
+export const SCANS_PER_BATCH_MAX = 4;
 
 /** Default limit on a session's unacknowledged batches. */
 export const SESSION_WINDOW_DEFAULT = 64;

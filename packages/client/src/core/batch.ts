@@ -8,6 +8,7 @@ import {
   OpsEncoder,
   opWeight,
   quoted,
+  SCANS_PER_BATCH_MAX,
   TAG_BYTES,
 } from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
@@ -187,7 +188,9 @@ export class Batcher {
     const { limits, bytesMax, mustWait, deadlines } = bounds;
     const encoder = this.#encoderFor(limits);
     const calls: OpCall[] = [];
+    let scans = 0;
     let weight = 0;
+    let hasCommand = false;
     let omittedBytes = 0;
     for (;;) {
       const call = queue.peek();
@@ -210,7 +213,10 @@ export class Batcher {
       }
       const isOtherKind = calls.length > 0 && call.isEvaluated !== calls[0]!.isEvaluated;
       if (call.isWrite && isOtherKind && bounds.mixes !== true) break;
-      weight += opWeight(call.op);
+      // The node would return further scans unserved, so every few would take a round trip.
+      if (call.isForAll && !call.isWrite && ++scans > SCANS_PER_BATCH_MAX) break;
+      weight += opWeight(call.op, hasCommand);
+      hasCommand ||= call.isEvaluated;
       if (calls.length > 0 && weight > limits.batchOpsMax) break;
       // `call.bytes` is an upper bound of the encoded size, and the nonce takes 8 bytes.
       if (calls.length > 0 && encoder.byteLength + omittedBytes + call.bytes + 8 > bytesMax) break;

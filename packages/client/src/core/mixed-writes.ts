@@ -4,7 +4,7 @@
  * calls on other keys. If that is not enough, they share a batch, which costs the leader more. See
  * docs/internals/requests.md#order-of-calls.
  */
-import { mayMix } from '@cashe/codec';
+import { mayMix, opWeight } from '@cashe/codec';
 import type { NumberedBatch } from './batch.js';
 import { KeyUses } from './key-uses.js';
 import type { OpCall } from './op-call.js';
@@ -50,8 +50,15 @@ export function nextBatch(
   mustWait: (call: OpCall) => boolean,
   acceptsMixed: boolean,
 ): Partition {
-  if (!acceptsMixed || !isMixable(calls[0]!) || sortsWell(calls)) return ofOneKind(calls, mustWait);
+  const sorted = ofOneKind(calls, mustWait);
+  if (!acceptsMixed || !isMixable(calls[0]!)) return sorted;
+  // Unlike those of a mixed batch, the results of an ordinary one are not logged.
+  if (sorted[0].some(returnsValues) || sortsWell(calls)) return sorted;
   return partition(calls, (call) => isMixable(call) && !mustWait(call));
+}
+
+function returnsValues({ op }: OpCall): boolean {
+  return opWeight(op) > opWeight(op, true);
 }
 
 /** The core must be able to resend a command that is skipped, at its place. */

@@ -1,4 +1,12 @@
-import { Code, decodeMixedResult, unlessMalformed, type WriteResponse } from '@cashe/codec';
+import {
+  binaryOf,
+  bytesOfBinary,
+  Code,
+  decodeMixedResult,
+  expandReplies,
+  unlessMalformed,
+  type WriteResponse,
+} from '@cashe/codec';
 import type { NumberedBatch } from './batch.js';
 import type { CallLedger } from './call-ledger.js';
 import type { Failure } from './error.js';
@@ -120,19 +128,22 @@ export function settleMixed(
   { exceptions }: WriteResponse,
   redirects: Redirect[],
 ): number {
+  const shortened = calls.map(({ isEvaluated }, index) =>
+    isEvaluated ? '' : binaryOf(exceptions[index]?.result ?? noBytes),
+  );
+  const results = unlessMalformed(() => expandReplies(shortened, []));
   let payloadBytes = 0;
   for (const [index, call] of calls.entries()) {
     if (redirected?.has(call)) continue;
     const exception = exceptions[index];
-    const result = exception?.result ?? noBytes;
-    payloadBytes += result.length;
+    payloadBytes += exception?.result?.length ?? 0;
     if (exception?.code === Code.OK && call.isEvaluated) {
       ledger.written(call, 0, true, true, exception);
       continue;
     }
     const own =
       exception?.code === Code.OK
-        ? unlessMalformed(() => decodeMixedResult(result))
+        ? results && unlessMalformed(() => decodeMixedResult(bytesOfBinary(results[index]!)))
         : exception && { firstRevision: 0, exceptions: [{ ...exception, index: 0 }] };
     if (own === undefined) ledger.failed(call, unreadable);
     else settleWritten(ledger, { calls: [call], redirected }, own, redirects);

@@ -84,6 +84,22 @@ export class ReplyShortener {
   }
 }
 
+/**
+ * Shortens a result that is not RESP by the pieces that it shares with earlier ones. `logged` has
+ * the numbers of their pieces, and gains the new ones.
+ */
+export function withoutRepeats(result: Bytes, logged: Map<Bytes, number>): Bytes {
+  if (result.length < PIECE_BYTES) return result;
+  const items: (Bytes | number)[] = [];
+  for (let at = 0; at < result.length; at += HELD_BYTES_MIN) {
+    const piece = result.slice(at, at + HELD_BYTES_MIN);
+    const number = logged.get(piece);
+    if (number === undefined) logged.set(piece, -1 - logged.size);
+    items.push(number ?? piece);
+  }
+  return MARK + encodeReply(items, 2);
+}
+
 function numbersOf(digests: Bytes): Map<Bytes, number> {
   const numbers = new Map<Bytes, number>();
   for (let at = 0; at < digests.length; at += PIECE_DIGEST_BYTES) {

@@ -65,6 +65,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   const ops: (DecodedOp | undefined)[] = [];
   const rejections: RejectedOp[] = [];
   let weight = 0;
+  let hasCommand = false;
   let format = 1;
   for (let start = 0; start < end; ) {
     if (weight >= batchOpsMax) return tooLarge(`the batch has more than ${batchOpsMax} ops`);
@@ -86,7 +87,8 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     if (op !== undefined && length > SHORT_KEY_BYTES_MAX)
       format = Math.max(format, formatOfKeys(op));
     ops.push(op);
-    weight += op === undefined ? 1 : opWeight(op);
+    weight += op === undefined ? 1 : opWeight(op, hasCommand);
+    hasCommand ||= op?.kind === 'execute';
     start += length;
   }
   if (weight > batchOpsMax) return tooLarge(`the batch counts as more than ${batchOpsMax} ops`);

@@ -151,10 +151,14 @@ export function encodeTransaction({ conditions, ops, elseOps }: Transaction): Ui
  * Returns how much an op counts against the limits on ops per batch and per log entry. A
  * transaction counts as the number of its conditions and ops. An op that returns values counts as
  * many ops, so that the batch's response always fits in one message. So does a `set` with many
- * tags, to limit the work of applying it.
+ * tags, to limit the work of applying it. Values do not count for an op that follows a command in
+ * its batch, because the leader ends such a batch when its response is full.
  */
-export function opWeight({ kind, returnPrevious, tags, value }: Op): number {
-  if (returnPrevious) return BATCH_OPS_MAX / PREVIOUS_OPS_MAX;
+export function opWeight(
+  { kind, returnPrevious, tags, value }: Op,
+  followsCommand = false,
+): number {
+  if (returnPrevious && !followsCommand) return BATCH_OPS_MAX / PREVIOUS_OPS_MAX;
   if (kind !== 'transaction') return weightOfTags(tags.length);
   const reader = new WireReader(value);
   let steps = 0;
@@ -165,7 +169,10 @@ export function opWeight({ kind, returnPrevious, tags, value }: Op): number {
     steps += isSet ? weightOfTags(countTags(value.subarray(start, reader.pos))) : 1;
     if (tag !== 0x0a && value[start] === GET_TAG) hasGet = true;
   }
-  return Math.min(BATCH_OPS_MAX, hasGet ? Math.max(steps, GETTING_WEIGHT) : steps);
+  return Math.min(
+    BATCH_OPS_MAX,
+    hasGet && !followsCommand ? Math.max(steps, GETTING_WEIGHT) : steps,
+  );
 }
 
 /** Counts the invalidation tags of a valid, encoded `set` op. */

@@ -6,6 +6,7 @@ import {
   type EffectList,
   encodeMixedResult,
   mayMix,
+  withoutRepeats,
 } from '@cashe/codec';
 import { type Evaluator, OpUnit } from '@cashe/commands';
 import type { OpOutcome, OpTrials } from '@cashe/store';
@@ -18,6 +19,7 @@ const request = { database: 0, protocol: 2, scripts: [], suppliesScripts: false 
 /**
  * `changes` are all of the round so far. Returns undefined if the op is skipped, as when it does
  * not fit in the cache. Its client then sends it in an ordinary batch, where `apply` decides.
+ * `pieces` are those of the batch's earlier results.
  */
 export function evaluateMixedOp(
   op: DecodedOp,
@@ -25,10 +27,13 @@ export function evaluateMixedOp(
   changes: readonly EffectList[],
   evaluator: Evaluator,
   budget: BatchBudget,
+  pieces: Map<Bytes, number>,
 ): OpOutcome<Bytes, EffectList> | undefined {
   const trial = mayMix(op) ? trials.run(op, changes, evaluator) : undefined;
   if (trial === undefined) return undefined;
-  const result = encodeMixedResult(trial.revision, trial.exception);
+  const result = withoutRepeats(encodeMixedResult(trial.revision, trial.exception), pieces);
+  // The evaluator would take such a result for one that is not cached.
+  if (result.length > budget.keptReplyBytesMax) return undefined;
   const units = [new OpUnit(trial.edits, result)];
   const evaluated = evaluator.evaluate({ ...request, units }, caller, budget);
   if (evaluated.replies[0]?.[0] !== '$') return undefined;

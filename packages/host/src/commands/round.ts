@@ -291,12 +291,13 @@ export class Round {
       origin.address === '' || ops.length === 1
         ? undefined
         : new SkippedSlots(store.slots.keys.groups);
+    const pieces = new Map<Bytes, number>();
     const outcomes = ops.map((op, index) => {
       if (op === undefined || this.#isParked) return leftUndone;
       const outcome =
         op.kind === 'execute'
           ? this.#evaluateOp(write, op, index, caller, budget, skipped)
-          : this.#evaluateMixed(op, budget);
+          : this.#evaluateMixed(op, budget, pieces);
       // A mixed batch ends at the first op that does not run: an invalidation concerns any key.
       if (write.isMixed && outcome.result === '') budget.exhaust();
       return outcome;
@@ -314,12 +315,19 @@ export class Round {
     return outcomes;
   }
 
-  #evaluateMixed(op: DecodedOp, budget: BatchBudget): Outcome {
+  #evaluateMixed(op: DecodedOp, budget: BatchBudget, pieces: Map<Bytes, number>): Outcome {
     this.#trials ??= this.#leader.store.opTrials(this.#clusterTimeMs);
     const owner = this.#trials.otherOwnerOf(op);
     if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
     if (budget.isOverdue() || this.#span !== undefined) return leftUndone;
-    const outcome = evaluateMixedOp(op, this.#trials, this.#changes, this.#evaluator, budget);
+    const outcome = evaluateMixedOp(
+      op,
+      this.#trials,
+      this.#changes,
+      this.#evaluator,
+      budget,
+      pieces,
+    );
     this.#addChanges(undefined, outcome?.changes ?? noChanges);
     return outcome ?? leftUndone;
   }

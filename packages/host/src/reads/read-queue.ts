@@ -50,6 +50,7 @@ export interface PendingRead {
   /** The time that the read had left on arrival. Without it, the read is never shed. */
   readonly timeoutMs?: number;
   readonly opCount: number;
+  readonly hasScans?: boolean;
   /** Called after the read's barrier has passed, until it returns `served`. */
   serve(view: ReadView): Attempt;
   fail(code: Code, message: string): void;
@@ -242,14 +243,18 @@ export class ReadQueue {
     this.#confirmed = [];
     const nowMs = clock.nowMs();
     let neededMs = 0;
+    let hasScanned = false;
     for (const confirmed of reads) {
       if (this.#attempt(confirmed, nowMs)) {
         this.#quotas.give(confirmed.read.origin, 1);
+        hasScanned ||= confirmed.read.hasScans === true;
       } else {
         this.#confirmed.push(confirmed);
         if (confirmed.awaitsLog) neededMs = Math.max(neededMs, confirmed.timeMs);
       }
     }
+    // Scans take turns with other reads, which would otherwise wait for a whole burst of them.
+    if (hasScanned) this.#confirmed.sort(scansLast);
     return this.#isLogged(neededMs) ? 0 : neededMs;
   }
 
@@ -286,4 +291,8 @@ function opsIn(reads: readonly PendingRead[]): number {
   let count = 0;
   for (const { opCount } of reads) count += opCount;
   return count;
+}
+
+function scansLast(one: ConfirmedRead, other: ConfirmedRead): number {
+  return Number(one.read.hasScans === true) - Number(other.read.hasScans === true);
 }

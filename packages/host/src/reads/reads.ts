@@ -10,6 +10,7 @@ import {
   type ReadResponse,
   type ReadResult,
   type RejectedOp,
+  SCANS_PER_BATCH_MAX,
 } from '@cashe/codec';
 import type { LongRead } from '../commands/long-read.js';
 import { Queries, type QueryView, STEPS_PER_OP } from '../commands/queries.js';
@@ -52,6 +53,10 @@ export class BatchRead implements PendingRead {
     this.opCount = read.ops.length;
     this.#read = read;
     this.#scans = scansIn(read);
+  }
+
+  get hasScans(): boolean {
+    return this.#scans > 0;
   }
 
   serve(view: ReadView): Attempt {
@@ -104,8 +109,6 @@ export class BatchRead implements PendingRead {
 
 /** The reads of a stalled shard must not fill the stream that they share with other shards. */
 const SESSION_WAITS_MAX = 10;
-/** A scan page takes 1-2 ms, so a batch of 1,024 scans would block the event loop. */
-const SCANS_PER_BATCH_MAX = 4;
 /** After this long, a scan of a shard whose index is incomplete gets an empty page and a cursor. */
 const INDEX_WAIT_MS = 250;
 /** The cost of one scan, in single-key reads of about 0.5 µs each. */

@@ -124,8 +124,11 @@ function queueWrite(
   rejectedCount: number,
 ): void {
   const { batch, origin, ops, done } = write;
-  const bytes = responseBytesMax(ops, rejectedCount, replica.store);
-  const returnsPrevious = ops.some((op) => op?.returnPrevious);
+  // As for commands, the round checks the size of a mixed batch's results.
+  const bytes = write.isMixed
+    ? responseBytesMax([], ops.length, replica.store)
+    : responseBytesMax(ops, rejectedCount, replica.store);
+  const returnsPrevious = !write.isMixed && ops.some((op) => op?.returnPrevious);
   const cached = sessions.write(batch, origin, { bytes, returnsPrevious });
   if (typeof cached !== 'function') {
     write.released();

@@ -2,12 +2,14 @@
 // links have the same latency, so a burst's virtual time divided by that of one write counts them.
 import { Cashe } from '@cashe/client';
 import { commandTable } from '@cashe/client/commands';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { links, startSdk } from '../support/sdk-scenario.js';
 
 const COMMITS_MAX = 8;
 /** Enough to exceed the limit if each request costs even half a commit. */
 const REQUESTS = 20;
+/** For calls of which only a few may fit in a batch. */
+const MANY_REQUESTS = 100;
 const TEST_MS = 240_000;
 
 type Call = (cashe: Cashe, key: string) => Promise<unknown>;
@@ -59,6 +61,32 @@ const methods: Calls = {
     ]),
 };
 
+const touchSession: Call = (cashe, key) => cashe.getAndTouch(key, { ttlMs: 1e7 });
+const heavyCalls: Calls = {
+  getAndTouch: touchSession,
+  returnPrevious: (cashe, key) => cashe.set(key, '1', { returnPrevious: true }),
+  'transaction with get': (cashe, key) =>
+    cashe.transaction({
+      if: [{ key, version: 0 }],
+      else: [{ get: key }, { set: `{${key}}`, value: '1' }],
+    }),
+  count: (cashe, prefix) => cashe.count({ prefix }),
+  'set and clear': (cashe, key) => Promise.all([cashe.set(key, '1'), cashe.clear({ prefix: key })]),
+};
+const append: Call = ({ commands }, key) => commands.append(key, '1');
+const rateLimit: Call = (cashe) =>
+  Promise.all([cashe.increment('rate'), cashe.commands.expire('rate', 9999)]);
+const companions: Calls = {
+  nothing: async () => undefined,
+  append,
+  'a command on another key': ({ commands }, key) => commands.incr(`other${key}`),
+  rateLimit,
+  'three kinds': (cashe, key) => methods['three kinds']!(cashe, `other${key}`),
+};
+/** A value of 10 KB that repeats no part of itself or of another key's. */
+const sessionOf = (key: string): string =>
+  Array.from({ length: 100 }, (_, at) => `${key}${at}`.padEnd(100)).join('');
+
 /** These are listed in docs/guarantees.md#what-a-call-waits-for. */
 const exemptMethods = ['lock', 'withLock', 'elect'];
 const isExempt = (flags: string): boolean => /t|wg/i.test(flags);
@@ -89,9 +117,11 @@ async function slowPairs(
   { cashe, scenario, settle }: Awaited<ReturnType<typeof startSdk>>,
   [firsts, seconds]: readonly [Calls, Calls],
   keyCount: number,
+  requests = REQUESTS,
+  initial: (key: string) => string = () => '1',
 ): Promise<string[]> {
   const { time } = scenario.simulation;
-  const keys = Array.from({ length: REQUESTS }, (_, at) => `key${at % keyCount}.`);
+  const keys = Array.from({ length: requests }, (_, at) => `key${at % keyCount}.`);
   const slow: string[] = [];
   await settle([cashe.set('large', 'x'.repeat(100_000))]);
   const startMs = time.nowMs;
@@ -99,7 +129,7 @@ async function slowPairs(
   const commitMs = time.nowMs - startMs;
   for (const [firstName, first] of Object.entries(firsts)) {
     for (const [secondName, second] of Object.entries(seconds)) {
-      await settle(Array.from(new Set(keys), (key) => cashe.set(key, '1')));
+      await settle(Array.from(new Set(keys), (key) => cashe.set(key, initial(key))));
       const sinceMs = time.nowMs;
       const results = await settle(keys.flatMap((key) => [first(cashe, key), second(cashe, key)]));
       const commits = Math.round((time.nowMs - sinceMs) / commitMs);
@@ -116,6 +146,7 @@ async function slowPairs(
 
 describe('a burst takes at most 8 commits', () => {
   const cluster = { network: links(2), diskMs: 0.01, syncMs: 0.01, valueBytesMax: 128 * 1024 };
+  const roomy = { ...cluster, blockBytesMax: 2 ** 23, segmentBytes: 2 ** 25, walBytesMax: 2 ** 28 };
 
   it('is checked for every method', () => {
     const known = [...Object.keys(methods), ...exemptMethods, ...withoutBatches.split(' ')];
@@ -133,6 +164,40 @@ describe('a burst takes at most 8 commits', () => {
     async (_, shardCount, way, pairs, keyCount) => {
       const sdk = await startSdk({ ...cluster, shardCount }, way);
       expect(await slowPairs(sdk, pairs, keyCount)).toEqual([]);
+    },
+    TEST_MS,
+  );
+
+  it.each([1, MANY_REQUESTS])(
+    'if many of its calls return values or scan, on %i keys',
+    async (keyCount) => {
+      const sdk = await startSdk(roomy);
+      const pairs = [heavyCalls, companions] as const;
+      expect(await slowPairs(sdk, pairs, keyCount, MANY_REQUESTS, sessionOf)).toEqual([]);
+    },
+    TEST_MS,
+  );
+
+  it.each([
+    ['one key that commands change', 1, append],
+    ['many keys beside a mixed batch', 100, rateLimit],
+  ])(
+    'and does not log each value that it returns of %s',
+    async (_, keyCount, other) => {
+      const { cashe, scenario, settle } = await startSdk(roomy);
+      const keys = Array.from({ length: 100 }, (_, at) => `key${at % keyCount}.`);
+      await settle(Array.from(new Set(keys), (key) => cashe.set(key, sessionOf(key))));
+      const { ledger } = scenario.simulation.groups.meta;
+      const [since, applied] = [ledger.index, jest.spyOn(ledger, 'applied')];
+      const results = await settle(
+        keys.flatMap((key) => [touchSession(cashe, key), other(cashe, key)]),
+      );
+      const values = keys.map((key, at) => sessionOf(key) + '1'.repeat(other === append ? at : 0));
+      expect(results.filter((_, at) => at % 2 === 0)).toEqual(values);
+      const sizes = new Map(applied.mock.calls.map(([, { index, data }]) => [index, data.length]));
+      const logged = [...sizes].reduce((sum, [index, size]) => sum + (index > since ? size : 0), 0);
+      expect(logged).toBeGreaterThan(0);
+      expect(logged).toBeLessThan(values.join('').length / 8);
     },
     TEST_MS,
   );
