@@ -24,7 +24,7 @@ describe('messages', () => {
     const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 6 });
     fc.assert(
       fc.property(messages, fc.infiniteStream(fc.integer({ min: 1, max: 30 })), (sent, sizes) => {
-        const bytes = Buffer.concat(sent.map(framed));
+        const bytes = Buffer.concat(sent.map((one) => framed(one)));
         const reader = new FrameReader(40);
         const received: Uint8Array[] = [];
         for (let at = 0; at < bytes.length; ) {
