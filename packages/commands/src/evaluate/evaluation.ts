@@ -115,6 +115,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   hasUntried = false;
   /** Whether it restores a backup, and may use the reserve for that. */
   isRestoring = false;
+  isKeyValueOp = false;
   /** Whether its reply may contain views of the store. That ends when it runs a script. */
   lendsValues = false;
   /** Whether its new collections get the plain layout. */
@@ -230,6 +231,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.hasTaken = false;
     this.hasUntried = false;
     this.isRestoring = false;
+    this.isKeyValueOp = false;
     this.isPlain = false;
     this.#shownBytes = 0;
     this.#edited.length = 0;
@@ -258,6 +260,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
     this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
     if (unit instanceof OpUnit) {
+      this.isKeyValueOp = true;
       this.#keys.beginUnit(false);
       this.#keys.beginCommand('cashe.op', true);
       this.#absent = undefined;

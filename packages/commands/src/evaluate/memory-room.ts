@@ -31,6 +31,7 @@ interface Evaluation {
   readonly mayLock: boolean;
   readonly mayTakeElsewhere: boolean;
   readonly isRestoring: boolean;
+  readonly isKeyValueOp: boolean;
   tryFormat(format: number): boolean;
 }
 
@@ -290,6 +291,8 @@ export class MemoryRoom {
    * too. So a key that may be one is stored as a lock, and stays one when it is renewed.
    */
   #protect(key: Bytes): void {
+    // Such an op must do what it would in `apply`, which stores a lock only on request.
+    if (this.#evaluation.isKeyValueOp) return;
     const overlay = this.#overlay;
     const { view } = overlay;
     const wasLock = view.lookup(key, false)?.isLock === true;

@@ -211,6 +211,20 @@ describe('calls that are not awaited', () => {
     expect(await settle(calls)).toMatchObject([1, denied, 2, denied, 3, { count: 112 }]);
   });
 
+  it('keep the tags of a key that replaces a lock in a nearly full cache', async () => {
+    const { cashe, settle } = await startSdk({ eviction: 'volatile-lru', entriesMax: 200 });
+    await settle(Array.from({ length: 196 }, (_, at) => cashe.set(`lasting${at}`, '1')));
+    await settle([cashe.commands.execute(['set', 'job', 'token', 'nx', 'px', DAY_MS])]);
+    const calls = mixed(cashe, [
+      () => cashe.increment('k'),
+      () => cashe.delete('job'),
+      () => cashe.set('job', 'done', { ttlMs: DAY_MS, tags: ['red'] }),
+      () => cashe.increment('k'),
+    ]);
+    expect((await settle([...calls, cashe.get('job')])).at(-1)).toBe('done');
+    expect((await settle([cashe.invalidateTag('red'), cashe.has('job')]))[1]).toBe(false);
+  });
+
   it('keep their order and their errors if the leader cannot mix one', async () => {
     const { cashe, settle } = await startSdk({
       eviction: 'noeviction',
