@@ -17,8 +17,10 @@ import { readLength } from '../wire/varint.js';
 import type { DecodedOp } from './decoded-op.js';
 import { keyBytesOf, type OpRejection } from './key.js';
 import { decodeTransaction, kindOfTag, OpParser } from './op-parser.js';
-import { type OpsKind, opRule } from './ops.js';
+import { COMMANDS_FORMAT, type OpsKind, opRule } from './ops.js';
 import { opWeight } from './transaction.js';
+
+const EXECUTE_TAG: number = opRule('execute').tag;
 
 /** The rejection of one op. The message goes to the client and is not written to the log. */
 export interface RejectedOp extends LoggedRejection {
@@ -38,6 +40,8 @@ export type DecodedOps =
        * How much the ops count against the limit on ops per batch (the sum of their `opWeight`).
        */
       readonly weight: number;
+      /** Whether it has valid key-value writes beside commands, even if those were all rejected. */
+      readonly isMixed?: boolean;
     }
   | ({ readonly kind: 'rejected' } & OpRejection);
 
@@ -88,11 +92,13 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
       format = Math.max(format, formatOfKeys(op));
     ops.push(op);
     weight += op === undefined ? 1 : opWeight(op, hasCommand);
-    hasCommand ||= op?.kind === 'execute';
+    hasCommand ||= kind === 'write' && length > 0 && bytes[start] === EXECUTE_TAG;
     start += length;
   }
   if (weight > batchOpsMax) return tooLarge(`the batch counts as more than ${batchOpsMax} ops`);
-  return { kind: 'ops', ops, rejections, format: Math.max(format, parser.format), weight };
+  const isMixed = hasCommand && ops.some((op) => op !== undefined && op.kind !== 'execute');
+  format = Math.max(format, parser.format, isMixed ? COMMANDS_FORMAT : 0);
+  return { kind: 'ops', ops, rejections, format, weight, ...(isMixed && { isMixed }) };
 }
 
 /**

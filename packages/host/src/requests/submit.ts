@@ -61,9 +61,9 @@ export function submitWrite(
     done(rejectedWrite({ batch }, decoded.code, decoded.message));
     return;
   }
-  const { ops, rejections, format, weight } = decoded;
-  const isEvaluated = format >= COMMANDS_FORMAT && ops.some((op) => op?.kind === 'execute');
-  const isMixed = isEvaluated && ops.some((op) => op !== undefined && op.kind !== 'execute');
+  const { ops, rejections, format, weight, isMixed = false } = decoded;
+  const isEvaluated =
+    isMixed || (format >= COMMANDS_FORMAT && ops.some((op) => op?.kind === 'execute'));
   if (isMixed && (batch.ignoresKeyGroups || ops.some((op) => op && isCoordinated(op)))) {
     const whose = batch.ignoresKeyGroups ? 'of a client that ignores key groups' : 'across shards';
     const message = `commands ${whose} cannot share a write batch with other ops`;

@@ -196,6 +196,14 @@ describe('a round', () => {
     expect(await client.text(leader, 'a')).toBe('1');
   });
 
+  it('responds to a mixed batch as such although all its commands are invalid', async () => {
+    const { client, leader } = await startCommands();
+    const ops = [set('a', '1'), { ...execute('INCR a'), key: '' }, set('b', '2')];
+    const { exceptions } = await client.write(leader, ops);
+    expect(exceptions.map(({ code }) => code)).toEqual([Code.OK, Code.INVALID_ARGUMENT, Code.OK]);
+    expect([await client.text(leader, 'a'), await client.text(leader, 'b')]).toEqual(['1', '2']);
+  });
+
   it('rejects a malformed request alone', async () => {
     const { client, leader } = await startCommands();
     const ops = [opFor.execute('a', Uint8Array.of(0xff)), execute('INCR a')];
