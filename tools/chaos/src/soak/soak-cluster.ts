@@ -21,6 +21,7 @@ import {
 import { ExitWatcher } from '../check/exit-watcher.js';
 import { Network } from '../proxy/network.js';
 import { writeJson } from '../run/run-files.js';
+import { deadlineMs } from './application/grpc-client.js';
 import { cacheBytes, type Target } from './application/messages.js';
 import { issueCertificates } from './certificates.js';
 
@@ -45,6 +46,13 @@ export interface Build {
   readonly connectionAgeMs?: number;
   /** Opens the Redis Cluster port, and places keys by Redis's slots. */
   readonly hasClusterPort?: boolean;
+}
+
+export interface Setup {
+  /** False for the default setup, which has one shard and the default pipeline order. */
+  readonly isSharded: boolean;
+  /** Short events and long deadlines, and no limit on the time to recover. */
+  readonly isCi: boolean;
 }
 
 const idOf = (node: number): string => `n${node}`;
@@ -75,7 +83,7 @@ export class SoakCluster {
   static async run<T>(
     dir: string,
     build: Build,
-    isSharded: boolean,
+    setup: Setup,
     work: (cluster: SoakCluster) => Promise<T>,
   ): Promise<T> {
     mkdirSync(dir, { recursive: true });
@@ -83,10 +91,10 @@ export class SoakCluster {
     const cluster = new SoakCluster(dir, await freePorts(portCount));
     try {
       await cluster.renewCertificates();
-      writeJson(dir, 'cashe.json', cluster.#config(isSharded));
+      writeJson(dir, 'cashe.json', cluster.#config(setup));
       await cluster.network.open();
       await Promise.all(initialNodes.map((node) => cluster.start(node, build)));
-      if (isSharded) await cluster.waitUntilBalanced(initialNodes.length);
+      if (setup.isSharded) await cluster.waitUntilBalanced(initialNodes.length);
       return await work(cluster);
     } finally {
       await Promise.all([...cluster.#nodes.keys()].map((node) => cluster.#destroy(node)));
@@ -230,7 +238,7 @@ export class SoakCluster {
     });
   }
 
-  #config(isSharded: boolean): object {
+  #config({ isSharded, isCi }: Setup): object {
     const genesis = initialNodes.map((node) => ({
       id: idOf(node),
       client: this.#address(node, 'client'),
@@ -243,6 +251,8 @@ export class SoakCluster {
       cluster: { genesis, ...(isSharded && sharding) },
       // The counters and queues have no TTL, and must not be evicted.
       cache: { eviction: 'volatile-lru', max_bytes: cacheBytes },
+      // A node gives this deadline to Redis commands.
+      ...(isCi && { limits: { call_deadline_ms: deadlineMs } }),
       tls: tlsFilesOf(this.#certs, '<id>'),
       access: {
         roles: [{ name: 'app', grants }],

@@ -6,9 +6,9 @@ import { ResourceCheck } from '../steady/resources.js';
 import { ApplicationProcess } from './application-process.js';
 import { crashingNode, type SoakEvent, type Stage, upgrade, warmUp } from './events.js';
 import { describeEvent, type EventResult, tableOf, violationsOf } from './results.js';
-import { type Build, initialNodes, SoakCluster } from './soak-cluster.js';
+import { type Build, initialNodes, type Setup, SoakCluster } from './soak-cluster.js';
 
-export interface SoakOptions {
+export interface SoakOptions extends Setup {
   readonly dir: string;
   /** The built checkout whose server and SDK are tested, or undefined for this one. */
   readonly checkout: string | undefined;
@@ -16,15 +16,11 @@ export interface SoakOptions {
   readonly previous: string | undefined;
   readonly libraries: string;
   readonly hasClusterPort: boolean;
-  /** False for the default setup, which has one shard and the default pipeline order. */
-  readonly isSharded: boolean;
   /** These repeat until `minutes` have passed, and each runs at least once. */
   readonly events: readonly SoakEvent[];
   readonly minutes: number;
   /** Calls per second, or undefined for a third of the measured capacity. */
   readonly rate: number | undefined;
-  /** Short events and long deadlines, and no limit on the time to recover. */
-  readonly isCi: boolean;
 }
 
 /** `quietMs` is how long no call may fail before the next event begins. */
@@ -92,9 +88,9 @@ export class SoakRun {
     build: Build,
     work: (cluster: SoakCluster, application: ApplicationProcess) => Promise<T>,
   ): Promise<T> {
-    const { checkout, hasClusterPort, libraries, isSharded, isCi } = this.#options;
+    const { checkout, hasClusterPort, libraries, isCi } = this.#options;
     const clients = { checkout, hasClusterPort, libraries, hasLongDeadlines: isCi };
-    return SoakCluster.run(dir, build, isSharded, (cluster) =>
+    return SoakCluster.run(dir, build, this.#options, (cluster) =>
       ApplicationProcess.run({ ...cluster.target, ...clients }, async (application) => {
         await application.call('fillCache');
         return work(cluster, application);

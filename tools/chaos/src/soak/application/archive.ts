@@ -17,7 +17,7 @@ export class Archive implements CountedCall {
   readonly name = 'archived article';
   readonly weight = 300;
   readonly #context: Context;
-  /** The number of articles if none had been evicted since the fill. */
+  /** The number of articles if none had been evicted. */
   #stored = 0;
 
   /** The menus are written once, and then only read. */
@@ -44,9 +44,9 @@ export class Archive implements CountedCall {
       );
     for (let batch = 0; batch * articlesPerBatch * article.length < cacheBytes; batch += 1) {
       await store(`${prefix}${batch}:`, articlesPerBatch, article);
+      this.#stored += articlesPerBatch;
     }
     await store('menu:', menuCount, 'menu');
-    this.#stored = await sdk.count({ prefix, timeoutMs });
   }
 
   async run(serial: number): Promise<void> {
