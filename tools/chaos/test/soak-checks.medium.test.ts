@@ -77,11 +77,16 @@ describe('the history of pages', () => {
 });
 
 it.each([
-  [10, []],
-  [11, ['the cache was never full']],
-])('judges a cache that holds %d of 11 articles', async (left, violations) => {
-  const count = jest.fn().mockReturnValueOnce(10).mockReturnValue(left);
-  const archive = new Archive({ sdk: { count, set() {}, setMany() {} } });
+  [1, []],
+  [0, ['the cache was never full']],
+])('judges a cache that has evicted %d articles', async (evicted, violations) => {
+  const keys = [];
+  const sdk = {
+    set: (key) => keys.push(key),
+    setMany: (entries) => keys.push(...entries.map(([key]) => key)),
+    count: ({ prefix }) => keys.filter((key) => key.startsWith(prefix)).length - evicted,
+  };
+  const archive = new Archive({ sdk });
   await archive.fill();
   await archive.run(1);
   expect((await archive.audit()).violations).toEqual(violations);
