@@ -61,12 +61,10 @@ const git = {
   nameOf: (name) => (name === 'client' ? '@cashe/client' : `@cashe/client/${name}`),
   protos: '@cashe/client/proto',
 };
-const usualInstalls = [
-  { ...tarballs, installer: 'npm-10' },
-  { ...tarballs, installer: 'pnpm' },
-  { ...git, installer: 'npm-12' },
-];
+const usualInstalls = [{ ...git, installer: 'npm-12' }];
 const otherInstalls = [
+  { ...tarballs, installer: 'pnpm' },
+  { ...tarballs, installer: 'npm-10' },
   { ...tarballs, installer: 'npm-11' },
   { ...tarballs, installer: 'npm-12' },
   { ...git, installer: 'npm-10' },
