@@ -5,6 +5,8 @@
 import type { Usage } from '@cashe/store';
 import type { StoreView } from '../context/replica-context.js';
 
+type Shard = StoreView<'hasRoomFor' | 'slotsPerNode'>;
+
 /** The highest budgets that a shard could get, in slots. */
 export interface Reach {
   /** If no other shard evicts. */
@@ -50,15 +52,14 @@ export class LoanWait {
   #wantedAtMs = 0;
   /** The highest budget during the present wait. */
   #highest = 0;
+  /** The `cluster.slots_per_node` that these amounts count in. */
+  #perNode = 0;
   #waitedMs = 0;
   #heldAtMs: number | undefined;
   #emptyAtMs = Number.NEGATIVE_INFINITY;
 
   /** The budgets for which other shards should evict, and give up their free memory. */
-  demand(
-    store: StoreView<'hasRoomFor'>,
-    nowMs: number,
-  ): { readonly wanted: number; readonly waiting: number } {
+  demand(store: Shard, nowMs: number): { readonly wanted: number; readonly waiting: number } {
     this.#update(store, nowMs);
     // No shard evicts for a write that may have been abandoned.
     const isLive = nowMs - this.#wantedAtMs <= WANT_MS;
@@ -81,7 +82,7 @@ export class LoanWait {
    * Whether writes must wait. They add at most `added`, and cannot be stored unless the budget
    * reaches `required`.
    */
-  holds(store: StoreView<'hasRoomFor'>, added: Usage, required: number, nowMs: number): boolean {
+  holds(store: Shard, added: Usage, required: number, nowMs: number): boolean {
     const { budget } = store.slots;
     const { evictable, perNode, unclaimed } = this.reach;
     this.#update(store, nowMs);
@@ -112,7 +113,19 @@ export class LoanWait {
     return holds;
   }
 
-  #update(store: StoreView<'hasRoomFor'>, nowMs: number): void {
+  /** A claim stands for the same memory when the size of a slot changes. */
+  #countIn(perNode: number): void {
+    if (perNode === this.#perNode) return;
+    const factor = perNode / (this.#perNode || perNode);
+    this.#perNode = perNode;
+    this.#required *= factor;
+    this.#useful *= factor;
+    this.#mark *= factor;
+    this.#highest *= factor;
+  }
+
+  #update(store: Shard, nowMs: number): void {
+    this.#countIn(store.slotsPerNode());
     const { budget } = store.slots;
     if (this.#heldAtMs === undefined && store.slotsNeeded() === 0) this.#emptyAtMs = nowMs;
     const idleMs = nowMs - this.#wantedAtMs;

@@ -10,7 +10,7 @@ import { changesBudget, type Writes } from '../writes/writes.js';
 import type { HintEntries } from './hint-entries.js';
 import { FREE_PART_MIN, LARGE_NODE_PART, LoanWait, noReach } from './loan-wait.js';
 
-type Owner = ReplicaView<never, 'hasRoomFor' | 'slotsPinned' | 'valueBytes'>;
+type Owner = ReplicaView<never, 'hasRoomFor' | 'slotsPerNode' | 'slotsPinned' | 'valueBytes'>;
 
 const nothing: Usage = { bytes: 0, entries: 0 };
 /** A large write displaces other shards' keys if it adds this part of its own shard's budget. */

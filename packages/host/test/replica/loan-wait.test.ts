@@ -6,6 +6,7 @@ const full = { free: 0, unclaimed: 0, evictable: 1000, perNode: 1024 };
 /** A shard that needs 200 slots with the write. */
 const shard = (budget: number, used = 50) => ({
   slots: { budget },
+  slotsPerNode: () => 1024,
   hasRoomFor: () => budget >= 200,
   slotsNeeded: (write) => (write ? 200 : used),
 });
@@ -19,6 +20,12 @@ function waitsAt(budgets: readonly number[], gapMs = 600, reach = full): boolean
 describe('a write that does not fit', () => {
   it('waits while the budget keeps rising', () => {
     expect(waitsAt([100, 110, 120, 130, 140, 150])).not.toContain(false);
+  });
+
+  it('claims the same memory after the slots have doubled in size', () => {
+    const wait = Object.assign(new LoanWait(), { reach: full });
+    wait.holds(shard(100), added, 200, 0);
+    expect(wait.demand({ ...shard(50, 25), slotsPerNode: () => 512 }, 500).wanted).toBe(100);
   });
 
   it('stops waiting if the budget only moves back and forth', () => {
