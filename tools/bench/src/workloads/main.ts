@@ -15,6 +15,8 @@ import { rivalTitles, type System, withSystems } from './systems.js';
 
 /** etcd's default limit on a request. */
 const etcdBytesMax = 1.5 * 2 ** 20;
+/** A node rejects unary calls once those in flight have about 64 MiB. */
+const bytesInFlightMax = 40_000_000;
 /** More than the keys of any size need, so that every get is a hit. */
 const roomyBytes = 2 ** 30;
 
@@ -115,7 +117,8 @@ async function run(args: readonly string[]): Promise<number> {
       await runSetsAndGets(systems, options, { valueBytes: 64, clients: 1, callers: 1_000 });
     }
     for (const valueBytes of options.cases.includes('sizes') ? options.valueBytes : []) {
-      await runSetsAndGets(systems, options, { valueBytes, clients: 16, callers: 16 });
+      const clients = Math.min(16, Math.floor(bytesInFlightMax / valueBytes));
+      await runSetsAndGets(systems, options, { valueBytes, clients, callers: clients });
     }
   });
   return 0;
