@@ -5,6 +5,7 @@ import { framed } from '@cashe/client/core';
 import { ExecuteRequest, KVClient, LocksClient } from '@cashe/proto';
 import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { CallerConnection } from '../../../src/frontends/grpc/caller-connection.js';
 import { ApiFixture, failure, responseOf, trailer, until } from '../../support/api-fixture.js';
 
 let fixture: ApiFixture;
@@ -111,8 +112,10 @@ it('sends the calls of a grpc-js client with the service config to its other nod
     return fixture.dispatcher.openCount >= 12;
   });
   const open = fixture.dispatcher.openCount;
+  const refuse = jest.spyOn(CallerConnection.prototype, 'refuse');
   clockMs = 3_000;
-  await until(() => fixture.dispatcher.openCount < open);
+  // The clock must move after the last refusal, because the earlier calls may all come back.
+  await until(() => refuse.mock.calls.length >= 8).finally(() => refuse.mockRestore());
   clockMs = 5_000;
   // The node refuses only eight calls. A fifth attempt may stay.
   await until(() => fixture.dispatcher.openCount < open - 8);
