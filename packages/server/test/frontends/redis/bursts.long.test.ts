@@ -67,9 +67,14 @@ async function commitsOf(work: () => Promise<unknown>): Promise<number> {
 }
 
 async function loggedBytes(): Promise<number> {
-  const text = await (
-    await fetch(`http://${(await nodeThat(true)).metricsAddress}/metrics`)
-  ).text();
+  const url = `http://${(await nodeThat(true)).metricsAddress}/metrics`;
+  const scrape = async () => (await fetch(url)).text();
+  // A node reuses a recent scrape, so only the next different one is certain to be current.
+  const reused = await scrape();
+  const text = await waitUntil('a new scrape', WAIT_MS, async () => {
+    const next = await scrape();
+    return next === reused ? undefined : next;
+  });
   return Number(/^cashe_wal_block_bytes_sum\S* (\S+)/m.exec(text)[1]);
 }
 
