@@ -7,6 +7,7 @@
  */
 import { CodecError } from '../errors.js';
 import type { Bytes } from './binary.js';
+import { binaryOfReply, type EncodedReply } from './large-reply.js';
 import { decodeReply, encodeReply, isArrayReply } from './reply.js';
 
 /** A collision-resistant hash with at least PIECE_DIGEST_BYTES. */
@@ -20,7 +21,7 @@ export interface HeldReplies {
    * Hands it the reply of the unit at this index, and returns the new piece's number unless it has
    * no room. It is absent once the request has been encoded.
    */
-  keep?(reply: Bytes, unitIndex: number): number | undefined;
+  keep?(reply: EncodedReply, unitIndex: number): number | undefined;
 }
 
 export const PIECE_DIGEST_BYTES = 16;
@@ -52,11 +53,12 @@ export class ReplyShortener {
     this.#digest = digest;
   }
 
-  shorten(reply: Bytes, unitIndex: number): Bytes {
+  shorten(encoded: EncodedReply, unitIndex: number): Bytes {
     // Errors decide how a request goes on, so they stay readable.
-    if (reply.length < HELD_BYTES_MIN || reply[0] === '-') return reply;
-    const kept = this.#held.keep?.(reply, unitIndex);
+    if (encoded.length < HELD_BYTES_MIN || encoded[0] === '-') return binaryOfReply(encoded);
+    const kept = this.#held.keep?.(encoded, unitIndex);
     if (kept !== undefined) return MARK + encodeReply([kept], 2);
+    const reply = binaryOfReply(encoded);
     const digest = this.#digest;
     if (digest === undefined || this.#held.digests === '') return reply;
     this.#last = { unitIndex, stringCount: this.#stringCount };
@@ -109,7 +111,10 @@ function numbersOf(digests: Bytes): Map<Bytes, number> {
 }
 
 /** Restores the replies of one result. Throws a CodecError if they name a piece that is missing. */
-export function expandReplies(replies: readonly Bytes[], held: readonly Bytes[]): Bytes[] {
+export function expandReplies<Held extends EncodedReply>(
+  replies: readonly Bytes[],
+  held: readonly Held[],
+): (Bytes | Held)[] {
   const strings: Bytes[] = [];
   return replies.map((reply) => {
     if (reply[0] !== MARK) return reply;
@@ -119,6 +124,7 @@ export function expandReplies(replies: readonly Bytes[], held: readonly Bytes[])
     for (const item of items) {
       if (typeof item === 'string') strings.push(item);
       const piece = typeof item === 'number' ? (item < 0 ? strings[-1 - item] : held[item]) : item;
+      if (items.length === 1 && ArrayBuffer.isView(piece)) return piece as Held;
       if (typeof piece !== 'string') throw new CodecError('a reply names a piece that is not held');
       whole += piece;
     }

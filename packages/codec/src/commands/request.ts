@@ -41,7 +41,7 @@ export interface CommandRequest {
   readonly protocol: Protocol;
   /** The commands and transactions, which are evaluated in order. */
   readonly units: readonly CommandUnit[];
-  /** Within one process only: where a query encodes its replies that have large values. */
+  /** Within one process only: the memory for large replies that are not logged. */
   readonly replyMemory?: ReplyMemory | undefined;
   /** Script sources that the leader loads first. */
   readonly scripts: readonly Bytes[];

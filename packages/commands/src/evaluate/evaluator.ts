@@ -172,6 +172,10 @@ export class Evaluator {
     const changes: EffectList[] = [];
     let missingScripts = none;
     const isLogged = !caller.isReadOnly && !isPart && !caller.isDryRun;
+    // The shortener replaces these bytes with a string, so the caller never sees them.
+    const heldMemory = (
+      isLogged && request.held?.keep ? request.replyMemory : undefined
+    ) as typeof memory;
     let bytes = 0;
     let replyBytes = 0;
     let readBytesMax = LOGGED_READ_BYTES_MAX;
@@ -199,7 +203,9 @@ export class Evaluator {
       if (units.length > 1 && this.#needsDriver(unit)) break;
       this.#evaluation.select(unit.otherDatabase ?? request.database);
       const savepoint = overlay.savepoint();
-      let reply = this.#run(unit, caller, savepoint, budget, memory);
+      // In a transaction, a later write could change a value that was lent.
+      const lendsTo = memory ?? (unit.isTransaction ? undefined : heldMemory);
+      let reply = this.#run(unit, caller, savepoint, budget, lendsTo);
       if (reply instanceof NeedsLongRun) {
         needsLongRun = waitsForLongRun(unit, units.length, caller);
         break;
@@ -210,7 +216,7 @@ export class Evaluator {
       if (reply instanceof ForeignKey) reply = encodeReply(errorReply(reply.message), protocol);
       if (
         reply.length > SMALL_REPLY_BYTES &&
-        typeof reply === 'string' &&
+        (typeof reply === 'string' || heldMemory) &&
         request.held &&
         !isPart
       ) {

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { ReplyBuffers } from '../../src/frontends/redis/reply-buffers.js';
 import { TestCa } from '../support/certificates.js';
 import { encodeCommand, type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
 import { until } from '../support/until.js';
@@ -78,6 +79,30 @@ describe.each([
       while (got.length < reads.length) got.push(await slow.read());
       expect(JSON.stringify(got) === expected).toBe(true);
     }
+  });
+
+  it('large reads between writes use reply buffers, and see the writes before them', async () => {
+    const client = open();
+    const [old, next] = [randomText(9000), randomText(9000)];
+    await client.pipeline(['SET', 'p', old], ['HSET', 'q', 'f', old]);
+    const release = jest.spyOn(ReplyBuffers.prototype, 'release');
+    const steps = [
+      ['EXPIRE p 900', 1],
+      ['GET p', old],
+      ['GET p', old],
+      ['HGET q f', old],
+      [['SETRANGE', 'p', 0, next], 9000],
+      [['HSET', 'q', 'f', next], 0],
+      ['MGET p none', [next, null]],
+      ['HGET q f', next],
+      [['HSET', 'q', 'f', old], 0],
+    ];
+    const replies = await client.pipeline(...steps.map(([sent]) => sent));
+    await client.call('PING');
+    const releases = release.mock.calls.length;
+    release.mockRestore();
+    expect(replies).toEqual(steps.map(([, reply]) => reply));
+    expect(releases).toBeGreaterThanOrEqual(5);
   });
 
   it('scripts and transactions see a large value as it was when they read it', async () => {

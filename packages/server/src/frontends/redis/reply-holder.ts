@@ -5,6 +5,8 @@
  */
 import {
   type Bytes,
+  binaryOfReply,
+  type EncodedReply,
   expandReplies,
   HELD_BYTES_MIN,
   HELD_DIGESTS_BYTES_MAX,
@@ -27,7 +29,7 @@ export class ReplyHolder implements HeldReplies {
   readonly #origin: Origin;
   #bytesMax: number;
   #bytes = 0;
-  #pieces: Bytes[] = [];
+  #pieces: EncodedReply[] = [];
   /** By unit, its latest reply's number. A leader may evaluate a request more than once. */
   #latest: Map<number, number> | undefined;
 
@@ -37,9 +39,9 @@ export class ReplyHolder implements HeldReplies {
     this.#bytesMax = HELD_BYTES_MAX - waitingBytes;
   }
 
-  keep(reply: Bytes, unitIndex: number): number | undefined {
+  keep(reply: EncodedReply, unitIndex: number): number | undefined {
     const latest = this.#latest?.get(unitIndex);
-    if (latest !== undefined && this.#pieces[latest] === reply) return latest;
+    if (latest !== undefined && isSame(this.#pieces[latest], reply)) return latest;
     const { port, replyRoom } = this.#owner;
     if (this.#bytes + reply.length > Math.min(this.#bytesMax, replyRoom)) return undefined;
     if (!port.heldReplies.take(this.#origin, reply.length)) return undefined;
@@ -64,7 +66,7 @@ export class ReplyHolder implements HeldReplies {
     if (this.#bytes < PREDICTED_BYTES_MIN) return;
     const countMax = Math.min(bytesMax, HELD_DIGESTS_BYTES_MAX) / PIECE_DIGEST_BYTES;
     const byDigest = new Map<Bytes, Bytes>();
-    for (const piece of this.#pieces.flatMap(piecesOf)) {
+    for (const piece of this.#pieces.map(binaryOfReply).flatMap(piecesOf)) {
       if (piece.length < HELD_BYTES_MIN || byDigest.size + 1 > countMax) continue;
       byDigest.set(sha256Of(piece).slice(0, PIECE_DIGEST_BYTES), piece);
     }
@@ -74,7 +76,7 @@ export class ReplyHolder implements HeldReplies {
   }
 
   /** Throws a CodecError if the replies are malformed. */
-  expand(replies: readonly Bytes[]): readonly Bytes[] {
+  expand(replies: readonly Bytes[]): readonly EncodedReply[] {
     return this.#pieces.length === 0 ? replies : expandReplies(replies, this.#pieces);
   }
 
@@ -87,4 +89,9 @@ export class ReplyHolder implements HeldReplies {
     this.#bytes = 0;
     this.#pieces = [];
   }
+}
+
+function isSame(one: EncodedReply | undefined, other: EncodedReply): boolean {
+  const areBytes = typeof one === 'object' && typeof other === 'object';
+  return areBytes ? Buffer.compare(one, other) === 0 : one === other;
 }

@@ -317,7 +317,8 @@ export class RequestSender implements Caller, Request {
     const writer = tracking === undefined || this.isQuery ? 0 : tracking.writer;
     const connection =
       this.#listener.usesScripts && this.#port.hasOldMember === false ? this.#owner.id : 0;
-    const replyMemory = this.isQuery ? this.#port.replyBuffers.take : undefined;
+    const replyMemory =
+      this.isQuery || this.to === 'shard' ? this.#port.replyBuffers.take : undefined;
     return {
       database,
       protocol,

@@ -1,5 +1,5 @@
 // Held replies and deferred commands, with the leader's part played by the test.
-import { type Bytes, encodeReply, ReplyShortener } from '@cashe/codec';
+import { type Bytes, binaryOfReply, encodeReply, ReplyShortener } from '@cashe/codec';
 import { Quotas } from '@cashe/host';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
@@ -48,7 +48,7 @@ describe('held replies', () => {
           sha256Of,
         );
         return units.map(({ isRejected, real }, at) => {
-          const short = shortener.shorten(real, at);
+          const short = shortener.shorten(at % 2 ? Buffer.from(real, 'latin1') : real, at);
           if (isRejected) shortener.discard(at);
           return isRejected ? '-OOM\r\n' : short;
         });
@@ -56,7 +56,7 @@ describe('held replies', () => {
       const expected = given.map(({ units }) =>
         units.map(({ isRejected, real }) => (isRejected ? '-OOM\r\n' : real)),
       );
-      expect(results.map((one) => holder.expand(one))).toEqual(expected);
+      expect(results.map((one) => holder.expand(one).map(binaryOfReply))).toEqual(expected);
       expect(heldReplies.total).toBeLessThanOrEqual(bytes);
       holder.release();
       expect([holder.keep('late', 0), heldReplies.total]).toEqual([undefined, 0]);
