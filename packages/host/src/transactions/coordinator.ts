@@ -190,6 +190,9 @@ export class Coordinator implements SpanRole {
     const isLate = this.#nowMs >= run.untilMs;
     if (phase === 'gathering') {
       this.#freeze.expire();
+    } else if (phase === 'preparing' && isLate && this.#isSlowCluster(run)) {
+      this.#timeoutMs *= 2;
+      run.untilMs = this.#nowMs + this.#timeoutMs;
     } else if (phase === 'preparing' && (isLate || (awaited.size === 0 && span.size > 0))) {
       if (awaited.size > 0) this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
       if (span.learnsFailures()) this.#finish(run);
@@ -203,6 +206,15 @@ export class Coordinator implements SpanRole {
     } else if (phase === 'finishing' && (isLate || awaited.size === 0)) {
       this.#end(run);
     }
+  }
+
+  /**
+   * If the shortest timeout passes without a response from any of several shards, they are more
+   * likely slow than down. Aborting and repeating the span would cost each two more commits.
+   */
+  #isSlowCluster({ awaited, span }: Run): boolean {
+    const areAllSilent = awaited.size > 1 && awaited.size === span.parts.size;
+    return areAllSilent && this.#timeoutMs === TIMEOUT_MS_MIN;
   }
 
   abandon(): void {
