@@ -173,6 +173,7 @@ export {
   EffectKind,
   encodeTags,
   isQuietEffect,
+  isShardWide,
   librariesOfEffect,
   tagsOfEffect,
 } from './commands/effects.js';
@@ -264,6 +265,7 @@ export {
   type QueryResult,
   unitOf,
 } from './commands/request.js';
+export { type ShardReply, type SlotRun, scanShards } from './commands/shard-scan.js';
 export {
   DATABASE_COUNT,
   databaseOfStored,
@@ -273,6 +275,13 @@ export {
   RoutingKeys,
   storedKeyOf,
 } from './commands/stored-key.js';
+export {
+  ALL_SLOTS,
+  nextCovered,
+  SCOPE_BYTES,
+  scopeOf,
+  slotsInScope,
+} from './commands/unit-scope.js';
 export {
   asWoken,
   type CommandWait,

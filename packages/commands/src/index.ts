@@ -24,6 +24,7 @@ export type {
   KeyObserver,
   MemoryLoans,
   Publication,
+  ShardView,
   WatchedKeys,
 } from './evaluate/environment.js';
 export type { KeyChange, RequestContext } from './evaluate/evaluation.js';

@@ -308,7 +308,8 @@ export class Store implements StateMachine {
 
   isDue(op: DecodedOp, clusterTimeMs: number): boolean {
     const { engine } = this;
-    const { heldKeys } = engine.spans;
+    const { heldKeys, holdsAll } = engine.spans;
+    if (holdsAll) return true;
     if (heldKeys?.size) {
       const key = binaryOf(op.bytes, op.keyStart, op.keyEnd);
       if (opRule(op.kind).isRange || heldKeys.has(key)) return true;

@@ -210,3 +210,8 @@ function isKey(bytes: Uint8Array, start: number, end: number): boolean {
     end > start && end - start <= KEY_BYTES_MAX + prefixBytes && isStoredKey(bytes, start, end)
   );
 }
+
+/** Whether the effect is a flush or a table of functions, neither of which has a key. */
+export function isShardWide({ kind }: { readonly kind: EffectKind }): boolean {
+  return kind === EffectKind.FLUSH || kind === EffectKind.LIBRARIES;
+}

@@ -18,6 +18,7 @@ import { HELD_DIGESTS_BYTES_MAX, type HeldReplies } from './held-replies.js';
 import type { ReplyMemory } from './large-reply.js';
 import type { Protocol } from './reply.js';
 import { DATABASE_COUNT } from './stored-key.js';
+import { ALL_SLOTS, SCOPE_BYTES } from './unit-scope.js';
 
 /** A command's name followed by its arguments. */
 export type CommandArgs = readonly Bytes[];
@@ -33,6 +34,11 @@ export interface CommandUnit {
   readonly idempotency?: IdempotencyToken;
   /** The unit's database, if it is not the request's. */
   readonly otherDatabase?: number | undefined;
+  /**
+   * Set if a pipeline's unit needs a view of all shards, so that its span must be gathered. A
+   * command on all keys covers the owners of these slots; see `scopeOf`.
+   */
+  readonly scope?: Bytes | undefined;
 }
 
 export interface CommandRequest {
@@ -113,6 +119,7 @@ export function writeCommandRequest(
     if (unit.isTransaction) pos = writeBinary(TRANSACTION_FIELD, bytes, pos);
     pos = writeList(3, unit.watches, bytes, pos);
     if (unit.otherDatabase !== undefined) pos = writeBinary(databaseField(unit), bytes, pos);
+    if (unit.scope !== undefined) pos = writeBinary(scopeField(unit), bytes, pos);
     if (unit.idempotency) pos = writeBinary(tokenField(unit.idempotency), bytes, pos);
   }
   writeBinary(tailOf(request), bytes, writeList(4, scripts, bytes, pos));
@@ -139,6 +146,10 @@ const TRANSACTION_FIELD = uintField(2, 1);
 const DRY_RUN_FIELD = uintField(12, 1);
 
 /** Holds the database plus 1, because a field with 0 is not written. */
+function scopeField({ scope }: CommandUnit): Bytes {
+  return scope === undefined ? '' : bytesField(11, scope);
+}
+
 function databaseField({ otherDatabase }: CommandUnit): Bytes {
   return otherDatabase === undefined ? '' : uintField(12, otherDatabase + 1);
 }
@@ -155,7 +166,7 @@ function tokenField(token: IdempotencyToken): Bytes {
 function unitBytes(unit: CommandUnit): number {
   const { commands, idempotency, isTransaction, watches } = unit;
   let size = listBytes(watches) + (isTransaction ? TRANSACTION_FIELD.length : 0);
-  size += databaseField(unit).length;
+  size += databaseField(unit).length + scopeField(unit).length;
   if (idempotency) size += tokenField(idempotency).length;
   for (const args of commands) size += fieldBytes(listBytes(args));
   return size;
@@ -224,11 +235,13 @@ function readUnit(reader: FieldReader): CommandUnit {
   let isTransaction = false;
   let token: Bytes | undefined;
   let otherDatabase: number | undefined;
+  let scope: Bytes | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) commands = pushed(commands, readCommand(reader));
     else if (tag === 0x10) isTransaction = reader.uint() !== 0;
     else if (tag === 0x1a) watches = appended(watches, reader.bytes());
+    else if (tag === 0x5a) scope = reader.bytes();
     else if (tag === 0x60) otherDatabase = checkedDatabase(reader.uint() - 1);
     else if (tag === 0x6a) token = reader.bytes();
     else throw unknownField('CommandUnit', tag);
@@ -236,6 +249,11 @@ function readUnit(reader: FieldReader): CommandUnit {
   reader.leave(outer);
   if (!isTransaction && (commands.length !== 1 || watches.length > 0)) {
     throw new CodecError('only a transaction may have watches, or other than one command');
+  }
+  if (scope !== undefined) {
+    if (token !== undefined || (scope !== ALL_SLOTS && scope.length !== SCOPE_BYTES))
+      throw new CodecError("a unit's scope is malformed, or comes with a token");
+    return { commands, isTransaction, watches, otherDatabase, scope };
   }
   if (otherDatabase !== undefined) {
     if (token !== undefined)

@@ -4,10 +4,12 @@ import {
   type CommandArgs,
   type Digest,
   type KeyGroups,
+  type KeyPage,
   type KeyView,
   LARGE_FORMAT,
   type NewEffect,
   type Reply,
+  type ShardReply,
   type StoredValue,
   type UsedKey,
 } from '@cashe/codec';
@@ -37,6 +39,8 @@ export interface Environment {
     copied(effect: NewEffect, value: StoredValue, charge: (steps: number) => void): void;
     /** Runs a script's call. It may return another reply in a pass that will be discarded. */
     call(args: CommandArgs, run: () => Reply, charge: (steps: number) => void): Reply;
+    /** The owners of all slots, or none in a pass that will be discarded. */
+    shards(): readonly ShardView[];
   };
   /** The default is no key groups. */
   readonly keySlots?: {
@@ -68,6 +72,17 @@ export interface Environment {
   random(): number;
   /** Counts a cache hit or miss. */
   looked(found: boolean, storedKey: Bytes): void;
+}
+
+/** One shard's part of the view. Keys are in their stored form. */
+export interface ShardView extends Omit<ShardReply, 'reply'> {
+  owns(key: Bytes): boolean;
+  size(database: number): number;
+  scan(database: number, cursor: number, count: number, prefix: Bytes): KeyPage;
+  /** On the coordinator: returns false, and discards the unit, if KEYS would take too long. */
+  mayList?(database: number): boolean;
+  /** On the coordinator: hides the shard's keys from later units, if the current one succeeds. */
+  flush?(database: number): void;
 }
 
 /** Learns which keys are used together. */

@@ -45,7 +45,8 @@ import { STEPS_MAX, STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import { Speculation } from '../scripts/speculation.js';
 import { commandNamed, resolveCommand, watchCommand } from '../table.js';
-import type { Authorizer, Environment } from './environment.js';
+import { runOnAllShards } from './all-shards.js';
+import type { Authorizer, Environment, ShardView } from './environment.js';
 import { KeyScope } from './key-scope.js';
 import { OverlayKeyspace } from './keyspace.js';
 import { MemoryRoom } from './memory-room.js';
@@ -120,6 +121,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   lendsValues = false;
   /** Whether its new collections get the plain layout. */
   isPlain = false;
+  shards: readonly ShardView[] | undefined = undefined;
   /** The number of the overlay's effects when the current unit began. */
   #firstEffect = 0;
   readonly #databases: (Keyspace | undefined)[] = [];
@@ -275,6 +277,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       const command = resolveCommand(args);
       if (typeof command === 'string') return errorReply(command);
       if (command.fansOut) this.#keys.beginUnit(false);
+      if (command.isGlobal && unit.scope !== undefined)
+        return this.#runOnAllShards(command, args, unit.scope);
       return this.#runWhole(command, args, this.#caller.isReadOnly);
     }
     // Do not even check the commands of a transaction that is certain to exceed its budget.
@@ -288,6 +292,29 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     };
     const choosesLayout = resolved.at(-1) === smallestCommand;
     return choosesLayout ? inSmallerLayout(this.overlay, runAll) : runAll(false);
+  }
+
+  #runOnAllShards(command: Command, args: CommandArgs, scope: Bytes): Reply {
+    const { isReadOnly } = this.#caller;
+    this.needsAllShards(`CROSSSLOT '${command.name}' covers all shards`);
+    if (command.name === 'swapdb') return this.#runWhole(command, args, isReadOnly);
+    try {
+      const reply = runOnAllShards(args, scope, this, (shards, own) => {
+        this.shards = shards;
+        return this.#runWhole(command, own, isReadOnly);
+      });
+      if (command.name === 'function' && isWrite(command, args)) this.#repairLibraries();
+      return reply;
+    } finally {
+      this.shards = undefined;
+    }
+  }
+
+  /** A change that does nothing may be the retry of one that has reached only some shards. */
+  #repairLibraries(): void {
+    if (this.environment.gathering === undefined || this.overlay.libraries !== undefined) return;
+    const mayWrite = this.#caller.authorizer?.allows('write', '') ?? true;
+    if (mayWrite && this.libraries.version > 0) this.setLibraries(this.libraries);
   }
 
   /** Runs a command of the client, as opposed to one of a script. */
@@ -494,7 +521,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return keys.filter((key) => authorizer.allows('read', key) || authorizer.allows('write', key));
   }
 
-  /** Flushes and changes of functions are the only writes that a span cannot carry. */
+  /** A span carries flushes and changes of functions only as units of their own. */
   #coverAllShards({ group, name }: Command, writes: boolean): void {
     const needsOneShard = writes && name !== 'swapdb';
     const error = `CROSSSLOT '${name}' covers all shards, so it cannot be atomic`;

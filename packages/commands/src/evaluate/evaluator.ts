@@ -298,14 +298,17 @@ export class Evaluator {
   }
 
   /**
-   * A pipeline's command on all keys can run here only if this shard has them all. For SCAN, its
-   * cursors must also be those of the driver, which include the shard's number and its key moves.
+   * A pipeline's command on all keys can run here only if this shard has them all. Without a
+   * scope, SCAN has the shard's own cursors, which lack its number and its key moves.
    */
-  #needsDriver({ commands, isTransaction }: CommandUnit): boolean {
+  #needsDriver({ commands, isTransaction, scope }: CommandUnit): boolean {
     const { group, keyEpoch, ownsSlot } = this.#environment;
     if (isTransaction || (ownsSlot === undefined && !group && !keyEpoch)) return false;
     const command = commandNamed(commands[0]![0]!);
-    return command?.isGlobal === true && (ownsSlot !== undefined || command.name === 'scan');
+    return (
+      command?.isGlobal === true &&
+      (ownsSlot !== undefined || (command.name === 'scan' && scope === undefined))
+    );
   }
 
   /** Returns `CommandResult.scriptWrites` for a request with this encoded reply. */

@@ -222,7 +222,9 @@ export class OverlayKeyspace implements Keyspace {
   ): { readonly cursor: number; readonly keys: Bytes[] } {
     const user = this.#user;
     const examined = Math.min(count, SWAP_PAGE_KEYS * 8);
-    const page = this.#overlay.scan(this.index, cursor, examined, prefix);
+    const shard = user.shards?.[0];
+    const page = this.#overlay.scan(this.index, cursor, examined, prefix, shard);
+    if (shard !== undefined && page.cursor !== 0) user.charge(this.#overlay.writtenCount);
     const iterated = page.cursor === 0 ? this.#overlay.writtenCount + page.keys.length : examined;
     user.charge(STEPS_PER_ACCESS + iterated * 2);
     const keys = page.keys.map(keyOfStored).filter((key) => user.mayRead(key));
@@ -236,7 +238,9 @@ export class OverlayKeyspace implements Keyspace {
     const { keySlots, ownsSlot } = user.environment;
     if (ownsSlot?.((keySlots?.groups ?? noKeyGroups).slotOf(key, this.index)) === false)
       return undefined;
-    return this.#overlay.lookup(storedKeyOf(this.index, key), false)?.type;
+    const stored = storedKeyOf(this.index, key);
+    if (user.shards?.[0]?.owns(stored) === false) return undefined;
+    return this.#overlay.lookup(stored, false)?.type;
   }
 
   size(): number {
@@ -246,7 +250,8 @@ export class OverlayKeyspace implements Keyspace {
 
   flush(): void {
     this.#user.charge(STEPS_PER_ACCESS + this.#overlay.writtenCount);
-    this.#overlay.flush(this.index);
+    const { environment, shards } = this.#user;
+    this.#overlay.flush(this.index, environment.gathering && shards);
     this.#overlay.record(EffectKind.FLUSH, '', '', '', this.index, 0);
   }
 

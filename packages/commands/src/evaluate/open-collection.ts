@@ -23,7 +23,7 @@ import {
   STEPS_PER_SCATTERED_EDIT,
   STEPS_PER_SKIMMED_ELEMENT,
 } from '../limits.js';
-import type { Environment } from './environment.js';
+import type { Environment, ShardView } from './environment.js';
 import type { Overlay } from './overlay.js';
 import { CollectionValue, Draft } from './values.js';
 import { checkCharge, checkSize, expiryAfter } from './write-limits.js';
@@ -34,6 +34,8 @@ export interface KeyspaceUser {
   readonly lendsValues: boolean;
   readonly environment: Environment;
   readonly overlay: Overlay;
+  /** If set, a flush covers only these shards, and a scan only the first. */
+  readonly shards: readonly ShardView[] | undefined;
   /** Whether new collections get the plain layout, even if the cluster knows the compact one. */
   readonly isPlain: boolean;
   charge(steps: number): void;

@@ -24,7 +24,7 @@ import {
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
 import type { Speculation } from '../scripts/speculation.js';
-import type { Publication } from './environment.js';
+import type { Publication, ShardView } from './environment.js';
 import { StringDraft } from './string-draft.js';
 import { CollectionValue, Draft, draftOf, PatchedValue, stringValue } from './values.js';
 
@@ -270,16 +270,22 @@ export class Overlay {
     this.outputBytes += publication.channel.length + publication.message.length;
   }
 
-  flush(database: number): void {
+  /** With `shards`, it covers only those, and they hide their stored keys themselves. */
+  flush(database: number, shards?: readonly ShardView[]): void {
     this.#undo.push({ key: undefined, written: this.#written, flushed: this.#flushed });
     // The database's buffered keys stay in the map, marked as deleted, so that a WATCH of them
     // still sees a change.
     const kept: Written = new Map();
     for (const [key, value] of this.#written) {
-      kept.set(key, databaseOf(key) === database ? null : value);
+      const isCovered =
+        value !== null &&
+        databaseOf(key) === database &&
+        (shards?.some((one) => one.owns(key)) ?? true);
+      kept.set(key, isCovered ? null : value);
     }
     this.#written = kept;
-    this.#flushed |= 1 << database;
+    if (shards === undefined) this.#flushed |= 1 << database;
+    else for (const shard of shards) shard.flush?.(database);
     this.#addedKeys = undefined;
     this.version++;
   }
@@ -310,6 +316,15 @@ export class Overlay {
     return stored + this.#addedKeys[database]!;
   }
 
+  /** For the coordinator, whose shards know their flushes. */
+  sizeIn(shard: ShardView, database: number): number {
+    const added = new Int32Array(IDEMPOTENCY_DATABASE + 1);
+    for (const [key, value] of this.#written) {
+      if (shard.owns(key)) this.#countKey(added, key, undefined, value);
+    }
+    return shard.size(database) + added[database]!;
+  }
+
   #countKey(
     added: Int32Array,
     key: Bytes,
@@ -322,23 +337,32 @@ export class Overlay {
     added[database]! += (value ? 1 : 0) - (before ? 1 : 0);
   }
 
-  /** Keys that exist only in the overlay are returned with the last page. */
-  scan(database: number, cursor: number, count: number, prefix: Bytes): KeyPage {
+  /**
+   * Keys that exist only in the overlay are returned with the last page. A client's scan of a
+   * `shard` may end after they are stored, so it gets each with the page where it will be.
+   */
+  scan(database: number, cursor: number, count: number, prefix: Bytes, shard?: ShardView): KeyPage {
     const isFlushed = this.#isFlushed(database);
     const page = isFlushed
       ? { keys: [], cursor: 0 }
-      : this.view.scan(database, cursor, count, prefix);
+      : (shard ?? this.view).scan(database, cursor, count, prefix);
     const hidesTags = this.#invalidTags !== undefined;
     if (this.#written.size === 0 && !hidesTags) return page;
     const keys = page.keys.filter((key) =>
       hidesTags ? this.lookup(key, false) !== undefined : this.#written.get(key) !== null,
     );
-    if (page.cursor !== 0) return { keys, cursor: page.cursor };
+    if (page.cursor !== 0 && shard === undefined) return { keys, cursor: page.cursor };
     for (const [key, value] of this.#written) {
-      if (value === null || databaseOf(key) !== database) continue;
+      if (value === null || databaseOf(key) !== database || shard?.owns(key) === false) continue;
+      if (shard !== undefined && !this.#isInPage(key, cursor, page.cursor)) continue;
       if (isFlushed || this.view.lookup(key, false) === undefined) keys.push(key);
     }
-    return { keys, cursor: 0 };
+    return { keys, cursor: page.cursor };
+  }
+
+  #isInPage(key: Bytes, start: number, end: number): boolean {
+    const cursor = start === 0 && end === 0 ? 0 : this.view.cursorOf?.(key);
+    return cursor === undefined ? end === 0 : cursor >= start && (end === 0 || cursor < end);
   }
 
   savepoint(): Savepoint {

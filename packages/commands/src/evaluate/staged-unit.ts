@@ -47,6 +47,8 @@ export interface Staging {
   readonly ttlShiftMs: number;
   readonly clockShiftMs: number;
   readonly publications?: readonly Publication[];
+  /** The source of a SCRIPT LOAD. */
+  readonly script?: Bytes | undefined;
 }
 
 /** No request decodes to this class, so a client cannot send effects. */
@@ -75,7 +77,8 @@ export function replay(
     const key = binaryOf(effect.bytes, effect.keyStart, effect.keyEnd);
     const argument = binaryOf(effect.bytes, effect.argumentStart, effect.argumentEnd);
     user.charge(STEPS_PER_EDIT + (effect.valueEnd - effect.keyStart) / BYTES_PER_STEP);
-    written.add(key);
+    if (effect.kind === EffectKind.FLUSH) user.charge(overlay.writtenCount);
+    else if (effect.kind !== EffectKind.LIBRARIES) written.add(key);
     if (effect.kind === EffectKind.COPY) written.add(argument);
     if (isIdempotencyRecord(key)) {
       // The coordinator does not know this shard's memory, so it has chosen no pool.
@@ -92,6 +95,7 @@ export function replay(
     if (value !== undefined && !isIdempotencyRecord(key)) checkCharge(overlay, key, value);
   }
   for (const publication of staging.publications ?? []) overlay.publish(publication);
+  if (staging.script !== undefined) user.environment.scripts?.load(staging.script);
   return OK_REPLY;
 }
 
@@ -157,8 +161,11 @@ function repeat(
       break;
     }
     case EffectKind.FLUSH:
-    case EffectKind.INVALIDATE_TAG:
+      overlay.flush(first);
+      break;
     case EffectKind.LIBRARIES:
+      break;
+    case EffectKind.INVALIDATE_TAG:
       throw new LimitError(STALE_EFFECTS);
   }
   overlay.record(kind, key, argument, value, first, second);

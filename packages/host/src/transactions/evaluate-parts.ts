@@ -6,7 +6,7 @@ import { BatchBudget } from '../commands/work-budget.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { Division, type SlotOwners } from './division.js';
 import type { PartRequest, PartResult, Vote } from './messages.js';
-import { SPAN_READ_BYTES_MAX } from './span.js';
+import { HELD_BYTES_MAX, SPAN_READ_BYTES_MAX } from './span.js';
 import { ownersIn, type SpanReplica } from './span-role.js';
 
 interface EvaluatedParts extends Vote {
@@ -18,8 +18,6 @@ interface EvaluatedParts extends Vote {
 
 /** A pipeline's part ends once its replies and effects have this size. */
 const PIPELINED_BYTES_TARGET: number = 1024 * 1024;
-/** What it may have in addition if its sender holds replies. */
-const HELD_BYTES_MAX: number = 8 * 1024 * 1024;
 const noEffects: Uint8Array = new Uint8Array(0);
 const skipped: PartResult = {
   replies: [],
@@ -86,6 +84,7 @@ export function evaluateParts(
       bytes += evaluated.bytes;
       if (replies.length === 0) break;
       if (change !== undefined) changes[position] = encodeEffectList(change);
+      commands.noteFlushes(origin, evaluated.changes);
       published.set(position, [firstPublication, evaluator.publications.length]);
     }
   }

@@ -66,6 +66,8 @@ const SMALL_REPLY_BYTES = 256;
 
 /** Logging this much of a pipeline's reads costs less than a further span for the units behind. */
 export const SPAN_READ_BYTES_MAX: number = 512 * 1024;
+/** What a pipeline's replies may have in addition if its sender holds them. */
+export const HELD_BYTES_MAX: number = 8 * 1024 * 1024;
 /** A shard only needs to know that the sender holds some replies. */
 const someHeld: HeldReplies = { digests: '*' };
 
@@ -233,9 +235,7 @@ export class Span implements DecidingSpan {
       isOverdue: () => budget.isOverdue(),
       // Without held replies, the shards have limited the reads.
       readBytesLeft:
-        held && units.length > 1 && !this.isGathered
-          ? SPAN_READ_BYTES_MAX * this.parts.size
-          : Infinity,
+        held && units.length > 1 ? SPAN_READ_BYTES_MAX * Math.max(1, this.parts.size) : Infinity,
       shortener: held && evaluator.shortenerFor(held),
     };
     for (const transaction of this.#byOp.get(op) ?? []) {

@@ -228,7 +228,7 @@ export class Engine {
     return this.indexAt(keyBuffer, 0).find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
   }
 
-  /** Requires a key that is stored. */
+  /** Requires a key that is short enough to be stored. */
   cursorOf(key: Bytes): number {
     return cursorOfHash(this.hashes.at(this.keyBuffer, 0, writeBinary(key, this.keyBuffer, 0)));
   }

@@ -99,6 +99,7 @@ export class EngineView implements KeyView {
   }
 
   get libraries(): LibraryTable {
+    if (this.engine.spans.holdsAll) this.metUnloggedExpiry = true;
     return this.engine.libraries.table;
   }
 
@@ -163,6 +164,7 @@ export class EngineView implements KeyView {
   private stored(key: Bytes): number {
     const { engine } = this;
     if (engine.spans.heldKeys?.has(key)) this.metUnloggedExpiry = true;
+    if (engine.spans.holdsAll) this.metUnloggedExpiry = true;
     return engine.storedBinary(key);
   }
 

@@ -13,6 +13,7 @@ import {
   type DecodedEffect,
   decodeEffects,
   EffectKind,
+  isShardWide,
   keyOfStored,
   type SpanDecision,
   type SpanId,
@@ -46,6 +47,8 @@ export class SpanTable implements SpansView {
   preparedEffects: Changes = [];
   /** The stored keys that the prepared effects change. Undefined unless the shard is held. */
   heldKeys: ReadonlySet<Bytes> | undefined = undefined;
+  /** The prepared effects have a flush or change the functions, so every read must wait. */
+  holdsAll = false;
   /** Undefined until the first step. */
   hash: Hash64 | undefined = undefined;
 
@@ -114,6 +117,7 @@ export class SpanTable implements SpansView {
     this.prepared = last?.kind === 'prepare' ? last : undefined;
     this.preparedEffects = this.prepared?.changes.map(effectsIn) ?? [];
     this.heldKeys = this.prepared && changedKeys(this.preparedEffects);
+    this.holdsAll = this.preparedEffects.some((effects) => effects.some(isShardWide));
     this.hash = hashOf(steps);
   }
 }

@@ -2,16 +2,22 @@
  * Runs the commands that cover a whole database. It needs no slot map: each shard reports the slots
  * that it owns with its reply, and the next request goes to the first slot that is still missing.
  */
-import { type CommandArgs, epochsAgree, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
+import {
+  type CommandArgs,
+  epochsAgree,
+  errorTextOf,
+  nextCovered,
+  type Reply,
+  type ShardReply,
+  SLOT_COUNT,
+  scanShards,
+} from '@cashe/codec';
 import { runFunctionCommand } from './functions.js';
-import { scanShards } from './shard-scan.js';
 import {
   itemsOf,
-  nextCovered,
   partlyApplied,
   partlyAppliedReply,
   queryShard,
-  type ShardReply,
   type Shards,
   slotsKeepMoving,
 } from './shards.js';
@@ -28,7 +34,7 @@ export async function runOnAllShards(
   shards: Shards,
 ): Promise<Reply> {
   const name = args[0]!.toLowerCase();
-  if (name === 'scan') return scanShards(args, shards);
+  if (name === 'scan') return scan(args, shards);
   if (name === 'function') {
     return runFunctionCommand(args, shards, (copy) => runOnAllShards(copy, true, shards));
   }
@@ -51,6 +57,13 @@ export async function runOnAllShards(
   }
 }
 
+async function scan(args: CommandArgs, shards: Shards): Promise<Reply> {
+  const steps = scanShards(args, shards.coveredSlots);
+  let step = steps.next();
+  while (!step.done) step = steps.next(await queryShard(step.value.args, step.value.slot, shards));
+  return step.value;
+}
+
 /**
  * Runs the command on every shard. Returns all replies, or only the first error reply. Returns
  * undefined if the pass must be repeated, as when a read sees a migrated slot on two shards and
@@ -64,7 +77,8 @@ async function visitShards(
   const visited = new Uint8Array(SLOT_COUNT);
   const replies: Reply[] = [];
   const epochs: number[] = [];
-  for (let slot = nextCovered(shards, 0); slot >= 0; slot = nextCovered(shards, slot + 1)) {
+  const covered = shards.coveredSlots;
+  for (let slot = nextCovered(covered, 0); slot >= 0; slot = nextCovered(covered, slot + 1)) {
     if (visited[slot] === 1) continue;
     const { keyEpoch, reply, runs } = await query(slot);
     if (errorTextOf(reply) !== undefined) return [reply];

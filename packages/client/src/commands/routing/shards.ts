@@ -7,7 +7,8 @@ import {
   errorTextOf,
   isArrayReply,
   type Reply,
-  SLOT_COUNT,
+  type ShardReply,
+  type SlotRun,
   watchedKeyOf,
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
@@ -50,22 +51,6 @@ export function keysIn(unit: CommandUnit, { traitsOf }: Pick<Routing, 'traitsOf'
   return [...named, ...unit.watches.map((token) => watchedKeyOf(token, 0).key)];
 }
 
-/** The slots from `start` up to but excluding `end`. */
-export interface SlotRun {
-  readonly start: number;
-  readonly end: number;
-}
-
-export interface ShardReply {
-  readonly reply: Reply;
-  /** The shard that ran the command. */
-  readonly shard: number;
-  /** The slot ranges that the shard owned when it ran the command. Empty for an error reply. */
-  readonly runs: readonly SlotRun[];
-  /** See `epochsAgree`. */
-  readonly keyEpoch: number;
-}
-
 export const ABORTED: RegExp = /^EXECABORT Transaction discarded because of: /;
 
 /** Runs a command on the owner of a slot, and atomically reads which slots that shard owns. */
@@ -88,11 +73,6 @@ export async function queryShard(
   }
   const keyEpoch = runs.find(({ start, end }) => start === end)?.start ?? 0;
   return { reply, shard, runs, keyEpoch };
-}
-
-/** The first slot from `slot` on that a command on all shards covers, or -1. */
-export function nextCovered({ coveredSlots }: Shards, slot: number): number {
-  return coveredSlots?.indexOf(1, slot) ?? (slot < SLOT_COUNT ? slot : -1);
 }
 
 export function itemsOf(reply: Reply): readonly Reply[] {

@@ -10,7 +10,7 @@ const SCRIPTS_MAX = 1024;
 const NAME_BYTES_MAX = 40;
 
 export class GatheringChoice {
-  /** The scripts that have come alone although their listed keys are in one shard. */
+  /** The scripts that have needed gathering although their listed keys are in one shard. */
   readonly #crossing = new Set<Bytes>();
 
   /**
@@ -23,9 +23,11 @@ export class GatheringChoice {
       for (const [index, { isSpread, maySpread }] of divided[at]!.entries()) {
         // Only a gathered unit has its whole reply in time to record it with its writes.
         isNeeded ||= isSpread || request.units[index]!.idempotency !== undefined;
+        isNeeded ||= request.units[index]!.scope !== undefined;
         if (isSpread || !maySpread) continue;
         const unit = request.units[index]!;
-        if (request.units.length === 1 && !unit.isTransaction) this.#remember(scriptOf(unit));
+        const hasCrossed = request.units.length === 1 || unit.scope !== undefined;
+        if (hasCrossed && !unit.isTransaction) this.#remember(scriptOf(unit));
         isNeeded ||= request.units.length === 1 || this.#crossing.has(scriptOf(unit));
       }
     }

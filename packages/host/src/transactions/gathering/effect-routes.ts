@@ -6,13 +6,14 @@ import {
   type EffectList,
   encodeTags,
   HASH_CLOCK,
+  isShardWide,
   NewEffect,
   type StoredValue,
   type ValueType,
   valueTypes,
 } from '@cashe/codec';
 import { STEPS_PER_EDIT } from '@cashe/commands';
-import type { FetchedView } from './fetched-view.js';
+import type { FetchedView, Footprint } from './fetched-view.js';
 
 /** A key's value at the time of a COPY. */
 interface Copied {
@@ -67,9 +68,17 @@ export class EffectRoutes {
   }
 
   /** Must be called for each unit of the pass in order, once all written keys are fetched. */
-  divide(effects: EffectList): Map<number, NewEffect[]> {
+  divide(effects: EffectList, { flushed, groups }: Footprint): Map<number, NewEffect[]> {
     const parts = new Map<number, NewEffect[]>();
     for (const effect of effects) {
+      if (isShardWide(effect)) {
+        for (const group of flushed?.keys() ?? groups) {
+          // An effect can be encoded only once.
+          const copy = new NewEffect(effect.kind, '', '', effect.strings.value, effect.first, 0);
+          parts.set(group, [...(parts.get(group) ?? []), copy]);
+        }
+        continue;
+      }
       const { kind } = effect;
       const { key, argument, value } = effect.strings;
       const written = kind === EffectKind.COPY ? argument : key;

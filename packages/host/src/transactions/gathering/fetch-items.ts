@@ -29,6 +29,8 @@ import type { LocalShard } from '../span-role.js';
  * | `watch`     | 1 if the registration still holds                                           |
  * | `sizes`     | the number of keys in each database                                         |
  * | `scan`      | each key between the two cursors, followed by its own cursor                |
+ * | `page`      | the next cursor and the keys of the shard's own SCAN                        |
+ * | `epoch`     | the shard's key epoch                                                       |
  * | `libraries` | the table, or null if it has this version                                   |
  * | `script`    | its source, or null                                                         |
  */
@@ -37,7 +39,8 @@ export type FetchItem =
   | readonly ['bytes' | 'range', key: Bytes, start: number, end: number]
   | readonly ['seek', key: Bytes, element: Bytes]
   | readonly ['watch', key: Bytes, stamp: Bytes]
-  | readonly ['sizes']
+  | readonly ['sizes' | 'epoch']
+  | readonly ['page', database: number, cursor: number, count: number]
   | readonly ['scan', prefix: Bytes, database: number, start: number, end: number]
   | readonly ['libraries', version: number]
   | readonly ['script', digest: Bytes];
@@ -53,12 +56,15 @@ const INLINE_STRING_BYTES_MAX: number = 16 * 1024;
 /** Elements are read this many at a time, because a few may be far larger than the average. */
 const RUN_ELEMENTS = 16;
 const SCAN_PAGE_KEYS = 256;
+/** SCAN caps its COUNT at this. */
+const PAGE_KEYS_MAX = 8192;
 /** The memory of a decoded item in addition to its bytes. */
 const ITEM_BYTES = 24;
 
 interface FrozenShard extends LocalShard {
   /** The shard's cluster time minus the coordinator's. */
   readonly clockLeadMs: number;
+  readonly keyEpoch: number;
   readonly scripts: ScriptEngine | undefined;
   isUnchanged(key: Bytes, stamp: Bytes): boolean;
 }
@@ -87,6 +93,13 @@ export function sizeOf(reply: Reply): number {
 function serveItem(kind: Bytes, [first, ...rest]: Reply[], shard: FrozenShard): Reply {
   const { view } = shard;
   if (kind === 'sizes') return Array.from({ length: DATABASE_COUNT }, (_, at) => view.size(at));
+  if (kind === 'epoch') return shard.keyEpoch;
+  if (kind === 'page') {
+    const [database, count] = [countOf(first), countOf(rest[1])];
+    if (database >= DATABASE_COUNT || count > PAGE_KEYS_MAX) throw malformed();
+    const { cursor, keys } = view.scan(database, countOf(rest[0]), count);
+    return [cursor, keys];
+  }
   if (kind === 'libraries') {
     return view.libraries.version === first ? null : encodeLibraries(view.libraries);
   }

@@ -27,6 +27,7 @@ import { EditedElements } from './edited-elements.js';
 import { END_BYTES, NOT_OWNED } from './fetch-items.js';
 import { type ElementSource, FetchedElements } from './fetched-elements.js';
 import { FetchedScans } from './fetched-scans.js';
+import { FetchedShard } from './fetched-shard.js';
 import { FetchedString } from './fetched-string.js';
 import type { Fetches } from './fetches.js';
 import { PassClock } from './pass-clock.js';
@@ -40,6 +41,8 @@ export class Footprint {
   readonly keys: Set<Bytes> = new Set();
   /** It needs a shard that is down, or a slot that no shard serves at the moment. */
   isBlocked = false;
+  /** By shard, a bit for each database that it flushes. */
+  flushed: Map<number, number> | undefined;
 }
 
 interface FetchedKey {
@@ -93,6 +96,11 @@ export class FetchedView implements KeyView {
   /** The shards that together own all slots, once that is known. */
   #allGroups: readonly number[] | undefined;
   #librariesGroup: number | undefined;
+  readonly #shards = new Map<number, FetchedShard>();
+  /** Like `Footprint.flushed`, for the earlier units of the pass. */
+  readonly #flushed = new Map<number, number>();
+  /** Each command on all keys asks for the shard of every key that the pass has written. */
+  readonly #routes = new Map<Bytes, number>();
 
   constructor(ports: ViewPorts) {
     this.#ports = ports;
@@ -104,9 +112,73 @@ export class FetchedView implements KeyView {
   beginPass(clock: PassClock): void {
     this.clock = clock;
     this.#localShards.clear();
+    this.#routes.clear();
     for (const [group, state] of this.#fetches.frozen) {
       this.#localShards.set(group, this.#ports.localReplica(group)?.shardAt(state));
     }
+  }
+
+  /** Hides the keys that the current unit has flushed, until `endPass`. */
+  keepFlushes(): void {
+    for (const [group, databases] of this.footprint.flushed ?? []) {
+      this.#flushed.set(group, (this.#flushed.get(group) ?? 0) | databases);
+    }
+  }
+
+  endPass(): void {
+    this.#flushed.clear();
+  }
+
+  /** The owner of slot 0, which runs the commands without keys. */
+  get firstGroup(): number {
+    return this.#ports.owners.groupOf(0);
+  }
+
+  /** Returns the owners of all slots, or none until they are frozen. */
+  shards(): FetchedShard[] {
+    const groups = this.#useAll();
+    const wanted = groups.length > 0 ? groups : [...this.footprint.groups];
+    const shards = wanted.flatMap((group) => this.shard(group) ?? []);
+    return shards.length === groups.length ? shards : [];
+  }
+
+  shard(group: number): FetchedShard | undefined {
+    const known = this.#shards.get(group);
+    if (!this.#use(group) || known !== undefined) return known;
+    this.#fetches.want(group, ['epoch'], 0, (epoch) => this.#addShard(group, countOf(epoch)));
+    return undefined;
+  }
+
+  #addShard(group: number, keyEpoch: number): void {
+    const shard = new FetchedShard(group, keyEpoch, {
+      fetches: this.#fetches,
+      local: () => this.#localShards.get(group)?.view,
+      owns: (key) => this.#ownerOf(key) === group,
+      size: (database) => this.#sizeOf(group, database),
+      flush: (database) => {
+        this.footprint.flushed ??= new Map();
+        const { flushed } = this.footprint;
+        flushed.set(group, (flushed.get(group) ?? 0) | (1 << database));
+      },
+      block: () => {
+        this.footprint.isBlocked = true;
+      },
+    });
+    this.#shards.set(group, shard);
+  }
+
+  #ownerOf(key: Bytes): number {
+    const group = this.#routes.get(key) ?? this.#keys.get(key)?.group ?? this.#routeOf(key);
+    this.#routes.set(key, group);
+    return group;
+  }
+
+  #isFlushed(group: number, database: number): boolean {
+    return ((this.#flushed.get(group) ?? 0) & (1 << database)) !== 0;
+  }
+
+  #sizeOf(group: number, database: number): number {
+    return this.#isFlushed(group, database) ? 0 : (this.#sizes.get(group)?.[database] ?? 0);
   }
 
   /** Returns the shard that has served the key, or undefined if none has yet. */
@@ -117,6 +189,8 @@ export class FetchedView implements KeyView {
   lookup(key: Bytes): StoredValue | undefined {
     const { clockLeadMs = 0, group = 0, ttlMs = 0, value } = this.#find(key) ?? {};
     if (value === undefined) return undefined;
+    if (this.#isFlushed(group, databaseOfStored(key)) && !isIdempotencyRecord(key))
+      return undefined;
     const leftMs = Math.max(1, ttlMs - this.clock.lagOf(group, 'key'));
     const expireAtMs = ttlMs === 0 ? 0 : this.nowMs + leftMs;
     return new PassValue(value, expireAtMs, clockLeadMs + this.clock.lagOf(group, 'field'));
@@ -137,20 +211,37 @@ export class FetchedView implements KeyView {
 
   size(database: number): number {
     let size = 0;
-    for (const group of this.#useAll()) size += this.#sizes.get(group)?.[database] ?? 0;
+    for (const group of this.#useAll()) size += this.#sizeOf(group, database);
     return size;
   }
 
   scan(database: number, cursor: number, count: number, prefix: Bytes = ''): KeyPage {
     const shards = { groups: this.#useAll(), size: this.size(database) };
-    return this.#scans.scan(shards, database, cursor, count, prefix);
+    const page = this.#scans.scan(shards, database, cursor, count, prefix);
+    if (this.#flushed.size === 0) return page;
+    const keys = page.keys.filter((key) => !this.#isFlushed(this.#routeOf(key), database));
+    return { keys, cursor: page.cursor };
+  }
+
+  cursorOf(key: Bytes): number {
+    return this.#ports.local.cursorOf!(key);
+  }
+
+  /** FUNCTION needs the table of the owner of slot 0, because a change reaches the others later. */
+  useNewestLibraries(): void {
+    const group = this.firstGroup;
+    if ((this.#librariesGroup ?? group) === group) this.#librariesOf(group);
+    else this.footprint.isBlocked = true;
   }
 
   /** Every shard has the table, so any that the span needs anyway will do. */
   get libraries(): LibraryTable {
-    const { cache, owners } = this.#ports;
-    const [used = owners.groupOf(0)] = [...this.footprint.groups].filter((one) => one !== 0);
-    const group = this.#librariesGroup ?? used;
+    const [used = this.firstGroup] = [...this.footprint.groups].filter((one) => one !== 0);
+    return this.#librariesOf(this.#librariesGroup ?? used);
+  }
+
+  #librariesOf(group: number): LibraryTable {
+    const { cache } = this.#ports;
     if (this.#use(group) && this.#librariesGroup === undefined) {
       const known = cache.libraries;
       this.#fetches.want(group, ['libraries', known.version], 0, (result) => {

@@ -163,6 +163,7 @@ export class Freeze implements LocalReplica {
       serveItems(items, {
         ...this.#read(state),
         clockLeadMs: state.clusterTimeMs - timeMs,
+        keyEpoch: store.slots.keys.epochOf(this.#replica.group),
         scripts: this.#context.commands.scripts,
         isUnchanged: (key, stamp) => commands.watches.isUnchanged(key, stamp),
       }),

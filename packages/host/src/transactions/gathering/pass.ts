@@ -12,7 +12,9 @@ import {
   type EffectList,
   encodeReply,
   errorReply,
+  FeatureFormat,
   hashTag,
+  isShardWide,
   keyOfStored,
   type Origin,
   type Reply,
@@ -32,7 +34,8 @@ import {
 } from '@cashe/commands';
 import { BatchBudget } from '../../commands/work-budget.js';
 import type { LongRun } from '../../pauses/long-runs.js';
-import { SPAN_READ_BYTES_MAX } from '../span.js';
+import { ANY_SLOT } from '../division.js';
+import { HELD_BYTES_MAX, SPAN_READ_BYTES_MAX } from '../span.js';
 import type { SpanReplica } from '../span-role.js';
 import { EffectRoutes } from './effect-routes.js';
 import { FETCH_BYTES_TARGET, sizeOf } from './fetch-items.js';
@@ -41,6 +44,7 @@ import type { Fetches } from './fetches.js';
 import { KeyGuesser } from './key-guesser.js';
 import { PassClock } from './pass-clock.js';
 import { ReplyPredictor } from './reply-predictor.js';
+import { globalNameOf, loadedScriptOf } from './scoped-units.js';
 import { StagedPlan } from './staged-plan.js';
 
 /** One client request. Its units take effect in order, up to the first that gets no plan. */
@@ -49,6 +53,8 @@ export interface Source {
   readonly origin: Origin;
   readonly deadlineMs: number;
   readonly authorizer: Authorizer | undefined;
+  /** The owner of slot 0 sends its messages and events, in place of the meta group. */
+  readonly publishesInShard: boolean;
   /** The sources that have yet to be loaded. */
   scripts: readonly Bytes[];
   missingScripts: readonly Bytes[];
@@ -112,6 +118,8 @@ export class Pass {
   #predictor: ReplyPredictor | undefined;
   #guesser: KeyGuesser | undefined;
   #drawn = 0;
+  /** The size of the replies that their senders probably hold. */
+  #heldBytes = 0;
 
   constructor(ports: PassPorts) {
     const { fetches, replica, view } = ports;
@@ -135,6 +143,7 @@ export class Pass {
         needsOneShard: () => undefined,
       },
       gathering: {
+        shards: () => view.shards(),
         call: (args, run, charge) => this.#call(args, run, charge),
         copied: (effect, value, charge) => {
           const bytesMax = replica.commands.unitBytesMax;
@@ -151,20 +160,26 @@ export class Pass {
     const shared = new BatchBudget(this.#evaluator, commands, limits.roundBytesMax, Infinity);
     const stopped = new Set<Source>();
     for (const unit of units) {
-      const bytes = limits.roundBytesMax - shared.bytesLeft + this.#routes.copiedBytes;
+      const bytes =
+        limits.roundBytesMax -
+        shared.bytesLeft +
+        this.#routes.copiedBytes -
+        Math.min(this.#heldBytes, HELD_BYTES_MAX);
       const hasBegun = this.finished.length > 0 || this.unfinished !== undefined;
       if (this.needsLongRun || (hasBegun && (bytes > FETCH_BYTES_TARGET || shared.isOverdue())))
         break;
       if (this.unfinished !== undefined && !this.#ports.mayWaitFor(unit)) break;
       if (!stopped.has(unit.source) && !this.#evaluate(unit, shared, run)) stopped.add(unit.source);
     }
+    this.#ports.view.endPass();
   }
 
   /** Gives each finished unit its plan, and returns the size of their parts. */
   stage(): number {
     const { fetches, replica, view } = this.#ports;
     const { groups } = replica.store.slots.keys;
-    const { format } = this.#evaluator;
+    let { format } = this.#evaluator;
+    let followsWideWrite = false;
     let bytes = 0;
     for (const finished of this.finished) {
       const { source, unit, reply, effects, publications, footprint, mayUseReserve } = finished;
@@ -172,11 +187,23 @@ export class Pass {
       for (const key of writtenKeys(effects)) {
         written.add(groups.slotOf(keyOfStored(key), databaseOfStored(key)));
       }
+      this.#reportKeys(footprint);
+      if (effects.some(isShardWide)) {
+        written.add(ANY_SLOT);
+        format = Math.max(format, FeatureFormat.mixedRequests);
+        followsWideWrite = true;
+      }
+      // Even a unit without keys may have called a function that the span has changed.
+      if (followsWideWrite && footprint.slots.size === 0) footprint.slots.add(ANY_SLOT);
       const plan = new StagedPlan(source.request, reply, { used: footprint.slots, written });
-      const parts = this.#routes.divide(effects);
+      const parts = this.#routes.divide(effects, footprint);
+      const publisher =
+        source.publishesInShard && fetches.frozen.has(view.firstGroup) ? view.firstGroup : 0;
+      plan.publishLater(publisher, publications);
+      const script = loadedScriptOf(unit, reply);
       // The shards that were only read take part too, because their freeze may have been lost.
       for (const group of publications.length > 0
-        ? [0, ...footprint.groups]
+        ? [publisher, ...footprint.groups]
         : [...footprint.groups]) {
         if (plan.parts.has(group)) continue;
         const frozenMs = fetches.frozen.get(group)?.clusterTimeMs ?? view.nowMs;
@@ -185,13 +212,12 @@ export class Pass {
           clockShiftMs: view.nowMs - frozenMs - view.clock.lagOf(group, 'field'),
           format,
           mayUseReserve,
+          script,
         };
         bytes += plan.addPart(group, parts.get(group) ?? [], rules);
       }
       plan.scriptWrites = finished.scriptWrites;
-      plan.publishLater(publications);
       source.plans.push(plan);
-      this.#reportKeys(footprint);
       replica.commands.evaluated({ ...source.request, units: [unit] }, 1);
     }
     replica.lookups.add(this.#lookups.hits, this.#lookups.misses);
@@ -268,6 +294,8 @@ export class Pass {
     for (const args of unit.commands) this.#guesser?.learn(args.slice(FIRST_SCRIPT_ARGUMENT));
     this.#drawn = 0;
     view.footprint = footprint;
+    const globalName = globalNameOf(unit);
+    if (globalName === 'function') view.useNewestLibraries();
     const request = { ...source.request, units: [unit], scripts: source.scripts };
     const caller = {
       authorizer: source.authorizer,
@@ -279,7 +307,7 @@ export class Pass {
     let [effects = []] = evaluated.changes;
     source.scripts = [];
     source.missingScripts = evaluated.missingScripts;
-    if (effects.some(({ kind }) => kind === EffectKind.FLUSH || kind === EffectKind.LIBRARIES)) {
+    if (globalName === undefined && effects.some(isShardWide)) {
       evaluator.rollBack(savepoint);
       [reply, effects] = [encodeReply(errorReply(COVERS_ALL), request.protocol), []];
     }
@@ -293,6 +321,8 @@ export class Pass {
     this.needsLongRun = evaluated.needsLongRun && isCertain && !hasMissed();
     if (hasMissed() || this.needsLongRun) this.unfinished ??= { unit: current, footprint };
     if (reply === undefined) return false;
+    if (effects.length > 0) view.keepFlushes();
+    else if (request.held?.digests || request.held?.keep) this.#heldBytes += reply.length;
     if (this.unfinished === undefined) {
       const publications = evaluator.publications.slice(savepoint.publicationCount);
       const { mayUseReserve } = evaluator;
@@ -312,7 +342,9 @@ export class Pass {
 
 function writtenKeys(effects: EffectList): Set<Bytes> {
   const keys = new Set<Bytes>();
-  for (const { kind, strings } of effects) {
+  for (const effect of effects) {
+    if (isShardWide(effect)) continue;
+    const { kind, strings } = effect;
     keys.add(kind === EffectKind.COPY ? strings.argument : strings.key);
   }
   return keys;

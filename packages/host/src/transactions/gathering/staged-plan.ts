@@ -3,6 +3,7 @@ import {
   type Bytes,
   binaryOf,
   bytesOfBinary,
+  type CommandArgs,
   type CommandRequest,
   type CommandUnit,
   decodeEffects,
@@ -12,7 +13,13 @@ import {
   type Reply,
   type ScriptWrites,
 } from '@cashe/codec';
-import { type Publication, STALE_EFFECTS, StagedUnit, type Staging } from '@cashe/commands';
+import {
+  type EventClass,
+  type Publication,
+  STALE_EFFECTS,
+  StagedUnit,
+  type Staging,
+} from '@cashe/commands';
 import { malformed } from '../message-fields.js';
 import type { PartRequest } from '../messages.js';
 import type { Plan, ShardPart } from '../plan.js';
@@ -27,6 +34,7 @@ export class StagedPlan implements Plan {
   scriptWrites: ScriptWrites | undefined;
   readonly #request: CommandRequest;
   readonly #reply: Bytes;
+  #publisher = 0;
   #publications: readonly Publication[] = [];
 
   constructor(
@@ -42,28 +50,34 @@ export class StagedPlan implements Plan {
 
   /** Returns the size of the part. */
   addPart(group: number, effects: EffectList, rules: StagingRules): number {
-    const { clockShiftMs, format, mayUseReserve, ttlShiftMs } = rules;
+    const { clockShiftMs, format, mayUseReserve, script, ttlShiftMs } = rules;
     const numbers = [format, mayUseReserve ? 1 : 0, ttlShiftMs, clockShiftMs].map(String);
     const encoded = binaryOf(encodeEffectList(effects));
     const commands = [[encoded, ...numbers]];
+    if (script !== undefined) commands.push(['script', script]);
+    if (group > 0 && group === this.#publisher)
+      for (const one of this.#publications) commands.push(fieldsOf(one));
     this.parts.set(group, {
       group,
       commands,
-      isTransaction: false,
+      // Only a transaction can be encoded with several commands.
+      isTransaction: commands.length > 1,
       watches: [],
       slots: new Set(),
       mayTake: false,
     });
-    return encoded.length;
+    return commands.flat().reduce((sum, { length }) => sum + length, 0);
   }
 
-  /** The meta group publishes them with its decision, so it must have a part. */
-  publishLater(publications: readonly Publication[]): void {
+  /** The group publishes them with the decision. Its part must be added afterwards. */
+  publishLater(group: number, publications: readonly Publication[]): void {
+    this.#publisher = group;
     this.#publications = publications;
   }
 
   requestOf(part: ShardPart): CommandRequest {
-    const unit = new StagedUnit({ ...stagingOf(part), publications: this.#publications });
+    const publications = this.#publisher === 0 ? this.#publications : [];
+    const unit = new StagedUnit({ ...stagingOf(part), publications });
     return { ...this.#request, units: [unit], scripts: [] };
   }
 
@@ -98,5 +112,20 @@ function stagingOf({ commands }: CommandUnit): Staging {
   }
   const effects = decodeEffects(bytesOfBinary(encoded));
   const rules = { format, mayUseReserve: flag === 1, ttlShiftMs, clockShiftMs };
-  return { ...rules, effects };
+  const script = commands[1]?.[0] === 'script' ? commands[1][1] : undefined;
+  const publications = commands.slice(script === undefined ? 1 : 2).map(publicationOf);
+  return { ...rules, effects, script, publications };
+}
+
+function fieldsOf(one: Publication): Bytes[] {
+  if (one.kind === 'call') return [one.kind, one.line];
+  if (one.kind === 'message') return [one.kind, one.channel, one.message, one.isSharded ? '1' : ''];
+  return [one.kind, one.key, one.event, one.eventClass, `${one.database}`];
+}
+
+function publicationOf([kind, name = '', text = '', flag, number = '']: CommandArgs): Publication {
+  if (kind === 'call') return { kind, line: name };
+  if (kind === 'message') return { kind, channel: name, message: text, isSharded: flag === '1' };
+  if (kind !== 'event' || !/^\d\d?$/.test(number)) throw malformed();
+  return { kind, key: name, event: text, eventClass: flag as EventClass, database: Number(number) };
 }

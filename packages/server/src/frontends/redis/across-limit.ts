@@ -24,6 +24,11 @@ export class AcrossLimit {
     if (this.#backoffLeft > 0) this.#backoffLeft--;
   }
 
+  /** Reports that the cause of the last short result is known, and will be avoided. */
+  endBackoff(): void {
+    this.#backoffLeft = 0;
+  }
+
   /** The cause of a short result may have passed, as a migration does, so the limit only halves. */
   ended(sentCount: number, finishedCount: number): void {
     const isWhole = finishedCount === sentCount;

@@ -7,6 +7,7 @@ import { BATCH_BYTES_TARGET, watchedKeyOf } from '@cashe/codec';
 import { listedKeys } from '@cashe/commands';
 import {
   isSpread,
+  joinsSpan,
   mayFollow,
   type Request,
   SPAN_COMMITS,
@@ -31,6 +32,8 @@ export class Lanes {
   readonly #owner: PipelineOwner;
   /** Identifies the slot map and the key groups from which the units have their lanes. */
   #version: object | undefined;
+  /** Whether a script has run by itself in place of the last span. */
+  #hasTried = false;
 
   constructor(owner: PipelineOwner) {
     this.#owner = owner;
@@ -58,7 +61,7 @@ export class Lanes {
       unit.lane ??= this.#laneOf(unit);
       const { bytes, lane } = unit;
       if (lane === ALONE || unit.needsDriver || bytes > port.requestBytesMax) break;
-      if (unit.followsFence && (at > 0 || (inFlight.length === 0 && this.areInterrupted(units))))
+      if (unit.followsFence && (at > 0 || (inFlight.length === 0 && this.#areInterrupted(units))))
         break;
       byLane ??= busyLanes(inFlight);
       const request = byLane.get(lane);
@@ -76,17 +79,28 @@ export class Lanes {
     return requests;
   }
 
+  /**
+   * Whether the first unit, which has no lane, may share a span with the later ones. A script earns
+   * its lane only outside a span, so one call runs by itself before each.
+   */
+  choosesSpan(units: readonly PendingUnit[]): boolean {
+    const first = units[0]!;
+    if (needsSpan(first, this.#owner)) return true;
+    if (!this.#areInterrupted(units)) return false;
+    const isOnTrial = first.isScripting && first.key !== undefined && first.lane === ALONE;
+    if (!first.needsDriver) this.#hasTried = isOnTrial && !this.#hasTried;
+    return !this.#hasTried;
+  }
+
   /** Whether fences and units without a lane would cost more than one request with all units. */
-  areInterrupted(units: readonly PendingUnit[]): boolean {
+  #areInterrupted(units: readonly PendingUnit[]): boolean {
     let commits = 0;
     let hasWrite = false;
     for (const unit of units) {
-      if (unit.isGlobal) break;
+      if (unit.isGlobal && !joinsSpan(unit, this.#owner)) break;
       hasWrite ||= !unit.isReadOnly;
       unit.lane ??= this.#laneOf(unit);
-      // A script earns its lane only by running outside a span.
-      const isOnTrial = unit.isScripting && unit.key !== undefined;
-      if (!unit.followsFence && (unit.lane !== ALONE || isOnTrial || !hasWrite)) continue;
+      if (!unit.followsFence && (unit.lane !== ALONE || !hasWrite)) continue;
       if (++commits > SPAN_COMMITS) return true;
       hasWrite = false;
     }
@@ -114,8 +128,8 @@ export class Lanes {
 }
 
 /** Whether the unit needs the meta group in any case, so that later ones may share its span. */
-export function needsSpan(unit: PendingUnit, owner: PipelineOwner): boolean {
-  if (unit.isReadOnly) return false;
+function needsSpan(unit: PendingUnit, owner: PipelineOwner): boolean {
+  if (unit.isReadOnly || unit.changesAllShards) return false;
   if (!isSpread(unit, owner)) return unit.isScripting && owner.port.scriptReach.haveCrossed(unit);
   return unit.isTransaction || !/^(del|unlink)$/i.test(unit.commands[0]![0]!);
 }

@@ -15,8 +15,6 @@ export interface Request {
 /** What a request to several shards costs: in commits if it writes, and otherwise in reads. */
 export const SPAN_COMMITS = 3;
 const ORDERED_READS = 2;
-/** A larger cursor comes from a scan of several shards. */
-const SHARD_CURSOR_MAX = 2 ** 32;
 
 /** Returns the oldest units that can share a request, and at least one. None may be in flight. */
 export function nextRequest(
@@ -57,7 +55,8 @@ export function nextRequest(
       .map(({ group, nodeId }) => nodeId !== '' && calls.seemsAvailable(group));
     const areAllUp = !isUp.includes(false);
     const stretch = take((unit, at) => {
-      if (at >= acrossCountMax || unit.isGlobal || unit.done) return false;
+      if (at >= acrossCountMax || unit.done) return false;
+      if (unit.isGlobal) return areAllUp && joinsSpan(unit, owner);
       return areAllUp || isUp[shardOf(unit, owner)] !== false;
     });
     const across = (isUp[0] && spanIn(stretch, owner)) || readsIn(stretch, owner);
@@ -90,8 +89,13 @@ export function withoutWritesAfterHits(
  */
 function coversOnlyShard(unit: PendingUnit, { port }: PipelineOwner): boolean {
   if (!unit.isGlobal || unit.isTransaction || unit.wasSkipped || port.isSharded) return false;
-  const [name, cursor] = unit.commands[0]!;
-  return port.mixesRequests && (!/^scan$/i.test(name!) || Number(cursor) <= SHARD_CURSOR_MAX);
+  return port.mixesRequests;
+}
+
+/** Whether a unit with a command on all keys can keep its place among the writes of a span. */
+export function joinsSpan(unit: PendingUnit, { port }: PipelineOwner): boolean {
+  // The driver rejects a transaction that changes all shards.
+  return port.mixesRequests && !(unit.isTransaction && unit.changesAllShards);
 }
 
 /** Returns the units up to the last write, if a span takes fewer commits than their shards do. */
@@ -104,8 +108,11 @@ function spanIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | und
     if (shard !== undefined && shard === written) continue;
     written = unit.isReadOnly ? undefined : shard;
     if (!unit.isReadOnly) commits += shard === undefined ? SPAN_COMMITS : 1;
-    if (commits > SPAN_COMMITS)
-      return units.slice(0, units.findLastIndex((one) => !one.isReadOnly) + 1);
+    if (commits <= SPAN_COMMITS) continue;
+    const span = units.slice(0, units.findLastIndex((one) => !one.isReadOnly) + 1);
+    // If the span visits all shards anyway, it saves the driver a round trip to each.
+    const next = units[span.length];
+    return next?.isGlobal && span.some((one) => one.isGlobal) ? [...span, next] : span;
   }
   return undefined;
 }

@@ -8,6 +8,7 @@ import {
   type CommandUnit,
   type EncodedReply,
   pushed,
+  SCOPE_BYTES,
 } from '@cashe/codec';
 import { type Command, isWrite, keysOf } from '@cashe/commands';
 import { ARGUMENT_BYTES } from './parser.js';
@@ -51,6 +52,10 @@ export class PendingUnit implements CommandUnit {
   /** A shard has found that this unit, or an earlier call of its script, needs other shards. */
   crosses = false;
   isGlobal = false;
+  /** It has a flush or a change of functions. */
+  changesAllShards = false;
+  /** It is a PUBLISH that must keep its place among the keyspace events of all shards. */
+  isAmongEvents = false;
   /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
   isScripting = false;
@@ -112,7 +117,11 @@ export class PendingUnit implements CommandUnit {
     if (command.access === 'read' || command.name === 'getex') this.hasRead = true;
     const { find, first, last } = command.keys;
     if (command.isGlobal || find !== undefined || first !== last) this.mayFanOut = true;
-    if (command.isGlobal) this.isGlobal = true;
+    if (command.isGlobal) {
+      this.isGlobal = true;
+      this.changesAllShards ||= command.name !== 'swapdb' && isWrite(command, args);
+      if (!this.isTransaction && command.group !== 'scripting') this.bytes += SCOPE_BYTES;
+    }
     // This node does not know the code of a function.
     if (command.group === 'pubsub' || command.name === 'fcall') this.mayPublish = true;
     if (this.key === undefined) {
@@ -125,13 +134,18 @@ export class PendingUnit implements CommandUnit {
     this.bytes += COMMAND_BYTES + bytesOf(sent);
   }
 
+  /** Whether the coordinator must evaluate the unit itself; see `CommandUnit.scope`. */
+  get needsScope(): boolean {
+    return this.isGlobal || this.crosses || this.isAmongEvents;
+  }
+
   /** Returns the unit as a part of a request for that database. */
-  sentIn(database: number): CommandUnit {
-    if (database === this.database && !this.sendsSources) return this;
+  sentIn(database: number, scope?: Bytes): CommandUnit {
+    if (database === this.database && !this.sendsSources && scope === undefined) return this;
     const { isTransaction, watches } = this;
     const commands = this.sendsSources ? this.commands.map(this.#withSource, this) : this.commands;
     const otherDatabase = database === this.database ? undefined : this.database;
-    return { commands, isTransaction, watches, otherDatabase };
+    return { commands, isTransaction, watches, otherDatabase, scope };
   }
 
   #withSource(args: CommandArgs): CommandArgs {

@@ -17,7 +17,7 @@ import type { CallFailure } from '../shared/failure.js';
 import { AcrossLimit } from './across-limit.js';
 import { DueReplies } from './due-replies.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
-import { Lanes, needsSpan } from './lanes.js';
+import { Lanes } from './lanes.js';
 import { nextRequest, type Request } from './next-request.js';
 import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
@@ -221,9 +221,7 @@ export class Pipeline implements RequestListener {
       return;
     }
     const acrossMax =
-      !isPerKey || needsSpan(first, owner) || this.#lanes?.areInterrupted(this.#units)
-        ? this.#across.unitsMax
-        : 0;
+      !isPerKey || this.#lanes?.choosesSpan(this.#units) ? this.#across.unitsMax : 0;
     this.#start([nextRequest(this.#units, this.#unitsMax, acrossMax, owner)]);
   }
 
@@ -246,7 +244,8 @@ export class Pipeline implements RequestListener {
     if (admitted.length < units.length) {
       const next = units[admitted.length]!;
       next.wasSkipped = true;
-      if (to === 'shard' && next.needsDriver) this.#owner.port.scriptReach.crossed(next);
+      if (to === 'shard' && (next.needsDriver || next.crosses))
+        this.#owner.port.scriptReach.crossed(next);
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
       if (missingScripts.length > 0) this.#sendSources(next);
     }
@@ -300,8 +299,8 @@ export class Pipeline implements RequestListener {
   #sendSources(driven: PendingUnit): void {
     let bytesLeft = Math.min(this.#owner.port.requestBytesMax, BATCH_BYTES_TARGET);
     for (const unit of this.#units) {
-      if (unit === driven || unit.crosses || unit.sendsSources || unit.scripts.length === 0)
-        continue;
+      if (unit === driven || unit.sendsSources || unit.scripts.length === 0) continue;
+      if (unit.crosses && !this.#owner.port.mixesRequests) continue;
       const bytes =
         unit.commands.length * Math.max(...unit.scripts.map(({ source }) => source.length));
       bytesLeft -= bytes;
@@ -316,8 +315,10 @@ export class Pipeline implements RequestListener {
     const { replies } = result;
     const last = units[replies.length - 1];
     if (to !== 'shard' || last === undefined || !crossingOf(result, last)) return replies;
-    last.needsDriver = true;
     if (last.isScripting && !last.isTransaction) this.#markCalls(last.commands[0]![1]);
+    // The call can lead a gathered span, in which any later script may need other shards too.
+    if (last.crosses && this.#owner.port.mixesRequests) this.#across.endBackoff();
+    else last.needsDriver = true;
     return replies.slice(0, -1);
   }
 
@@ -328,8 +329,8 @@ export class Pipeline implements RequestListener {
     for (const unit of this.#units) {
       if (!unit.isScripting || unit.isGlobal || unit.commands[0]![1] !== script) continue;
       unit.crosses = true;
-      // The coordinator knows by its digest that a script needs gathering.
-      unit.sendsSources = false;
+      // A coordinator of 0.7.0 knows only by its digest that a script needs gathering.
+      unit.sendsSources &&= this.#owner.port.mixesRequests;
       unit.lane = undefined;
     }
   }

@@ -6,6 +6,7 @@ import { randomInt } from 'node:crypto';
 import { awaitApplied, runAcrossShards, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
+  ALL_SLOTS,
   BATCH_BYTES_TARGET,
   type Bytes,
   binaryOfReply,
@@ -23,7 +24,9 @@ import {
   type QueryResult,
   type ReadResult,
   STALLING_BYTES_MIN,
+  scopeOf,
   transferMs,
+  unitOf,
 } from '@cashe/codec';
 import { queryLocally } from '@cashe/host';
 import { errorText } from '../../system/errors.js';
@@ -32,7 +35,11 @@ import { resultOf } from '../shared/commands/node-shards.js';
 import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
-import { changeOnEveryPrimary, changesFunctions } from './cluster/function-changes.js';
+import {
+  changeOnEveryPrimary,
+  changesFunctions,
+  withRepeatedReplies,
+} from './cluster/function-changes.js';
 import { dryRunsOf } from './dry-runs.js';
 import { type Request, shardOf } from './next-request.js';
 import type { Deadline, PendingUnit } from './pending-unit.js';
@@ -174,8 +181,11 @@ export class RequestSender implements Caller, Request {
   ): void {
     const { database, key } = run[0]!;
     const units = run.map((unit) => {
-      const { commands, isTransaction, otherDatabase } = unit.sentIn(database);
-      return { commands, isTransaction, otherDatabase, watches: none };
+      const { commands, isTransaction, otherDatabase, scope } = unit.sentIn(
+        database,
+        this.#scopeOf(unit),
+      );
+      return { commands, isTransaction, otherDatabase, scope, watches: none };
     });
     const request = { ...this.#requestOf(units, false, this.#holder), database, isDryRun: true };
     const onLocal = (local: QueryResult | undefined): void => {
@@ -231,11 +241,28 @@ export class RequestSender implements Caller, Request {
   }
 
   async #coordinate(units: readonly PendingUnit[]): Promise<QueryResult> {
-    const request = this.#wholeRequest();
+    const heldMap = this.#owner.redirects?.heldMap;
+    const scopes = new Map<PendingUnit, Bytes>();
+    for (const unit of units) {
+      if (heldMap === undefined || !unit.isGlobal || unit.isTransaction) continue;
+      scopes.set(unit, scopeOf(await heldMap.slotsCoveredBy(unit.commands[0]!)));
+    }
+    const request = this.#wholeRequest(scopes);
     const op = { ...opFor.execute(COORDINATOR_KEY, blankFor(request)), request };
-    const result = this.#decode(resultOf(await this.#run(op)));
-    if (this.#owner.tracking === undefined) return result;
-    const finished = units.slice(0, result.replies.length);
+    const pending = this.#run(op).then((settled) => this.#decode(resultOf(settled)));
+    const notes = scopes.size > 0 ? this.#owner.clusterMap?.notes : undefined;
+    const result = await (notes
+      ? withRepeatedReplies(notes, this.#owner, units, pending)
+      : pending);
+    if (this.#owner.tracking) await this.#awaitApplied(units.slice(0, result.replies.length));
+    return result;
+  }
+
+  async #awaitApplied(finished: readonly PendingUnit[]): Promise<void> {
+    if (finished.some((unit) => unit.isGlobal && !unit.isReadOnly)) {
+      // A shard counts its keys only once it has applied the span.
+      await runUnit(unitOf(['dbsize']), this.#shardsFor(finished[0]!)).catch(() => undefined);
+    }
     for (const database of new Set(finished.map((unit) => unit.database))) {
       const own = finished.filter((unit) => unit.database === database);
       const commands = own.flatMap((unit) => unit.commands);
@@ -244,7 +271,6 @@ export class RequestSender implements Caller, Request {
         this.#shardsFor(own[0]!),
       );
     }
-    return result;
   }
 
   async #readAll(units: readonly PendingUnit[]): Promise<QueryResult> {
@@ -294,16 +320,23 @@ export class RequestSender implements Caller, Request {
     throw new CallError(timedOut);
   }
 
-  #wholeRequest(): CommandRequest {
+  #scopeOf(unit: PendingUnit): Bytes | undefined {
+    const hasScope = this.to === 'shards' ? unit.needsScope : unit.isGlobal;
+    return hasScope && this.#port.mixesRequests ? ALL_SLOTS : undefined;
+  }
+
+  #wholeRequest(scopes?: ReadonlyMap<PendingUnit, Bytes>): CommandRequest {
     const database = this.#database;
     let isPlain = true;
     // Without a source to supply, a leader that stopped at an unknown script would waste a commit.
     let suppliesScripts = this.isQuery;
     for (const unit of this.units) {
-      isPlain &&= unit.database === database && !unit.sendsSources;
+      isPlain &&= unit.database === database && !unit.sendsSources && !unit.needsScope;
       suppliesScripts ||= unit.scripts.length > 0 && !unit.sendsSources;
     }
-    const units = isPlain ? this.units : this.units.map((unit) => unit.sentIn(database));
+    const units = isPlain
+      ? this.units
+      : this.units.map((unit) => unit.sentIn(database, scopes?.get(unit) ?? this.#scopeOf(unit)));
     return this.#requestOf(units, suppliesScripts, this.#holder);
   }
 

@@ -10,6 +10,8 @@ export interface QueuedLocal {
   /** The position of its reply in the reply to EXEC. */
   readonly index: number;
   readonly args: CommandArgs;
+  /** Set if the command has run at EXEC, because later commands may change what it describes. */
+  reply?: Bytes;
 }
 
 export class Transaction {

@@ -3,7 +3,6 @@
 import { createHash } from 'node:crypto';
 import { waitUntil } from '@cashe/bench';
 import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client/admin';
-import { commandNamed } from '@cashe/commands';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { Pipeline } from '../../../src/frontends/redis/pipeline.js';
 import {
@@ -141,8 +140,36 @@ const mixes = {
     [`INCR ${key}`, `EVALSHA ${sha1(key + n)} 0`],
     [n + 1, expect.stringMatching(/^-NOSCRIPT/)],
   ],
-};
-const mixesOnOneShard = {
+  'a transaction that describes the connection': (key, n) => [
+    [
+      `CLIENT SETNAME c${n}`,
+      `SELECT ${n % 2}`,
+      'MULTI',
+      `INCR ${key}:${n}`,
+      `SELECT ${n % 2}`,
+      'CLIENT GETNAME',
+      'ACL WHOAMI',
+      'EXEC',
+      'SELECT 0',
+    ],
+    ['+OK', '+OK', ...queued(4), [1, '+OK', `c${n}`, 'default'], '+OK'],
+  ],
+  'the first calls of a script': (key, n) => [
+    [['EVAL', `return redis.call('INCR', KEYS[1]) -- ${key}`, 1, `${key}:${n}`], `INCR ${key}`],
+    [1, n + 1],
+  ],
+  'a change of functions': (key, n) => [
+    [
+      [
+        'FUNCTION',
+        'LOAD',
+        'REPLACE',
+        `#!lua name=lib\nredis.register_function('f', function() return ${n} end)`,
+      ],
+      `FCALL f 1 ${key}:${n}`,
+    ],
+    ['lib', n],
+  ],
   'a new script': (key, n) => [
     [['EVAL', `return redis.call('INCR', '${key}') + ${n}`, 0]],
     [2 * n + 1],
@@ -194,6 +221,10 @@ const largeReads = {
       ],
     ],
   ],
+  'one key beside a command on all keys': (key, n) => [
+    [`INCR ${key}:${n}`, `GET page:${n}`, 'KEYS none'],
+    [1, pages[n], []],
+  ],
   'a transaction': (_key, n) => [
     ['MULTI', `GET page:${n}`, `EXPIRE page:${n} 900`, 'EXEC'],
     [...queued(2), [pages[n], 1]],
@@ -209,11 +240,7 @@ async function check(client: RespClient, requests): Promise<void> {
   }
 }
 
-function itNeedsFewCommits(
-  open: () => Promise<RespClient>,
-  isSharded: boolean,
-  pairsAll: boolean,
-): void {
+function itNeedsFewCommits(open: () => Promise<RespClient>, pairsAll: boolean): void {
   let client: RespClient;
   beforeAll(async () => {
     client = await open();
@@ -241,26 +268,24 @@ function itNeedsFewCommits(
     },
   );
 
-  it.each(Object.entries({ ...mixes, ...(!isSharded && mixesOnOneShard) }))(
-    'for %s',
-    async (_name, mix) => {
-      const key = `key${serial++}`;
-      expect(
-        await commitsOf(() =>
-          check(
-            client,
-            range(PAIRS).map((n) => mix(key, n)),
-          ),
+  it.each(Object.entries(mixes))('for %s', async (_name, mix) => {
+    const key = `key${serial++}`;
+    expect(
+      await commitsOf(() =>
+        check(
+          client,
+          range(PAIRS).map((n) => mix(key, n)),
         ),
-      ).toBeLessThanOrEqual(COMMITS_MAX);
-    },
-  );
+      ),
+    ).toBeLessThanOrEqual(COMMITS_MAX);
+  });
 
-  if (!pairsAll) return;
+  if (pairsAll) itPairsAll(open);
+}
+
+function itPairsAll(open: () => Promise<RespClient>): void {
   it('for a write paired with each command', async () => {
-    const calls = (await everyCall(client)).filter(([name]) => {
-      return !isSharded || !commandNamed(name)?.isGlobal;
-    });
+    const calls = await everyCall(cluster.connect());
     expect(calls.length).toBeGreaterThan(200);
     // To save time, several commands share a burst, which is divided if it costs too much.
     const costlyAmong = async (some: string[][]): Promise<unknown[]> => {
@@ -297,7 +322,7 @@ describe('with one shard,', () => {
     ['the leader', opener(true, 'redisAddress')],
     ['a follower', opener(false, 'redisAddress')],
     ['the cluster port', opener(true, 'redisClusterAddress')],
-  ])('%s needs few commits', (_name, open) => itNeedsFewCommits(open, false, true));
+  ])('%s needs few commits', (_name, open) => itNeedsFewCommits(open, true));
 
   it('a follower needs few commits for large replies of scripts and random draws', async () => {
     const client = cluster.connect(await nodeThat(false));
@@ -408,9 +433,17 @@ describe('with three shards', () => {
       ['the coordinator', true],
       ['another node', false],
     ])('%s needs few commits', (_name, leads) =>
-      itNeedsFewCommits(opener(leads, 'redisAddress'), true, !leads),
+      itNeedsFewCommits(opener(leads, 'redisAddress'), !leads),
     );
   });
+
+  describe('the cluster port needs few commits', () =>
+    itPairsAll(async () => {
+      const client = new RespClient(cluster.nodes[0].redisClusterAddress);
+      // Outside database 0, no command gets MOVED.
+      await client.call('SELECT', 1);
+      return client;
+    }));
 
   // lanes.test.ts checks that no unit crosses a fence.
   it.each(['PING', 'PUBLISH quiet 1', 'SELECT 0', 'WAIT 0 0'])(

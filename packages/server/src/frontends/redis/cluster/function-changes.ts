@@ -4,7 +4,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Bytes, CommandArgs } from '@cashe/codec';
+import {
+  type Bytes,
+  binaryOfReply,
+  type CommandArgs,
+  type CommandUnit,
+  type QueryResult,
+} from '@cashe/codec';
 import { realClock } from '../../../system/real-time.js';
 import { type ClientNotes, type NotedClient, noteKey } from '../client-notes.js';
 import { GRACE_MS } from './coverage.js';
@@ -12,12 +18,29 @@ import { GRACE_MS } from './coverage.js';
 const ALREADY_DONE = /^-ERR Library (\S+ already exists|not found)\r\n/;
 /** A note has this text, or an id and the successful reply, or is empty. */
 const RUNNING = 'running';
+const SKIPPED = '-the unit has not run';
 const POLL_MS = 20;
 /** The reply is a library's name. A longer one is not noted. */
 const REPLY_BYTES_MAX = 512;
 
 export function changesFunctions([name = '', subcommand = '']: CommandArgs): boolean {
   return /^function$/i.test(name) && /^(load|delete|restore)$/i.test(subcommand);
+}
+
+/** Like `changeOnEveryPrimary`, for the changes among the units of a request that was just sent. */
+export async function withRepeatedReplies(
+  notes: ClientNotes,
+  client: NotedClient,
+  units: readonly CommandUnit[],
+  pending: Promise<QueryResult>,
+): Promise<QueryResult> {
+  const changes = units.map(({ commands, isTransaction }, at) => {
+    if (isTransaction || !changesFunctions(commands[0]!)) return undefined;
+    const run = async (): Promise<Bytes> => binaryOfReply((await pending).replies[at] ?? SKIPPED);
+    return changeOnEveryPrimary(notes, client, commands[0]!, run);
+  });
+  const [result, changed] = await Promise.all([pending, Promise.all(changes)]);
+  return { ...result, replies: result.replies.map((reply, at) => changed[at] ?? reply) };
 }
 
 /** `run` resolves to the encoded reply. */

@@ -118,17 +118,21 @@ function exec(client: Connection): Reply | Later {
     const { statistics } = client.routes.named('exec')!;
     unit.sharesLatency(statistics);
     client.pipeline.add(unit);
-    const hasSelect = selected !== undefined;
     // Otherwise the database of later commands depends on whether the transaction runs.
     const keepsDatabase =
-      !hasSelect || (selected === `${unit.database}` && client.port.mixesRequests);
+      selected === undefined || (selected === `${unit.database}` && client.port.mixesRequests);
     if (locals.length === 0 && keepsDatabase) {
       unit.statistics = statistics;
       responder.replyEncoded('');
       return;
     }
-    if (!hasSelect && tracking === undefined && locals.every((one) => isDeferred(client, one))) {
+    if (keepsDatabase && tracking === undefined && locals.every((one) => isDeferred(client, one))) {
       unit.isMuted = true;
+      for (const one of locals.filter(describesClient)) {
+        client.call(client.routes.named('client')!.local!, one.args, (reply) => {
+          one.reply = reply;
+        });
+      }
       client.whenDue(({ replyEncoded }) =>
         complete(client, unit, locals, binaryOfReply(unit.reply!), replyEncoded),
       )(responder);
@@ -145,8 +149,16 @@ function exec(client: Connection): Reply | Later {
   };
 }
 
-function isDeferred(client: Connection, { args }: QueuedLocal): boolean {
-  return timingOf(client.routes.named(args[0]!)!.local!, args, client) === 'deferred';
+function describesClient({ args: [name = '', subcommand = ''] }: QueuedLocal): boolean {
+  return /^client$/i.test(name) && /^(getname|getredir|help|trackinginfo)$/i.test(subcommand);
+}
+
+function isDeferred(client: Connection, one: QueuedLocal): boolean {
+  const { args } = one;
+  return (
+    describesClient(one) ||
+    timingOf(client.routes.named(args[0]!)!.local!, args, client) === 'deferred'
+  );
 }
 
 /** Adds the replies of this node's own commands, unless the transaction has not run. */
@@ -161,13 +173,14 @@ function complete(
   else done(reply);
 }
 
-/** Splits the leader's reply to EXEC, and applies any SELECT among them to the connection. */
+/** Splits the leader's reply to EXEC. If the connection has waited, its SELECTs take effect. */
 function repliesOf(client: Connection, unit: PendingUnit, reply: Bytes): Bytes[] {
   const replies: Bytes[] = [];
   let start = reply.indexOf('\n') + 1;
   for (const [name, index] of unit.commands) {
     const end = parseReply(reply, start)?.end ?? reply.length;
-    if (name!.toLowerCase() === 'select' && reply[start] === '+') client.database = Number(index);
+    if (unit.done && name!.toLowerCase() === 'select' && reply[start] === '+')
+      client.database = Number(index);
     replies.push(reply.slice(start, end));
     start = end;
   }
@@ -188,6 +201,11 @@ function runLocals(
       const next = locals[finished];
       if (next?.index !== replies.length) {
         replies.push(leaderReplies[replies.length - finished]!);
+        continue;
+      }
+      if (next.reply !== undefined) {
+        replies.push(next.reply);
+        finished++;
         continue;
       }
       // An immediate reply continues this loop, because recursion could overflow the stack.

@@ -8,8 +8,29 @@
  * Cursors stay below 2^53, because some clients keep them in a double. In an unsharded cluster the
  * packed cursor equals the shard's own cursor.
  */
-import { type CommandArgs, type Reply, SLOT_COUNT, unitOf } from '@cashe/codec';
-import { itemsOf, nextCovered, queryShard, type Shards, type SlotRun } from './shards.js';
+import { SLOT_COUNT } from '../cluster/slot.js';
+import { isArrayReply, type Reply } from './reply.js';
+import type { CommandArgs } from './request.js';
+import { nextCovered } from './unit-scope.js';
+
+/** The slots from `start` up to but excluding `end`. */
+export interface SlotRun {
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface ShardReply {
+  readonly reply: Reply;
+  /** The shard that ran the command. */
+  readonly shard: number;
+  /** The slot ranges that the shard owned when it ran the command. Empty for an error reply. */
+  readonly runs: readonly SlotRun[];
+  /** See `epochsAgree`. */
+  readonly keyEpoch: number;
+}
+
+/** Yields each command that the caller must run on the owner of a slot. */
+type Steps = Generator<{ readonly args: CommandArgs; readonly slot: number }, Reply, ShardReply>;
 
 /** A shard's cursor is at most 2^32. */
 const SHARD_CURSORS = 2 ** 32 + 1;
@@ -23,12 +44,12 @@ const CURSORS = SLOT_COUNT * FINGERPRINTS * SHARD_CURSORS;
 const COUNT_DEFAULT = 10;
 
 /** A page that ends one run goes on with the next, so that a small database takes one call. */
-export async function scanShards(args: CommandArgs, shards: Shards): Promise<Reply> {
+export function* scanShards(args: CommandArgs, covered: Uint8Array | undefined): Steps {
   const countAt = args.findLastIndex((arg, at) => at > 1 && at % 2 === 0 && /^count$/i.test(arg));
   const count = countAt < 0 ? COUNT_DEFAULT : Number(args[countAt + 1]);
   let found: readonly Reply[] = [];
   for (let text = '', slot = -1; ; ) {
-    const reply = await scanRun(slot < 0 ? args : args.with(1, text), shards);
+    const reply = yield* scanRun(slot < 0 ? args : args.with(1, text), covered);
     const [next, keys] = itemsOf(reply);
     if (keys === undefined) return reply;
     found = found.concat(itemsOf(keys));
@@ -40,23 +61,19 @@ export async function scanShards(args: CommandArgs, shards: Shards): Promise<Rep
   }
 }
 
-async function scanRun(args: CommandArgs, shards: Shards): Promise<Reply> {
+function* scanRun(args: CommandArgs, covered: Uint8Array | undefined): Steps {
   const [name = '', text = '', ...options] = args;
   const cursor = /^\d+$/.test(text) ? Number(text) : CURSORS;
   // The cursor is malformed or out of range. Pass it to a shard, which validates it as Redis does.
-  if (cursor >= CURSORS) return shards.run(unitOf(args), 0);
+  if (cursor >= CURSORS) return (yield { args, slot: 0 }).reply;
   const own = cursor % SHARD_CURSORS;
   const place = (cursor - own) / SHARD_CURSORS;
   const given = Math.floor(place / FINGERPRINTS);
   // A run that has begun is finished, even if it is no longer covered.
-  const slot = own === 0 ? nextCovered(shards, given) : given;
+  const slot = own === 0 ? nextCovered(covered, given) : given;
   if (slot < 0) return ['0', []];
 
-  const { keyEpoch, reply, shard, runs } = await queryShard(
-    [name, String(own), ...options],
-    slot,
-    shards,
-  );
+  const { keyEpoch, reply, shard, runs } = yield { args: [name, String(own), ...options], slot };
   const [next, keys] = itemsOf(reply);
   if (keys === undefined) return reply;
   const run = runs.find(({ start, end }) => start <= slot && slot < end);
@@ -69,7 +86,7 @@ async function scanRun(args: CommandArgs, shards: Shards): Promise<Reply> {
   const isChecked = own !== 0 || (given > 0 && moves > 0);
   if (isChecked && place % FINGERPRINTS !== (own === 0 ? atStart : fingerprint)) return again;
   if (next !== '0') return [cursorOf(slot, fingerprint, Number(next)), keys];
-  return [nextCovered(shards, run.end) < 0 ? '0' : cursorOf(run.end, atStart, 0), keys];
+  return [nextCovered(covered, run.end) < 0 ? '0' : cursorOf(run.end, atStart, 0), keys];
 }
 
 function fingerprintOf(shard: number, { start, end }: SlotRun, moves: number): number {
@@ -78,4 +95,8 @@ function fingerprintOf(shard: number, { start, end }: SlotRun, moves: number): n
 
 function cursorOf(slot: number, fingerprint: number, own: number): string {
   return String((slot * FINGERPRINTS + fingerprint) * SHARD_CURSORS + own);
+}
+
+function itemsOf(reply: Reply): readonly Reply[] {
+  return isArrayReply(reply) ? reply : [];
 }

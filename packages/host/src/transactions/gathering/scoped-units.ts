@@ -1,0 +1,26 @@
+/** What a pipeline's units with a `scope` need from a gathered span. */
+import type { Bytes, CommandRequest, CommandUnit } from '@cashe/codec';
+import { commandNamed } from '@cashe/commands';
+
+/** Returns the name of a pipeline's command on all keys, or undefined for any other unit. */
+export function globalNameOf({ commands, isTransaction, scope }: CommandUnit): string | undefined {
+  const command = scope === undefined || isTransaction ? undefined : commandNamed(commands[0]![0]!);
+  return command?.isGlobal ? command.name : undefined;
+}
+
+/** Returns the source that a successful SCRIPT LOAD gives to the leaders of all shards. */
+export function loadedScriptOf(unit: CommandUnit, reply: Bytes): Bytes | undefined {
+  if (globalNameOf(unit) !== 'script' || reply.startsWith('-')) return undefined;
+  const [, subcommand = '', source] = unit.commands[0]!;
+  return /^load$/i.test(subcommand) ? source : undefined;
+}
+
+/** A connection's messages keep their order only if the same leader sends them as outside a span. */
+export function publishesInShard({ units }: CommandRequest): boolean {
+  return (
+    units.some(({ scope }) => scope !== undefined) &&
+    units.some(
+      (one) => !one.isTransaction && commandNamed(one.commands[0]![0]!)?.group === 'pubsub',
+    )
+  );
+}
