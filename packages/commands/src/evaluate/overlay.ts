@@ -284,8 +284,10 @@ export class Overlay {
       kept.set(key, isCovered ? null : value);
     }
     this.#written = kept;
-    if (shards === undefined) this.#flushed |= 1 << database;
-    else for (const shard of shards) shard.flush?.(database);
+    if (shards === undefined) {
+      this.#flushed |= 1 << database;
+    }
+    for (const shard of shards ?? []) shard.flush?.(database);
     this.#addedKeys = undefined;
     this.version++;
   }

@@ -1,4 +1,4 @@
-import { COORDINATOR_KEY, unitOf } from '@cashe/codec';
+import { ALL_SLOTS, COORDINATOR_KEY, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { execute, query, repliesOf, startCommands } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf } from '../support/groups.js';
@@ -18,6 +18,27 @@ it('commits only the start of a pipeline if a shard skips a unit, and that once'
   const retry = await client.write(await leaderOf(sim, 0), ops, { sequence: 1 });
   expect(repliesOf(retry)).toEqual(replies);
   expect(repliesOf(await one.read(await leaderOf(sim, 1), [query(`GET ${IN_1}`)]))).toEqual(['2']);
+});
+
+it.each([0, 1])('flushes all shards once, if the leader of group %d then fails', async (group) => {
+  const { sim, one } = await grouped();
+  const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
+  await client.open(await leaderOf(sim, 0));
+  await one.write(await leaderOf(sim, 1), [execute(`MSET ${IN_1} 5 {${IN_1}}old 1`)]);
+  const [flush, size] = ['FLUSHDB', 'DBSIZE'].map((name) => ({
+    ...unitOf([name]),
+    scope: ALL_SLOTS,
+  }));
+  const ops = [
+    { ...execute(`SET ${IN_2} 1`, size, flush, `INCR ${IN_1}`, size), key: COORDINATOR_KEY },
+  ];
+  const replies = ['OK', 3, 'OK', 1, 1];
+  expect(repliesOf(await client.write(await leaderOf(sim, 0), ops))).toEqual(replies);
+  (await leaderOf(sim, group)).crash();
+  const retry = await client.write(await leaderOf(sim, 0), ops, { sequence: 1 });
+  expect(repliesOf(retry)).toEqual(replies);
+  const read = query(`GET {${IN_1}}old`, `GET ${IN_1}`);
+  expect(repliesOf(await one.read(await leaderOf(sim, 1), [read]))).toEqual([null, '1']);
 });
 
 it.each([

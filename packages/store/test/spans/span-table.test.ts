@@ -72,6 +72,28 @@ it('makes reads wait for a key that has expired by the time of the prepare', () 
   expect([driver.get('soon'), ...waits('soon')]).toEqual(['x', false, false]);
 });
 
+it('makes every read wait for a prepared flush', () => {
+  const driver = new Driver();
+  driver.open();
+  driver.set('a', 'old');
+  const { machine } = driver;
+  const waits = () => [
+    machine.isDue(DecodedOp.of(opFor.get('a')), 0),
+    ...[(view) => view.lookup('a'), (view) => view.size(0), (view) => view.libraries].map(
+      (read) => {
+        const view = machine.keyView(0);
+        read(view);
+        return view.metUnloggedExpiry;
+      },
+    ),
+  ];
+  prepare(driver, 5, [effectFor.flush(0)]);
+  expect(waits()).not.toContain(false);
+  driver.entry({ formatVersion, span: decision(5, [0]) });
+  expect(waits()).not.toContain(true);
+  expect(driver.get('a')).toBeUndefined();
+});
+
 it('ignores a prepare that is repeated, or was evaluated against another state', () => {
   const driver = held();
   driver.entry({ formatVersion, span: decision(5, []) });
