@@ -15,7 +15,7 @@ export function loadedScriptOf(unit: CommandUnit, reply: Bytes): Bytes | undefin
   return /^load$/i.test(subcommand) ? source : undefined;
 }
 
-/** A connection's messages keep their order only if the same leader sends them as outside a span. */
+/** A connection's messages keep their order only if one leader sends them all. */
 export function publishesInShard({ units }: CommandRequest): boolean {
   return (
     units.some(({ scope }) => scope !== undefined) &&

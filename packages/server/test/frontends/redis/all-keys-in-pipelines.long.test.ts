@@ -2,7 +2,7 @@
 import { waitUntil } from '@cashe/bench';
 import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client/admin';
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { Freeze } from '../../../../host/src/transactions/gathering/freeze.js';
+import { hideLocalShards } from '../../../../host/test/support/remote-shards.js';
 import { type RedisNodes, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
 const WAIT_MS = 60_000;
@@ -142,8 +142,7 @@ describe('with three shards', () => {
   ])(
     'replies as to single commands on the %s, if the coordinator reads %s',
     async (port, source) => {
-      if (source === 'other nodes')
-        jest.spyOn(Freeze.prototype, 'shardAt').mockReturnValue(undefined);
+      if (source === 'other nodes') hideLocalShards();
       const client = new RespClient(cluster.nodes[0][port]);
       const other = cluster.connect();
       // Outside database 0, the cluster port forwards the keys of other primaries.
@@ -210,7 +209,7 @@ describe('with three shards', () => {
   });
 
   it('lists a large database outside the span', async () => {
-    jest.spyOn(Freeze.prototype, 'shardAt').mockReturnValue(undefined);
+    hideLocalShards();
     const client = cluster.connect();
     await client.call('FLUSHALL');
     await client.call('MSET', ...range(5000).flatMap((n) => [n, 1]));
