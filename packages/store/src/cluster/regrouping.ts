@@ -65,6 +65,7 @@ export function slotHashError(
   if (after.slotHash === before.slotHash || hasOneShard(groups)) return undefined;
   return (
     'cluster.slot_hash can change only while the cluster has one shard: ' +
+    'run cashe merge --shards 1 first, or if the data does not fit one node, ' +
     `restore a backup into a new cluster that was started with --slot-hash ${after.slotHash}`
   );
 }

@@ -49,7 +49,7 @@ it('keeps the keys for the SDK and the ordinary port, and then keeps the hash', 
     .pipeline('DBSIZE', 'CLUSTER SLOTS', ['MGET', ...keys]);
   expect([size, map.length, values]).toEqual([keys.length, 1, keys]);
   const change = cashe.admin.changeSettings({ changes: { slotHash: SlotHash.MURMUR3 } });
-  await expect(change).rejects.toThrow(/only while the cluster has one shard/);
+  await expect(change).rejects.toThrow(/only while the cluster has one shard: run cashe merge/);
 });
 
 it("lists exactly the keys of each primary's slots", async () => {
