@@ -1,22 +1,29 @@
-/** A file that is written under a temporary name, and renamed after fsync. */
-import type { Stats } from 'node:fs';
+/**
+ * A file that is written under a temporary name, and renamed after fsync. A later writer of the same
+ * file takes that name over, so a killed writer's data is freed, and a running one cannot commit.
+ */
+import { rmSync, type Stats, statSync } from 'node:fs';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
 
 export class PartialFile {
   readonly #file: string;
   readonly #handle: FileHandle;
+  readonly #inode: bigint;
   #bytes = 0;
 
-  private constructor(file: string, handle: FileHandle) {
+  private constructor(file: string, handle: FileHandle, inode: bigint) {
     this.#file = file;
     this.#handle = handle;
+    this.#inode = inode;
   }
 
   static async create(file: string): Promise<PartialFile> {
     const existing = await stat(file).catch(() => undefined);
     // Renaming would fail on a directory, and would replace a device or a pipe.
     if (existing?.isFile() === false) throw new Error(`${file} is ${kindOf(existing)}`);
-    return new PartialFile(file, await open(`${file}.partial`, 'w+', 0o600));
+    await rm(`${file}.partial`, { force: true });
+    const handle = await open(`${file}.partial`, 'wx+', 0o600);
+    return new PartialFile(file, handle, (await handle.stat({ bigint: true })).ino);
   }
 
   /** Creates a file that has no name, so that nothing is left behind. It cannot be committed. */
@@ -54,13 +61,29 @@ export class PartialFile {
 
   async commit(): Promise<void> {
     await this.#handle.sync();
+    if (!this.#hasName()) {
+      throw new Error(`another process has replaced or deleted ${this.#file}.partial`);
+    }
     await this.#handle.close();
     await rename(`${this.#file}.partial`, this.#file);
   }
 
   async abandon(): Promise<void> {
-    await this.#handle.close();
-    await rm(`${this.#file}.partial`, { force: true });
+    try {
+      this.unlink();
+    } finally {
+      await this.#handle.close();
+    }
+  }
+
+  /** Synchronous, so that a process can call it just before it ends. */
+  unlink(): void {
+    if (this.#hasName()) rmSync(`${this.#file}.partial`, { force: true });
+  }
+
+  #hasName(): boolean {
+    const named = statSync(`${this.#file}.partial`, { bigint: true, throwIfNoEntry: false });
+    return named?.ino === this.#inode;
   }
 }
 

@@ -1,5 +1,6 @@
 /** `cashe backup` and `export`: stream the entries of every shard into a file, with retries. */
 
+import { constants } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { quantity } from '@cashe/codec';
 import type { AccessPolicy, CacheSettings, ListMembersResponse } from '@cashe/proto';
@@ -36,6 +37,7 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
     const file = await PartialFile.create(path).catch(cannotWrite);
     const writer = formatOf(file);
     const progress = new Progress(io, what);
+    const stopListening = unlinkOnSignal(file);
     try {
       await writer.start().catch(cannotWrite);
       const status = await withNode(openCluster, options, (api) => api.status());
@@ -57,6 +59,8 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
     } catch (error) {
       await file.abandon();
       throw error;
+    } finally {
+      stopListening();
     }
     await io.write(
       `${quantity(progress.entries, 'entry', 'entries')} ${what}, ${file.bytes} bytes\n`,
@@ -89,6 +93,20 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
     },
     restore: (file, options) => restore(openKv, io, file, options, openCluster),
   };
+}
+
+/** The process still ends by the signal. Returns a function that removes the handlers. */
+function unlinkOnSignal(file: PartialFile): () => void {
+  const stopListening = (): void => void process.off('SIGINT', end).off('SIGTERM', end);
+  const end = (signal: 'SIGINT' | 'SIGTERM'): void => {
+    stopListening();
+    file.unlink();
+    process.kill(process.pid, signal);
+    // The first process of a container ignores signals for which it has no handler.
+    process.exit(128 + constants.signals[signal]);
+  };
+  process.on('SIGINT', end).on('SIGTERM', end);
+  return stopListening;
 }
 
 interface SavedGroup {

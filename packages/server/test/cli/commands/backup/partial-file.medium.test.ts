@@ -1,0 +1,50 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { PartialFile } from '../../../../src/system/partial-file.js';
+
+let directory: string;
+let file: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'cashe-partial-'));
+  file = join(directory, 'cache.backup');
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+it('commits only the later of two overlapping writers, with only its own bytes', async () => {
+  const earlier = await PartialFile.create(file);
+  const later = await PartialFile.create(file);
+  await later.append(Buffer.from('later'));
+  await earlier.append(Buffer.from('earlier'));
+  await expect(earlier.commit()).rejects.toThrow('another process has replaced');
+  await earlier.abandon();
+  await later.commit();
+  expect(readFileSync(file, 'utf8')).toBe('later');
+}, 60_000);
+
+it.each(['SIGINT', 'SIGTERM'] as const)(
+  'leaves no file if %s ends a backup',
+  async (signal) => {
+    const silent = createServer((socket) => socket.on('error', () => undefined).resume());
+    await once(silent.listen(0, '127.0.0.1'), 'listening');
+    const endpoint = `--endpoint=127.0.0.1:${(silent.address() as AddressInfo).port}`;
+    const command = join(__dirname, '../../../../../cli/bin/cashe.mjs');
+    const child = spawn(process.execPath, [command, 'backup', file, endpoint], { stdio: 'ignore' });
+    const exit = once(child, 'exit');
+    await Promise.race([once(silent, 'connection'), exit]);
+    const during = readdirSync(directory);
+    child.kill(signal);
+    const [, endedBy] = await exit;
+    silent.close();
+    expect([during, endedBy, readdirSync(directory)]).toEqual([
+      ['cache.backup.partial'],
+      signal,
+      [],
+    ]);
+  },
+  120_000,
+);
