@@ -89,6 +89,12 @@ export async function restore(
   // The policy comes last, because it may take away the caller's permission to write.
   if (!dryRun) await access.apply();
   await io.write(`the access policy ${dryRun ? 'would be' : 'was'} replaced\n`);
+  if (access.revoked.length > 0) {
+    io.printError(
+      `cashe: warning: tokens that are not in the backup ${dryRun ? 'would be' : 'were'} revoked: ` +
+        `${access.revoked.join(', ')}; see cashe access token add`,
+    );
+  }
   return exitCode;
 }
 

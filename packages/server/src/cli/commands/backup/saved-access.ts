@@ -11,6 +11,8 @@ import { withBinding } from '../access/access-edits.js';
 interface AccessPlan {
   /** The credentials that the cluster accepts until then. */
   readonly caller: CallOptions;
+  /** The names of the tokens that have a secret which the backup lacks. */
+  readonly revoked: readonly string[];
   apply(): Promise<void>;
 }
 
@@ -34,7 +36,7 @@ export async function planAccess(
   const policy = policyOf(saved);
   if (isOpenPolicy(policy)) refuse("the backup's policy is open to all; leave out --with-access");
   const anonymous = { ...options, token: undefined };
-  const read = (caller: CallOptions) => withNode(open, caller, (api) => api.getAccess());
+  const read = (caller: CallOptions) => withNode(open, caller, (api) => api.getAccess(true));
   const write = (caller: CallOptions, next: AccessPolicy, revision: number): Promise<number> =>
     withNode(open, caller, (api) => api.setAccess(next, revision));
   const current = await read(options).catch(async (error: unknown) => {
@@ -44,8 +46,13 @@ export async function planAccess(
     throw error;
   });
   const caller = !options.tls && isOpenPolicy(current.policy) ? anonymous : options;
+  const revoked = revokedTokens(current.policy, policy);
   if (caller === options || adminRoleOf(policy, 'anonymous') !== undefined) {
-    return { caller, apply: async () => void (await write(caller, policy, current.revision)) };
+    return {
+      caller,
+      revoked,
+      apply: async () => void (await write(caller, policy, current.revision)),
+    };
   }
   const secret = typeof options.token === 'function' ? options.token() : options.token;
   const token = policy.tokens.find(({ sha256 }) => secret && sha256 === tokenSha256(secret));
@@ -59,7 +66,16 @@ export async function planAccess(
       throw new CommandError(error.exitCode, `${error.message}; ${advice}`);
     });
   };
-  return { caller, apply };
+  return { caller, revoked, apply };
+}
+
+function revokedTokens(before: AccessPolicy, after: AccessPolicy): string[] {
+  // Nodes before 0.8.0 send no hashes.
+  const lost = before.tokens.filter(
+    ({ name, sha256 }) =>
+      !after.tokens.some((one) => (sha256 === '' ? one.name === name : one.sha256 === sha256)),
+  );
+  return [...new Set(lost.map(({ name }) => name))];
 }
 
 function adminRoleOf({ bindings, roles }: AccessPolicy, name: string): string | undefined {

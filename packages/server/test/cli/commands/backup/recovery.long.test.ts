@@ -165,7 +165,8 @@ it('carries the access policy to another cluster, only if both commands ask for 
     expect((await runAt(node, 'backup', file, '--with-access', '--token=ops')).code).toBe(0);
   }
   await restore();
-  await restore('--with-access', '--dry-run');
+  await runAt(target, 'access', 'token', 'add', 'shop', '--token=ops');
+  expect((await restore('--with-access', '--dry-run')).text).toContain('would be revoked: shop;');
   expect((await asShop('set', 'shop:key', 'value')).text).toContain('UNAUTHENTICATED');
   expect((await restore('--with-access')).text).toContain('the access policy was replaced');
   expect((await exec(target, 'DEL', 'shop:set')).code).toBe(0);
