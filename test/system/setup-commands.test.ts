@@ -1,6 +1,14 @@
 // `cashe cert` and `cashe init`, with OpenSSL as the judge. The guide's test runs their files.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
@@ -58,12 +66,29 @@ it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
     sh(`mkdir cluster; openssl req -x509 -newkey ${key} -nodes -days 30 -utf8 \
       -subj '/C=DE/O=Müller, Inc./CN=Own' -addext keyUsage=critical,keyCertSign \
       -keyout cluster/ca.key -out cluster/ca.crt`);
-    cashe('cert issue admin/me');
+    expect(cashe('cert issue admin/me')).toContain('expire with their CA');
     verify('admin/me');
     const end = (name: string) => sh(`openssl x509 -noout -enddate -in cluster/${name}.crt`);
     expect(end('admin/me')).toBe(end('ca'));
   },
 );
+
+it('says so if the CA ends before the certificates that init issues', () => {
+  expect(init('a')).not.toContain('Warning');
+  expect(init('b --days=3650')).toContain('expire with their CA');
+});
+
+it('rejects a node.env that systemd would read differently', () => {
+  init('a');
+  const initWith = (line: string, code: number): string => {
+    writeFileSync(join(cwd, 'cluster/hosts/a/node.env'), `CASHE_NODE_ID=a\r\n${line}\r\n`);
+    return init('', code);
+  };
+  expect(initWith('export CASHE_NODE_DATA_DIR=/mnt/a', 2)).toContain('line 2: remove "export"');
+  expect(initWith('CASHE_NODE_DATA_DIR=/mnt/a # SSD', 2)).toContain('line 2: give the comment');
+  initWith('NOTE="rack #2"', 0);
+  expect(read('hosts/a/node.env')).toBe('CASHE_NODE_ID=a\nNOTE="rack #2"\n');
+});
 
 it('rotates the CA so that the files of consecutive steps trust each other', () => {
   init('a');

@@ -26,7 +26,8 @@ trusts() {
 }
 
 check_installed_node() {
-  installed=$(sed -n 's/^CASHE_NODE_ID=//p' $etc/node.env)
+  # systemd allows quotes, spaces and CRLF, and takes the last assignment.
+  installed=$(tr -d " \t\r\"'" <$etc/node.env | sed -n 's/^CASHE_NODE_ID=//p' | tail -n 1)
   [ "$installed" = "$NODE_ID" ] || fail "this host is node $installed, but the files are for $NODE_ID"
   # Damaged files may be replaced by any.
   trusts $etc/ca.crt $etc/node.crt || return 0

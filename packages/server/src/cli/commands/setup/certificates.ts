@@ -6,7 +6,7 @@ import { quoted } from '@cashe/codec';
 import { identityOfNames, principalName } from '../../../operator.js';
 import { readCertificates } from './authority.js';
 import { createFile, fail, namesIn, PUBLIC_MODE, replaceFile } from './setup-files.js';
-import { newCertificate, type Signer, type Subject } from './x509.js';
+import { DAY_MS, newCertificate, type Signer, type Subject } from './x509.js';
 
 export interface Wanted extends Subject {
   /** The key has the same name, with `.key` in place of `.crt`. */
@@ -53,6 +53,12 @@ export function issuedIn(directory: string): Issued[] {
     const hosts = names.flatMap((name) => /^(?:DNS|IP Address):(.*)/.exec(name)?.[1] ?? []);
     return { principal: principalName(identity), hosts, file, certificate };
   });
+}
+
+/** Returns a line for the user if the CA's end shortens new certificates, and otherwise ''. */
+export function lifetimeWarning(days: number, { certificate }: Signer): string {
+  if (Date.parse(certificate.validTo) >= Date.now() + days * DAY_MS) return '';
+  return `Warning: new certificates expire with their CA, on ${certificate.validTo}; see cashe cert rotate-ca\n`;
 }
 
 /** Returns a line for the user. A replaced certificate is kept, since revoking it needs it. */

@@ -58,7 +58,7 @@ export function planHosts(config: Source, named: readonly NamedHost[], flags: In
   };
   const known = namesIn(join(flags.dir, 'hosts'))
     .filter((id) => existsSync(fileOf(id)))
-    .map((id) => hostOf(id, readText(fileOf(id))));
+    .map((id) => hostOf(id, readEnvironment(fileOf(id))));
   const others = known.filter(({ id }) => !named.some((one) => one.id === id));
   const through = flags.join === undefined ? undefined : hostNamed(others, flags.join, '--join');
   const changed = named.map(({ id, name }) => {
@@ -93,6 +93,19 @@ export function hostNamed(hosts: readonly Host[], word: string, flag: string): H
   const choices = hosts.map(({ id }) => id).join(', ') || 'none';
   const host = hosts.find(({ id, name }) => id === word || name === word);
   return host ?? fail(`${flag} cannot be ${quoted(word)}; the choices are: ${choices}`);
+}
+
+/** Rejects the shell's forms that `parseEnv` accepts, but that systemd ignores or reads as a value. */
+function readEnvironment(file: string): string {
+  const lines = readText(file).split(/\r\n?|\n/);
+  for (const [at, line] of lines.entries()) {
+    const place = `${file}, line ${at + 1}`;
+    if (/^\s*export\s/.test(line)) fail(`${place}: remove "export", or systemd ignores the line`);
+    if (/^\s*\w+\s*=(?:"[^"]*"|'[^']*'|[^"'])*\s#/.test(line)) {
+      fail(`${place}: give the comment its own line, or systemd takes it as part of the value`);
+    }
+  }
+  return lines.join('\n');
 }
 
 /** Validates as the node will, except that the host's memory is unknown. Throws ConfigError. */

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { parseConfig, readConfigText } from '../../../config/index.js';
 import { newToken } from '../../../operator.js';
 import { Authority } from './authority.js';
-import { wantedIn, writeCertificate } from './certificates.js';
+import { lifetimeWarning, wantedIn, writeCertificate } from './certificates.js';
 import { type Host, hostNamed, namedHosts, planHosts } from './hosts.js';
 import {
   ADMIN,
@@ -49,10 +49,13 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   if (!authority.exists) await authority.create();
   const warning = makePrivate(flags.dir);
   const nodes = hosts.map(({ id, name }) => wantedIn(flags.dir, `node/${id}`, [name]));
+  let shortened = '';
   for (const wanted of [...nodes, wantedIn(flags.dir, ADMIN, [])]) {
     if (existsSync(wanted.file)) continue;
     if (!existsSync(at('ca.key'))) fail(`${wanted.file} is missing, and so is ca.key to issue it`);
-    await writeCertificate(wanted, flags.days, authority.signer());
+    const signer = authority.signer();
+    await writeCertificate(wanted, flags.days, signer);
+    shortened = lifetimeWarning(flags.days, signer);
   }
   if (backupToken && !existsSync(at('backup.token')))
     createFile(at('backup.token'), `${backupToken}\n`);
@@ -63,7 +66,7 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   replaceFile(at('prometheus/prometheus.yml'), prometheusText(hosts), PUBLIC_MODE);
   replaceFile(at('prometheus/alerts.yaml'), readText(packaged('deploy/alerts.yaml')), PUBLIC_MODE);
   authority.distribute();
-  return summaryOf(plan, flags.dir) + warning;
+  return summaryOf(plan, flags.dir) + warning + shortened;
 }
 
 /**

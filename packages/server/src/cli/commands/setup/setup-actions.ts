@@ -5,7 +5,14 @@ import type { Io } from '../../io/io.js';
 import { table } from '../../io/table.js';
 import { exitCodes } from '../../program/exit-codes.js';
 import { Authority, isSignedBy } from './authority.js';
-import { checkedHost, issuedIn, type Wanted, wantedIn, writeCertificate } from './certificates.js';
+import {
+  checkedHost,
+  issuedIn,
+  lifetimeWarning,
+  type Wanted,
+  wantedIn,
+  writeCertificate,
+} from './certificates.js';
 import { init } from './init.js';
 import type { RotationStep, Setup } from './setup-command.js';
 import { fail } from './setup-files.js';
@@ -74,7 +81,7 @@ async function writeAll(
   let lines = '';
   for (const wanted of all) lines += await writeCertificate(wanted, days, signer);
   authority.distribute();
-  return lines;
+  return lines + lifetimeWarning(days, signer);
 }
 
 async function rotate(directory: string, step: RotationStep, days: number): Promise<string> {
