@@ -198,7 +198,6 @@ export {
   PIECE_DIGEST_BYTES,
   piecesOf,
   ReplyShortener,
-  withoutRepeats,
 } from './commands/held-replies.js';
 export {
   type CollectionType,
@@ -543,6 +542,7 @@ export {
   type KeyEdit,
   mayMix,
 } from './session/mixed-batches.js';
+export { MixedResultShortener, type OmittedValue } from './session/mixed-results.js';
 export { exceptionFields, exceptionOf, withPayload } from './session/op-exception.js';
 export { hintBytesMax } from './session/read-keys.js';
 export {

@@ -11,6 +11,7 @@ import {
   type DecodedOp,
   decodeTransaction,
   type EffectList,
+  ENTRY_BYTES_FLOOR,
   INTEGER_MAX,
   initialSettings,
   type KeyEdit,
@@ -24,12 +25,13 @@ import { Engine } from './engine/engine.js';
 import type { KeyEvent } from './engine/key-listener.js';
 import { NONE } from './engine/records.js';
 import { maintain } from './engine/upkeep.js';
+import { storedString } from './round.js';
 import { RoundMetadata } from './round-metadata.js';
 import type { StoreParts } from './store-parts.js';
 import type { OpTrial, OpTrials } from './types.js';
 
-/** An op that reads more than this is not tried, because its result may have to be logged. */
-const READ_BYTES_MAX = 64 * 1024;
+/** An op that reads more than this is not tried, because a round could not cache its result. */
+const READ_BYTES_MAX = ENTRY_BYTES_FLOOR;
 /** No op looks into a collection, so an empty list stands for all of them. */
 const anyCollection = { type: valueTypes.indexOf('list'), tree: undefined };
 const anyRoom = { take: (): boolean => true };
@@ -41,11 +43,14 @@ export function scratchEngine(last: Engine | undefined, defaultTtlMs: number): E
 }
 
 export class ScratchTrials implements OpTrials {
+  readonly #engine: Engine;
   readonly #scratch: Engine;
   readonly #slots: StoreParts['slots'];
   readonly #metadata: RoundMetadata;
+  readonly #stored = new Map<Bytes, Bytes>();
 
   constructor(store: Pick<StoreParts, 'engine' | 'slots'>, scratch: Engine, nowMs: number) {
+    this.#engine = store.engine;
     this.#scratch = scratch;
     this.#slots = store.slots;
     scratch.nowMs = Math.max(store.engine.nowMs, nowMs);
@@ -63,7 +68,7 @@ export class ScratchTrials implements OpTrials {
     changes: readonly EffectList[],
     keys: Pick<KeyView, 'lookup'>,
   ): OpTrial | undefined {
-    const used = keysOf(op);
+    const { used, returned } = keysOf(op);
     this.#metadata.follow(changes);
     const values = new Map<Bytes, StoredValue>();
     let readBytes = 0;
@@ -79,7 +84,17 @@ export class ScratchTrials implements OpTrials {
     const trial = this.#execute(op, values);
     for (const key of used.keys()) this.#scratch.forget(spanOf(key));
     maintain(this.#scratch);
-    return trial.exception?.code === Code.RESOURCE_EXHAUSTED ? undefined : trial;
+    if (trial.exception?.code === Code.RESOURCE_EXHAUSTED) return undefined;
+    const stored = returned.map((key) => [key, this.#storedOf(key, values.get(key))] as const);
+    return { ...trial, readBytes, stored };
+  }
+
+  /** Returns the key's string before the round, or '' if `current` cannot contain that. */
+  #storedOf(key: Bytes, current: StoredValue | undefined): Bytes {
+    const bytes = storedString(this.#engine, key, this.#scratch.nowMs);
+    if (current?.type !== 'string' || bytes.length > current.dataBytes) return '';
+    if (!this.#stored.has(key)) this.#stored.set(key, binaryOf(bytes));
+    return this.#stored.get(key)!;
   }
 
   #copy(key: Bytes, value: StoredValue, isRead: boolean): void {
@@ -107,7 +122,10 @@ export class ScratchTrials implements OpTrials {
     return expireAtMs === 0 ? 0 : expireAtMs - this.#scratch.nowMs + 1;
   }
 
-  #execute(op: DecodedOp, before: ReadonlyMap<Bytes, StoredValue>): OpTrial {
+  #execute(
+    op: DecodedOp,
+    before: ReadonlyMap<Bytes, StoredValue>,
+  ): Omit<OpTrial, 'readBytes' | 'stored'> {
     const [engine, slots] = [this.#scratch, this.#slots];
     const events = new Map<Bytes, KeyEvent>();
     engine.revision = this.#metadata.revision;
@@ -149,19 +167,26 @@ export class ScratchTrials implements OpTrials {
   }
 }
 
-/** The op's keys, whether it may read their values, and whether that counts as use. */
-function keysOf(op: DecodedOp): Map<Bytes, { isRead: boolean; isUse: boolean }> {
-  const keys: ReturnType<typeof keysOf> = new Map();
+interface OpKeys {
+  /** Whether the op may read each key's value, and whether that counts as use. */
+  readonly used: Map<Bytes, { isRead: boolean; isUse: boolean }>;
+  /** The keys whose values it may return, in that order. */
+  readonly returned: Bytes[];
+}
+
+function keysOf(op: DecodedOp): OpKeys {
+  const keys: OpKeys = { used: new Map(), returned: [] };
   const add = (name: string, isRead: boolean, isUse: boolean): void => {
     const key = binaryOfText(name);
-    const known = keys.get(key) ?? { isRead, isUse };
-    keys.set(key, { isRead: isRead || known.isRead, isUse: isUse || known.isUse });
+    const known = keys.used.get(key) ?? { isRead, isUse };
+    keys.used.set(key, { isRead: isRead || known.isRead, isUse: isUse || known.isUse });
   };
   if (op.kind === 'invalidateTag') return keys;
   const inner = op.kind === 'transaction' ? decodeTransaction(op) : undefined;
   for (const { key, value } of inner?.conditions ?? []) add(key, value !== undefined, false);
   for (const { key, kind, returnPrevious } of inner ? [...inner.ops, ...inner.elseOps] : [op]) {
     add(key, returnPrevious || kind === 'increment' || kind === 'get', kind === 'get');
+    if (returnPrevious || kind === 'get') keys.returned.push(binaryOfText(key));
   }
   return keys;
 }

@@ -6,6 +6,7 @@
 import type {
   AccessPolicy,
   BatchEnvelope,
+  Bytes,
   Change,
   Code,
   CountPage,
@@ -404,6 +405,10 @@ export interface OpTrial {
   readonly revision: number;
   readonly exception: OpException | undefined;
   readonly edits: readonly KeyEdit[];
+  /** The size of the values that were copied for it. */
+  readonly readBytes: number;
+  /** The keys whose values it may return, in that order, with their strings before the round. */
+  readonly stored: readonly (readonly [key: Bytes, value: Bytes])[];
 }
 
 export interface OpTrials {

@@ -35,7 +35,7 @@ const PIECE_BYTES = 1024;
 const LONG_HEADER_BYTES = 5;
 const HASHED_BYTES = 12;
 /** No type of RESP starts with it. */
-const MARK = '&';
+export const MARK = '&';
 
 /** Shortens the replies of one result, in their order. */
 export class ReplyShortener {
@@ -84,22 +84,6 @@ export class ReplyShortener {
     this.#stringCount++;
     return piece;
   }
-}
-
-/**
- * Shortens a result that is not RESP by the pieces that it shares with earlier ones. `logged` has
- * the numbers of their pieces, and gains the new ones.
- */
-export function withoutRepeats(result: Bytes, logged: Map<Bytes, number>): Bytes {
-  if (result.length < PIECE_BYTES) return result;
-  const items: (Bytes | number)[] = [];
-  for (let at = 0; at < result.length; at += HELD_BYTES_MIN) {
-    const piece = result.slice(at, at + HELD_BYTES_MIN);
-    const number = logged.get(piece);
-    if (number === undefined) logged.set(piece, -1 - logged.size);
-    items.push(number ?? piece);
-  }
-  return MARK + encodeReply(items, 2);
 }
 
 function numbersOf(digests: Bytes): Map<Bytes, number> {

@@ -3,12 +3,10 @@
 import { Code, Outcome } from '../code.js';
 import { type Bytes, binaryOf } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
+import { BATCH_BYTES_TARGET } from '../limits.js';
 import type { Op } from '../ops/ops.js';
 import type { OpException, WriteResponse } from '../types.js';
 import { decodeSessionResponse, encodeSessionResponse } from './session-messages.js';
-
-/** So few larger ops fit in a batch that mixing would save hardly any commits. */
-const MIXED_BYTES_MAX = 256 * 1024;
 
 /** What a key-value op does to the store. A TTL of 0 means no expiry. */
 export type KeyEdit =
@@ -32,7 +30,7 @@ export type KeyEdit =
 
 /** Effects cannot express a lock's holder, a clear's watch event or an op's idempotency record. */
 export function mayMix({ clearing, idempotency, lock, value }: Op): boolean {
-  return !clearing && !lock && idempotency === undefined && value.length <= MIXED_BYTES_MAX;
+  return !clearing && !lock && idempotency === undefined && value.length <= BATCH_BYTES_TARGET;
 }
 
 /** Encodes the response that a batch with only this op would get. */

@@ -35,6 +35,7 @@ import { waiterIdOf } from '../woken.js';
 import { type Environment, hasOldMember, type Publication } from './environment.js';
 import { Evaluation, type KeyChange, OutputTooLarge, type RequestContext } from './evaluation.js';
 import { runOnce } from './idempotent-unit.js';
+import { OpUnit } from './op-unit.js';
 import { Overlay, type Savepoint } from './overlay.js';
 import { ForeignKey, misrouted, ownedBounds } from './owned-slots.js';
 import { StagedUnit } from './staged-unit.js';
@@ -227,7 +228,7 @@ export class Evaluator {
       }
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
-      const isDeferred = isLarge && isLogged && isReadOnlyUnit(unit);
+      const isDeferred = isLarge && isLogged && isReadOnlyUnit(unit) && !(unit instanceof OpUnit);
       const isKept = reply.length <= (budget.keptReplyBytesMax ?? Number.POSITIVE_INFINITY);
       const replyBytesMax = Math.min(
         isKept ? budget.replyBytesLeft : Number.POSITIVE_INFINITY,

@@ -19,6 +19,9 @@ import { checkCharge, expiryAfter } from './write-limits.js';
 
 type Context = KeyspaceUser & Pick<CommandContext, 'keyspace' | 'notify'>;
 
+/** A value that an op reads is copied several times. */
+const READ_BYTES_PER_STEP = 100;
+
 /** No request decodes to this class. The caller has checked the op's permissions and slot. */
 export class OpUnit implements CommandUnit {
   readonly commands: readonly CommandArgs[] = [['cashe.op']];
@@ -26,8 +29,10 @@ export class OpUnit implements CommandUnit {
   readonly watches: readonly Bytes[] = [];
   readonly #edits: readonly KeyEdit[];
   readonly #result: Bytes;
+  readonly #readBytes: number;
 
-  constructor(edits: readonly KeyEdit[], result: Bytes) {
+  constructor(edits: readonly KeyEdit[], result: Bytes, readBytes: number) {
+    this.#readBytes = readBytes;
     this.#edits = edits;
     this.#result = result;
   }
@@ -35,6 +40,7 @@ export class OpUnit implements CommandUnit {
   run(context: Context): Reply {
     context.requireFormat(FeatureFormat.mixedBatches, 'key-value writes among commands');
     context.charge(STEPS_PER_COMMAND * (1 + this.#edits.length));
+    context.charge(this.#readBytes / READ_BYTES_PER_STEP);
     for (const edit of this.#edits) apply(edit, context);
     return this.#result;
   }

@@ -5,8 +5,8 @@ import {
   type DecodedOp,
   type EffectList,
   encodeMixedResult,
+  type MixedResultShortener,
   mayMix,
-  withoutRepeats,
 } from '@cashe/codec';
 import { type Evaluator, OpUnit } from '@cashe/commands';
 import type { OpOutcome, OpTrials } from '@cashe/store';
@@ -19,7 +19,6 @@ const request = { database: 0, protocol: 2, scripts: [], suppliesScripts: false 
 /**
  * `changes` are all of the round so far. Returns undefined if the op is skipped, as when it does
  * not fit in the cache. Its client then sends it in an ordinary batch, where `apply` decides.
- * `pieces` are those of the batch's earlier results.
  */
 export function evaluateMixedOp(
   op: DecodedOp,
@@ -27,19 +26,20 @@ export function evaluateMixedOp(
   changes: readonly EffectList[],
   evaluator: Evaluator,
   budget: BatchBudget,
-  pieces: Map<Bytes, number>,
+  shortener: MixedResultShortener,
 ): OpOutcome<Bytes, EffectList> | undefined {
   const trial = mayMix(op) ? trials.run(op, changes, evaluator) : undefined;
   if (trial === undefined) return undefined;
-  const result = withoutRepeats(encodeMixedResult(trial.revision, trial.exception), pieces);
+  const whole = encodeMixedResult(trial.revision, trial.exception);
+  const { sent, logged, omitted } = shortener.shorten(whole, trial.stored);
   // The evaluator would take such a result for one that is not cached.
-  if (result.length > budget.keptReplyBytesMax) return undefined;
-  const units = [new OpUnit(trial.edits, result)];
+  if (sent.length > budget.keptReplyBytesMax) return undefined;
+  const units = [new OpUnit(trial.edits, sent, Math.max(trial.readBytes, whole.length))];
   const evaluated = evaluator.evaluate({ ...request, units }, caller, budget);
   if (evaluated.replies[0]?.[0] !== '$') return undefined;
   budget.bytesLeft -= evaluated.bytes;
-  budget.replyBytesLeft -= result.length;
+  budget.replyBytesLeft -= sent.length;
   // A transaction takes a revision even if it writes nothing.
   const own = trial.revision === 0 ? [] : [evaluated.changes[0] ?? []];
-  return { code: Code.OK, group: 0, result, changes: own };
+  return { code: Code.OK, group: 0, result: logged, changes: own, omitted };
 }

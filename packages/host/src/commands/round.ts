@@ -14,6 +14,7 @@ import {
   type EntryHeader,
   FeatureFormat,
   isCoordinated,
+  MixedResultShortener,
   type Origin,
   STALLING_BYTES_MIN,
   slotOfKeyAt,
@@ -291,13 +292,13 @@ export class Round {
       origin.address === '' || ops.length === 1
         ? undefined
         : new SkippedSlots(store.slots.keys.groups);
-    const pieces = new Map<Bytes, number>();
+    const shortener = new MixedResultShortener();
     const outcomes = ops.map((op, index) => {
       if (op === undefined || this.#isParked) return leftUndone;
       const outcome =
         op.kind === 'execute'
           ? this.#evaluateOp(write, op, index, caller, budget, skipped)
-          : this.#evaluateMixed(op, budget, pieces);
+          : this.#evaluateMixed(op, budget, shortener);
       // A mixed batch ends at the first op that does not run: an invalidation concerns any key.
       if (write.isMixed && outcome.result === '') budget.exhaust();
       return outcome;
@@ -315,7 +316,7 @@ export class Round {
     return outcomes;
   }
 
-  #evaluateMixed(op: DecodedOp, budget: BatchBudget, pieces: Map<Bytes, number>): Outcome {
+  #evaluateMixed(op: DecodedOp, budget: BatchBudget, shortener: MixedResultShortener): Outcome {
     this.#trials ??= this.#leader.store.opTrials(this.#clusterTimeMs);
     const owner = this.#trials.otherOwnerOf(op);
     if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
@@ -326,7 +327,7 @@ export class Round {
       this.#changes,
       this.#evaluator,
       budget,
-      pieces,
+      shortener,
     );
     this.#addChanges(undefined, outcome?.changes ?? noChanges);
     return outcome ?? leftUndone;

@@ -6,6 +6,8 @@
 import {
   allocate,
   type Bytes,
+  binaryOf,
+  bytesField,
   Code,
   CodecError,
   codeOf,
@@ -15,6 +17,7 @@ import {
   type EffectList,
   effectListBytes,
   fieldBytes,
+  type OmittedValue,
   pushed,
   uintField,
   type WireReader,
@@ -31,6 +34,8 @@ export interface OpOutcome<Result, Change> {
   readonly result: Result;
   /** For each command or transaction that wrote, its primitive writes (effects). */
   readonly changes: readonly Change[];
+  /** The stored values that `result` leaves out, in the order of their offsets. */
+  readonly omitted?: readonly OmittedValue[] | undefined;
 }
 
 export type DecodedOutcome = OpOutcome<Uint8Array, readonly DecodedEffect[]>;
@@ -52,7 +57,7 @@ export function encodeOutcomes(
   const { buffer, byteOffset } = bytes;
   let pos = 0;
   const decoded = outcomes.map((outcome) => {
-    const { code, group, changes } = outcome;
+    const { code, group, changes, omitted } = outcome;
     let result = noResult;
     pos = writeHead(1, outcomeBytes(outcome), bytes, pos);
     if (code === Code.OK) {
@@ -66,7 +71,8 @@ export function encodeOutcomes(
       pos = writeHead(2, effectListBytes(effects), bytes, pos);
       for (const effect of effects) pos = effect.moveTo(bytes, pos);
     }
-    return { code, group, result, changes };
+    if (omitted !== undefined) pos = writeBinary(encodeOmitted(omitted), bytes, pos);
+    return { code, group, result, changes, omitted };
   });
   return { bytes, decoded };
 }
@@ -79,10 +85,16 @@ export function outcomesBytes(outcomes: readonly OpOutcome<Bytes, EffectList>[])
 }
 
 function outcomeBytes(outcome: OpOutcome<Bytes, EffectList>): number {
-  const { code, result, changes } = outcome;
+  const { code, result, changes, omitted } = outcome;
   let size = code === Code.OK ? fieldBytes(result.length) : rejectionOf(outcome).length;
   for (const change of changes) size += fieldBytes(effectListBytes(change));
-  return size;
+  return omitted === undefined ? size : size + encodeOmitted(omitted).length;
+}
+
+function encodeOmitted(omitted: readonly OmittedValue[]): Bytes {
+  return omitted
+    .map(({ key, offset }) => bytesField(5, bytesField(1, key) + uintField(2, offset)))
+    .join('');
 }
 
 function rejectionOf({ code, group }: OpOutcome<Bytes, EffectList>): Bytes {
@@ -110,6 +122,7 @@ function readOutcome(reader: WireReader, batch: Uint8Array): DecodedOutcome {
   let result = noResult;
   let code: Code | undefined = Code.OK;
   let group = 0;
+  let omitted: OmittedValue[] | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) result = reader.view();
@@ -117,6 +130,7 @@ function readOutcome(reader: WireReader, batch: Uint8Array): DecodedOutcome {
       changes = pushed(changes, decodeEffects(batch, reader.start(), reader.pos));
     else if (tag === 0x18) code = codeOf(reader.uint32());
     else if (tag === 0x20) group = reader.uint32();
+    else if (tag === 0x2a) omitted = pushed(omitted, readOmitted(reader));
     else throw new CodecError(`OpOutcome: tag ${tag} is unknown`);
   }
   reader.leave(outer);
@@ -125,5 +139,23 @@ function readOutcome(reader: WireReader, batch: Uint8Array): DecodedOutcome {
       'a command result in a log entry has an unknown code, or is a rejection but changes keys',
     );
   }
-  return { code, group, result, changes };
+  if (omitted !== undefined) checkOffsets(omitted, result.length);
+  return { code, group, result, changes, omitted };
+}
+
+function readOmitted(reader: WireReader): OmittedValue {
+  let [key, offset] = ['', 0];
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x0a) key = binaryOf(reader.view());
+    else if (tag === 0x10) offset = reader.uint32();
+    else throw new CodecError(`OmittedValue: tag ${tag} is unknown`);
+  }
+  reader.leave(outer);
+  return { key, offset };
+}
+
+function checkOffsets(omitted: readonly OmittedValue[], resultBytes: number): void {
+  if (omitted.every(({ offset }, at) => offset <= (omitted[at + 1]?.offset ?? resultBytes))) return;
+  throw new CodecError('a result in a log entry omits values out of order, or beyond its end');
 }

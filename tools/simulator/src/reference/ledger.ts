@@ -376,7 +376,7 @@ export class Ledger {
 }
 
 function isKeyValueResult(result: Uint8Array): boolean {
-  // Only these are shortened as a whole, by `withoutRepeats`.
+  // Only these are shortened as a whole, by `MixedResultShortener`.
   if (result[0] === '&'.charCodeAt(0)) return true;
   return unlessMalformed(() => decodeMixedResult(result))?.code === Code.OK;
 }

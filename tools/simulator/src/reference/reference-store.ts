@@ -6,6 +6,7 @@ import {
   type AccessPolicy,
   type BatchEnvelope,
   binaryOf,
+  bytesOfBinary,
   Code,
   type ControlOp,
   type Counted,
@@ -237,7 +238,17 @@ export class ReferenceStore {
       return envelopes.map(() => busy);
     const cache = this.#cache;
     const { nowMs, revision: before } = cache;
-    const { outcomes = [] } = decodeRound(payload);
+    const outcomes = (decodeRound(payload).outcomes ?? []).map((ops) =>
+      ops.map((op) => {
+        if (op.omitted === undefined) return op;
+        const result = op.omitted.reduceRight((text, { key, offset }) => {
+          const record = cache.liveRecordOf(key);
+          if (!record) throw new SimulationFailure('safety', `a result omits the missing ${key}`);
+          return text.slice(0, offset) + record.value + text.slice(offset);
+        }, binaryOf(op.result));
+        return { ...op, result: bytesOfBinary(result) };
+      }),
+    );
     cache.settle();
     const evaluated = envelopes.map((envelope, at) => {
       const ops = outcomes[at] ?? [];
@@ -534,9 +545,10 @@ export class ReferenceStore {
         continue;
       }
       if (op?.kind === 'transaction' && (this.slots.hasInitialSlots || this.slots.has(op.key))) {
-        const result = transact(this.#cache, decodeTransaction(op));
+        const done = transact(this.#cache, decodeTransaction(op));
+        const result = typeof done === 'number' ? undefined : done;
         const { revision } = this.#cache;
-        const code = result === undefined ? Code.RESOURCE_EXHAUSTED : Code.OK;
+        const code = typeof done === 'number' ? done : Code.OK;
         exceptions.push({ index, code, message: '', revision: 0, ...(result && { result }) });
         if (result !== undefined) this.#listener.onTransaction(revision, result);
         if (result !== undefined && firstRevision === 0) firstRevision = revision;
@@ -618,19 +630,25 @@ function isSame(one: Settings, other: Settings): boolean {
 }
 
 /** Executes a transaction and returns its encoded result, or undefined if its writes do not fit. */
-function transact(cache: ReferenceCache, request: Transaction): Uint8Array | undefined {
+function transact(cache: ReferenceCache, request: Transaction): Uint8Array | Code {
   const { conditions, elseOps, ops } = request;
   const succeeded = conditions.every(({ key, revision, version }) =>
     version === undefined
       ? cache.revisionOf(key) === revision
       : (cache.recordOf(key)?.version ?? 0) === version,
   );
+  const branch = succeeded ? ops : elseOps;
+  const getsCollection = branch.some(
+    ({ key }) =>
+      branch.find((op) => op.key === key)?.kind === 'get' && cache.liveRecordOf(key)?.elements,
+  );
+  if (getsCollection) return Code.INVALID_ARGUMENT;
   const results: StepResult[] = [];
-  const isDone = cache.atomically(succeeded ? ops : elseOps, (op) => {
+  const isDone = cache.atomically(branch, (op) => {
     if (op.kind === 'get') results.push(stepResultOf(cache.recordOf(op.key), cache.nowMs));
     else results.push({ ...emptyStepResult, found: cache.execute(op) === Code.OK });
   });
-  if (!isDone) return undefined;
+  if (!isDone) return Code.RESOURCE_EXHAUSTED;
   return encodeTransactionResult({ succeeded, revision: cache.revision, results });
 }
 

@@ -62,7 +62,7 @@ const methods: Calls = {
 };
 
 const touchSession: Call = (cashe, key) => cashe.getAndTouch(key, { ttlMs: 1e7 });
-const heavyCalls: Calls = {
+const returning: Calls = {
   getAndTouch: touchSession,
   returnPrevious: (cashe, key) => cashe.set(key, '1', { returnPrevious: true }),
   'transaction with get': (cashe, key) =>
@@ -70,6 +70,9 @@ const heavyCalls: Calls = {
       if: [{ key, version: 0 }],
       else: [{ get: key }, { set: `{${key}}`, value: '1' }],
     }),
+};
+const heavyCalls: Calls = {
+  ...returning,
   count: (cashe, prefix) => cashe.count({ prefix }),
   'set and clear': (cashe, key) => Promise.all([cashe.set(key, '1'), cashe.clear({ prefix: key })]),
 };
@@ -83,9 +86,9 @@ const companions: Calls = {
   rateLimit,
   'three kinds': (cashe, key) => methods['three kinds']!(cashe, `other${key}`),
 };
-/** A value of 10 KB that repeats no part of itself or of another key's. */
-const sessionOf = (key: string): string =>
-  Array.from({ length: 100 }, (_, at) => `${key}${at}`.padEnd(100)).join('');
+/** A value that repeats no part of itself or of another key's. */
+const sessionOf = (key: string, bytes = 10_000): string =>
+  Array.from({ length: bytes / 100 }, (_, at) => `${key}${at}`.padEnd(100)).join('');
 
 /** These are listed in docs/guarantees.md#what-a-call-waits-for. */
 const exemptMethods = ['lock', 'withLock', 'elect'];
@@ -178,11 +181,23 @@ describe('a burst takes at most 8 commits', () => {
     TEST_MS,
   );
 
+  it.each([1, REQUESTS])(
+    'if its calls return values of 100 KB, on %i keys',
+    async (keyCount) => {
+      const sdk = await startSdk(roomy);
+      const pageOf = (key: string) => sessionOf(key, 100_000);
+      expect(await slowPairs(sdk, [returning, companions], keyCount, REQUESTS, pageOf)).toEqual([]);
+    },
+    TEST_MS,
+  );
+
   it.each([
+    ['many keys that commands change', 25, append],
+    ['many keys in a mixed batch', 100, companions['three kinds']!],
     ['one key that commands change', 1, append],
     ['many keys beside a mixed batch', 100, rateLimit],
   ])(
-    'and does not log each value that it returns of %s',
+    'and does not log the values that it returns of %s',
     async (_, keyCount, other) => {
       const { cashe, scenario, settle } = await startSdk(roomy);
       const keys = Array.from({ length: 100 }, (_, at) => `key${at % keyCount}.`);
@@ -192,7 +207,9 @@ describe('a burst takes at most 8 commits', () => {
       const results = await settle(
         keys.flatMap((key) => [touchSession(cashe, key), other(cashe, key)]),
       );
-      const values = keys.map((key, at) => sessionOf(key) + '1'.repeat(other === append ? at : 0));
+      const values = keys.map(
+        (key, at) => sessionOf(key) + '1'.repeat(other === append ? at / keyCount : 0),
+      );
       expect(results.filter((_, at) => at % 2 === 0)).toEqual(values);
       const sizes = new Map(applied.mock.calls.map(([, { index, data }]) => [index, data.length]));
       const logged = [...sizes].reduce((sum, [index, size]) => sum + (index > since ? size : 0), 0);

@@ -36,7 +36,10 @@ function writeOf(random: SeededRandom): Call {
     { returnPrevious: true },
   ]);
   const source = `${random.below(100)}`.padEnd(2_000);
+  const page = value.padEnd(600, 'page');
   return random.pick<Call>([
+    (cashe) => cashe.set(key, page, { ...terms, tags: [tag] }),
+    (cashe) => cashe.transaction({ if: [{ key, version }], else: [{ get: other }, { get: key }] }),
     (cashe) => cashe.set(key, value, { ...expiry, ...terms }),
     (cashe) => cashe.set(key, value, { ...expiry, tags: [tag] }),
     (cashe) => cashe.increment(key, 1, { max: 20, ttlMs }),

@@ -291,6 +291,16 @@ export interface OpOutcome {
   code: number;
   /** With WRONG_GROUP, the group that owns the op's slot. */
   group: number;
+  /** The stored values that `result` leaves out, in the order of their offsets. Format 21. */
+  omitted: OmittedValue[];
+}
+
+/** OmittedValue is a part of a result that every replica takes from its own store. */
+export interface OmittedValue {
+  /** The part is the string that this key has before the round's first effect. */
+  key: Uint8Array;
+  /** Where it is inserted in the logged result. */
+  offset: number;
 }
 
 /** EffectList holds effects that are applied atomically. */
@@ -2134,7 +2144,7 @@ export const BatchOutcome: MessageFns<BatchOutcome> = {
 };
 
 function createBaseOpOutcome(): OpOutcome {
-  return { result: new Uint8Array(0), changes: [], code: 0, group: 0 };
+  return { result: new Uint8Array(0), changes: [], code: 0, group: 0, omitted: [] };
 }
 
 export const OpOutcome: MessageFns<OpOutcome> = {
@@ -2150,6 +2160,9 @@ export const OpOutcome: MessageFns<OpOutcome> = {
     }
     if (message.group !== 0) {
       writer.uint32(32).uint32(message.group);
+    }
+    for (const v of message.omitted) {
+      OmittedValue.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -2199,6 +2212,14 @@ export const OpOutcome: MessageFns<OpOutcome> = {
             message.group = reader.uint32();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.omitted.push(OmittedValue.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2217,6 +2238,9 @@ export const OpOutcome: MessageFns<OpOutcome> = {
       changes: globalThis.Array.isArray(object?.changes) ? object.changes.map((e: any) => EffectList.fromJSON(e)) : [],
       code: isSet(object.code) ? globalThis.Number(object.code) : 0,
       group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      omitted: globalThis.Array.isArray(object?.omitted)
+        ? object.omitted.map((e: any) => OmittedValue.fromJSON(e))
+        : [],
     };
   },
 
@@ -2234,6 +2258,9 @@ export const OpOutcome: MessageFns<OpOutcome> = {
     if (message.group !== 0) {
       obj.group = Math.round(message.group);
     }
+    if (message.omitted?.length) {
+      obj.omitted = message.omitted.map((e) => OmittedValue.toJSON(e));
+    }
     return obj;
   },
 
@@ -2246,6 +2273,92 @@ export const OpOutcome: MessageFns<OpOutcome> = {
     message.changes = object.changes?.map((e) => EffectList.fromPartial(e)) || [];
     message.code = object.code ?? 0;
     message.group = object.group ?? 0;
+    message.omitted = object.omitted?.map((e) => OmittedValue.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseOmittedValue(): OmittedValue {
+  return { key: new Uint8Array(0), offset: 0 };
+}
+
+export const OmittedValue: MessageFns<OmittedValue> = {
+  encode(message: OmittedValue, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(16).uint32(message.offset);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OmittedValue {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOmittedValue();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.offset = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): OmittedValue {
+    return {
+      key: isSet(object.key) ? bytesFromBase64(object.key) : new Uint8Array(0),
+      offset: isSet(object.offset) ? globalThis.Number(object.offset) : 0,
+    };
+  },
+
+  toJSON(message: OmittedValue): unknown {
+    const obj: any = {};
+    if (message.key.length !== 0) {
+      obj.key = base64FromBytes(message.key);
+    }
+    if (message.offset !== 0) {
+      obj.offset = Math.round(message.offset);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<OmittedValue>): OmittedValue {
+    return OmittedValue.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OmittedValue>): OmittedValue {
+    const message = createBaseOmittedValue();
+    message.key = object.key ?? new Uint8Array(0);
+    message.offset = object.offset ?? 0;
     return message;
   },
 };
