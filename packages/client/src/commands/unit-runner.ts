@@ -6,6 +6,8 @@ import {
   type Bytes,
   COORDINATOR_KEY,
   type CommandUnit,
+  decodeCommandResult,
+  decodeReply,
   errorTextOf,
   type Op,
   opFor,
@@ -15,6 +17,7 @@ import {
   textOfBinary,
   transferMs,
   unitOf,
+  unlessMalformed,
 } from '@cashe/codec';
 import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api/callers.js';
 import {
@@ -41,7 +44,7 @@ import {
   type ScriptSource,
   sendUnit,
 } from './routing/send-unit.js';
-import { keysIn, type Shards } from './routing/shards.js';
+import { itemsOf, keysIn, type Shards } from './routing/shards.js';
 
 export interface CommandPorts {
   readonly core: Core;
@@ -95,7 +98,7 @@ interface Run {
   readonly trace: CallSpan | undefined;
   readonly options: UnitOptions;
   /** In which case a write sends further ops after its first reply. Later calls wait for them. */
-  readonly continues: 'always' | 'ifCrossing' | 'never';
+  readonly continues: 'ifPartial' | 'ifCrossing' | 'never';
   /** Placeholders that keep the position of those ops in the call order. */
   readonly places: OpCall[];
   /** Replaces the result of the op in flight; see `CrossedScripts`. */
@@ -181,7 +184,7 @@ export class UnitRunner {
     const continues = !isWrite
       ? 'never'
       : isGlobal && !unit.isTransaction
-        ? 'always'
+        ? 'ifPartial'
         : 'ifCrossing';
     const run: Run = { unit, deadline, trace, options, continues, places: [] };
     const send = (request: SentUnit, slot: number | undefined, submit: Submit): Promise<Reply> => {
@@ -290,7 +293,8 @@ export class UnitRunner {
         const isCrossing = hasCrossing(bytes, unit);
         // The op succeeded even if its command did not run. The core orders calls by what has run.
         if (isCrossing || !hasReply(bytes)) call.outcome = 'notCommitted';
-        const hasMore = continues === 'always' || (continues === 'ifCrossing' && isCrossing);
+        const hasMore =
+          (continues !== 'never' && isCrossing) || (continues === 'ifPartial' && isPartial(bytes));
         if (hasMore && order.place === undefined) places.push(core.keepPlace(call));
         // The received bytes are valid only during the callback.
         resolve(new Uint8Array(bytes));
@@ -309,6 +313,14 @@ export class UnitRunner {
       unwatch = signal && watchSignal(signal, () => core.abort(call, 'the call was aborted'));
     }).finally(() => unwatch?.());
   }
+}
+
+/** Whether the encoded result of `queryShard` leaves slots to be visited. */
+function isPartial(result: Uint8Array): boolean {
+  const reply = unlessMalformed(() => decodeReply(decodeCommandResult(result).replies[0] ?? ''));
+  if (reply === undefined) return true;
+  const [shard, start, end] = itemsOf(itemsOf(reply)[0] ?? null).map(Number);
+  return shard !== undefined && !(start === 0 && end === SLOT_COUNT);
 }
 
 function reachOf(

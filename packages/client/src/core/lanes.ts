@@ -45,6 +45,7 @@ export class Lanes {
     shed: (call) => this.#laneOf(0).writes.late.shed(call),
   });
   #isClosing = false;
+  #ordersFlushes = false;
 
   constructor(context: LaneContext) {
     this.#context = context;
@@ -53,6 +54,7 @@ export class Lanes {
     );
     this.#moved = new MovedCalls({
       groupOfSlot: (slot) => this.#routes?.groupOfSlot(slot) ?? 0,
+      ordersFlushes: () => this.#ordersFlushes,
       confirmed: (slot, group) => this.#routes?.confirm(slot, group),
       queuedWrites: () => this.#lanes.flatMap(({ writes }) => writes.queued),
       unqueue: (calls) => {
@@ -79,7 +81,8 @@ export class Lanes {
     return this.#lanes[group];
   }
 
-  onHello({ groupCount, slots }: ServerHello): void {
+  onHello({ acceptsMixedBatches, groupCount, slots }: ServerHello): void {
+    this.#ordersFlushes = acceptsMixedBatches === true;
     if (this.#routes !== undefined) {
       this.#routes.update(slots);
       return;

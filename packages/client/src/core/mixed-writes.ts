@@ -91,9 +91,9 @@ function partition(calls: readonly OpCall[], mayJoin: (call: OpCall) => boolean)
       (later.length === 0 || (hasKeys(call) && !passed.includes(call)));
     (isFree ? first : later).push(call);
     if (isFree || isClosed) continue;
-    passed.add(call);
     // An invalidation concerns the keys of later writes too.
-    isClosed = call.isForAll;
+    isClosed = call.isForAll || call.usesAllSlots;
+    if (!isClosed) passed.add(call);
   }
   return [first, later];
 }

@@ -10,6 +10,8 @@ import type { OpCall } from './op-call.js';
 /** The client's routes, and its calls that are queued for or sent to any group. */
 interface MovedCallsPorts {
   groupOfSlot(slot: number): number;
+  /** Whether a leader runs nothing of a batch after a flush that has yet to reach other shards. */
+  ordersFlushes(): boolean;
   /** Records that the group has executed a write to the slot. */
   confirmed(slot: number, group: number): void;
   /** The writes that have not been put into a batch yet. */
@@ -186,14 +188,14 @@ export class MovedCalls {
 
   /**
    * Whether the call could be redirected while a later one is not, or might reach another group
-   * than earlier writes to its slots did. A write on all slots is always in doubt, because a shard
-   * runs it even if it does not own them all.
+   * than earlier writes to its slots did. A shard runs a write on all slots even if it does not own
+   * them all.
    */
   #isRouteInDoubt({ isCoordinated, slots, slot: first }: OpCall): boolean {
     if (isCoordinated) return slots.length > 0;
     if (slots.some((slot) => this.#unconfirmed.has(slot))) return true;
     if (slots.length === 1) return false;
-    if (slots.length === SLOT_COUNT) return true;
+    if (slots.length === SLOT_COUNT && !this.#ports.ordersFlushes()) return true;
     const group = this.#ports.groupOfSlot(first);
     return slots.some((slot) => this.#ports.groupOfSlot(slot) !== group);
   }

@@ -10,6 +10,7 @@ import {
   omittedBytesOf,
   opRule,
   type ReadResult,
+  SLOT_COUNT,
 } from '@cashe/codec';
 import type { CircuitBreaker } from './circuit-breaker.js';
 import type { CasheError, CasheOutcome } from './error.js';
@@ -173,6 +174,11 @@ export class OpCall {
     // The key of a transaction or a Redis command only routes it.
     if (this.isEvaluated) return this.caller.keys;
     return this.op.kind === 'transaction' ? undefined : [this.op.key];
+  }
+
+  /** Whether the op is a command that may write any key, such as a flush. */
+  get usesAllSlots(): boolean {
+    return this.caller.slots?.length === SLOT_COUNT;
   }
 
   /** The hash slot that routes the op. */

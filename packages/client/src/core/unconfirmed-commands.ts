@@ -15,7 +15,7 @@ interface Sent {
  */
 export class UnconfirmedCommands {
   #sent: Sent[] = [];
-  /** Key-value writes, which may yet be redirected. Only scripts wait for them. */
+  /** Key-value writes, which may yet be redirected. Only scripts and flushes wait for them. */
   #plain: Sent[] = [];
   readonly #isShard: boolean;
 
@@ -28,7 +28,7 @@ export class UnconfirmedCommands {
     const { calls } = batch;
     if (calls[0]!.isEvaluated && calls.some(mayBeResent))
       this.#sent.push({ batch, uses: undefined });
-    if (!calls[0]!.isEvaluated && this.#isShard) this.#plain.push({ batch, uses: undefined });
+    if (!calls[0]!.isEvaluated) this.#plain.push({ batch, uses: undefined });
   }
 
   dropFinished(): void {
@@ -43,6 +43,7 @@ export class UnconfirmedCommands {
       if (!isLive(sent) || calls[0]!.position > call.position) continue;
       if (call.isForAll || usesOf(sent).includes(call)) return true;
     }
+    if (!this.#isShard && !call.usesAllSlots) return false;
     const isScript = mayBeResent(call) && call.keys === undefined;
     return isScript && this.#plain.some((sent) => isLive(sent) && usesOf(sent).includes(call));
   };

@@ -8,6 +8,7 @@ import {
   type CommandRequest,
   decodeCommandRequest,
   encodeCommandResult,
+  encodeMixedResult,
   encodeReply,
   errorReply,
   type OpException,
@@ -56,6 +57,7 @@ class Run {
     this.#random = new SeededRandom(seed);
     this.#coordinates = seed % 2 === 0;
     if (seed % 4 === 1) for (const map of this.#maps) map[slotOfKey(COORDINATOR_KEY)] = 1;
+    this.#node.hello = { ...this.#node.hello, acceptsMixedBatches: seed % 3 > 0 };
     this.#node.onRequest = (request, link) => {
       if (request.kind === 'read' || request.kind === 'write') {
         this.#requests[request.group]!.push(request);
@@ -71,6 +73,12 @@ class Run {
   }
 
   async play(aborts: boolean): Promise<void> {
+    // The client's first flush may follow a write that its only shard will redirect.
+    if (this.#random.below(3) === 0) {
+      this.#migrate(aborts);
+      for (const key of KEYS) this.#set(key);
+      this.#flush();
+    }
     for (let turn = 0; turn < 200; turn++) {
       while (this.#random.below(3) === 0) this.#call();
       if (this.#random.below(15) === 0) this.#migrate(aborts);
@@ -92,10 +100,18 @@ class Run {
     else if (choice < 25) {
       const keys = [...new Set([key, this.#pick(KEYS)])];
       this.#command('command', keys, ['mset', ...keys.flatMap((one) => [one, number])]);
-    } else if (choice < 26) this.#command('flush', KEYS, ['flushdb', number]);
-    else if (choice < 32) {
-      this.calls.push({ kind: 'set', keys: [key], result: this.harness.set(key, number, WAIT) });
-    } else this.calls.push({ kind: 'get', keys: [key], result: this.harness.get(key, WAIT) });
+    } else if (choice < (this.calls.length < 20 ? 29 : 26)) this.#flush();
+    else if (choice < 32) this.#set(key);
+    else this.calls.push({ kind: 'get', keys: [key], result: this.harness.get(key, WAIT) });
+  }
+
+  #flush(): void {
+    this.#command('flush', KEYS, ['flushdb', String(this.calls.length)]);
+  }
+
+  #set(key: string): void {
+    const result = this.harness.set(key, String(this.calls.length), WAIT);
+    this.calls.push({ kind: 'set', keys: [key], result });
   }
 
   #command(kind: Call['kind'], keys: readonly string[], args: [string, ...string[]]): void {
@@ -141,22 +157,32 @@ class Run {
 
   #write({ group, ops, transmission }: Request<'write'>): void {
     const skipped = new SkippedSlots();
-    const exceptions = decodedOps(ops, 'write').map(({ kind, key, value }, index): OpException => {
+    const decoded = decodedOps(ops, 'write');
+    const isMixed = new Set(decoded.map(({ kind }) => kind)).size > 1;
+    const endsAfterFlush =
+      this.#node.hello.acceptsMixedBatches && this.#maps[group]!.some((owner) => owner !== group);
+    let hasEnded = false;
+    const exceptions = decoded.map(({ kind, key, value }, index): OpException => {
       const owner = this.#maps[group]![slotOfKey(key)]!;
       const exception = { index, message: '', revision: owner, code: Code.OK };
       const request = kind === 'execute' ? decodeCommandRequest(value) : undefined;
       if (owner !== group) {
         if (request !== undefined) skipped.evaluated(request);
+        hasEnded = isMixed;
         return { ...exception, code: Code.WRONG_GROUP };
       }
+      if (hasEnded || skipped.hasAll) return { ...exception, result: new Uint8Array(0) };
       if (request === undefined) {
         this.applied.get(key)!.push(Number(String(value)));
-        return exception;
+        const result = bytesOfBinary(encodeMixedResult(1, undefined));
+        return isMixed ? { ...exception, result } : exception;
       }
       const isSkipped = skipped.skips(request) || this.#random.below(4) === 0;
       const ownsAll = this.#coordinates && key === COORDINATOR_KEY;
       const replies = isSkipped ? [] : [encodeReply(this.#evaluate(group, request, ownsAll), 3)];
-      skipped.evaluated(request, { replies, hasForeignKey: replies[0]?.startsWith('-CROSSSLOT') });
+      const hasForeignKey = replies[0]?.startsWith('-CROSSSLOT') === true;
+      skipped.evaluated(request, { replies, hasForeignKey }, endsAfterFlush);
+      hasEnded = isMixed && (isSkipped || hasForeignKey);
       const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts: [] }));
       return { ...exception, result };
     });

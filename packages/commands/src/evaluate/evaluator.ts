@@ -133,6 +133,11 @@ export class Evaluator {
     return this.#environment.view.metUnloggedExpiry;
   }
 
+  /** Whether other shards may have keys. */
+  get isSharded(): boolean {
+    return this.#evaluation.isSharded;
+  }
+
   /** The log format that the entry with the writes must declare. */
   get format(): number {
     return this.#evaluation.format;

@@ -385,7 +385,8 @@ export class Round {
       this.#deferLongCommand(write, request, evaluated.replies.length, budget);
     else if (mayRunLong && this.#longRun?.unit !== undefined) budget.renew();
     if (this.#isParked) return leftUndone;
-    skipped?.evaluated(request, evaluated);
+    skipped?.evaluated(request, evaluated, span === undefined && this.#evaluator.isSharded);
+    if (skipped?.hasAll) budget.exhaust();
     const isWhole = evaluated.replies.length === request.units.length && !evaluated.hasForeignKey;
     if (write.isMixed && !isWhole) budget.exhaust();
     if (

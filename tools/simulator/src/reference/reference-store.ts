@@ -629,7 +629,7 @@ function isSame(one: Settings, other: Settings): boolean {
   return names.every((name) => one[name] === other[name]);
 }
 
-/** Executes a transaction and returns its encoded result, or undefined if its writes do not fit. */
+/** Executes a transaction and returns its encoded result, or the code that rejects it. */
 function transact(cache: ReferenceCache, request: Transaction): Uint8Array | Code {
   const { conditions, elseOps, ops } = request;
   const succeeded = conditions.every(({ key, revision, version }) =>

@@ -61,6 +61,15 @@ const methods: Calls = {
     ]),
 };
 
+const globalWrites: Calls = {
+  flushdb: ({ commands }) => commands.flushdb(),
+  flushall: ({ commands }) => commands.flushall(),
+  swapdb: ({ commands }) => commands.execute(['swapdb', 0, 1]),
+  'function flush': ({ commands }) => commands.execute(['function', 'flush']),
+  'transaction with a flush': ({ commands }, key) =>
+    commands.transaction([['flushdb'], ['incr', key]]),
+};
+
 const touchSession: Call = (cashe, key) => cashe.getAndTouch(key, { ttlMs: 1e7 });
 const returning: Calls = {
   getAndTouch: touchSession,
@@ -92,7 +101,7 @@ const sessionOf = (key: string, bytes = 10_000): string =>
 
 /** These are listed in docs/guarantees.md#what-a-call-waits-for. */
 const exemptMethods = ['lock', 'withLock', 'elect'];
-const isExempt = (flags: string): boolean => /t|wg/i.test(flags);
+const isExempt = (flags: string): boolean => /t/i.test(flags);
 const withoutBatches = 'constructor commands watch subscribe followElected status onStatus close';
 
 /** Only the keys are valid arguments, but an error reply takes the same way as any other. */
@@ -161,6 +170,7 @@ describe('a burst takes at most 8 commits', () => {
     ['each method on one key', 1, 'leader', [{ ...writes, ...moreWrites }, methods], 1],
     ['each method on many keys', 1, 'follower', [writes, methods], REQUESTS],
     ['each method on three shards', 3, 'leader', [writes, methods], 2],
+    ['each write on all keys', 1, 'follower', [methods, globalWrites], 2],
     ['each command', 1, 'leader', [writes, tableCommands], 1],
   ] as const)(
     'if it pairs a write with %s',

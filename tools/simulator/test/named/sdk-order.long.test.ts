@@ -71,6 +71,11 @@ function writeOf(random: SeededRandom): Call {
   ]);
 }
 
+function globalWriteOf(random: SeededRandom): Call {
+  const args = random.pick([['flushdb'], ['flushall'], ['swapdb', 0, 1]] as const);
+  return ({ commands }) => commands.execute(args);
+}
+
 function invalidationOf(random: SeededRandom): Call {
   const tag = random.pick(TAGS);
   return (cashe) => cashe.invalidateTag(tag);
@@ -84,6 +89,9 @@ function burstOf(random: SeededRandom, isResharding: boolean): Call[] {
   const writes = Array.from({ length: random.pick([0, 1, 3, 25, 40]) }, () =>
     !isResharding && random.chance(0.12) ? invalidationOf(random) : writeOf(random),
   );
+  if (!isResharding) {
+    for (const at of writes.keys()) if (random.chance(0.04)) writes[at] = globalWriteOf(random);
+  }
   const prefix = random.pick(FAMILIES);
   const last = random.pick<Call>([
     writeOf(random),
@@ -115,14 +123,24 @@ function crashLeader({ nodes, simulation }: Scenario, random: SeededRandom): voi
   simulation.time.after(100, () => node.start());
 }
 
-function reshard({ nodes, simulation }: Scenario, random: SeededRandom): void {
+function reshard({ nodes, simulation }: Scenario, random: SeededRandom, shardsMax = 3): void {
   const shards = simulation.groups.all.filter(({ ledger }) => ledger.hasSlots);
   const { group } = random.pick(shards);
   const call: AdminCall =
-    shards.length < 3
+    shards.length < shardsMax
       ? { kind: 'splitGroup', group, into: 2 }
       : { kind: 'mergeGroup', group, into: 0 };
   currentLeader(nodes)?.calls?.admin(call, OPERATOR, 30_000, () => undefined);
+}
+
+/** Unlike the meta group, the only shard that this leaves keeps some slots when it is split. */
+async function splitAndMerge(scenario: Scenario): Promise<void> {
+  const { simulation } = scenario;
+  for (const count of [2, 1]) {
+    reshard(scenario, new SeededRandom(SEED), 2);
+    await simulation.pass(3_000);
+    expect(simulation.groups.all.filter(({ ledger }) => ledger.hasSlots)).toHaveLength(count);
+  }
 }
 
 async function compareBursts(isResharding: boolean): Promise<void> {
@@ -161,6 +179,38 @@ describe('calls that are not awaited', () => {
   it('have the results of awaited ones through failovers', () => compareBursts(false), TEST_MS);
 
   it('have the results of awaited ones through resharding', () => compareBursts(true), TEST_MS);
+
+  it.each([
+    ['commands', 0],
+    ['both kinds', 0.5],
+    ['key-value writes', 1],
+  ])(
+    'keep flushes in their place among %s if the client has missed a split',
+    async (_, keyValuePart) => {
+      const random = new SeededRandom(SEED);
+      for (const [afterMs, before] of [[100], [3_000, splitAndMerge]] as const) {
+        const { cashe, scenario, settle } = await startSdk(
+          { network: links(1) },
+          'any',
+          SEED,
+          before,
+        );
+        reshard(scenario, random);
+        await scenario.simulation.pass(afterMs);
+        const keys = Array.from({ length: 12 }, (_, at) => `key${at}`);
+        const count = (key: string): Promise<unknown> =>
+          random.chance(keyValuePart)
+            ? cashe.increment(key).then((result) => result.count)
+            : cashe.commands.incr(key);
+        for (let burst = 0; burst < 4; burst++) {
+          const calls = [0, 1, 2].flatMap(() => [cashe.commands.flushdb(), ...keys.map(count)]);
+          const expected = [0, 1, 2].flatMap(() => ['OK', ...keys.map(() => 1)]);
+          expect(await settle(calls)).toEqual(expected);
+        }
+      }
+    },
+    TEST_MS,
+  );
 
   /** Alternates between the two kinds on one key, so that all calls share a batch. */
   const mixed = (cashe: Cashe, calls: readonly Call[]): Promise<unknown>[] =>

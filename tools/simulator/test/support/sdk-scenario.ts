@@ -24,11 +24,13 @@ export async function startSdk(
   fixed: Partial<Swarm>,
   way: 'leader' | 'follower' | 'any' = 'leader',
   seed = 1,
+  beforeConnect?: (scenario: Scenario) => Promise<void>,
 ): Promise<SdkScenario> {
   const scenario = await Scenario.start(fixed, seed);
   const { simulation } = scenario;
   simulation.groups.diversion.listener = () => undefined;
   await simulation.pass(500);
+  await beforeConnect?.(scenario);
   const nodes = way === 'follower' ? [await scenario.follower()] : scenario.nodes;
   const endpoints = nodes.map(({ clientAddress }) => clientAddress);
   const readFrom = way === 'any' ? way : 'leader';
