@@ -143,10 +143,9 @@ describe('with three shards', () => {
     'replies as to single commands on the %s, if the coordinator reads %s',
     async (port, source) => {
       if (source === 'other nodes') hideLocalShards();
-      const client = new RespClient(cluster.nodes[0][port]);
+      let client: RespClient;
       const other = cluster.connect();
-      // Outside database 0, the cluster port forwards the keys of other primaries.
-      for (const one of [client, other]) await one.call('SELECT', 7);
+      await other.call('SELECT', 7);
       const commands = range(10).flatMap((n) => [
         ...[`INCR k${n}`, `INCR new${n}`, 'DBSIZE', 'KEYS *', `KEYS k${n}`, 'SCAN 0 COUNT 99'],
         ...[n === 4 ? 'FLUSHDB' : 'SCAN x', 'FUNCTION STATS', `DEL k${n + 10}`],
@@ -161,13 +160,17 @@ describe('with three shards', () => {
         for (const command of commands) replies.push(...(await client.pipeline(command)));
         return replies;
       };
-      // A primary covers its former slots for a while.
+      // A primary covers its former slots for a while, and more for an old connection.
       await waitUntil('a steady coverage', WAIT_MS, async () => {
+        client?.close();
+        client = new RespClient(cluster.nodes[0][port]);
+        // Outside database 0, the cluster port forwards the keys of other primaries.
+        await client.call('SELECT', 7);
         await outcomeOf(() => []);
         const [size, keys, [, page]] = await client.pipeline('DBSIZE', 'KEYS *', 'SCAN 0 COUNT 99');
         const counts = [size, keys.length, page.length];
         return (
-          port === 'redisAddress' || counts.every((one) => one === size && one < 15) || undefined
+          port === 'redisAddress' || counts.every((one) => one === size && one < 30) || undefined
         );
       });
       expect(await outcomeOf(() => inFewCommits(client, commands))).toEqual(
