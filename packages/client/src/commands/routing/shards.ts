@@ -61,11 +61,11 @@ export async function queryShard(
 ): Promise<ShardReply> {
   const unit = { commands: [['cashe.shard'], args], isTransaction: true, watches: [] };
   const replies = await shards.run(unit, slot);
-  const error = errorTextOf(replies) ?? itemsOf(replies).map(errorTextOf).find(Boolean);
+  const [owned = null, reply = null] = itemsOf(replies);
+  const error = errorTextOf(replies) ?? errorTextOf(owned);
   if (error !== undefined) {
     return { reply: errorReply(error.replace(ABORTED, '')), shard: 0, runs: [], keyEpoch: 0 };
   }
-  const [owned = null, reply = null] = itemsOf(replies);
   const [shard = 0, ...bounds] = itemsOf(owned).map(Number);
   const runs: SlotRun[] = [];
   for (let at = 0; at < bounds.length; at += 2) {
