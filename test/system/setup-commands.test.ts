@@ -86,6 +86,7 @@ it('rejects a node.env that systemd would read differently', () => {
   };
   expect(initWith('export CASHE_NODE_DATA_DIR=/mnt/a', 2)).toContain('line 2: remove "export"');
   expect(initWith('CASHE_NODE_DATA_DIR=/mnt/a # SSD', 2)).toContain('line 2: give the comment');
+  expect(initWith('NOTE=rack#2', 2)).toContain('in quotes');
   initWith('NOTE="rack #2"', 0);
   expect(read('hosts/a/node.env')).toBe('CASHE_NODE_ID=a\nNOTE="rack #2"\n');
 });

@@ -2,8 +2,8 @@
  * A file that is written under a temporary name, and renamed after fsync. A later writer of the same
  * file takes that name over, so a killed writer's data is freed, and a running one cannot commit.
  */
-import { rmSync, type Stats, statSync } from 'node:fs';
-import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
+import { renameSync, rmSync, type Stats, statSync } from 'node:fs';
+import { type FileHandle, open, rm, stat } from 'node:fs/promises';
 
 export class PartialFile {
   readonly #file: string;
@@ -64,8 +64,9 @@ export class PartialFile {
     if (!this.#hasName()) {
       throw new Error(`another process has replaced or deleted ${this.#file}.partial`);
     }
+    // Waiting for anything here would give another writer time to take the name.
+    renameSync(`${this.#file}.partial`, this.#file);
     await this.#handle.close();
-    await rename(`${this.#file}.partial`, this.#file);
   }
 
   async abandon(): Promise<void> {

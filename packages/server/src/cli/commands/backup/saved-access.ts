@@ -73,7 +73,7 @@ function revokedTokens(before: AccessPolicy, after: AccessPolicy): string[] {
   // Nodes before 0.8.0 send no hashes.
   const lost = before.tokens.filter(
     ({ name, sha256 }) =>
-      !after.tokens.some((one) => (sha256 === '' ? one.name === name : one.sha256 === sha256)),
+      !after.tokens.some((one) => one.name === name && (sha256 === '' || one.sha256 === sha256)),
   );
   return [...new Set(lost.map(({ name }) => name))];
 }

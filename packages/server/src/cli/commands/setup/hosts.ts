@@ -101,8 +101,8 @@ function readEnvironment(file: string): string {
   for (const [at, line] of lines.entries()) {
     const place = `${file}, line ${at + 1}`;
     if (/^\s*export\s/.test(line)) fail(`${place}: remove "export", or systemd ignores the line`);
-    if (/^\s*\w+\s*=(?:"[^"]*"|'[^']*'|[^"'])*\s#/.test(line)) {
-      fail(`${place}: give the comment its own line, or systemd takes it as part of the value`);
+    if (/^\s*\w+\s*=(?:"[^"]*"|'[^']*'|[^"'])*#/.test(line)) {
+      fail(`${place}: give the comment its own line, or put a value with # in quotes`);
     }
   }
   return lines.join('\n');
