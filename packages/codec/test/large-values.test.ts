@@ -3,6 +3,7 @@ import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import {
   binaryOf,
+  binaryOfText,
   createPieceWriter,
   createWriter,
   decodeOps,
@@ -12,6 +13,7 @@ import {
   mapReply,
   OpsEncoder,
   opFor,
+  textOfBinary,
   wholeEntryLimitsMax,
 } from '../src/index.js';
 
@@ -74,4 +76,19 @@ it('a batch has its large values in place, and counts them against its limit', (
       expect(decoded.ops.map(fieldsOf)).toEqual(added.map(fieldsOf));
     }),
   );
+});
+
+it('text of any length converts to UTF-8 and back, and no invalid sequence does', () => {
+  for (const padding of ['', 'x'.repeat(127), 'x'.repeat(large.length)]) {
+    for (const part of ['a', '\0', '\x80', 'é', '€', '😀', '\ufeff', '\ufffd', '\ud800']) {
+      for (const text of [padding + part, part + padding + part]) {
+        expect(binaryOfText(text)).toBe(binaryOf(new TextEncoder().encode(text)));
+        expect(textOfBinary(binaryOfText(text))).toBe(text.toWellFormed());
+      }
+    }
+    for (const hex of ['80', 'c080', 'c3', 'e282', 'eda080', 'f4908080', 'ff', 'efbfbdff']) {
+      const part = binaryOf(Buffer.from(hex, 'hex'));
+      expect([padding + part, part + padding].map(textOfBinary)).toEqual([undefined, undefined]);
+    }
+  }
 });

@@ -1,12 +1,11 @@
 import { isUtf8 } from 'node:buffer';
+import { isWellFormed } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
 
 /** The type in which values are returned: a string or a Uint8Array. Writes accept both. */
 export type ValueFormat = 'string' | 'bytes';
 
 export type ValueOf<F extends ValueFormat> = F extends 'bytes' ? Uint8Array : string;
-
-const loneSurrogate = /\p{Surrogate}/u;
 
 /** Returns the bytes of a value. Strings are encoded as UTF-8. */
 export function bytesOf(key: string, value: string | Uint8Array): Uint8Array {
@@ -16,7 +15,7 @@ export function bytesOf(key: string, value: string | Uint8Array): Uint8Array {
   }
   const bytes = Buffer.from(value, 'utf8');
   // Only a string with non-ASCII characters can contain a lone surrogate.
-  if (bytes.length !== value.length && loneSurrogate.test(value)) {
+  if (bytes.length !== value.length && !isWellFormed(value)) {
     throw invalid(key, 'the value has a lone surrogate, which UTF-8 cannot encode');
   }
   return bytes;

@@ -5,8 +5,11 @@ import {
   binaryOfText,
   type CommandArgs,
   isArrayReply,
+  isWellFormed,
+  LARGE_VALUE_BYTES_MIN,
   type Reply,
   textOfBinary,
+  writeBinary,
 } from '@cashe/codec';
 import type { ValueFormat } from '../api/values.js';
 import { CasheError, type CasheOutcome } from '../core/error.js';
@@ -26,7 +29,7 @@ export function argsOf(command: unknown): CommandArgs {
 
 export function argumentOf(value: unknown, position: number): Bytes {
   if (typeof value === 'string') {
-    if (!/\p{Surrogate}/u.test(value)) return binaryOfText(value);
+    if (isWellFormed(value)) return binaryOfText(value);
     throw invalid(`argument ${position} has a lone surrogate, which UTF-8 cannot encode`);
   }
   if (value instanceof Uint8Array) return binaryOf(value);
@@ -45,7 +48,7 @@ export function argumentOf(value: unknown, position: number): Bytes {
  */
 export function valueOfReply(reply: Reply, as: ValueFormat, outcome: CasheOutcome): Value {
   if (typeof reply === 'string') {
-    if (as === 'bytes') return new Uint8Array(Buffer.from(reply, 'latin1'));
+    if (as === 'bytes') return bytesOf(reply);
     return textOf(reply, "the reply is not UTF-8 text: read it with { as: 'bytes' }", outcome);
   }
   if (reply === null || typeof reply !== 'object') return reply;
@@ -78,6 +81,14 @@ export function fieldOf(name: Reply, outcome: CasheOutcome): string {
   if (typeof name !== 'string') return String(valueOfReply(name, 'string', outcome));
   const error = "a field name is not UTF-8 text: read it with hscan and { as: 'bytes' }";
   return textOf(name, error, outcome);
+}
+
+/** The result has a buffer of its own, which the caller may transfer. */
+function bytesOf(reply: Bytes): Uint8Array {
+  if (reply.length < LARGE_VALUE_BYTES_MIN) return new Uint8Array(Buffer.from(reply, 'latin1'));
+  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(reply.length).buffer);
+  writeBinary(reply, bytes, 0);
+  return bytes;
 }
 
 function textOf(bytes: Bytes, error: string, outcome: CasheOutcome): string {

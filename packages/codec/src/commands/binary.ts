@@ -5,7 +5,7 @@
  */
 import { allocate } from '../wire/memory.js';
 import { nativeBuffer } from '../wire/native.js';
-import { isUtf8, textAt, utf8Bytes, writeUtf8 } from '../wire/utf8.js';
+import { isUtf8, textAt } from '../wire/utf8.js';
 
 /** A binary string. */
 export type Bytes = string;
@@ -14,6 +14,8 @@ const { latin1Slice, latin1Write } = nativeBuffer.prototype;
 
 /** Up to this length a loop is faster than a native call. */
 const LOOP_BYTES_MAX = 24;
+/** Up to this length a regular expression is faster than a native call. */
+const MATCHED_LENGTH_MAX = 128;
 const HIGH_BYTE = /[\x80-\uffff]/;
 
 export function binaryOf(bytes: Uint8Array, start: number = 0, end: number = bytes.length): Bytes {
@@ -42,18 +44,23 @@ export function detached(text: Bytes): Bytes {
   return binaryOf(bytesOfBinary(text));
 }
 
+function isAscii(text: string): boolean {
+  if (text.length <= MATCHED_LENGTH_MAX) return !HIGH_BYTE.test(text);
+  return nativeBuffer.byteLength(text) === text.length;
+}
+
 /** Encodes text as UTF-8. */
 export function binaryOfText(text: string): Bytes {
-  if (!HIGH_BYTE.test(text)) return text;
-  const bytes = allocate(utf8Bytes(text));
-  return binaryOf(bytes, 0, writeUtf8(text, bytes, 0));
+  return isAscii(text) ? text : binaryOf(nativeBuffer.from(text));
 }
 
 /** Decodes UTF-8. Returns undefined if the bytes are not valid UTF-8. */
 export function textOfBinary(binary: Bytes): string | undefined {
-  if (!HIGH_BYTE.test(binary)) return binary;
+  if (isAscii(binary)) return binary;
   const bytes = bytesOfBinary(binary);
-  return isUtf8(bytes, 0, bytes.length) ? textAt(bytes, 0, bytes.length) : undefined;
+  const text = textAt(bytes, 0, bytes.length);
+  // Every invalid sequence decodes to U+FFFD, so only text with that character needs the slow check.
+  return !text.includes('\ufffd') || isUtf8(bytes, 0, bytes.length) ? text : undefined;
 }
 
 /** Gives access to parts of `bytes` as if it were a binary string. */

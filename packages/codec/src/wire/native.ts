@@ -4,6 +4,8 @@
  */
 interface NativeBuffer {
   allocUnsafe(bytes: number): Uint8Array;
+  byteLength(text: string): number;
+  from(text: string): Uint8Array;
   readonly prototype: {
     utf8Slice(this: Uint8Array, start: number, end: number): string;
     latin1Slice(this: Uint8Array, start: number, end: number): string;

@@ -28,14 +28,8 @@ export function utf8Bytes(text: string): number {
 
 /** Returns false if the string has a lone surrogate, which UTF-8 cannot represent. */
 export function isWellFormed(text: string): boolean {
-  const { length } = text;
-  for (let index = 0; index < length; index++) {
-    const unit = text.charCodeAt(index);
-    if ((unit & 0xf800) !== 0xd800) continue;
-    if (!isPairAt(text, index, unit)) return false;
-    index++;
-  }
-  return true;
+  // Node.js 20 has this method of ES2024, which is ten times as fast as a regular expression.
+  return (text as string & { isWellFormed(): boolean }).isWellFormed();
 }
 
 /**

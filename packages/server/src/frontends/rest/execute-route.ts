@@ -1,6 +1,6 @@
 /** `/v1/execute` runs a Redis command, a transaction of commands, or a script. */
 import { replyJson } from '@cashe/client/commands';
-import { type Bytes, binaryOf, binaryOfText, DATABASE_COUNT } from '@cashe/codec';
+import { type Bytes, binaryOf, binaryOfText, DATABASE_COUNT, isWellFormed } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
 import { CommandExecutor } from '../shared/commands/execute.js';
 import { invalidArgument } from '../shared/failure.js';
@@ -48,7 +48,7 @@ export function addExecuteRoute(scope: FastifyInstance, parts: RouteParts): void
 function argsOf(args: readonly JsonArgument[], name: string): Bytes[] {
   return args.map((argument, at) => {
     if (typeof argument === 'string') {
-      if (!/\p{Surrogate}/u.test(argument)) return binaryOfText(argument);
+      if (isWellFormed(argument)) return binaryOfText(argument);
       throw invalidArgument(`${name}[${at}] has a lone surrogate, which UTF-8 cannot encode`);
     }
     if (typeof argument === 'number') {
