@@ -1,9 +1,15 @@
 // A session knows a retry by the CRC of its batch. A node logs its commands with blanks while it
 // leads, and fills those in when it retries at another leader, which may run another release.
 import { crc32 } from 'node:zlib';
+import { freePorts, transferLeadership, waitUntil } from '@cashe/bench';
 import { blankFor, fillBlanks, OpsEncoder, omittedBytesOf, opFor, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { builtRelease, packageOf, previousRelease } from './releases.js';
+import { RespClient } from '../../packages/server/test/support/resp-client.js';
+import { ByHand } from '../processes/support/by-hand.js';
+import { ServerProcess } from '../processes/support/server-process.js';
+import { builtRelease, commandOf, current, packageOf, previousRelease } from './releases.js';
+
+const WAIT_MS = 100_000;
 
 it('the previous release reads a forwarded batch, and finds the CRC that was logged', () => {
   const old = packageOf(builtRelease(previousRelease), '@cashe/codec');
@@ -23,4 +29,53 @@ it('the previous release reads a forwarded batch, and finds the CRC that was log
   const decoded = old.decodeOps(ops, { kind: 'write', limits: old.wholeEntryLimitsMax });
   expect(decoded.ops.map(({ value }) => old.decodeCommandRequest(value))).toEqual(requests);
   expect(crc32(ops)).toBe(logged);
+}, 600_000);
+
+it('a large command of a deposed leader runs once when the previous release takes over', async () => {
+  const old = builtRelease(previousRelease);
+  const ids = ['new', 'old1', 'old2'];
+  const hand = await ByHand.plan(...ids);
+  const ports = (await freePorts(ids.length)).map((port) => `127.0.0.1:${port}`);
+  const others = {
+    limits: { call_deadline_ms: 60_000 },
+    raft: { election_ms_min: 1000, election_ms_max: 1500 },
+  };
+  const config = hand.founders('cashe.json', ids, {}, others);
+  const [leader, ...followers] = ids.map((id, at) => {
+    const { client, raft, dataDir } = hand.place(id);
+    const addresses = [`--listenaddr=${client}`, `--raftaddr=${raft}`, `--redisaddr=${ports[at]}`];
+    const args = [config, `--id=${id}`, `--data-dir=${dataDir}`, ...addresses];
+    return hand.keep(new ServerProcess(args, commandOf(id === 'new' ? current : old)));
+  });
+  const leaderAt = async (id: string) => (await hand.status(id)).groups[0]?.leader?.nodeId ?? '';
+  const until = (what: string, holds: () => Promise<boolean>) =>
+    waitUntil(what, WAIT_MS, async () => (await holds()) || undefined);
+  let port: RespClient | undefined;
+  try {
+    await Promise.all([leader, ...followers].map((node) => node.serves()));
+    await until('the new node leads', async () => {
+      await transferLeadership(hand.place('new').client, 'new', 10_000);
+      return (await leaderAt('new')) === 'new';
+    });
+    port = new RespClient(ports[0]);
+    await port.call('SET', 'key', '');
+
+    // The entry waits in the followers' sockets, so the leader cannot learn its outcome.
+    for (const node of followers) node.signal('SIGSTOP');
+    const reply = port.call('APPEND', 'key', 'x'.repeat(20_000)).catch(String);
+    await until('the leader steps down', async () => (await leaderAt('new')) !== 'new');
+    leader.signal('SIGSTOP');
+    for (const node of followers) node.signal('SIGCONT');
+    await until('an old node leads', async () => (await leaderAt('old1')).startsWith('old'));
+    leader.signal('SIGCONT');
+
+    expect(await reply).toBe(20_000);
+    // A node that was isolated for long closes its connections.
+    port.close();
+    port = new RespClient(ports[1]);
+    expect(await port.call('STRLEN', 'key')).toBe(20_000);
+  } finally {
+    port?.close();
+    await hand.end();
+  }
 }, 600_000);

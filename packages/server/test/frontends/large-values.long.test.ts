@@ -1,10 +1,15 @@
 // A reply never changes after it was produced, and never has bytes of another. In tests, the port
 // overwrites every buffer that it releases.
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import * as http2 from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { connect } from '@cashe/client';
+import { framed } from '@cashe/client/core';
+import { GetManyRequest, GetRequest } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { ReplyBuffers } from '../../src/frontends/redis/reply-buffers.js';
 import { TestCa } from '../support/certificates.js';
@@ -103,6 +108,47 @@ describe.each([
     release.mockRestore();
     expect(replies).toEqual(steps.map(([, reply]) => reply));
     expect(releases).toBeGreaterThanOrEqual(5);
+  });
+
+  it('gRPC responses that wait for a window outlast overwrites and cancelled calls', async () => {
+    const writer = open();
+    const setAll = (values: string[]) =>
+      writer.pipeline(...keys.map((key, at) => ['SET', key, values[at]]));
+    const values = SIZES.map(randomText);
+    await setAll(values);
+    const url = `${tls ? 'https' : 'http'}://${cluster.nodes[0].clientAddress}`;
+    const session = http2.connect(url, { ...tls, settings: { initialWindowSize: 0 } });
+    const call = async (method: string, request: { finish(): Uint8Array }) => {
+      const stream = session.request({
+        ':method': 'POST',
+        ':path': `/cashe.v1.KV/${method}`,
+        'content-type': 'application/grpc',
+        'grpc-timeout': '60S',
+      });
+      await once(stream.end(framed(request.finish())), 'response');
+      return stream;
+    };
+    const readAll = () =>
+      Promise.all([
+        call('GetMany', GetManyRequest.encode({ keys, consistency: 0 })),
+        ...keys.map((key) => call('Get', GetRequest.encode({ key, consistency: 0 }))),
+      ]);
+    try {
+      const waiting = await readAll();
+      await setAll(SIZES.map(randomText));
+      for (const stream of await readAll()) stream.close(http2.constants.NGHTTP2_CANCEL);
+      // The freed pages are reused.
+      await writer.call('DEL', ...keys);
+      await setAll(SIZES.map(randomText));
+      session.settings({ initialWindowSize: 1 << 20 });
+      const [many, ...single] = await Promise.all(waiting.map((stream) => buffer(stream)));
+      for (const [at, value] of values.entries()) {
+        const found = [many, single[at]].map((body) => body.includes(value, 'latin1'));
+        expect(found).toEqual([true, true]);
+      }
+    } finally {
+      session.destroy();
+    }
   });
 
   it('scripts and transactions see a large value as it was when they read it', async () => {
