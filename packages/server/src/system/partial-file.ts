@@ -1,5 +1,5 @@
 /**
- * A file that is written under a temporary name, and renamed after fsync. A later writer of the same
+ * A file that is written under a temporary name, and renamed after fsync. A later writer of the
  * file takes that name over, so a killed writer's data is freed, and a running one cannot commit.
  */
 import { renameSync, rmSync, type Stats, statSync } from 'node:fs';

@@ -91,7 +91,7 @@ export async function restore(
   await io.write(`the access policy ${dryRun ? 'would be' : 'was'} replaced\n`);
   if (access.revoked.length > 0) {
     io.printError(
-      `cashe: warning: tokens that are not in the backup ${dryRun ? 'would be' : 'were'} revoked: ` +
+      `cashe: warning: tokens that the backup lacks ${dryRun ? 'would be' : 'were'} revoked: ` +
         `${access.revoked.join(', ')}; see cashe access token add`,
     );
   }

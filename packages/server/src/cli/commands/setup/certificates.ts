@@ -58,7 +58,8 @@ export function issuedIn(directory: string): Issued[] {
 /** Returns a line for the user if the CA's end shortens new certificates, and otherwise ''. */
 export function lifetimeWarning(days: number, { certificate }: Signer): string {
   if (Date.parse(certificate.validTo) >= Date.now() + days * DAY_MS) return '';
-  return `Warning: new certificates expire with their CA, on ${certificate.validTo}; see cashe cert rotate-ca\n`;
+  const end = certificate.validTo;
+  return `Warning: new certificates expire with their CA, on ${end}; see cashe cert rotate-ca\n`;
 }
 
 /** Returns a line for the user. A replaced certificate is kept, since revoking it needs it. */

@@ -95,7 +95,7 @@ export function hostNamed(hosts: readonly Host[], word: string, flag: string): H
   return host ?? fail(`${flag} cannot be ${quoted(word)}; the choices are: ${choices}`);
 }
 
-/** Rejects the shell's forms that `parseEnv` accepts, but that systemd ignores or reads as a value. */
+/** Rejects shell syntax that `parseEnv` accepts, but that systemd ignores or reads as a value. */
 function readEnvironment(file: string): string {
   const lines = readText(file).split(/\r\n?|\n/);
   for (const [at, line] of lines.entries()) {
