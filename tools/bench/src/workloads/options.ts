@@ -30,7 +30,7 @@ Measures three nodes through the SDK, ioredis and unary gRPC, beside Redis and e
              values of up to 2 MB with a median of 2 KB; reports the latency of hits
   requests   the same cache; each request renews a session and counts towards a rate limit, then
              reads three pages, and then publishes an event; reports the latency of requests
-  sizes      sets and gets of each size, by 16 clients with one request each; fewer above 2.5 MB
+  sizes      sets and gets of each size, by 16 clients with one request each; fewer above 1.25 MB
   batches    sets and gets of 64 bytes, by one client with 1,000 requests
 
   --cases LIST        default all
