@@ -31,7 +31,7 @@ it('the previous release reads a forwarded batch, and finds the CRC that was log
   expect(crc32(ops)).toBe(logged);
 }, 600_000);
 
-it('a large command of a deposed leader runs once when the previous release takes over', async () => {
+it('a large command of a deposed leader runs once when the previous release leads', async () => {
   const old = builtRelease(previousRelease);
   const ids = ['new', 'old1', 'old2'];
   const hand = await ByHand.plan(...ids);

@@ -59,7 +59,7 @@ export function textOfBinary(binary: Bytes): string | undefined {
   if (isAscii(binary)) return binary;
   const bytes = bytesOfBinary(binary);
   const text = textAt(bytes, 0, bytes.length);
-  // Every invalid sequence decodes to U+FFFD, so only text with that character needs the slow check.
+  // Every invalid sequence decodes to U+FFFD, so only text with one needs the slow check.
   return !text.includes('\ufffd') || isUtf8(bytes, 0, bytes.length) ? text : undefined;
 }
 

@@ -15,7 +15,7 @@ import { rivalTitles, type System, withSystems } from './systems.js';
 
 /** etcd's default limit on a request. */
 const etcdBytesMax = 1.5 * 2 ** 20;
-/** Within one client's share of the 32 MiB of writes that a shard admits, so that none is resent. */
+/** Within a client's share of the 32 MiB of writes that a shard admits, so that none is resent. */
 const bytesInFlightMax = 20_000_000;
 /** More than the keys of any size need, so that every get is a hit. */
 const roomyBytes = 2 ** 30;
