@@ -193,6 +193,17 @@ export class Pages {
     return sizeAt(words, this.records.offsetOf(record));
   }
 
+  /** Visits the live records whose items have a page of their own. */
+  forEachLarge(visit: (record: number) => void): void {
+    for (const page of this.pages) {
+      if (page === undefined || page.live === 0) continue;
+      if (sizeAt(page.words, 0) <= SHARED_ITEM_BYTES_MAX) continue;
+      let holder = page.words[0]!;
+      while (holder !== NONE && !this.records.isLive(holder)) holder = this.nextHolder(holder);
+      if (holder !== NONE) visit(holder);
+    }
+  }
+
   /** Returns the location of the record's key and value, which is valid until the next write. */
   peek(record: number): Item {
     const { bytes, words } = this.page(this.records.pageOf(record));

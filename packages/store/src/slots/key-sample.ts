@@ -1,6 +1,7 @@
 /** Samples a group's keys, to estimate how its data is spread. */
 import { binaryOf } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
+import { SHARED_ITEM_BYTES_MAX } from '../engine/pages.js';
 import type { SampleVisitor } from './types.js';
 
 /** A group with fewer keys is measured exactly. */
@@ -9,24 +10,42 @@ const SAMPLES_MAX = 16_384;
 const GOLDEN_RATIO = 0.618_033_988_75;
 
 export function sampleKeys(engine: Engine, visit: SampleVisitor): void {
-  const { collections, databases, pages } = engine;
+  const { collections, databases, pages, records } = engine;
   const report = (record: number, keys: number, size: number): void => {
     const key = pages.peek(record);
     if (databases.isFlushed(record) || engine.isForeign?.(key)) return;
     visit(binaryOf(key.bytes, key.keyStart, key.keyEnd), keys, size);
   };
+  const ownBytes = (record: number): number => engine.bytesOf(record) - collections.bytesOf(record);
   sampleRecords(engine, SAMPLES_MAX, (record, keys) => {
-    report(record, keys, keys * (engine.bytesOf(record) - collections.bytesOf(record)));
+    if (pages.itemBytes(record) > SHARED_ITEM_BYTES_MAX) return;
+    report(record, keys, keys * ownBytes(record));
   });
-  // One collection can be most of the data, so large ones are sampled by their size.
-  const stepBytes = engine.capacity.treeBytes / SAMPLES_MAX;
-  let passedBytes = 0;
+  // One collection or value can be most of the data, so large ones are sampled by their size.
+  const addCollection = samplerBySize(engine.capacity.treeBytes, report);
   collections.forEach((record, bytes) => {
-    passedBytes += bytes;
-    if (passedBytes < stepBytes) return;
-    report(record, 0, passedBytes);
-    passedBytes = 0;
+    addCollection(record, 0, bytes);
   });
+  const addValue = samplerBySize(pages.allocated, report);
+  pages.forEachLarge((record) => {
+    if (!records.isIdempotency(record)) addValue(record, 1, ownBytes(record));
+  });
+}
+
+type Report = (record: number, keys: number, bytes: number) => void;
+
+/** Reports a record after each equal part of `totalBytes`, with the sums since the previous one. */
+function samplerBySize(totalBytes: number, report: Report): Report {
+  let passedKeys = 0;
+  let passedBytes = 0;
+  return (record, keys, bytes) => {
+    passedKeys += keys;
+    passedBytes += bytes;
+    if (passedBytes < totalBytes / SAMPLES_MAX) return;
+    report(record, passedKeys, passedBytes);
+    passedKeys = 0;
+    passedBytes = 0;
+  };
 }
 
 /** Visits up to `samplesMax` records, each with the number of keys that it stands for. */

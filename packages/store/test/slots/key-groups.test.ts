@@ -83,3 +83,17 @@ it('a sample finds one large collection, and both of two alternating kinds of ke
   });
   for (const part of Object.values(found)) expect(part).toBeCloseTo(1, 1);
 });
+
+it('a sample counts each of a few large values once', () => {
+  const driver = new Driver({ bytesMax: 2 ** 28, entriesMax: 0 });
+  driver.session = driver.open();
+  for (const batch of names('', 20)) {
+    driver.write(names(`${batch}:`, 1_000).map((key) => setOp(key, 'v')));
+    driver.write([setOp(`large${batch}`, 'v'.repeat(200_000))]);
+  }
+  const found = [];
+  driver.machine.sampleKeys((key, keys, bytes) => {
+    if (key.startsWith('large')) found.push([keys, Math.round(bytes / 200_000)]);
+  });
+  expect(found).toEqual(Array(20).fill([1, 1]));
+});
