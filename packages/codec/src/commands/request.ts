@@ -145,11 +145,11 @@ const SUPPLIES_FIELD = uintField(5, 1);
 const TRANSACTION_FIELD = uintField(2, 1);
 const DRY_RUN_FIELD = uintField(12, 1);
 
-/** Holds the database plus 1, because a field with 0 is not written. */
 function scopeField({ scope }: CommandUnit): Bytes {
   return scope === undefined ? '' : bytesField(11, scope);
 }
 
+/** Holds the database plus 1, because a field with 0 is not written. */
 function databaseField({ otherDatabase }: CommandUnit): Bytes {
   return otherDatabase === undefined ? '' : uintField(12, otherDatabase + 1);
 }

@@ -18,6 +18,7 @@ import {
   isIdempotencyRecord,
   isQuietEffect,
   keyOfStored,
+  librariesOfEffect,
   OK_REPLY,
   type Reply,
   resultOfRecord,
@@ -163,8 +164,13 @@ function repeat(
     case EffectKind.FLUSH:
       overlay.flush(first);
       break;
-    case EffectKind.LIBRARIES:
+    case EffectKind.LIBRARIES: {
+      // A later change in the same round must build on the table that the store will adopt.
+      const table = librariesOfEffect(effect);
+      const { version } = overlay.libraries ?? overlay.view.libraries;
+      if (table.version > version) overlay.libraries = table;
       break;
+    }
     case EffectKind.INVALIDATE_TAG:
       throw new LimitError(STALE_EFFECTS);
   }

@@ -2,6 +2,8 @@ import {
   decodeEffects,
   EffectKind,
   encodeEffectList,
+  encodeLibraries,
+  LibraryTable,
   NewEffect,
   NULL_ARRAY,
   OK_REPLY,
@@ -80,6 +82,21 @@ describe('the overlay', () => {
       expect(batched.keys).toEqual(single.keys);
     });
     void fc.assert(property, { seed: 1, numRuns: 100 });
+  });
+
+  it("shows the newest of the coordinator's tables of functions to later units", () => {
+    const tables = [2, 1].map((version) => encodeLibraries(new LibraryTable(version, [])));
+    const change = tables.map((table) => new NewEffect(EffectKind.LIBRARIES, '', '', table, 0, 0));
+    const rules = { format: 0, mayUseReserve: false, ttlShiftMs: 0, clockShiftMs: 0 };
+    const staged = new StagedUnit({ ...rules, effects: decodeEffects(encodeEffectList(change)) });
+    const spy = jest.spyOn(Evaluator.prototype, 'evaluate');
+    round(new ModelServer(), 'GET a');
+    const [[evaluator], [[request, caller, budget]]] = [spy.mock.contexts, spy.mock.calls];
+    spy.mockRestore();
+    const replies = [staged, unit('cashe.libraries')].flatMap((one) =>
+      repliesOf(evaluator.evaluate({ ...request, units: [one] }, caller, budget, true)),
+    );
+    expect(replies).toEqual([OK_REPLY, tables[0]]);
   });
 
   it('limits SELECT to its unit', () => {

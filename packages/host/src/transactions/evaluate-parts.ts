@@ -1,5 +1,12 @@
 /** Evaluates a shard's parts of a span in order, each of which sees the writes of those before. */
-import { type CommandUnit, encodeEffectList, packSlots } from '@cashe/codec';
+import {
+  type CommandUnit,
+  EffectKind,
+  type EffectList,
+  encodeEffectList,
+  type Origin,
+  packSlots,
+} from '@cashe/codec';
 import { type Evaluator, isReadOnlyUnit, StagedUnit } from '@cashe/commands';
 import { Reservations } from '../commands/reservations.js';
 import { BatchBudget } from '../commands/work-budget.js';
@@ -9,11 +16,18 @@ import type { PartRequest, PartResult, Vote } from './messages.js';
 import { HELD_BYTES_MAX, SPAN_READ_BYTES_MAX } from './span.js';
 import { ownersIn, type SpanReplica } from './span-role.js';
 
+export interface Flush {
+  readonly position: number;
+  readonly origin: Origin;
+  readonly effects: EffectList;
+}
+
 interface EvaluatedParts extends Vote {
   /** The encoded effects, by position in the span. */
   readonly changes: readonly Uint8Array[];
   /** The range of the evaluator's publications that each position has made. */
   readonly published: ReadonlyMap<number, readonly [number, number]>;
+  readonly flushes: readonly Flush[];
 }
 
 /** A pipeline's part ends once its replies and effects have this size. */
@@ -39,6 +53,7 @@ export function evaluateParts(
   const owners = ownersIn(replica);
   const changes = new Array<Uint8Array>((parts.at(-1)?.positions.at(-1) ?? -1) + 1).fill(noEffects);
   const published = new Map<number, readonly [number, number]>();
+  const flushes: Flush[] = [];
   const results = new Map<number, PartResult>();
   const reservations = new Reservations(commands.waiters);
   const shared = new BatchBudget(evaluator, commands, limits.roundBytesMax, Infinity);
@@ -84,13 +99,14 @@ export function evaluateParts(
       bytes += evaluated.bytes;
       if (replies.length === 0) break;
       if (change !== undefined) changes[position] = encodeEffectList(change);
-      commands.noteFlushes(origin, evaluated.changes);
+      if (change?.some(({ kind }) => kind === EffectKind.FLUSH))
+        flushes.push({ position, origin, effects: change });
       published.set(position, [firstPublication, evaluator.publications.length]);
     }
   }
   const votes = parts.flatMap(({ positions }) => positions.map((at) => results.get(at) ?? skipped));
   const slots = hasForeignKey ? packSlots(store.slots.state.map) : [];
-  return { changes, published, results: votes, slots };
+  return { changes, flushes, published, results: votes, slots };
 }
 
 /** The slots that the unit may use, or undefined if it lists a key of another shard. */

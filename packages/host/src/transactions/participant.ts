@@ -16,7 +16,7 @@ import type { ReplicaContext } from '../context/replica-context.js';
 import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
 import { clockEntry, type EntryStamp } from '../writes/writes.js';
 import type { BackupCuts } from './backup-cuts.js';
-import { evaluateParts } from './evaluate-parts.js';
+import { evaluateParts, type Flush } from './evaluate-parts.js';
 import { Freeze } from './gathering/freeze.js';
 import { stagedParts } from './gathering/staged-plan.js';
 import {
@@ -80,6 +80,8 @@ export class Participant implements SpanRole {
   #logging: SpanStep | undefined;
   /** What each transaction publishes, if this leader has prepared the span that holds the shard. */
   #publicationsOf: ((position: number) => readonly Publication[]) | undefined;
+  /** The flushes of that span, which are reported only if they commit. */
+  #flushes: readonly Flush[] = [];
   /** The `writer` of each position that has one, in the span that this leader last prepared. */
   readonly #writers = new Map<number, number>();
   /** When this leader got the first call of the latest span. */
@@ -210,6 +212,7 @@ export class Participant implements SpanRole {
     if (this.#logging?.kind === 'decision') this.#replica.commands.reportGap();
     this.#logging = undefined;
     this.#publicationsOf = undefined;
+    this.#flushes = [];
   }
 
   #prepare(preparing: Preparing): void {
@@ -243,6 +246,7 @@ export class Participant implements SpanRole {
     const { changes, published } = evaluated;
     const { publications, format } = evaluator;
     this.#publicationsOf = (at) => publications.slice(...(published.get(at) ?? [0, 0]));
+    this.#flushes = evaluated.flushes;
     this.#writers.clear();
     for (const { positions, request } of call.parts) {
       if (request.writer) for (const at of positions) this.#writers.set(at, request.writer);
@@ -306,9 +310,12 @@ export class Participant implements SpanRole {
       const publications = this.#publicationsOf && step.committed.flatMap(this.#publicationsOf);
       if (publications === undefined) commands.reportGap();
       else if (publications.length > 0) commands.publish(publications);
+      for (const { effects, origin, position } of this.#flushes)
+        if (step.committed.includes(position)) commands.noteFlushes(origin, [effects]);
     }
     if (prepared !== undefined) return;
     this.#publicationsOf = undefined;
+    this.#flushes = [];
     this.#acknowledge(this.#log.writes.hasQueued ? 1 : 0);
   }
 

@@ -1,5 +1,5 @@
 // Commands on the keys of two shards. Three different nodes lead the meta group and the shards.
-import { decodeCommandResult, opFor, unitOf } from '@cashe/codec';
+import { ALL_SLOTS, decodeCommandResult, opFor, SLOT_COUNT, scopeOf, unitOf } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { execute, multi, repliesOf } from '../support/command-client.js';
 import { coordinated, start } from '../support/gathering-cluster.js';
@@ -19,6 +19,40 @@ async function fill(write, key, count, item = (at) => `item-${at}`) {
     await write(unitOf(['RPUSH', key, ...items]));
   }
 }
+
+describe('a flush in a span', () => {
+  const scoped = (line, scope = ALL_SLOTS) => ({ ...unitOf(line.split(' ')), scope });
+
+  it('is reported only if it commits', async () => {
+    const { read, run, send, sim, stallOnceFrozen, until, write } = await start();
+    await write(`SET ${IN_2} old`);
+    const noted = jest.spyOn(replicaOf(sim.nodes[2], 2).commands, 'noteFlushes');
+    const sent = send(scoped('FLUSHDB'));
+    const resume = await stallOnceFrozen(1);
+    replicaOf(sim.nodes[1], 1).spans.abandon();
+    await write(`SET ${IN_1} new`);
+    resume();
+    await until(() => sent.response !== undefined);
+    expect([await read(`GET ${IN_2}`), noted.mock.calls.length]).toEqual(['old', 0]);
+    expect(await run(scoped('FLUSHDB'))).toBe('OK');
+    await until(() => noted.mock.calls.length === 1);
+  });
+
+  it('keeps later scans from listing the keys of its shard', async () => {
+    const { read, send, sim, until, write } = await start();
+    for (const key of [IN_1, IN_2]) await write(`SET ${key} old`);
+    const received = jest.spyOn(replicaOf(sim.nodes[1], 1).spans, 'receive');
+    const firstSlot = scopeOf(new Uint8Array(SLOT_COUNT).fill(1, 0, 1));
+    const sent = send(scoped('FLUSHDB', firstSlot), { ...multi(['KEYS *']), scope: ALL_SLOTS });
+    await until(() => sent.response !== undefined);
+    const exceptions = sent.response.exceptions.slice(1);
+    expect(repliesOf({ ...sent.response, exceptions })).toEqual([[[IN_2]]]);
+    expect(await read(`GET ${IN_1}`)).toBe(null);
+    const fetched = received.mock.calls.flatMap(([{ items = [] }]) => items.map(([kind]) => kind));
+    expect(fetched).toContain('sizes');
+    expect(fetched).not.toContain('scan');
+  });
+});
 
 describe('a command on the keys of two shards', () => {
   it('gets a typed outcome from a shard, and changes nothing there', async () => {

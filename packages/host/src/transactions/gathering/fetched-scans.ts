@@ -30,14 +30,14 @@ const AHEAD_KEYS_MAX = 262_144;
 
 export class FetchedScans {
   readonly #fetches: Fetches;
-  /** By database and prefix. */
+  /** By shards, database and prefix. */
   readonly #segments = new Map<string, Segment[]>();
 
   constructor(fetches: Fetches) {
     this.#fetches = fetches;
   }
 
-  /** `groups` own all slots, and have `size` keys in the database. A miss ends the scan. */
+  /** `groups` have all `size` keys of the database. A miss ends the scan. */
   scan(
     { groups, size }: { readonly groups: readonly number[]; readonly size: number },
     database: number,
@@ -53,7 +53,7 @@ export class FetchedScans {
       );
     if (size === 0 || start >= CURSOR_END) return { keys: [], cursor: 0 };
     const end = after(start, count);
-    const name = `${database} ${prefix}`;
+    const name = `${groups.join()} ${database} ${prefix}`;
     const segments = this.#segments.get(name) ?? [];
     const known = segments.find((one) => one.start <= start && end <= one.end);
     if (known !== undefined) return { keys: keysOf(known, start, end), cursor: end % CURSOR_END };

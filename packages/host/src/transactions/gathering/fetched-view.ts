@@ -130,7 +130,7 @@ export class FetchedView implements KeyView {
   }
 
   /** The owner of slot 0, which runs the commands without keys. */
-  get firstGroup(): number {
+  get #firstGroup(): number {
     return this.#ports.owners.groupOf(0);
   }
 
@@ -138,11 +138,11 @@ export class FetchedView implements KeyView {
   shards(): FetchedShard[] {
     const groups = this.#useAll();
     const wanted = groups.length > 0 ? groups : [...this.footprint.groups];
-    const shards = wanted.flatMap((group) => this.shard(group) ?? []);
+    const shards = wanted.flatMap((group) => this.#shard(group) ?? []);
     return shards.length === groups.length ? shards : [];
   }
 
-  shard(group: number): FetchedShard | undefined {
+  #shard(group: number): FetchedShard | undefined {
     const known = this.#shards.get(group);
     if (!this.#use(group) || known !== undefined) return known;
     this.#fetches.want(group, ['epoch'], 0, (epoch) => this.#addShard(group, countOf(epoch)));
@@ -216,11 +216,8 @@ export class FetchedView implements KeyView {
   }
 
   scan(database: number, cursor: number, count: number, prefix: Bytes = ''): KeyPage {
-    const shards = { groups: this.#useAll(), size: this.size(database) };
-    const page = this.#scans.scan(shards, database, cursor, count, prefix);
-    if (this.#flushed.size === 0) return page;
-    const keys = page.keys.filter((key) => !this.#isFlushed(this.#routeOf(key), database));
-    return { keys, cursor: page.cursor };
+    const groups = this.#useAll().filter((group) => !this.#isFlushed(group, database));
+    return this.#scans.scan({ groups, size: this.size(database) }, database, cursor, count, prefix);
   }
 
   cursorOf(key: Bytes): number {
@@ -229,14 +226,14 @@ export class FetchedView implements KeyView {
 
   /** FUNCTION needs the table of the owner of slot 0, because a change reaches the others later. */
   useNewestLibraries(): void {
-    const group = this.firstGroup;
+    const group = this.#firstGroup;
     if ((this.#librariesGroup ?? group) === group) this.#librariesOf(group);
     else this.footprint.isBlocked = true;
   }
 
   /** Every shard has the table, so any that the span needs anyway will do. */
   get libraries(): LibraryTable {
-    const [used = this.firstGroup] = [...this.footprint.groups].filter((one) => one !== 0);
+    const [used = this.#firstGroup] = [...this.footprint.groups].filter((one) => one !== 0);
     return this.#librariesOf(this.#librariesGroup ?? used);
   }
 

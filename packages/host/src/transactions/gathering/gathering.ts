@@ -24,7 +24,7 @@ import { Fetches } from './fetches.js';
 import { FREEZE_MS } from './freeze.js';
 import { failure, movesTooMuch, Pass, type Source, type Unfinished, type Unit } from './pass.js';
 import type { PostponedUnits } from './postponed-units.js';
-import { globalNameOf, publishesInShard } from './scoped-units.js';
+import { globalNameOf } from './scoped-units.js';
 
 /** After this many passes, or this share of `cache.max_command_ms`, a span favours one unit. */
 const PASSES_TARGET = 6;
@@ -111,16 +111,9 @@ export class Gathering {
   add({ countMax, request, write: { deadlineMs, origin } }: SharedRequest): void {
     const authorizer = auditedOnce(this.#ports.replica.access.authorizer(origin));
     const caller = { request, origin, deadlineMs, authorizer };
-    const source: Source = {
-      ...caller,
-      publishesInShard: publishesInShard(request),
-      scripts: request.scripts,
-      missingScripts: [],
-      plans: [],
-    };
+    const source: Source = { ...caller, scripts: request.scripts, missingScripts: [], plans: [] };
     this.sources.push(source);
     this.#view.footprint = new Footprint();
-    if (source.publishesInShard) this.#view.shard(this.#view.firstGroup);
     if (request.units.slice(0, countMax).some(globalNameOf)) this.#view.shards();
     for (const unit of request.units.slice(0, countMax)) {
       const added: Unit = { source, unit, randoms: [] };
@@ -255,7 +248,7 @@ export class Gathering {
   #favour(unit: Unit): void {
     // Such a pipeline is gathered only to save commits. Its sender can run the unit by itself,
     // without holding the shards and without the limits of a span.
-    if (unit.source.publishesInShard || unit.source.request.units.some(globalNameOf)) {
+    if (unit.source.request.units.some(globalNameOf)) {
       this.#end(this.#evaluateWithout(unit));
       return;
     }

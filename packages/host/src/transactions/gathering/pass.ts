@@ -53,8 +53,6 @@ export interface Source {
   readonly origin: Origin;
   readonly deadlineMs: number;
   readonly authorizer: Authorizer | undefined;
-  /** The owner of slot 0 sends its messages and events, in place of the meta group. */
-  readonly publishesInShard: boolean;
   /** The sources that have yet to be loaded. */
   scripts: readonly Bytes[];
   missingScripts: readonly Bytes[];
@@ -197,13 +195,11 @@ export class Pass {
       if (followsWideWrite && footprint.slots.size === 0) footprint.slots.add(ANY_SLOT);
       const plan = new StagedPlan(source.request, reply, { used: footprint.slots, written });
       const parts = this.#routes.divide(effects, footprint);
-      const publisher =
-        source.publishesInShard && fetches.frozen.has(view.firstGroup) ? view.firstGroup : 0;
-      plan.publishLater(publisher, publications);
+      plan.publishLater(publications);
       const script = loadedScriptOf(unit, reply);
       // The shards that were only read take part too, because their freeze may have been lost.
       for (const group of publications.length > 0
-        ? [publisher, ...footprint.groups]
+        ? [0, ...footprint.groups]
         : [...footprint.groups]) {
         if (plan.parts.has(group)) continue;
         const frozenMs = fetches.frozen.get(group)?.clusterTimeMs ?? view.nowMs;

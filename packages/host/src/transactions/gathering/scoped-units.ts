@@ -1,5 +1,5 @@
 /** What a pipeline's units with a `scope` need from a gathered span. */
-import type { Bytes, CommandRequest, CommandUnit } from '@cashe/codec';
+import type { Bytes, CommandUnit } from '@cashe/codec';
 import { commandNamed } from '@cashe/commands';
 
 /** Returns the name of a pipeline's command on all keys, or undefined for any other unit. */
@@ -13,14 +13,4 @@ export function loadedScriptOf(unit: CommandUnit, reply: Bytes): Bytes | undefin
   if (globalNameOf(unit) !== 'script' || reply.startsWith('-')) return undefined;
   const [, subcommand = '', source] = unit.commands[0]!;
   return /^load$/i.test(subcommand) ? source : undefined;
-}
-
-/** A connection's messages keep their order only if one leader sends them all. */
-export function publishesInShard({ units }: CommandRequest): boolean {
-  return (
-    units.some(({ scope }) => scope !== undefined) &&
-    units.some(
-      (one) => !one.isTransaction && commandNamed(one.commands[0]![0]!)?.group === 'pubsub',
-    )
-  );
 }

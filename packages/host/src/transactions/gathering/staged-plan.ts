@@ -3,7 +3,6 @@ import {
   type Bytes,
   binaryOf,
   bytesOfBinary,
-  type CommandArgs,
   type CommandRequest,
   type CommandUnit,
   decodeEffects,
@@ -13,13 +12,7 @@ import {
   type Reply,
   type ScriptWrites,
 } from '@cashe/codec';
-import {
-  type EventClass,
-  type Publication,
-  STALE_EFFECTS,
-  StagedUnit,
-  type Staging,
-} from '@cashe/commands';
+import { type Publication, STALE_EFFECTS, StagedUnit, type Staging } from '@cashe/commands';
 import { malformed } from '../message-fields.js';
 import type { PartRequest } from '../messages.js';
 import type { Plan, ShardPart } from '../plan.js';
@@ -34,7 +27,6 @@ export class StagedPlan implements Plan {
   scriptWrites: ScriptWrites | undefined;
   readonly #request: CommandRequest;
   readonly #reply: Bytes;
-  #publisher = 0;
   #publications: readonly Publication[] = [];
 
   constructor(
@@ -55,8 +47,6 @@ export class StagedPlan implements Plan {
     const encoded = binaryOf(encodeEffectList(effects));
     const commands = [[encoded, ...numbers]];
     if (script !== undefined) commands.push(['script', script]);
-    if (group > 0 && group === this.#publisher)
-      for (const one of this.#publications) commands.push(fieldsOf(one));
     this.parts.set(group, {
       group,
       commands,
@@ -69,15 +59,13 @@ export class StagedPlan implements Plan {
     return commands.flat().reduce((sum, { length }) => sum + length, 0);
   }
 
-  /** The group publishes them with the decision. Its part must be added afterwards. */
-  publishLater(group: number, publications: readonly Publication[]): void {
-    this.#publisher = group;
+  /** The meta group publishes them with its decision, so it must have a part. */
+  publishLater(publications: readonly Publication[]): void {
     this.#publications = publications;
   }
 
   requestOf(part: ShardPart): CommandRequest {
-    const publications = this.#publisher === 0 ? this.#publications : [];
-    const unit = new StagedUnit({ ...stagingOf(part), publications });
+    const unit = new StagedUnit({ ...stagingOf(part), publications: this.#publications });
     return { ...this.#request, units: [unit], scripts: [] };
   }
 
@@ -113,19 +101,5 @@ function stagingOf({ commands }: CommandUnit): Staging {
   const effects = decodeEffects(bytesOfBinary(encoded));
   const rules = { format, mayUseReserve: flag === 1, ttlShiftMs, clockShiftMs };
   const script = commands[1]?.[0] === 'script' ? commands[1][1] : undefined;
-  const publications = commands.slice(script === undefined ? 1 : 2).map(publicationOf);
-  return { ...rules, effects, script, publications };
-}
-
-function fieldsOf(one: Publication): Bytes[] {
-  if (one.kind === 'call') return [one.kind, one.line];
-  if (one.kind === 'message') return [one.kind, one.channel, one.message, one.isSharded ? '1' : ''];
-  return [one.kind, one.key, one.event, one.eventClass, `${one.database}`];
-}
-
-function publicationOf([kind, name = '', text = '', flag, number = '']: CommandArgs): Publication {
-  if (kind === 'call') return { kind, line: name };
-  if (kind === 'message') return { kind, channel: name, message: text, isSharded: flag === '1' };
-  if (kind !== 'event' || !/^\d\d?$/.test(number)) throw malformed();
-  return { kind, key: name, event: text, eventClass: flag as EventClass, database: Number(number) };
+  return { ...rules, effects, script };
 }

@@ -50,8 +50,6 @@ export interface ConnectionCommand<Target = Client>
   extends Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'> {
   /** If this returns false, the command of the same name in the command table runs instead. */
   readonly applies?: (args: CommandArgs, client: Target) => boolean;
-  /** Whether its message must keep its place among keyspace events. */
-  isAmongEvents?(): boolean;
   /**
    * How the command behaves after MULTI. `run`: it runs at once. `queue`: it runs on this node
    * right after the transaction. Unset: it is rejected. Except with `run`, a command of the same
@@ -85,8 +83,8 @@ export interface Client {
   readonly protocol: Protocol;
   readonly database: number;
   readonly replyMode: ReplyMode;
-  /** An earlier write has no reply yet, and one leader can send its events and a message. */
-  readonly canPublishAmongWrites: boolean;
+  /** An earlier write has no reply yet, and one leader runs all the connection's commands. */
+  readonly isWritingToOneShard: boolean;
   /** The number of channels and patterns. Above 0, a RESP2 connection is in subscriber mode. */
   readonly subscriptions: number;
   subscriptionCounts: SubscriptionCounts;

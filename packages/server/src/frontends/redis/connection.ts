@@ -197,8 +197,8 @@ export class Connection implements Client, PipelineOwner {
     return this.replyMode !== 'on';
   }
 
-  get canPublishAmongWrites(): boolean {
-    return this.pipeline.hasWrites && (!this.port.isSharded || this.port.mixesRequests);
+  get isWritingToOneShard(): boolean {
+    return this.pipeline.hasWrites && !this.port.isSharded;
   }
 
   get outputBytes(): number {
@@ -451,7 +451,6 @@ export class Connection implements Client, PipelineOwner {
       unit.add(command, args, this.port.scripts);
       unit.heldBytes = this.#parser.lastBytes;
       unit.statistics = route.statistics;
-      unit.isAmongEvents = local?.isAmongEvents?.() === true;
       this.pipeline.add(unit);
     } else if (local !== undefined) {
       this.#running = route.statistics;

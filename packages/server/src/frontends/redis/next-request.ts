@@ -54,8 +54,13 @@ export function nextRequest(
       .leaders()
       .map(({ group, nodeId }) => nodeId !== '' && calls.seemsAvailable(group));
     const areAllUp = !isUp.includes(false);
+    let [hasGlobal, hasMessage] = [false, false];
     const stretch = take((unit, at) => {
       if (at >= acrossCountMax || unit.done) return false;
+      hasGlobal ||= unit.isGlobal;
+      hasMessage ||= unit.mayPublish && !unit.isScripting && !unit.isTransaction;
+      // The meta group would send the message, and the next one could overtake it through a shard.
+      if (hasGlobal && hasMessage) return false;
       if (unit.isGlobal) return areAllUp && joinsSpan(unit, owner);
       return areAllUp || isUp[shardOf(unit, owner)] !== false;
     });

@@ -54,8 +54,6 @@ export class PendingUnit implements CommandUnit {
   isGlobal = false;
   /** It has a flush or a change of functions. */
   changesAllShards = false;
-  /** It is a PUBLISH that must keep its place among the keyspace events of all shards. */
-  isAmongEvents = false;
   /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
   isScripting = false;
@@ -136,7 +134,7 @@ export class PendingUnit implements CommandUnit {
 
   /** Whether the coordinator must evaluate the unit itself; see `CommandUnit.scope`. */
   get needsScope(): boolean {
-    return this.isGlobal || this.crosses || this.isAmongEvents;
+    return this.isGlobal || this.crosses;
   }
 
   /** Returns the unit as a part of a request for that database. */

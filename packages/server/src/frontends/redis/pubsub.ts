@@ -271,8 +271,7 @@ function publishCommand(pubsub: PubSub, kind: 'channel' | 'shard'): ConnectionCo
     // The keyspace events of later writes must not overtake the message.
     timing: () => (pubsub.wantsEvents ? 'alone' : 'deferred'),
     // Only the leader can put the message between the keyspace events of the writes around it.
-    applies: (_args, client) => !(client.canPublishAmongWrites && pubsub.wantsEvents),
-    isAmongEvents: () => pubsub.wantsEvents,
+    applies: (_args, client) => !(client.isWritingToOneShard && pubsub.wantsEvents),
     run: (client, args) => (responder) => {
       const message = { channel: args[1]!, message: args[2]!, isSharded, key: undefined };
       pubsub.publishAs(client.origin, message, (result) => responder.reply(replyOf(result)));

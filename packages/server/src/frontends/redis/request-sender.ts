@@ -243,9 +243,15 @@ export class RequestSender implements Caller, Request {
   async #coordinate(units: readonly PendingUnit[]): Promise<QueryResult> {
     const heldMap = this.#owner.redirects?.heldMap;
     const scopes = new Map<PendingUnit, Bytes>();
+    // Coverage visits every slot, and depends only on the command and on whether a scan begins.
+    const byKind = new Map<string, Bytes>();
     for (const unit of units) {
       if (heldMap === undefined || !unit.isGlobal || unit.isTransaction) continue;
-      scopes.set(unit, scopeOf(await heldMap.slotsCoveredBy(unit.commands[0]!)));
+      const args = unit.commands[0]!;
+      const kind = `${args[0]!.toLowerCase()} ${args[1] === '0'}`;
+      const scope = byKind.get(kind) ?? scopeOf(await heldMap.slotsCoveredBy(args));
+      byKind.set(kind, scope);
+      scopes.set(unit, scope);
     }
     const request = this.#wholeRequest(scopes);
     const op = { ...opFor.execute(COORDINATOR_KEY, blankFor(request)), request };

@@ -2,6 +2,7 @@
 import { waitUntil } from '@cashe/bench';
 import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client/admin';
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { spyOnPublications } from '../../../../host/test/support/publications.js';
 import { hideLocalShards } from '../../../../host/test/support/remote-shards.js';
 import { type RedisNodes, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
@@ -47,9 +48,29 @@ async function migrated(start: () => Promise<unknown>): Promise<void> {
   );
 }
 
-/** Runs bursts through two nodes during `change`. Each has two databases and a library. */
+/** Each page comes from a burst of writes. A scan may repeat a key, but must miss none. */
+async function scanAmongWrites(client: RespClient, keys: string[]): Promise<void> {
+  const found = new Set();
+  let cursor = '0';
+  do {
+    const writes = range(6).flatMap((n) => [`SET k${n} 1`, `SET gone${n} 1`, `DEL gone${n}`]);
+    const replies = await client.pipeline(...writes, `SCAN ${cursor} COUNT 20`, ...writes);
+    expect(replies[writes.length]).toEqual([expect.any(String), expect.any(Array)]);
+    cursor = replies[writes.length][0];
+    for (const key of replies[writes.length][1]) found.add(key);
+  } while (cursor !== '0');
+  expect(found).toEqual(new Set(keys));
+}
+
+/** During `change`, one node scans and two run bursts, each with two databases and a library. */
 async function staysExactDuring(change: () => Promise<unknown>): Promise<void> {
   let isDone = false;
+  const scanner = cluster.connect(cluster.nodes[2]);
+  const scanned = range(100).map((n) => `k${n}`);
+  await scanner.pipeline('SELECT 5', ['MSET', ...scanned.flatMap((key) => [key, 1])]);
+  const scans = async () => {
+    while (!isDone) await scanAmongWrites(scanner, scanned);
+  };
   const loads = range(2).map(async (at) => {
     const [client, reader] = [at, at + 1].map((one) => cluster.connect(cluster.nodes[one]));
     const [own, spare, name] = [1 + 2 * at, 2 + 2 * at, `f${at}`];
@@ -89,7 +110,7 @@ async function staysExactDuring(change: () => Promise<unknown>): Promise<void> {
     }
   });
   await Promise.all(
-    [change(), ...loads].map((one) =>
+    [change(), scans(), ...loads].map((one) =>
       one.finally(() => {
         isDone = true;
       }),
@@ -197,18 +218,28 @@ describe('with three shards', () => {
     for (const n of range(10)) expect(await other.call('EVALSHA', replies[2 * n], 1, n)).toBe(n);
   });
 
-  it('keeps messages in their places among keyspace events', async () => {
+  // Only what one leader sends is sure to arrive in order.
+  it.each([
+    ['events of a key', 'E$', (n) => [`SET k${n} 1`, 'PUBLISH news 1']],
+    ['messages of a connection', '', (n) => [`SET k${n} 1`, 'PUBLISH news 1', 'DBSIZE']],
+  ])('sends the %s through one leader, in and outside of bursts', async (_name, events, mix) => {
     const [client, subscriber] = [cluster.connect(), cluster.connect()];
-    await client.call('CONFIG', 'SET', 'notify-keyspace-events', 'E$');
+    await client.call('CONFIG', 'SET', 'notify-keyspace-events', events);
     await subscriber.call('PSUBSCRIBE', '*');
     await admin.changeSettings({ changes: { pipelineOrder: PipelineOrder.CONNECTION } });
-    await inFewCommits(
-      client,
-      range(20).flatMap((n) => [`SET k${n} 1`, `PUBLISH news ${n}`]),
-    );
-    for (const message of range(20).flatMap((n) => [`k${n}`, `${n}`]))
-      expect((await subscriber.read())[3]).toBe(message);
+    if (events === '') await client.call('EVAL', 'return "publish"', 0);
+    const { mock } = spyOnPublications();
+    const commands = range(10).flatMap(mix);
+    await client.pipeline(...commands);
+    for (const command of commands) await client.pipeline(command);
+    for (const _ of range(events === '' ? 20 : 40)) await subscriber.read();
+    subscriber.close();
     await client.call('CONFIG', 'SET', 'notify-keyspace-events', '');
+    const routes = mock.calls.flatMap(([publications], at) => {
+      const sender = mock.contexts.indexOf(mock.contexts[at]);
+      return publications.map(({ channel, key }) => `${key ?? channel} ${sender}`);
+    });
+    expect(new Set(routes).size).toBe(events === '' ? 1 : 10);
   });
 
   it('lists a large database outside the span', async () => {
