@@ -64,6 +64,7 @@ export class HelloCache {
       slots,
       keyGroups: store.slots.keys.groups,
       pipelineOrder: settings.pipelineOrder,
+      notifyKeyspaceEvents: settings.notifyKeyspaceEvents,
       acceptsMixedBatches: store
         .nodes()
         .every((node) => node.formatVersionMax >= FeatureFormat.mixedBatches),

@@ -134,6 +134,7 @@ export interface HelloView {
   readonly settingsHash: number;
   readonly keyGroups?: KeyGroups;
   readonly pipelineOrder?: Settings['pipelineOrder'];
+  readonly notifyKeyspaceEvents?: Settings['notifyKeyspaceEvents'];
   readonly acceptsMixedBatches?: boolean;
   /** The packed slot map. Empty if it is unchanged since bootstrap. */
   readonly slots: readonly number[];

@@ -1,6 +1,7 @@
 /** Chooses which of a connection's waiting units travel together, and where to. */
 import { spansShards } from '@cashe/client/commands';
 import { BATCH_BYTES_TARGET, type Bytes, type CommandArgs, FeatureFormat } from '@cashe/codec';
+import { publishesEvents } from '@cashe/commands';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
@@ -99,6 +100,8 @@ function coversOnlyShard(unit: PendingUnit, { port }: PipelineOwner): boolean {
 
 /** Whether a unit with a command on all keys can keep its place among the writes of a span. */
 export function joinsSpan(unit: PendingUnit, { port }: PipelineOwner): boolean {
+  // The meta group would send the span's events, which a shard's later ones could overtake.
+  if (publishesEvents(port.dispatcher.calls.hello()?.notifyKeyspaceEvents ?? 0)) return false;
   // The driver rejects a transaction that changes all shards.
   return port.mixesRequests && !(unit.isTransaction && unit.changesAllShards);
 }

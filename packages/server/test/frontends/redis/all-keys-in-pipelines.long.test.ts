@@ -221,6 +221,7 @@ describe('with three shards', () => {
   // Only what one leader sends is sure to arrive in order.
   it.each([
     ['events of a key', 'E$', (n) => [`SET k${n} 1`, 'PUBLISH news 1']],
+    ['events of a key among counts', 'E$', (n) => [`SET k${n} 1`, 'DBSIZE', `SET k${n} 2`]],
     ['messages of a connection', '', (n) => [`SET k${n} 1`, 'PUBLISH news 1', 'DBSIZE']],
   ])('sends the %s through one leader, in and outside of bursts', async (_name, events, mix) => {
     const [client, subscriber] = [cluster.connect(), cluster.connect()];
