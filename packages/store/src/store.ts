@@ -433,12 +433,14 @@ export class Store implements StateMachine {
     return new EngineWalk(this.engine, this.ages, options);
   }
 
+  needsReorder(): boolean {
+    const isUpset = this.ages.misplaced > this.engine.entries * MISPLACED_PART_MAX;
+    return isUpset && this.settings().eviction !== 'noeviction';
+  }
+
   reorderKeys(): KeyReorder | undefined {
-    const { ages, engine } = this;
-    const isUpset = ages.misplaced > engine.entries * MISPLACED_PART_MAX;
-    if (!isUpset || engine.walk !== undefined || this.settings().eviction === 'noeviction')
-      return undefined;
-    return new ReorderWalk(engine, ages);
+    if (!this.needsReorder() || this.engine.walk !== undefined) return undefined;
+    return new ReorderWalk(this.engine, this.ages);
   }
 
   stats(): StoreStats {

@@ -310,7 +310,9 @@ export interface StateMachine {
   readonly spans: SpansView;
   /** Starts reading the keys of some slots for a migration. Only one walk may run at a time. */
   walkKeys(options: KeyWalkOptions): KeyWalk;
-  /** Undefined unless imports have upset the LRU order. It counts as a walk. */
+  /** Whether imports have upset the LRU order of a shard that evicts. */
+  needsReorder(): boolean;
+  /** Undefined unless `needsReorder`. It counts as a walk. */
   reorderKeys(): KeyReorder | undefined;
   /** The banned ids of removed nodes, which no node may join with; group 0 only. */
   bannedIds(): readonly string[];

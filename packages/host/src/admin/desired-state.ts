@@ -12,6 +12,7 @@ import {
   changedSettings,
   changesWithin,
   decodeKeyMoves,
+  decodeShardBudgets,
   emptyPlan,
   equalBytes,
   FORMAT_VERSION,
@@ -88,6 +89,8 @@ type WaitForGroups = (wait: {
 
 /** A shard's update is repeated after this long. Sooner would add to the load of a slow shard. */
 const UPDATE_MS_MAX = 5_000;
+/** A plan that evicts waits at most this long for a shard's LRU order to be restored. */
+const REORDER_WAIT_MS_MAX = 30_000;
 /** Callers retry ABORTED, which would start the change again. */
 const CANCELLED = rejection(Code.INVALID_ARGUMENT, 'the change of the key groups was cancelled');
 const UNREPORTED: ReportedRevisions = { accessRevision: 0, settingsRevision: 0, revision: 0 };
@@ -99,6 +102,8 @@ export class DesiredState {
   readonly #regrouping: UpgradeRegrouping;
   /** Shards with an update in flight. */
   readonly #updating: Set<number> = new Set();
+  /** By shard, when a plan began to wait for its LRU order. */
+  readonly #heldSinceMs: Map<number, number> = new Map();
   /**
    * The last settings revision checked against this node's memory, so that the warning appears
    * once.
@@ -135,6 +140,7 @@ export class DesiredState {
       this.#checkFit();
       this.#regrouping.step();
     }
+    if (!replica.leads || !replica.store.needsReorder()) this.#heldSinceMs.delete(group);
     if (replica === this.#meta || !replica.leads || this.#updating.has(group)) return;
     const control = this.#missing(replica);
     if (control === undefined) return;
@@ -165,9 +171,25 @@ export class DesiredState {
     }
     const revision = store.settingsRevision();
     if (replica.store.settingsRevision() >= revision) return undefined;
+    if (this.#holdsPlan(replica)) return undefined;
     const formats = store.nodes().map((node) => node.formatVersionMax);
     const changes = changesWithin(Math.min(FORMAT_VERSION, ...formats), store.settings());
     return { kind: 'changeSettings', changes, revision };
+  }
+
+  /** Whether the plan would evict the wrong keys now. See docs/internals/sharding.md#lru-order. */
+  #holdsPlan({ group, store }: StateReplica): boolean {
+    const meta = this.#meta.store;
+    // A migration waits for the settings, and the reordering waits for the migration.
+    if (!store.needsReorder() || meta.groups().split !== undefined) return false;
+    const { bytesMax, entriesMax, shardBudgets } = meta.settings();
+    const { bytes, entries } = store.stats();
+    // No plan lets a shard keep more than a whole node's limits.
+    const fitsNode = bytes <= bytesMax && entries <= (entriesMax || Infinity);
+    if (fitsNode && !decodeShardBudgets(shardBudgets).evictions?.get(group)) return false;
+    const nowMs = this.#parts.clock.nowMs();
+    if (!this.#heldSinceMs.has(group)) this.#heldSinceMs.set(group, nowMs);
+    return nowMs - this.#heldSinceMs.get(group)! < REORDER_WAIT_MS_MAX;
   }
 
   /**

@@ -38,9 +38,10 @@ export class LruReorder {
     const isLeader = replica.leads && replica.term === term;
     if (run.hasFailed || !isLeader || isPartOf(job, replica)) return this.#stop();
     if (run.inFlight >= CHUNKS_IN_FLIGHT_MAX) return false;
-    const keys = walk.next(replica.clusterClock.stamp(nowMs));
+    const keys = walk.next(replica.clusterClock.stamp(nowMs), run.inFlight === 0);
     if (keys === 'more') return true;
-    if (keys === 'end') return run.inFlight === 0 && this.#stop();
+    if (keys === 'wait') return false;
+    if (keys === 'end') return this.#stop();
     const control = { kind: 'moveKeys', attempt: 0, portion: 0, keys } as const;
     run.inFlight += 1;
     run.hasFailed = !replica.proposeControl(control, Infinity, ({ code }) => {

@@ -1,5 +1,5 @@
 // After any kind of resharding, every shard still has its old keys before the recently used ones.
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { HostCluster } from '../support/host-cluster.js';
 import { ShardedClient } from '../support/sharded-client.js';
 import { admin, groupsOf, merge, split, untilShards } from '../support/splits.js';
@@ -150,4 +150,56 @@ it('evicts the keys that were not read before a merge and a split', async () => 
   await fill(2, 200);
   expect(await countHits(cold)).toBeLessThan(100);
   expect(await countHits(hot)).toBe(125);
+});
+
+const MANY = 8_000;
+const HOT = 400;
+
+/** Starts a merge of shards with cold keys of many ages (value 0) and hot keys (value 1). */
+async function startWithHotKeys() {
+  const sim = await HostCluster.start({ nodes: 3, groups: 6, config: { splitAfterMs: Infinity } });
+  await sim.waitForLeader();
+  const client = new ShardedClient(sim);
+  for (let at = 0; at < MANY; at += 20) {
+    const value = at < MANY - HOT ? 0 : 1;
+    const pairs = Array.from({ length: 20 }, (_, one) => `{${at}}${one} ${value}`);
+    await client.run(`MSET ${pairs.join(' ')}`);
+    await sim.time.run(at === MANY - HOT - 20 ? 1_000 : 10);
+  }
+  await admin(sim, sim.nodes[0], { kind: 'mergeGroup', group: 2, into: 1 });
+  const stores = [1, 3, 4, 5, 6].map(
+    (group) => sim.nodes[0].cluster.host.replicas.get(group).store,
+  );
+  return { sim, stores };
+}
+
+it('has cold keys at the front all the while that it restores the order', async () => {
+  const { sim, stores } = await startWithHotKeys();
+  const [store] = stores;
+  await sim.time.until(() => store.slots.count > 340, 30_000, 'the last slots');
+  let [coldMin, seenIndex] = [Infinity, 0];
+  const isRestored = (): boolean => {
+    if (store.appliedIndex > seenIndex)
+      coldMin = Math.min(coldMin, generationsOf(store).indexOf(1));
+    seenIndex = store.appliedIndex;
+    return store.ages.misplaced === 0;
+  };
+  await sim.time.until(isRestored, 30_000, 'the restored order');
+  expect(coldMin).toBeGreaterThan(store.engine.entries / 10);
+  expect(generationsOf(store).indexOf(1)).toBeGreaterThan(store.engine.entries * 0.8);
+});
+
+it.each([3_000, 2_000])('evicts only cold keys for a limit of %i after a merge', async (limit) => {
+  const { sim, stores } = await startWithHotKeys();
+  // The reordering starts late, as it does while the node reorders another shard.
+  for (const { store } of replicasOf(sim)) {
+    const paused = jest.spyOn(store, 'reorderKeys').mockReturnValue(undefined);
+    sim.time.at(sim.time.nowMs + 3_000, () => paused.mockRestore());
+  }
+  await sim.time.until(() => groupsOf(sim).split === undefined, 30_000, 'the merge');
+  expect(stores[0].needsReorder()).toBe(true);
+  await admin(sim, sim.nodes[0], { kind: 'changeSettings', changes: { entriesMax: limit } });
+  const fits = (): boolean => stores.reduce((sum, { engine }) => sum + engine.entries, 0) <= limit;
+  await sim.time.until(fits, 10_000, 'the evictions');
+  expect(stores.flatMap(generationsOf).filter((value) => value === 1)).toHaveLength(HOT);
 });

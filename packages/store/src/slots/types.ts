@@ -90,7 +90,11 @@ export interface KeyWalkOptions {
 }
 
 /** Produces the chunks that restore a shard's LRU order after an import. */
-export type KeyReorder = Pick<KeyWalk, 'next' | 'stop'>;
+export interface KeyReorder {
+  /** `isApplied` says whether all earlier chunks have been applied, which `wait` asks for. */
+  next(nowMs: number, isApplied: boolean): Uint8Array | 'more' | 'wait' | 'end';
+  stop(): void;
+}
 
 /** Reads the keys of some slots for a migration while writes continue. */
 export interface KeyWalk {
