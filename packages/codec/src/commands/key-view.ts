@@ -5,6 +5,7 @@ import type { RecordPool } from '../ops/idempotency-pools.js';
 import type { Bytes } from './binary.js';
 import type { LentValue } from './large-reply.js';
 import type { LibraryTable } from './libraries.js';
+import type { CommandUnit } from './request.js';
 
 /** Indexed by the type's number in log entries, snapshots and backups. */
 export const valueTypes = ['string', 'hash', 'set', 'zset', 'list', 'stream'] as const;
@@ -98,6 +99,8 @@ export interface KeyView {
    * its LRU position on all replicas.
    */
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined;
+  /** Warms the CPU caches for the units from `first` on, and returns the first one left out. */
+  prefetch?(units: readonly CommandUnit[], first: number): number;
   /**
    * Examines about `count` of the database's keys, starting at cursor 0, and returns the live
    * ones. A cursor is at most 2^32 and is valid on every replica. A key that exists throughout a

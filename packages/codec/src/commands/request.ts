@@ -166,7 +166,8 @@ function tokenField(token: IdempotencyToken): Bytes {
 function unitBytes(unit: CommandUnit): number {
   const { commands, idempotency, isTransaction, watches } = unit;
   let size = listBytes(watches) + (isTransaction ? TRANSACTION_FIELD.length : 0);
-  size += databaseField(unit).length + scopeField(unit).length;
+  if (unit.otherDatabase !== undefined) size += databaseField(unit).length;
+  if (unit.scope !== undefined) size += scopeField(unit).length;
   if (idempotency) size += tokenField(idempotency).length;
   for (const args of commands) size += fieldBytes(listBytes(args));
   return size;

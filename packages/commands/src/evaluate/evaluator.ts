@@ -198,7 +198,10 @@ export class Evaluator {
     this.#evaluation.begin(caller, request.database, protocol, budget.workLimit ?? shortLimit);
     // Each part is evaluated by itself, so all would draw the same numbers.
     this.#evaluation.seed = isPart ? 0 : (request.seed ?? 0);
+    let prefetched =
+      caller.isReadOnly && units.length > 1 && request.database === 0 ? 0 : undefined;
     for (const unit of units) {
+      if (replies.length === prefetched) prefetched = overlay.view.prefetch?.(units, prefetched);
       if (replies.length > 0 && (bytes > REQUEST_BYTES_TARGET || budget.isOverdue())) break;
       const mayList = bytes + MISSING_SCRIPTS_MAX * DIGEST_BYTES <= budget.bytesLeft;
       if (request.suppliesScripts && !mayList) break;

@@ -84,5 +84,9 @@ export class EarlyRound {
 }
 
 function callsFunction({ commands }: CommandUnit): boolean {
-  return commands.some((args) => /^fcall/i.test(args[0]!));
+  for (const args of commands) {
+    const name = args[0]!;
+    if ((name[0] === 'f' || name[0] === 'F') && /^fcall/i.test(name)) return true;
+  }
+  return false;
 }

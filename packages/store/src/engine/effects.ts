@@ -41,7 +41,10 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
   const open = new OpenCollections(engine);
   engine.changes?.hold();
   engine.beginEffects();
-  for (const effects of changes) {
+  const firstKeys = changes.map((effects) => effects[0]);
+  for (let index = 0, prefetched = 0; index < changes.length; index++) {
+    if (index === prefetched) prefetched = engine.prefetch.next(firstKeys, index, true);
+    const effects = changes[index]!;
     engine.revision++;
     for (let at = 0; at < effects.length; ) {
       const end = endOfRun(effects, at);
@@ -50,6 +53,7 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
       at = end;
     }
   }
+  engine.prefetch.forget();
   open.closeAll();
   // Limit the evictions in proportion to the bytes written. Only copying a large collection can
   // need more evictions than that, and later log entries then do the rest.

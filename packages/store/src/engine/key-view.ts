@@ -5,6 +5,7 @@ import {
   type Bytes,
   binaryOf,
   type CollectionType,
+  type CommandUnit,
   EXTENDED_KEY_MARK,
   type KeyPage,
   type KeySpan,
@@ -42,6 +43,10 @@ export class EngineView implements KeyView {
     this.engine = engine;
     this.nowMs = nowMs;
     this.hints = hints;
+  }
+
+  prefetch(units: readonly CommandUnit[], first: number): number {
+    return this.engine.prefetch.commands(units, first);
   }
 
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined {

@@ -4,7 +4,7 @@
  * lookup for many keys in one tight loop lets those misses overlap. This changes no state, and a
  * wrong guess, as for any key outside database 0, only costs time.
  */
-import type { KeySpan } from '@cashe/codec';
+import { type CommandUnit, type KeySpan, writeBinary } from '@cashe/codec';
 import { CACHED_MAX, type KeyHashes } from './key-hashes.js';
 import type { KeyIndex } from './key-index.js';
 import type { Pages } from './pages.js';
@@ -21,6 +21,9 @@ const ENTRIES_MIN = 64;
  * this many further sets, since new keys have no records to load.
  */
 const UNKNOWN_ROUNDS = 7;
+/** Like ENTRIES_MIN, for the keys of commands, which are encoded and hashed a second time. */
+const COMMAND_ENTRIES_MIN = 4096;
+const COMMAND_KEY_BYTES_MAX = 128;
 const VICTIMS_MAX = 32;
 const { stamp: STAMP } = Counter;
 const { next: NEXT } = Word;
@@ -34,6 +37,8 @@ export class Prefetch {
   private readonly pages: Pages;
   private unknownRounds = 0;
   private readonly found = new Int32Array(PREFETCHED_MAX);
+  private readonly commandKey = new Uint8Array(COMMAND_KEY_BYTES_MAX);
+  private readonly commandHashes = new Int32Array(PREFETCHED_MAX);
   private readonly places = new Int32Array(PREFETCHED_MAX);
   private readonly offsets = new Int32Array(PREFETCHED_MAX);
   /**
@@ -75,6 +80,29 @@ export class Prefetch {
     this.read ^= records.places(found, places, offsets, known);
     this.read ^= this.pages.read(places, offsets, known);
     if (isMoved) this.read ^= records.readNeighbours(found, known);
+    return end;
+  }
+
+  /** Lets go of the keys that `next` got, which may be views of a large entry. */
+  forget(): void {
+    this.hashes.cache([], 0, 0);
+  }
+
+  /** Like `next`, for units that read. Their first argument is usually a key. */
+  commands(units: readonly CommandUnit[], first: number): number {
+    const { commandHashes: hashes, commandKey, found, index, offsets, places } = this;
+    const end = Math.min(first + PREFETCHED_MAX, units.length);
+    if (end - first < PREFETCHED_MIN || index.size < COMMAND_ENTRIES_MIN) return end;
+    let count = 0;
+    for (let at = first; at < end; at++) {
+      const key = units[at]!.commands[0]?.[1];
+      if (key === undefined || key.length > COMMAND_KEY_BYTES_MAX) continue;
+      hashes[count++] = this.hashes.at(commandKey, 0, writeBinary(key, commandKey, 0));
+    }
+    this.read ^= index.read(hashes, count);
+    const known = index.guess(hashes, found, count);
+    this.read ^= this.records.places(found, places, offsets, known);
+    this.read ^= this.pages.read(places, offsets, known);
     return end;
   }
 

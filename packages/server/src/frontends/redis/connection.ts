@@ -440,7 +440,7 @@ export class Connection implements Client, PipelineOwner {
     }
     const { monitors, statistics } = this.port;
     this.#meter.ops += 1;
-    this.#meter.noteCommand(this.lastCommand);
+    if (command?.isGlobal) this.#meter.noteCommand(this.lastCommand);
     statistics.commands += 1;
     route.statistics.calls += 1;
     if (monitors.clients.size > 0) monitors.show(this, this.lastCommand, args);

@@ -39,15 +39,17 @@ export function nextRequest(
     return units.slice(0, end < 0 ? units.length : end);
   };
   const shard = shardOf(first, owner);
+  const { isSharded } = owner.port;
   const run = take(
     (unit) =>
-      shardOf(unit, owner) === shard && (coversOnlyShard(unit, owner) || !isSpread(unit, owner)),
+      (!isSharded || shardOf(unit, owner) === shard) &&
+      (coversOnlyShard(unit, owner) || !isSpread(unit, owner)),
   );
   const { calls } = owner.port.dispatcher;
   if (
     run.length < units.length &&
     acrossCountMax > 0 &&
-    owner.port.isSharded &&
+    isSharded &&
     calls.outdatedMember(FeatureFormat.spans) === undefined
   ) {
     // A group that is down must delay only the commands that need it, and those after them.

@@ -37,7 +37,8 @@ export function withoutResend(reply: Bytes, owner: PipelineOwner): Bytes {
 
 /** Whether the unit has a TRYAGAIN of this cluster. A script's own keeps the script's writes. */
 export function isRejected({ hasFailed, isScripting, reply }: PendingUnit): boolean {
-  if (typeof reply !== 'string' || !reply.startsWith('-TRYAGAIN ')) return false;
+  if (typeof reply !== 'string' || reply[0] !== '-' || !reply.startsWith('-TRYAGAIN '))
+    return false;
   return hasFailed || !isScripting || reply.startsWith(REGROUPING, 1);
 }
 
