@@ -13,6 +13,7 @@ import {
 import { CommandError, isWrite, resolveCommand, unknownCommand, wrongArity } from '@cashe/commands';
 import { ANONYMOUS } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
+import { shareInputBuffer } from '../../node-internals/shared-input.js';
 import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
@@ -142,6 +143,7 @@ export class Connection implements Client, PipelineOwner {
       onRoom: () => this.resume(),
       onDropped: () => this.#dropSlowReader(),
     });
+    shareInputBuffer(socket);
     socket.on(
       'data',
       this.guarded((chunk: Buffer | string) => this.#onData(chunk)),
