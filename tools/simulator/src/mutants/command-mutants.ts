@@ -57,8 +57,8 @@ export const commandMutants: readonly Mutant[] = [
     name: 'round-evicts-midway',
     breaks: "a command's effects evict a key that a later command of the round has read",
     test: 'applies its effects before anything is evicted',
-    find: 'for (const effects of changes) { engine.revision++;',
-    put: `for (const effects of changes) {
+    find: 'const effects = changes[index]!; engine.revision++;',
+    put: `const effects = changes[index]!;
       engine.endEffects(EVICTIONS_PER_ENTRY_MAX);
       engine.beginEffects();
       engine.revision++;`,
