@@ -1,11 +1,15 @@
 import { isUtf8 } from 'node:buffer';
-import { isWellFormed } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
 
 /** The type in which values are returned: a string or a Uint8Array. Writes accept both. */
 export type ValueFormat = 'string' | 'bytes';
 
 export type ValueOf<F extends ValueFormat> = F extends 'bytes' ? Uint8Array : string;
+
+/** The codec has this too, but importing the SDK must not load that package. */
+function isWellFormed(text: string): boolean {
+  return (text as string & { isWellFormed(): boolean }).isWellFormed();
+}
 
 /** Returns the bytes of a value. Strings are encoded as UTF-8. */
 export function bytesOf(key: string, value: string | Uint8Array): Uint8Array {
