@@ -9,6 +9,7 @@ const optional = {
   EntryHeader: ['span', 'premises'],
   EntryPayload: ['part'],
   GroupStatus: ['voterMatchIndexes'],
+  OpOutcome: ['omitted'],
   Samples: ['clients', 'prefixes'],
   SplitGroupCommand: ['choice'],
 };

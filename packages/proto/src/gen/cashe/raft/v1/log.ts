@@ -292,7 +292,7 @@ export interface OpOutcome {
   /** With WRONG_GROUP, the group that owns the op's slot. */
   group: number;
   /** The stored values that `result` leaves out, in the order of their offsets. Format 21. */
-  omitted: OmittedValue[];
+  omitted?: OmittedValue[];
 }
 
 /** OmittedValue is a part of a result that every replica takes from its own store. */
@@ -2161,7 +2161,7 @@ export const OpOutcome: MessageFns<OpOutcome> = {
     if (message.group !== 0) {
       writer.uint32(32).uint32(message.group);
     }
-    for (const v of message.omitted) {
+    for (const v of message.omitted ?? []) {
       OmittedValue.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
@@ -2217,7 +2217,7 @@ export const OpOutcome: MessageFns<OpOutcome> = {
               break;
             }
 
-            message.omitted.push(OmittedValue.decode(reader, reader.uint32()));
+            message.omitted!.push(OmittedValue.decode(reader, reader.uint32()));
             continue;
           }
         }
