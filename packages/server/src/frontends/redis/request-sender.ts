@@ -267,6 +267,7 @@ export class RequestSender implements Caller, Request {
   async #awaitApplied(finished: readonly PendingUnit[]): Promise<void> {
     if (finished.some((unit) => unit.isGlobal && !unit.isReadOnly)) {
       // A shard counts its keys only once it has applied the span.
+      // The write has committed, so a failure of this read must not fail it.
       await runUnit(unitOf(['dbsize']), this.#shardsFor(finished[0]!)).catch(() => undefined);
     }
     for (const database of new Set(finished.map((unit) => unit.database))) {
