@@ -117,7 +117,9 @@ it('a restore brings the groups to a cluster that has several shards', async () 
   const file = join(clusters[0].dir, 'saved');
   await run(['backup', file]);
   expect(await run(['restore', file], clusters[1])).toMatch(/added the key groups.*job:\*/);
-  expect(await run(['restore', file], clusters[1])).toBe('399 entries restored\n');
+  expect(await run(['restore', file], clusters[1])).toBe(
+    '399 entries restored\n399 existing keys replaced\n',
+  );
   await using cashe = await open(clusters[1]);
   await cashe.commands.rename('job:2', 'job:3');
   expect(await cashe.get('job:3')).toBe('job:2');
