@@ -171,9 +171,7 @@ export class RecencyHints {
     const { noteCount, notes, queue } = this;
     if (noteCount === 0) return;
     if (this.reported !== undefined) this.findUnreported(this.reported);
-    for (let at = 0; at < noteCount; at++) {
-      if (this.dueInOrder === 0 || !queue.has(notes[at]!)) queue.push(notes[at]!);
-    }
+    queue.pushAll(notes, noteCount, this.dueInOrder === 0);
     this.noteCount = 0;
   }
 

@@ -63,8 +63,12 @@ export class NumberedBatch {
   constructor(calls: readonly OpCall[], ops: Uint8Array) {
     this.calls = calls;
     this.ops = ops;
-    for (const call of calls) this.omittedBytes += call.omittedBytes;
-    this.isMixed = calls.some(({ isEvaluated }) => isEvaluated !== calls[0]!.isEvaluated);
+    let commands = 0;
+    for (const call of calls) {
+      this.omittedBytes += call.omittedBytes;
+      if (call.isEvaluated) commands += 1;
+    }
+    this.isMixed = commands > 0 && commands < calls.length;
     this.traceparent = traceOf(calls);
     this.deadlineMs = latestDeadline(calls);
     this.earliestMs = earliestDeadline(calls);

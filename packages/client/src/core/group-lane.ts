@@ -40,9 +40,11 @@ export class GroupLane {
 
   /** Reads go first unless some are in flight, so neither kind can keep the connection full. */
   pump(nowMs: number): void {
-    if (!this.reads.hasOutstanding) this.reads.pump(nowMs);
+    const readsGoFirst = !this.reads.hasOutstanding;
+    if (readsGoFirst) this.reads.pump(nowMs);
     this.writes.pump(nowMs);
-    this.pumpReads(nowMs);
+    if (!readsGoFirst) this.reads.pump(nowMs);
+    this.#staleReads.pump(nowMs);
   }
 
   pumpReads(nowMs: number): void {

@@ -41,7 +41,9 @@ export class PendingWrites {
   /** Drops the settled calls once they outnumber the `openCount` others. */
   trim(openCount: number): void {
     if (this.#all.length <= 2 * openCount) return;
-    this.#all = openCount === 0 ? [] : this.#all.filter(({ isSettled }) => !isSettled);
+    const open: OpCall[] = [];
+    if (openCount > 0) for (const call of this.#all) if (!call.isSettled) open.push(call);
+    this.#all = open;
     this.dropIndexes();
   }
 

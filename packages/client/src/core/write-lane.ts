@@ -141,6 +141,7 @@ export class WriteLane implements TransmissionOwner {
   }
 
   #sendNew(session: WriteSession, link: NodeLink, nowMs: number): void {
+    if (this.#queue.isEmpty && this.#carried.length === 0) return;
     const limits = this.#context.limits();
     const bytesMax = this.#context.batchBytesMax();
     while (session.hasRoom(limits.sessionWindow)) {

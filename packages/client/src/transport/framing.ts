@@ -66,6 +66,11 @@ export class FrameReader {
    */
   read(chunk: Buffer): Uint8Array[] {
     if (this.#large !== undefined) return this.#fill(this.#large, chunk);
+    // Most chunks are exactly one message.
+    const bodyBytes = this.#length === 0 ? chunk.length - prefixBytes : -1;
+    if (bodyBytes >= 0 && this.#messageBytes(chunk, 0) === bodyBytes) {
+      return [chunk.subarray(prefixBytes)];
+    }
     this.#chunks.push(chunk);
     this.#length += chunk.length;
     if (this.#length < this.#needed) {

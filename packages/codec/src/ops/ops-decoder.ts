@@ -98,7 +98,8 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   if (weight > batchOpsMax) return tooLarge(`the batch counts as more than ${batchOpsMax} ops`);
   const isMixed = hasCommand && ops.some((op) => op !== undefined && op.kind !== 'execute');
   format = Math.max(format, parser.format, isMixed ? COMMANDS_FORMAT : 0);
-  return { kind: 'ops', ops, rejections, format, weight, ...(isMixed && { isMixed }) };
+  const decoded = { kind: 'ops', ops, rejections, format, weight } as const;
+  return isMixed ? { ...decoded, isMixed } : decoded;
 }
 
 /**

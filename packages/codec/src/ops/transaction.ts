@@ -154,12 +154,14 @@ export function encodeTransaction({ conditions, ops, elseOps }: Transaction): Ui
  * tags, to limit the work of applying it. Values do not count for an op that follows a command in
  * its batch, because the leader ends such a batch when its response is full.
  */
-export function opWeight(
-  { kind, returnPrevious, tags, value }: Op,
-  followsCommand = false,
-): number {
-  if (returnPrevious && !followsCommand) return BATCH_OPS_MAX / PREVIOUS_OPS_MAX;
-  if (kind !== 'transaction') return weightOfTags(tags.length);
+export function opWeight(op: Op, followsCommand = false): number {
+  if (op.returnPrevious && !followsCommand) return BATCH_OPS_MAX / PREVIOUS_OPS_MAX;
+  if (op.kind !== 'transaction') return weightOfTags(op.tags.length);
+  // Reading the value of a decoded op allocates, so only transactions do it.
+  return transactionWeight(op.value, followsCommand);
+}
+
+function transactionWeight(value: Uint8Array, followsCommand: boolean): number {
   const reader = new WireReader(value);
   let steps = 0;
   let hasGet = false;

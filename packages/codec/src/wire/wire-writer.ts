@@ -211,8 +211,10 @@ export class WireWriter {
   }
 
   #reserve(bytes: number): void {
-    const needed = this.#pos + bytes;
-    if (needed <= this.#bytes.length) return;
+    if (this.#pos + bytes > this.#bytes.length) this.#grow(this.#pos + bytes);
+  }
+
+  #grow(needed: number): void {
     // The hint includes the values by reference, so it is of no use once there is one.
     const hinted = this.#referencedBytes === 0 ? this.#bytesHint : 0;
     const grown = allocate(Math.max(needed + SLACK_BYTES, hinted, 2 * this.#bytes.length));

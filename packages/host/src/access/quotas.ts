@@ -28,6 +28,8 @@ export class Quotas {
   readonly #max: () => number;
   readonly #callers = new Map<string, PrincipalUsage>();
   #total = 0;
+  /** An empty record for reuse, because most clients' usage returns to 0 after every request. */
+  #spare: PrincipalUsage | undefined;
 
   /** `max` is called on every check, because the limit may change at run time. */
   constructor(bound: SharedLimit, max: () => number) {
@@ -93,12 +95,18 @@ export class Quotas {
     else caller.connections.delete(origin.address);
     this.#total -= amount;
     caller.amount -= amount;
-    if (caller.connections.size === 0) this.#callers.delete(name);
+    if (caller.connections.size > 0) return;
+    this.#callers.delete(name);
+    caller.amount = 0;
+    this.#spare = caller;
   }
 
   #charge(name: string, known: PrincipalUsage | undefined, address: string, amount: number): void {
-    const caller = known ?? { amount: 0, connections: new Map<string, number>() };
-    if (known === undefined) this.#callers.set(name, caller);
+    const caller = known ?? this.#spare ?? { amount: 0, connections: new Map<string, number>() };
+    if (known === undefined) {
+      this.#callers.set(name, caller);
+      this.#spare = undefined;
+    }
     caller.connections.set(address, (caller.connections.get(address) ?? 0) + amount);
     caller.amount += amount;
     this.#total += amount;

@@ -75,7 +75,7 @@ export class BatchRead implements PendingRead {
         view.nowMs + Math.min(INDEX_WAIT_MS, (read.deadlineMs - view.nowMs) / 2);
       if (budget.isIndexing && view.nowMs < this.#indexedByMs) return 'waiting';
     }
-    if (read.ops.some((op) => op && store.isDue(op, clusterTimeMs))) return 'unloggedExpiry';
+    for (const op of read.ops) if (op && store.isDue(op, clusterTimeMs)) return 'unloggedExpiry';
     const waiting = this.#long?.wait();
     if (waiting !== undefined) return waiting;
     const queries = queriesOf(read, view, this.#long?.run);
@@ -145,7 +145,8 @@ export function queriesOf(
   view: QueryView,
   run: LongRun | 'stale' | undefined,
 ): Queries | undefined {
-  return ops.some((op) => op?.kind === 'query') ? new Queries(view, origin, run) : undefined;
+  for (const op of ops) if (op?.kind === 'query') return new Queries(view, origin, run);
+  return undefined;
 }
 
 /** Executes the batch's ops against the currently applied state and access policy. */

@@ -6,7 +6,8 @@ import { NONE } from './records.js';
 
 const CHUNK_BITS = 12;
 const CHUNK_MASK: number = (1 << CHUNK_BITS) - 1;
-const [PREV, NEXT] = [0, 1];
+const PREV = 0;
+const NEXT = 1;
 /** The `PREV` of a record that is not queued. */
 const ABSENT = -1;
 
@@ -22,14 +23,27 @@ export class RecordQueue {
     return record >>> CHUNK_BITS < this.chunks.length && this.link(record, PREV) !== ABSENT;
   }
 
-  /** Adds the record, or moves it to the end. */
-  push(record: number): void {
-    this.remove(record);
-    while (record >>> CHUNK_BITS >= this.chunks.length) {
-      this.chunks.push(new Int32Array(2 << CHUNK_BITS).fill(ABSENT));
+  /** Adds the first `count` records. Those that are queued already go to the end if `moves`. */
+  pushAll(records: Int32Array, count: number, moves: boolean): void {
+    const { chunks } = this;
+    // Every read passes here, so the ring is closed only once, after the loop.
+    let last = this.size === 0 ? NONE : this.link(NONE, PREV);
+    for (let at = 0; at < count; at++) {
+      const record = records[at]!;
+      while (record >>> CHUNK_BITS >= chunks.length) {
+        chunks.push(new Int32Array(2 << CHUNK_BITS).fill(ABSENT));
+      }
+      const chunk = chunks[record >>> CHUNK_BITS]!;
+      const links = 2 * (record & CHUNK_MASK);
+      const prev = chunk[links + PREV]!;
+      if (prev === ABSENT) this.size++;
+      else if (moves && record !== last) this.join(prev, chunk[links + NEXT]!);
+      else continue;
+      chunk[links + PREV] = last;
+      this.setLink(last, NEXT, record);
+      last = record;
     }
-    this.join(this.size++ === 0 ? NONE : this.link(NONE, PREV), record);
-    this.join(record, NONE);
+    if (last !== NONE) this.join(last, NONE);
   }
 
   remove(record: number): void {
