@@ -60,7 +60,8 @@ it('a node without replicas serves calls while keys migrate to new shards', asyn
     };
     expect([await all('PUT'), await all('GET')].flat()).toEqual(Array(2 * AT_ONCE).fill(200));
     expect(await count(joiner, 'round')).toBe(AT_ONCE);
-    expect((await sendRequest(joiner, 'POST', '/v1/tags/round/invalidate')).status).toBe(200);
+    const { status, text } = await sendRequest(joiner, 'POST', '/v1/tags/round/invalidate');
+    expect(`${status} ${text}`).toMatch(/^200 /);
     expect(await all('GET')).toEqual(Array(AT_ONCE).fill(404));
   }
   expect(rounds).toBeGreaterThan(1);
