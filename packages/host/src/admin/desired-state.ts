@@ -91,6 +91,13 @@ type WaitForGroups = (wait: {
 const UPDATE_MS_MAX = 5_000;
 /** A plan that evicts waits at most this long for a shard's LRU order to be restored. */
 const REORDER_WAIT_MS_MAX = 30_000;
+/** A change of any other setting ends that wait. */
+const HELD_SETTINGS: readonly string[] = [
+  'bytesMax',
+  'entriesMax',
+  'slotsPerNode',
+  ...internalSettings,
+];
 /** Callers retry ABORTED, which would start the change again. */
 const CANCELLED = rejection(Code.INVALID_ARGUMENT, 'the change of the key groups was cancelled');
 const UNREPORTED: ReportedRevisions = { accessRevision: 0, settingsRevision: 0, revision: 0 };
@@ -140,7 +147,7 @@ export class DesiredState {
       this.#checkFit();
       this.#regrouping.step();
     }
-    if (!replica.leads || !replica.store.needsReorder()) this.#heldSinceMs.delete(group);
+    if (!replica.leads || !this.#awaitsOrder(replica)) this.#heldSinceMs.delete(group);
     if (replica === this.#meta || !replica.leads || this.#updating.has(group)) return;
     const control = this.#missing(replica);
     if (control === undefined) return;
@@ -177,11 +184,18 @@ export class DesiredState {
     return { kind: 'changeSettings', changes, revision };
   }
 
-  /** Whether the plan would evict the wrong keys now. See docs/internals/sharding.md#lru-order. */
-  #holdsPlan({ group, store }: StateReplica): boolean {
-    const meta = this.#meta.store;
+  #awaitsOrder({ store }: StateReplica): boolean {
     // A migration waits for the settings, and the reordering waits for the migration.
-    if (!store.needsReorder() || meta.groups().split !== undefined) return false;
+    return store.needsReorder() && this.#meta.store.groups().split === undefined;
+  }
+
+  /** Whether the plan would evict the wrong keys now. See docs/internals/sharding.md#lru-order. */
+  #holdsPlan(replica: StateReplica): boolean {
+    if (!this.#awaitsOrder(replica)) return false;
+    const { group, store } = replica;
+    const meta = this.#meta.store;
+    const changed = Object.keys(differences(store.settings(), meta.settings()));
+    if (!changed.every((name) => HELD_SETTINGS.includes(name))) return false;
     const { bytesMax, entriesMax, shardBudgets } = meta.settings();
     const { bytes, entries } = store.stats();
     // No plan lets a shard keep more than a whole node's limits.

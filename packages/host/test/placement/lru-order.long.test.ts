@@ -203,3 +203,20 @@ it.each([3_000, 2_000])('evicts only cold keys for a limit of %i after a merge',
   await sim.time.until(fits, 10_000, 'the evictions');
   expect(stores.flatMap(generationsOf).filter((value) => value === 1)).toHaveLength(HOT);
 });
+
+/** Ends a merge whose reordering never starts, and lowers the limit, so that a plan is held. */
+async function startWithHeldPlan() {
+  const { sim, stores } = await startWithHotKeys();
+  for (const { store } of replicasOf(sim))
+    jest.spyOn(store, 'reorderKeys').mockReturnValue(undefined);
+  await sim.time.until(() => groupsOf(sim).split === undefined, 30_000, 'the merge');
+  await admin(sim, sim.nodes[0], { kind: 'changeSettings', changes: { entriesMax: 2_000 } });
+  expect(stores[0].settings().entriesMax).not.toBe(2_000);
+  return { sim, store: stores[0] };
+}
+
+it('lets no other setting wait for the order', async () => {
+  const { sim, store } = await startWithHeldPlan();
+  await admin(sim, sim.nodes[0], { kind: 'changeSettings', changes: { eviction: 'noeviction' } });
+  expect(store.settings().eviction).toBe('noeviction');
+});
