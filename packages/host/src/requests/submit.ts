@@ -88,10 +88,20 @@ export function submitWrite(
   const deadlineMs = context.nowMs + batch.remainingMs;
   // `knownToAll` lowers the format again while a member is too old for it.
   const checksTtls = !isEvaluated && replica.store.settings().eviction === 'volatile-lru';
-  const loggedFormat = checksTtls ? Math.max(format, FeatureFormat.checkedTtls) : format;
-  const decodedOps = { ops, rejections, format: loggedFormat, weight, isEvaluated, isMixed };
-  const served = replica.observed(ops, done);
-  const write = { batch, origin, ...decodedOps, crc, deadlineMs, done: served, released };
+  const write: QueuedWrite = {
+    batch,
+    origin,
+    ops,
+    rejections,
+    format: checksTtls ? Math.max(format, FeatureFormat.checkedTtls) : format,
+    weight,
+    isEvaluated,
+    isMixed,
+    crc,
+    deadlineMs,
+    done: replica.observed(ops, done),
+    released,
+  };
   const deniedCount = replica.access.countDenied(origin, ops);
   const rejectedCount = rejections.length + deniedCount;
   const isForbidden = deniedCount > 0 && rejectedCount === ops.length;
