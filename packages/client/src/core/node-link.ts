@@ -32,6 +32,8 @@ const FORGOTTEN_PER_MS = 1 / 10_000;
 
 /** However near a deadline is, a connection gets this part of `silenceMs` to respond. */
 export const SILENCE_SHARE_MIN: number = 1 / 8;
+/** A slow response is remembered for this many times as long as it took. */
+const SLOW_MEMORY_FACTOR = 4;
 
 type State =
   | { readonly kind: 'idle' }
@@ -109,6 +111,9 @@ export class NodeLink {
   #uselessSinceMs = Infinity;
   /** The deadline of the latest OpenSession, which has no batch to carry it. */
   #openDeadlineMs = Infinity;
+  /** The slowest recent response time, and when it is forgotten. */
+  #slowMs = 0;
+  #slowUntilMs = 0;
 
   constructor(address: string, isSeed: boolean, context: NodeLinkContext) {
     this.address = address;
@@ -261,6 +266,8 @@ export class NodeLink {
     const silentMs = nowMs - sinceMs;
     if (silentMs < SILENCE_SHARE_MIN * silenceMs) return false;
     if (silentMs >= silenceMs) return true;
+    // A busy node always has calls near their deadlines, and resending would multiply its load.
+    if (sinceMs < this.#slowUntilMs && silentMs < 2 * this.#slowMs) return false;
     return [...this.#inFlight.values()].some(
       ({ batch }) => (batch?.earliestMs ?? this.#openDeadlineMs) - nowMs <= silentMs,
     );
@@ -350,6 +357,7 @@ export class NodeLink {
     this.#uselessSinceMs = isUnable ? Math.min(this.#uselessSinceMs, atMs) : Infinity;
     if (isUnable) this.#context.onUnable(this, transmission);
     const { batch, sentMs } = transmission;
+    if (batch !== undefined) this.#noteLatency(atMs - sentMs, atMs);
     const isServed = batch !== undefined && response.code === Code.OK;
     const queuedMs = isServed ? this.#queueTimes.queuedMs(batch, sentMs, atMs) : undefined;
     if (queuedMs !== undefined) this.#context.onServed(queuedMs);
@@ -358,6 +366,13 @@ export class NodeLink {
     // After a large response, defer later ones to the next event loop iteration. Do this last, so
     // that the work triggered by this response is scheduled first.
     if (isServed && batch.calls.length >= MANY_CALLS && this.kind === 'ready') this.#hold();
+  }
+
+  #noteLatency(latencyMs: number, atMs: number): void {
+    const ms = Math.min(latencyMs, this.#context.options.silenceMs);
+    if (ms < this.#slowMs && atMs < this.#slowUntilMs) return;
+    this.#slowMs = ms;
+    this.#slowUntilMs = atMs + SLOW_MEMORY_FACTOR * ms;
   }
 
   #hold(): void {

@@ -83,6 +83,33 @@ describe('a call with direct connections', () => {
     );
   });
 
+  it('is not resent to a node that responds as slowly as before, however near its deadline', () => {
+    const inputs = [fc.integer({ min: 200, max: 900 }), fc.nat(1_000)] as const;
+    fc.assert(
+      fc.property(...inputs, (latencyMs, extraMs) => {
+        const { harness, nodes, expectServed } = cluster(3);
+        const [leader] = nodes;
+        harness.start(nodes.map(({ address }) => address));
+        lead(leader, 1);
+        expectServed(100);
+        const respond = leader.onRequest;
+        const queued = [];
+        leader.onRequest = (...request) => queued.push(request);
+        for (const waitMs of [5_000, latencyMs + 1, latencyMs + 1 + extraMs]) {
+          const call = harness.set('a', 'v', { waitMs });
+          harness.time.advance(latencyMs);
+          for (const request of queued.splice(0)) respond(...request);
+          harness.time.advance(0);
+          expect(call.summary).toMatch(/^written/);
+        }
+        expect(nodes.map((node) => node.of('write').length)).toEqual([4, 0, 0]);
+        // Once the slow responses are forgotten, a short deadline survives a hang again.
+        harness.time.advance(4 * latencyMs + 1);
+        expectServed(400);
+      }),
+    );
+  });
+
   it('reaches a slow node only twice, and keeps the outcome that the node reports', () => {
     const { harness, nodes, openLinks } = cluster(1);
     const [node] = nodes;
