@@ -2,7 +2,7 @@
  * Executes the leader transfers planned by `leader-rebalance.ts`, for the groups that this node
  * leads.
  */
-import type { ReplicaId } from '@cashe/raft';
+import type { LogIndex, ReplicaId } from '@cashe/raft';
 import {
   isResharded,
   type NodeRecord,
@@ -28,6 +28,8 @@ interface RebalancerParts {
 export class LeaderRebalancer {
   readonly #parts: RebalancerParts;
   readonly #backoff: TransferBackoff = new TransferBackoff();
+  /** Each group's commit index at the previous check. */
+  readonly #commitIndexes: Map<number, LogIndex> = new Map();
 
   constructor(parts: RebalancerParts) {
     this.#parts = parts;
@@ -71,11 +73,18 @@ export class LeaderRebalancer {
   #successors(group: number, isCordoned: boolean): readonly string[] {
     const { peers, replicaOf } = this.#parts;
     const replica = replicaOf(group);
-    if (replica?.isSettled !== true) return [];
+    if (replica === undefined) return [];
+    const { commitIndex, progress } = replica.raft.status();
+    const appliedMin = isCordoned ? 0 : (this.#commitIndexes.get(group) ?? 0);
+    this.#commitIndexes.set(group, commitIndex);
+    if (!replica.isSettled) return [];
     // Keep leadership while a snapshot is being sent, because a new leader would start it over.
-    const isSending = replica.raft.status().progress.some(({ state }) => state === 'snapshot');
+    const isSending = progress.some(({ state }) => state === 'snapshot');
     if (isSending && !isCordoned) return [];
-    const voters = replica.raft.ablePeers().filter(({ learner }) => !learner);
+    // An able peer can be megabytes behind. Applying that many small entries takes seconds.
+    const voters = replica.raft
+      .ablePeers()
+      .filter(({ appliedIndex = appliedMin, learner }) => !learner && appliedIndex >= appliedMin);
     const nodes = voters.flatMap(({ replicaId }) => peers.byReplica({ group, replicaId }) ?? []);
     const willing = nodes.filter(({ cordoned, leaving, nodeUid }) => {
       return !cordoned && !leaving && !this.#backoff.has(nodeUid, isCordoned);

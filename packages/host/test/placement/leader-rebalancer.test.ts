@@ -1,5 +1,5 @@
 // Leader transfers must not interfere with replica moves. Node a leads two groups whose other voter
-// is on node b, and runs one rebalance check.
+// is on node b, and runs two rebalance checks. Node b is down at the first.
 import { describe, expect, it } from '@jest/globals';
 import { LeaderRebalancer } from '../../src/placement/leader-rebalancer.js';
 
@@ -11,12 +11,16 @@ interface World {
   /** The node to which a replica of group 1 is moving from node c. */
   readonly movesTo?: string;
   readonly isSending?: boolean;
+  /** Node b's, at the second check. The commit index is 100 at the first, and then 200. */
+  readonly appliedIndex?: number;
   readonly nextKeyGroups?: string;
 }
 
 /** Returns the groups whose leadership is transferred. */
 function transferred(world: World): number[] {
   const { isCordoned = false, isSending = false, movesTo, nextKeyGroups = '' } = world;
+  const { appliedIndex = 100 } = world;
+  let commitIndex = 100;
   const handed: number[] = [];
   const [a, b] = [{ nodeUid: 'a', cordoned: isCordoned }, { nodeUid: 'b' }];
   const peers = {
@@ -26,8 +30,8 @@ function transferred(world: World): number[] {
   const replicaOf = (group: number) => ({
     isSettled: group > 0,
     raft: {
-      status: () => ({ progress: [{ state: isSending ? 'snapshot' : 'replicate' }] }),
-      ablePeers: () => [{ replicaId: 2, learner: false }],
+      status: () => ({ commitIndex, progress: [{ state: isSending ? 'snapshot' : 'replicate' }] }),
+      ablePeers: () => (commitIndex > 100 ? [{ replicaId: 2, learner: false, appliedIndex }] : []),
       transferLeadership: () => handed.push(group),
     },
   });
@@ -42,7 +46,8 @@ function transferred(world: World): number[] {
     placement: () => placement,
     settings: () => ({ nextKeyGroups }),
   };
-  new LeaderRebalancer(parts as unknown as Parts).evaluate(meta as unknown as Meta);
+  const rebalancer = new LeaderRebalancer(parts as unknown as Parts);
+  for (commitIndex of [100, 200]) rebalancer.evaluate(meta as unknown as Meta);
   return handed;
 }
 
@@ -51,7 +56,7 @@ describe('a node that leads more groups than others', () => {
     expect([transferred({}), transferred({ movesTo: 'd' })]).toEqual([[1], [1]]);
   });
 
-  it.each([{ movesTo: 'b' }, { isSending: true }, { nextKeyGroups: 'a*' }])(
+  it.each([{ movesTo: 'b' }, { isSending: true }, { nextKeyGroups: 'a*' }, { appliedIndex: 99 }])(
     'waits with %j, unless cordoned',
     (world) => {
       expect([transferred(world), transferred({ ...world, isCordoned: true })]).toEqual([[], [1]]);
