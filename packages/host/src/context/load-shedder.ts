@@ -5,6 +5,11 @@ import { LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec';
 const TIMEOUT_MS_MIN = 50;
 /** A queue that has served nothing for this long is stalled. */
 const STALLED_MS = 2_000;
+/**
+ * A busy node reads a request about one latency late, and so overrates its remaining time. A higher
+ * latency than this is more likely due to distance or the disk.
+ */
+const UNSEEN_MS_MAX = 100;
 
 export const OVERLOADED = 'the shard is overloaded, and could not respond before the deadline';
 
@@ -45,7 +50,9 @@ export class LoadShedder {
     const { nowMs } = this;
     if (nowMs < lateFromMs(deadlineMs, timeoutMs)) return false;
     const marginShare = Math.max(this.#marginShareMin, this.#meter.overload(nowMs) / 2);
-    return nowMs + this.#meter.latencyMs + marginShare * timeoutMs >= deadlineMs;
+    const { latencyMs } = this.#meter;
+    const unseenMs = Math.min(latencyMs, UNSEEN_MS_MAX);
+    return nowMs + latencyMs + unseenMs + marginShare * timeoutMs >= deadlineMs;
   }
 
   served(opCount: number, startedMs: number = this.nowMs, skippedCount = 0): void {
