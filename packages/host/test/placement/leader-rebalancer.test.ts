@@ -3,9 +3,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { LeaderRebalancer } from '../../src/placement/leader-rebalancer.js';
 
-type Parts = ConstructorParameters<typeof LeaderRebalancer>[0];
-type Meta = Parameters<LeaderRebalancer['evaluate']>[0];
-
 interface World {
   readonly isCordoned?: boolean;
   /** The node to which a replica of group 1 is moving from node c. */
@@ -46,8 +43,8 @@ function transferred(world: World): number[] {
     placement: () => placement,
     settings: () => ({ nextKeyGroups }),
   };
-  const rebalancer = new LeaderRebalancer(parts as unknown as Parts);
-  for (commitIndex of [100, 200]) rebalancer.evaluate(meta as unknown as Meta);
+  const rebalancer = new LeaderRebalancer(parts);
+  for (commitIndex of [100, 200]) rebalancer.evaluate(meta);
   return handed;
 }
 
