@@ -32,7 +32,7 @@ export interface HostConfig extends CoreConfig {
   readonly appliedOpsPerStepMax: number;
   /**
    * A replica's time budget for applying entries in one main loop iteration. The last entry may
-   * overrun it.
+   * overrun it, and a node whose iterations are slow extends it.
    */
   readonly applyStepMs: number;
   /** Limit on waiting read batches, per replica. Further ones get BUSY. */

@@ -28,7 +28,6 @@ import {
   type OpTrials,
   OUTCOME_OVERHEAD_BYTES,
   outcomesBytes,
-  type RecencyHints,
   type RoundAdmission,
 } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
@@ -48,6 +47,7 @@ import type { LongWrites } from './long-writes.js';
 import { evaluateMixedOp } from './mixed-op.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { Reservations } from './reservations.js';
+import type { RoundBudget } from './round-budget.js';
 import type { DecidingSpan, RoundSpans } from './round-spans.js';
 import { BatchBudget } from './work-budget.js';
 
@@ -64,12 +64,7 @@ interface Leader {
   readonly lookups: LookupCounts;
 }
 
-/**
- * Limits on the commands that are evaluated for one log entry: work (in steps of about 0.2 µs),
- * time and bytes. Further batches wait for the next entry.
- */
-const ROUND_STEPS_MAX = 50_000;
-const ROUND_MS_MAX = 20;
+/** Beyond this size, or beyond the round's budget, further batches wait for the next entry. */
 const ROUND_BYTES_MAX = 1024 * 1024;
 /** The time limit of a round that decides a span. What it leaves out has been prepared in vain. */
 const DECIDING_MS_MAX = 100;
@@ -84,6 +79,9 @@ const noChanges: readonly EffectList[] = Object.freeze([]);
 const leftUndone: Outcome = { code: Code.OK, group: 0, result: '', changes: noChanges };
 
 export class Round {
+  /** Whether a batch was left out for lack of room or budget. */
+  isFull = false;
+  readonly #budget: RoundBudget;
   readonly #leader: Leader;
   readonly #clusterTimeMs: number;
   readonly #startedMs: number;
@@ -118,7 +116,8 @@ export class Round {
    * Unless the round is `early`, the leader must have applied its whole log, so that the commands
    * see every earlier write. It must propose the entry from `build` before any other.
    */
-  constructor(leader: Leader, clusterTimeMs: number, hints: RecencyHints, early?: EarlyRound) {
+  constructor(leader: Leader, clusterTimeMs: number, budget: RoundBudget, early?: EarlyRound) {
+    this.#budget = budget;
     this.#leader = leader;
     this.#clusterTimeMs = clusterTimeMs;
     this.#startedMs = leader.commands.nowMs();
@@ -130,7 +129,7 @@ export class Round {
       this.#bytes += PREMISES_BYTES_MAX;
       return;
     }
-    this.#evaluator = leader.commands.evaluator(clusterTimeMs, hints);
+    this.#evaluator = leader.commands.evaluator(clusterTimeMs, leader.store.hints);
     this.#admission = leader.store.admitRound();
     this.#longRun = leader.longWrites.takeRun();
     this.#span = leader.spans.takeSpan();
@@ -142,7 +141,8 @@ export class Round {
    * or the batch must wait for a long run. No batch may be added after that.
    */
   add(write: QueuedWrite): boolean {
-    if (this.#writes.length > 0 && !this.#hasRoomFor(write)) return false;
+    this.isFull = this.#writes.length > 0 && !this.#hasRoomFor(write);
+    if (this.isFull) return false;
     const { batch, crc, origin, ops } = write;
     const envelope = {
       session: batch.session,
@@ -153,6 +153,11 @@ export class Round {
       opCount: ops.length,
       rejections: [],
     };
+    // It would end the round for all sessions. Dropping it at worst makes its own session resend.
+    if (this.#early && write.isPlaceholder && !this.#admission.admits(envelope)) {
+      write.released();
+      return true;
+    }
     const needsSpan = this.#leader.spans.needsSpan(write);
     if (needsSpan && !this.#span?.includes(write, this.#admission.admits(envelope))) return false;
     this.#bytes += envelopeBytesMax(origin.principal, 0);
@@ -237,14 +242,14 @@ export class Round {
 
   #hasRoomFor({ batch, ops }: QueuedWrite): boolean {
     const { commands, config, limits } = this.#leader;
-    if (this.#evaluator.steps > ROUND_STEPS_MAX || this.#bytes > ROUND_BYTES_MAX) return false;
+    if (this.#evaluator.steps > this.#budget.steps || this.#bytes > ROUND_BYTES_MAX) return false;
     if (this.#longRun?.unit !== undefined || this.#unlogged.length > 0) return false;
     if (this.#ops + ops.length > config.entryOpsMax) return false;
     // The logged writes of commands are usually smaller than their request, so with this much free
     // space in the entry the whole batch fits.
     const needed = 2 * batchBytes(batch) + ROUND_BYTES_MAX;
     if (this.#bytes + needed > limits.entryBytesMax) return false;
-    return commands.nowMs() - this.#startedMs <= (this.#span ? DECIDING_MS_MAX : ROUND_MS_MAX);
+    return commands.nowMs() - this.#startedMs <= (this.#span ? DECIDING_MS_MAX : this.#budget.ms);
   }
 
   /** A batch that has to wait is evaluated again, so it leaves no trace in the statistics. */

@@ -79,6 +79,8 @@ interface HostPorts {
  * are read first.
  */
 const QUIET_TURNS = 2;
+/** A backlog is applied for as long as the rest of an iteration took, up to this limit. */
+const APPLY_MS_MAX = 40;
 
 export class Host {
   readonly commit: GroupCommit;
@@ -95,7 +97,10 @@ export class Host {
   #nextTickMs = 0;
   #tickedAtMs = 0;
   #ticks = 0;
+  #beatAtMs = 0;
   #quietTurns = 0;
+  /** When the replicas last stopped applying and serving, if they had work left. */
+  #yieldedAtMs: number | undefined;
   #stalled = false;
   #stallCount = 0;
   /**
@@ -332,8 +337,9 @@ export class Host {
     const hasReceived = this.#replicas.each((replica) => replica.stepInbox());
     const isTickDue = !isImmediate && this.#maybeTick();
     const more = this.pauses.step() || isTickDue || hasReceived;
+    const busySinceMs = this.#ports.clock.nowMs();
     const sentEntries = this.#replicas.each((replica) => {
-      replica.propose(this.#stalled);
+      replica.propose(this.#stalled, busySinceMs);
       return replica.takeReady();
     });
     // The host stopped during this iteration. Send and write nothing, because the WAL may be about
@@ -349,7 +355,12 @@ export class Host {
 
   #finish(hasMore: boolean): void {
     this.commit.flush();
-    const hasWork = this.#replicas.each((replica) => replica.applyAndServe());
+    const { clock } = this.#ports;
+    const nowMs = clock.nowMs();
+    // Reading new requests has no budget, and must not starve the work that completes them.
+    const untilMs = nowMs + Math.min(nowMs - (this.#yieldedAtMs ?? nowMs), APPLY_MS_MAX);
+    const hasWork = this.#replicas.each((replica) => replica.applyAndServe(untilMs));
+    this.#yieldedAtMs = hasWork ? clock.nowMs() : undefined;
     this.#longRuns.step();
     const more = this.#ports.onTurn() || hasWork || hasMore;
     if (this.#quietTurns > 0) this.#endQuietTurn();
@@ -381,7 +392,11 @@ export class Host {
     this.#fitLog();
     this.#watchDisk();
     this.#ticks += 1;
-    const isBeat = this.replicas.size > 1 && this.#ticks % this.#ports.config.heartbeatTicks === 0;
+    const { heartbeatTicks, tickMs } = this.#ports.config;
+    // Slow iterations drop ticks, but the followers of a quiet group go on counting theirs.
+    const isOverdue = this.#tickedAtMs - this.#beatAtMs >= 2 * heartbeatTicks * tickMs;
+    const isBeat = this.replicas.size > 1 && (isOverdue || this.#ticks % heartbeatTicks === 0);
+    if (isBeat) this.#beatAtMs = this.#tickedAtMs;
     const replicas = [...this.replicas.values()];
     const isNeeded = replicas.some(({ raft }) => raft.hasVote);
     this.#hasOnlyShard = replicas.some(({ store }) => store.slots.count === SLOT_COUNT);

@@ -54,11 +54,18 @@ export class CatchUp {
   }
 
   /** Applies one bounded batch of entries and returns their count. */
-  apply(committed: CommittedEntries, context: Context, apply: (entry: Entry) => void): number {
+  apply(
+    committed: CommittedEntries,
+    context: Context,
+    apply: (entry: Entry) => void,
+    untilMs = 0,
+  ): number {
     if (!this.hasWork(committed, context)) return 0;
     const { clock, config } = context;
     const fromMs = clock.nowMs();
-    const stepMs = this.#isThrottled ? THROTTLED_STEP_MS : config.applyStepMs;
+    const stepMs = this.#isThrottled
+      ? THROTTLED_STEP_MS
+      : Math.max(config.applyStepMs, untilMs - fromMs);
     const isOver = (): boolean => clock.nowMs() >= fromMs + stepMs;
     const count = committed.apply(config.appliedOpsPerStepMax, isOver, apply);
     const toMs = clock.nowMs();

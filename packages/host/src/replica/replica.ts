@@ -27,6 +27,7 @@ import { AccessGuard, TOKEN_UNKNOWN } from '../access/access-guard.js';
 import { LongWrites } from '../commands/long-writes.js';
 import { ReplicaCommands } from '../commands/replica-commands.js';
 import { Round } from '../commands/round.js';
+import { roundBudget } from '../commands/round-budget.js';
 import type { ClockedMessage, ClusterClock } from '../context/cluster-clock.js';
 import type { LoadShedder } from '../context/load-shedder.js';
 import { isForCore } from '../context/message-delay.js';
@@ -80,6 +81,9 @@ import { ReplicaReads } from './replica-reads.js';
 import { ReplicaReporter } from './replica-reporter.js';
 import { RoundStarts } from './round-starts.js';
 import { WriteMemory } from './write-memory.js';
+
+/** In one step. Enough for a session's default window in which every other batch was shed. */
+const PLACEHOLDER_ROUNDS_MAX = 32;
 
 /** Queued writes of this size do not wait for earlier ones. */
 const THROTTLED_WRITE_BYTES_MAX = 32 * 1024;
@@ -450,9 +454,9 @@ export class Replica implements ReplicaView {
 
   /**
    * Proposes queued writes and starts a ReadIndex round. If the disk is `stalled`, rejects the
-   * writes instead.
+   * writes instead. `busySinceMs` is when the node's first replica began to propose.
    */
-  propose(stalled: boolean): void {
+  propose(stalled: boolean, busySinceMs: number): void {
     if (!this.leads) {
       if (this.#writes.hasQueued)
         this.#rejectWrites(Code.NOT_LEADER, 'this node is not the leader');
@@ -472,7 +476,7 @@ export class Replica implements ReplicaView {
       const takePlain = (): BuiltEntry[] => this.#writes.take(this.limits, stamp, permit);
       // The new budget is itself a control op.
       if (this.memory.holdsQueue()) this.#append(this.#writes.takeControls(stamp));
-      else if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
+      else if (this.#awaitsRound) this.#proposeRound(stamp, takePlain, busySinceMs);
       else this.#proposePlain(takePlain);
     }
     this.reads.start();
@@ -522,12 +526,12 @@ export class Replica implements ReplicaView {
 
   /**
    * Applies committed entries and serves reads, each up to a limit. Returns true if work remains.
+   * Until `untilMs`, it may exceed `applyStepMs`.
    */
-  applyAndServe(): boolean {
+  applyAndServe(untilMs = 0): boolean {
     if (!this.hasKeys) return this.raft.hasReady();
-    const applied = this.#catchUp.apply(this.#committed, this.#context, (entry) => {
-      this.#applyEntry(entry);
-    });
+    const apply = (entry: Entry): void => this.#applyEntry(entry);
+    const applied = this.#catchUp.apply(this.#committed, this.#context, apply, untilMs);
     if (applied > 0) {
       this.raft.applied(this.#store.appliedIndex);
       this.#leases.applied();
@@ -566,7 +570,11 @@ export class Replica implements ReplicaView {
    * Evaluates the queued Redis commands and proposes their results as one entry. They run at the
    * cluster time that their entry will carry.
    */
-  #proposeRound(stamp: (room: number) => EntryStamp, takePlain: () => BuiltEntry[]): void {
+  #proposeRound(
+    stamp: (room: number) => EntryStamp,
+    takePlain: () => BuiltEntry[],
+    busySinceMs: number,
+  ): void {
     if (this.clusterClock.isProvisional) {
       // TTLs are about to be reset to their full length, because this leader found no valid cluster
       // time. Until that entry is applied, it is not known which keys have expired.
@@ -578,13 +586,19 @@ export class Replica implements ReplicaView {
     const clusterTimeMs = this.clusterClock.stamp(nowMs);
     const early = this.#rounds.next(clusterTimeMs, this.#store.hints);
     if (early === 'wait') return;
-    const round = new Round(this, clusterTimeMs, this.#store.hints, early);
+    // A long run is meant for the first batch in the queue.
+    const order = this.longWrites.hasTurn ? 'oldest' : this.#rounds.order;
+    const round = new Round(this, clusterTimeMs, this.#rounds.budget(nowMs, busySinceMs), early);
     const inFlight = this.#writes.evaluatedOps;
-    this.#append(this.#writes.takeRound(round, stamp, takePlain));
+    this.#append(this.#writes.takeRound(round, stamp, takePlain, order));
     this.#rounds.pacing.started(this.#writes.evaluatedOps - inFlight, nowMs);
     if (early?.hasStopped) this.#rounds.missed();
+    else this.#rounds.evaluated(round.isFull);
     this.longWrites.roundEnded();
-    if (!round.isLarge) return;
+    if (!round.isLarge) {
+      this.#proposePlaceholders(stamp, takePlain);
+      return;
+    }
     this.#largeRound = round;
     // The callback must not hold the round, whose overlay is garbage once its entry is built.
     const { writes } = round;
@@ -592,6 +606,22 @@ export class Replica implements ReplicaView {
       if (this.#largeRound?.writes !== writes) return;
       this.#append([...this.#held, this.#buildLargeRound(stamp)]);
     });
+  }
+
+  /** Placeholders read no keys, so their rounds can follow each other without a wait. */
+  #proposePlaceholders(stamp: (room: number) => EntryStamp, takePlain: () => BuiltEntry[]): void {
+    if (!this.#writes.awaitsRound) return;
+    const { clock } = this.#context;
+    const budget = roundBudget(0, 0);
+    const untilMs = clock.nowMs() + budget.ms;
+    for (let count = 0; count < PLACEHOLDER_ROUNDS_MAX && clock.nowMs() < untilMs; count++) {
+      if (!this.#writes.awaitsPlaceholders || !this.#isLogOpen || this.longWrites.isHolding) return;
+      const clusterTimeMs = this.clusterClock.stamp(clock.nowMs());
+      const early = this.#rounds.early(clusterTimeMs, this.#store.hints);
+      if (early === 'wait') return;
+      const round = new Round(this, clusterTimeMs, budget, early);
+      this.#append(this.#writes.takeRound(round, stamp, takePlain, 'placeholders'));
+    }
   }
 
   #buildLargeRound(stamp: (room: number) => EntryStamp): BuiltEntry {

@@ -6,7 +6,9 @@ import { type Bytes, binaryOf, FeatureFormat, type KeySpan } from '@cashe/codec'
 import { admitBatches, type DecodedEntry, type RecencyHints } from '@cashe/store';
 import { EarlyRound } from '../commands/early-round.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
+import { type RoundBudget, roundBudget } from '../commands/round-budget.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { RoundOrder } from '../writes/round-order.js';
 import type { Writes } from '../writes/writes.js';
 import { Pacing } from './pacing.js';
 
@@ -23,6 +25,8 @@ interface Leader extends ReplicaView<never, 'recordingView'> {
 
 export class RoundStarts {
   readonly pacing: Pacing;
+  /** The order for the next round. It alternates while there is a backlog. */
+  order: RoundOrder = 'oldest';
   readonly #leader: Leader;
   readonly #context: Context;
   readonly #writes: Writes;
@@ -33,12 +37,23 @@ export class RoundStarts {
    */
   #roundsLeft = 0;
   #backoffRounds = 1;
+  /** When the previous round ended, if it was full. */
+  #backlogSinceMs: number | undefined;
 
   constructor(leader: Leader, context: Context, writes: Writes) {
     this.pacing = new Pacing(Number.POSITIVE_INFINITY, context.config.quickCommitMs);
     this.#leader = leader;
     this.#context = context;
     this.#writes = writes;
+  }
+
+  budget(nowMs: number, busySinceMs: number): RoundBudget {
+    return roundBudget(nowMs - (this.#backlogSinceMs ?? nowMs), nowMs - busySinceMs);
+  }
+
+  evaluated(isFull: boolean): void {
+    this.#backlogSinceMs = isFull ? this.#context.clock.nowMs() : undefined;
+    this.order = isFull && this.order === 'oldest' ? 'shortestQueue' : 'oldest';
   }
 
   earlyRoundEnded(isAccepted: boolean): void {
@@ -56,14 +71,21 @@ export class RoundStarts {
       return undefined;
     }
     if (isPaced || this.#roundsLeft > 0) return 'wait';
-    if (lastIndex - store.appliedIndex >= IN_FLIGHT_MAX || !this.#allowsEarly) return 'wait';
+    if (lastIndex - store.appliedIndex >= IN_FLIGHT_MAX) return 'wait';
+    return this.early(clusterTimeMs, hints);
+  }
+
+  /** Starts an early round if that is safe, whether or not it is likely to pay. */
+  early(clusterTimeMs: number, hints: RecencyHints): EarlyRound | 'wait' {
+    if (!this.#allowsEarly) return 'wait';
+    const { raft, store } = this.#leader;
     const admission = store.admitRound();
     for (const { decoded } of this.#writes.inFlight()) {
       if (!changesOnlyKeys(decoded)) return 'wait';
       admitBatches(admission, decoded.payload.header, decoded.outcomes);
     }
     const view = store.recordingView(clusterTimeMs, hints);
-    return new EarlyRound(lastIndex, view, admission, this.#isContended);
+    return new EarlyRound(raft.status().lastIndex, view, admission, this.#isContended);
   }
 
   /**

@@ -35,6 +35,17 @@ export function withPlaceholders(
   });
 }
 
+/** Whether a session's queue begins with placeholders, followed by a key-value batch. */
+export function delaysPlainBatch(queue: readonly QueuedWrite[]): boolean {
+  const hasOnlyPlaceholders = new Map<number, boolean>();
+  for (const { batch, isEvaluated, isPlaceholder = false } of queue) {
+    const before = hasOnlyPlaceholders.get(batch.session);
+    if (before && !isEvaluated) return true;
+    hasOnlyPlaceholders.set(batch.session, isPlaceholder && before !== false);
+  }
+  return false;
+}
+
 /** Only `apply` checks who owns a session, so a queued batch may name another principal's. */
 function sessionOf({ batch, origin }: QueuedWrite): string {
   return `${batch.session} ${origin.principal}`;

@@ -30,8 +30,9 @@ import { chargeOf } from '../access/quotas.js';
 import { Deadlines } from '../context/deadlines.js';
 import { LoadShedder, lateFromMs, OVERLOADED } from '../context/load-shedder.js';
 import type { HostConfig } from '../host-config.js';
-import { withPlaceholders } from './placeholders.js';
+import { delaysPlainBatch, withPlaceholders } from './placeholders.js';
 import type { QueuedWrite } from './queued-write.js';
+import { byShortestQueue, type RoundOrder } from './round-order.js';
 import { type UnloggedResult, UnloggedResults } from './unlogged-results.js';
 
 export type { QueuedWrite };
@@ -188,6 +189,11 @@ export class Writes {
   /** Whether a queued batch holds Redis commands, which the leader has yet to evaluate. */
   get awaitsRound(): boolean {
     return this.#evaluatedCount > 0;
+  }
+
+  /** Whether a key-value batch is queued behind nothing but placeholders of its session. */
+  get awaitsPlaceholders(): boolean {
+    return this.awaitsRound && delaysPlainBatch(this.queued);
   }
 
   /** Returns false if the queue is full, in which case the caller responds BUSY. */
@@ -374,31 +380,36 @@ export class Writes {
     round: OpenRound,
     stamp: (roomBytes: number) => EntryStamp,
     takePlain: () => BuiltEntry[],
+    order: RoundOrder,
   ): BuiltEntry[] {
     const plain: QueuedWrite[] = [];
-    const later: QueuedWrite[] = [];
+    const left = new Set<QueuedWrite>();
     /**
      * To keep each session's batches in order: `afterRound` has the sessions with a batch that
      * follows the commands' entry (`plain`), and `blocked` those with a batch that stays queued
-     * (`later`).
+     * (`left`).
      */
     const afterRound = new Set<number>();
     const blocked = new Set<number>();
     let isFull = false;
-    for (let at = this.#head; at < this.#queue.length; at++) {
-      const write = this.#queue[at] as QueuedWrite;
+    const { queued } = this;
+    // A span's transactions must be decided in the order in which they were prepared.
+    const isSorted = order === 'shortestQueue' && this.#inSpan.size === 0;
+    for (const write of isSorted ? byShortestQueue(queued) : queued) {
       const { session } = write.batch;
       if (!write.isEvaluated && !blocked.has(session)) {
         plain.push(write);
         afterRound.add(session);
         continue;
       }
-      const isNext = write.isEvaluated && !blocked.has(session) && !afterRound.has(session);
+      const mayJoin = order === 'placeholders' ? write.isPlaceholder : write.isEvaluated;
+      const isNext = mayJoin && !blocked.has(session) && !afterRound.has(session);
       if (isNext && !isFull) isFull = !round.add(write);
       if (isNext && !isFull) continue;
-      later.push(write);
+      left.add(write);
       blocked.add(session);
     }
+    const later = queued.filter((write) => left.has(write));
     if (round.isLarge) {
       this.#replaceQueue([...plain, ...later]);
       return [];

@@ -72,9 +72,9 @@ it.each([
   };
   const codes: Code[] = [];
   client.sendRead(leader, Array(first).fill('k'), ({ code }) => codes.push(code));
-  leader.replica.propose(false);
+  leader.replica.propose(false, sim.time.nowMs);
   client.sendRead(leader, ['k'], ({ code }) => codes.push(code));
-  leader.replica.propose(false);
+  leader.replica.propose(false, sim.time.nowMs);
   expect(started).toBe(1 + rounds);
   await sim.time.until(() => codes.length === 2, 100, 'both responses');
   expect(codes).toEqual([Code.OK, Code.OK]);

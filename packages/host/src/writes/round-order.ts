@@ -1,0 +1,16 @@
+/** Which queued batches a round takes first. See docs/internals/overload.md#serving-a-backlog. */
+import type { QueuedWrite } from './queued-write.js';
+
+/** With `placeholders`, the round takes no commands. */
+export type RoundOrder = 'oldest' | 'shortestQueue' | 'placeholders';
+
+/** The sessions with the fewest batches of commands come first. Each keeps its order. */
+export function byShortestQueue(queue: readonly QueuedWrite[]): QueuedWrite[] {
+  const counts = new Map<number, number>();
+  const countOf = ({ batch }: QueuedWrite): number => counts.get(batch.session) ?? 0;
+  for (const write of queue) {
+    if (write.isEvaluated && !write.isPlaceholder)
+      counts.set(write.batch.session, countOf(write) + 1);
+  }
+  return queue.toSorted((a, b) => countOf(a) - countOf(b));
+}
