@@ -59,6 +59,15 @@ export class MemoryView {
     }
   }
 
+  /**
+   * A member's removal lowers the limits, for which the planner needs every shard's report. A shard
+   * that must first restore its LRU order delays that by seconds.
+   */
+  get mayPlansWait(): boolean {
+    const meta = this.#meta;
+    return meta.settings().eviction !== 'noeviction' && meta.nodes().some(({ leaving }) => leaving);
+  }
+
   /** Whether the shard shares a budget with another, which `SplitBudget` divides. */
   isPaired(group: number): boolean {
     return [...this.#holdings].some(

@@ -67,7 +67,8 @@ export class SplitBudget {
     const isPaired = this.#view.isPaired(group);
     const checks = slots < budget && !isPaired ? (this.#overbooked.get(group) ?? 0) + 1 : 0;
     this.#overbooked.set(group, checks);
-    const mayTake = isWaiting && memory.wait.isOverdue(Math.min(used, budget));
+    const mayTake =
+      isWaiting && memory.wait.isOverdue(Math.min(used, budget), this.#view.mayPlansWait);
     const isOverdue = mayTake || checks > OVERBOOKED_CHECKS_MAX;
     if (slots === budget || !(isOverdue || (isMigrating && !isPaired))) return;
     const { partner, pool } = state.grant ?? {};

@@ -31,6 +31,8 @@ const CERTAIN_PART = 63 / 64;
 const WAIT_MS_MAX = 2_000;
 /** After writes have waited this long, the shard takes free memory without the planner. */
 const OVERDUE_MS = 1_500;
+/** The same, if the planner may itself be waiting. */
+const OVERDUE_MS_MIN = 200;
 /** Waits without progress add up, unless they are this far apart. */
 const FORGET_MS = 10_000;
 /** How long a write counts as demand after it was rejected or postponed. */
@@ -73,9 +75,10 @@ export class LoanWait {
   }
 
   /** A nearly full node is left to the planner, which may be granting the same memory. */
-  isOverdue(usedSlots: number): boolean {
+  isOverdue(usedSlots: number, mayPlansWait = false): boolean {
     const { perNode, unclaimed } = this.reach;
-    return this.#waitedMs >= OVERDUE_MS && unclaimed > usedSlots + perNode * FREE_PART_MIN;
+    const isLate = this.#waitedMs >= (mayPlansWait ? OVERDUE_MS_MIN : OVERDUE_MS);
+    return isLate && unclaimed > usedSlots + perNode * FREE_PART_MIN;
   }
 
   /**

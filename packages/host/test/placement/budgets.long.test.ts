@@ -274,6 +274,26 @@ describe('a cache under lru', () => {
     }
   });
 
+  it.each([1, 2, 3])(
+    'takes writes while a node leaves and shard %d delays plans',
+    async (group) => {
+      const { sim, fill } = await start({}, { nodes: 4 });
+      await fill('page', 1.8, { pauseMs: 5 });
+      for (const { cluster } of sim.nodes) {
+        const store = cluster.host.replicas.get(group)?.store;
+        if (store) jest.spyOn(store, 'needsReorder').mockReturnValue(true);
+      }
+      const responses = leave(sim.nodes[0], sim.nodes[3]);
+      while (responses.length === 0) {
+        const sinceMs = sim.time.nowMs;
+        expect(await fill('new', 0.001)).toHaveLength(1);
+        expect(sim.time.nowMs - sinceMs).toBeLessThan(1_000);
+        await sim.time.run(100);
+      }
+      expect(responses[0].result).toBe('removed');
+    },
+  );
+
   it('keeps the recent keys of a full shard that gets a large value', async () => {
     const { sim, client, fill, lost } = await start({});
     await fill('page', 1.1);
