@@ -153,7 +153,8 @@ export class Round {
       opCount: ops.length,
       rejections: [],
     };
-    // It would end the round for all sessions. Dropping it at worst makes its own session resend.
+    // A placeholder that the session table rejects would end an early round for all sessions.
+    // Dropping it at worst makes its own session resend.
     if (this.#early && write.isPlaceholder && !this.#admission.admits(envelope)) {
       write.released();
       return true;
