@@ -1,9 +1,9 @@
 import { decodeReply, errorTextOf, slotOfKey } from '@cashe/codec';
 import { CROSS_SLOT } from '@cashe/commands';
 import { CpuClock } from '../src/wasm/cpu-clock.js';
-import { serversSharingAnEngine } from './support/script-server.js';
+import { serversSharingAnEngine, shortBudget } from './support/script-server.js';
 
-const newServer = serversSharingAnEngine();
+const newServer = serversSharingAnEngine(shortBudget);
 const WRITE = 'redis.call("set", "a", 1)';
 /** Uses up most of the work budget in little time, which keeps these tests quick. */
 const SPEND = 'local s = ("x"):rep(1e3):rep(100) for _ = 1, 220 do redis.pcall(s, {}) end';

@@ -9,6 +9,7 @@ import {
   unitOf,
 } from '@cashe/codec';
 import { resolveCommand } from '@cashe/commands';
+import { nodeBudget } from '../../../../packages/lua/test/support/script-server.js';
 import type { Coverage } from './coverage.js';
 import { StoreServer } from './store-server.js';
 import type { Subject } from './subject.js';
@@ -24,6 +25,7 @@ export class StoreSubject implements Subject {
   /** `environment` overrides parts of the evaluator's environment, such as `scripts`. */
   constructor(environment: object = {}, coverage?: Coverage) {
     this.#server = new StoreServer(environment);
+    if ('scripts' in environment) this.#server.budget = nodeBudget;
     this.#coverage = coverage;
   }
 
