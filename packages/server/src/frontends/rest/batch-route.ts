@@ -21,6 +21,7 @@ import type { RouteParts } from './parts.js';
 import { previousJson, previousSchema, returnPrevious } from './previous.js';
 import {
   body,
+  expectedRevision,
   jsonResponse,
   objectOf,
   otherErrors,
@@ -178,12 +179,9 @@ export const opProperties: Schema = {
   no_ttl: { type: 'boolean', description: `${onlyOf('noTtl')}.` },
   if_absent: { type: 'boolean', description: `${onlyOf('ifAbsent')}.` },
   if_present: { type: 'boolean', description: `${onlyOf('ifPresent')}.` },
-  if_revision: {
-    type: 'integer',
-    minimum: 0,
-    maximum: Number.MAX_SAFE_INTEGER,
-    description: `${onlyOf('ifRevision')}; for set, 0 requires that the key does not exist.`,
-  },
+  if_revision: expectedRevision(
+    `${onlyOf('ifRevision')}; for set, 0 requires that the key does not exist.`,
+  ),
   return_previous: { ...returnPrevious, description: `${onlyOf('returnPrevious')}.` },
   tags: {
     type: 'array',

@@ -4,6 +4,7 @@ import { requestSchema, responseSchema } from './proto-json.js';
 import {
   body,
   errorResponse,
+  expectedRevision,
   jsonResponse,
   named,
   objectOf,
@@ -63,7 +64,7 @@ export const desiredStateSchemas: DesiredStateSchemas = {
     summary: 'Replaces the access policy; each node enforces it as soon as it applies the change',
     querystring: timeoutQuery,
     body: requestSchema('SetAccessRequest', {
-      expected_revision: { ...revision, description: 'The current policy revision.' },
+      expected_revision: expectedRevision('The current policy revision.'),
     }),
     response: {
       200: jsonResponse(

@@ -70,6 +70,11 @@ export const revision: Schema = {
   description: 'The position of the write in the order of all writes to its shard.',
 };
 
+/** A revision or version in a request. Nodes cannot forward or log a larger one. */
+export function expectedRevision(description: string): Schema {
+  return { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description };
+}
+
 export const outcomeHeader: Schema = {
   'Cashe-Outcome': {
     type: 'string',

@@ -20,6 +20,7 @@ import type { RouteParts } from './parts.js';
 import {
   body,
   errorResponse,
+  expectedRevision,
   jsonResponse,
   objectOf,
   otherErrors,
@@ -126,8 +127,8 @@ const conditionSchema = body(
   {
     key: text('1 to 16,384 bytes of UTF-8.'),
     exists: flag('Whether the key must exist.'),
-    revision: { ...revision, description: 'The expected revision; 0 if the key must not exist.' },
-    version: { ...revision, description: 'The expected version; 0 if the key must not exist.' },
+    revision: expectedRevision('The expected revision; 0 if the key must not exist.'),
+    version: expectedRevision('The expected version; 0 if the key must not exist.'),
     value: text('Base64 with padding.'),
   },
   ['key'],

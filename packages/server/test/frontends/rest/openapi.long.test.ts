@@ -33,6 +33,7 @@ interface Operation {
 }
 interface Document {
   readonly openapi: string;
+  readonly components: { readonly schemas: Readonly<Record<string, unknown>> };
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
 
@@ -106,6 +107,23 @@ describe('the OpenAPI document', () => {
       'put /v1/cluster/access',
       'put /v1/keys/{key}',
     ]);
+  });
+
+  // JSON can hold larger integers than the log and the messages between nodes can.
+  it('limits every integer in a request to the safe range', async () => {
+    const unlimited: string[] = [];
+    const visit = (node, path: string) => {
+      if (typeof node !== 'object' || node === null) return;
+      const isLimited = [node.minimum, node.maximum].every(Number.isSafeInteger);
+      if ([node.type].flat().includes('integer') && !isLimited) unlimited.push(path);
+      if (node.$ref) visit(document.components.schemas[node.$ref.split('/').at(-1)], path);
+      for (const [name, child] of Object.entries(node)) {
+        if (name !== 'responses') visit(child, `${path} ${name}`);
+      }
+    };
+    const document = await served();
+    visit(document.paths, 'paths');
+    expect(unlimited).toEqual([]);
   });
 
   it('names each operation once', async () => {

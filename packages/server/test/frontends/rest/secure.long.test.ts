@@ -200,6 +200,13 @@ describe('REST with TLS', () => {
       });
     const stale = await write(revision + 5);
     expect([stale.status, JSON.parse(stale.text)]).toMatchObject([409, { code: 'ABORTED' }]);
+    for (const tooLarge of [2 ** 53, 1e25]) {
+      const { status, text } = await write(tooLarge);
+      expect([status, JSON.parse(text).details]).toEqual([
+        400,
+        { field: 'body/expected_revision' },
+      ]);
+    }
     const written = await write(revision);
     expect([written.status, JSON.parse(written.text)]).toEqual([200, { revision: revision + 1 }]);
     // Tokens listed without a hash keep their current hash.
