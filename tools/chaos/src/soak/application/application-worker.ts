@@ -9,6 +9,7 @@ import { deadlineMs, GrpcClient } from './grpc-client.js';
 import { Load } from './load.js';
 import { lockCalls } from './lock-calls.js';
 import type { ApplicationCalls, ApplicationOptions, Audit, Period, Progress } from './messages.js';
+import { NearRows } from './near-rows.js';
 import { type JobQueue, jobQueues } from './queues.js';
 import { RedisClient } from './redis-client.js';
 
@@ -25,6 +26,8 @@ class Application implements ApplicationCalls {
   readonly #archive: Archive;
   readonly #queues: readonly JobQueue[];
   readonly #counted: readonly CountedCall[];
+  /** Undefined with an SDK before 0.9.0. */
+  readonly #nearRows: NearRows | undefined;
   #workerStops: (() => Promise<unknown>)[] = [];
 
   constructor(options: ApplicationOptions, sdk: Cashe) {
@@ -43,6 +46,12 @@ class Application implements ApplicationCalls {
     this.#counted = [...countedCalls(context), ...this.#queues, this.#archive];
     this.#load.add([...cacheCalls(context), ...lockCalls(context), ...this.#counted]);
     this.#load.add([this.#archive.menuRead]);
+    this.#nearRows = 'scope' in sdk ? new NearRows(context) : undefined;
+    this.#load.add(this.#nearRows?.calls() ?? []);
+  }
+
+  requireFinalInvalidations(): void {
+    if (this.#nearRows !== undefined) this.#nearRows.history.areInvalidationsFinal = true;
   }
 
   fillCache(): Promise<void> {
@@ -83,6 +92,7 @@ class Application implements ApplicationCalls {
       await waitUntil(`the ${queue.client} worker finishes its jobs`, drainMsMax, isEmpty);
     }
     await this.stopWorkers();
+    await this.#nearRows?.audit();
     const audits = await Promise.all(this.#counted.map((call) => call.audit()));
     return {
       writes: audits.reduce((sum, { writes }) => sum + writes, 0),
