@@ -4,20 +4,16 @@ import { tmpdir } from 'node:os';
 import { connect, type NearOptions } from '@cashe/client';
 import { listOf, parseCommand, runCommand, say, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
-import { grouped, markdownTable } from '../common/table.js';
-import { mainThreadMicros } from '../common/thread-time.js';
+import { markdownTable } from '../common/table.js';
 import { Delays } from '../delays/delays.js';
 import { profile } from '../rounds/profile.js';
+import { CaseRun, header } from './case-run.js';
 import { checkPeersInstalled, withBentocache, withIoredis, withNodeRedis } from './peers.js';
 import { type Servers, startCashe, startRedis } from './servers.js';
-import {
-  type Instance,
-  type Rates,
-  READS_PER_REQUEST,
-  ROW_TTL_MS,
-  type Row,
-  Workload,
-} from './workload.js';
+import { type Instance, type Rates, ROW_TTL_MS, type Row, Workload } from './workload.js';
+
+/** Short rounds expose all cases to the same changes in the machine's speed. */
+const ROUND_SECONDS = 2;
 
 const usage = `usage: npm run bench -- caching [options]
 
@@ -38,15 +34,15 @@ On three nodes of Cashe:
   maxStaleMs   with near: { maxStaleMs }
 
   --cases LIST        default all
-  --seconds N         per case; default 40
-  --warm-up N         seconds before each case; default 10
+  --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 40
+  --warm-up N         seconds per case; default 10
   --rate N            requests per second; default 150
   --updates N         updates per second; default 20
   --clients N         instances; default 4. Above 50, each preloads only its hottest rows
   --shards N          default 1
   --round-trip-ms N   added between the instances and the cache; default 0
   --max-stale-ms N    default 1000
-  --profile DIR       after each case on Cashe, profiles the application and the leader`;
+  --profile DIR       at the end, profiles the application and the leader in each case on Cashe`;
 
 interface Options extends Rates {
   readonly cases: readonly string[];
@@ -75,17 +71,6 @@ const cases: Readonly<Record<string, Case>> = {
   scope: { on: 'cashe', isConsistent: true, open: (at) => withSdk(at, true, true) },
   maxStaleMs: { on: 'cashe', open: (at, { maxStaleMs }) => withSdk(at, { maxStaleMs }) },
 };
-
-const header = [
-  'Case',
-  'Reads',
-  'Stale',
-  'Median, ms',
-  'p90, ms',
-  'Queries',
-  'Application CPU, µs',
-  'Server CPU, µs',
-];
 
 async function withSdk(
   endpoint: string,
@@ -133,50 +118,28 @@ function optionsOf(args: readonly string[]): Options | undefined {
   };
 }
 
-async function measure(
-  name: string,
-  servers: Servers,
-  options: Options,
-): Promise<{ cells: string[]; staleReads: number }> {
-  await servers.reset();
-  const instances: Instance[] = [];
-  try {
-    while (instances.length < options.clients) {
-      instances.push(await cases[name]!.open(servers.endpoint, options));
-    }
-    const workload = new Workload(instances);
+async function measure(runs: readonly CaseRun[], options: Options): Promise<void> {
+  for (const { name, workload } of runs) {
+    process.stderr.write(`warming up ${name}\n`);
     await workload.preload();
     await workload.run(options.warmUpSeconds, options);
-    // The process's other threads include the one that delays the links.
-    const cpuMicros = (): number[] => [mainThreadMicros(process), servers.cpuMicros()];
-    const before = cpuMicros();
-    const { requests, staleReads, queries } = await workload.run(options.seconds, options);
-    const cells = [
-      name,
-      grouped(requests.count * READS_PER_REQUEST),
-      grouped(staleReads),
-      ...[50, 90].map((percentile) => requests.percentileMs(percentile).toFixed(2)),
-      grouped(queries),
-      ...cpuMicros().map((after, at) => grouped((after - before[at]!) / requests.count)),
-    ];
-    await printProfiles(name, servers, workload, options);
-    return { cells, staleReads };
-  } finally {
-    await Promise.all(instances.map((instance) => instance.close()));
   }
+  process.stderr.write('measuring\n');
+  for (let left = options.seconds; left > 0; left -= ROUND_SECONDS) {
+    for (const one of runs) await one.round(Math.min(left, ROUND_SECONDS), options);
+  }
+  for (const one of runs) await printProfiles(one, options);
 }
 
 async function printProfiles(
-  caseName: string,
-  servers: Servers,
-  workload: Workload,
+  { name, servers, workload }: CaseRun,
   options: Options,
 ): Promise<void> {
   if (options.profileDir === undefined) return;
   const session = new Session();
   session.connect();
   const trial = {
-    caseName,
+    caseName: name,
     system: 'caching',
     servers: servers.processes,
     client: { inspect: async (method: string) => session.post(method) },
@@ -193,25 +156,27 @@ async function run(args: readonly string[]): Promise<number> {
   if (options.cases.some((name) => cases[name]!.needsPeers)) checkPeersInstalled();
   const links = new Delays(options.roundTripMs);
   const starters = { redis: startRedis, cashe: startCashe };
-  const rows = [header];
-  const broken: string[] = [];
-  for (const [on, start] of Object.entries(starters)) {
-    const names = options.cases.filter((name) => cases[name]!.on === on);
-    if (names.length === 0) continue;
-    const servers = await start(links, options.shards);
-    try {
-      for (const name of names) {
-        process.stderr.write(`measuring ${name}\n`);
-        const { cells, staleReads } = await measure(name, servers, options);
-        rows.push(cells);
-        if (staleReads > 0 && cases[name]!.isConsistent) broken.push(name);
+  const started: { redis?: Servers; cashe?: Servers } = {};
+  const opened: Instance[] = [];
+  const runs: CaseRun[] = [];
+  try {
+    for (const name of options.cases) {
+      const { on, open } = cases[name]!;
+      const servers = started[on] ?? (await starters[on](links, options.shards));
+      started[on] = servers;
+      for (let count = 0; count < options.clients; count++) {
+        opened.push(await open(servers.endpoint, options));
       }
-    } finally {
-      await servers.stop();
+      runs.push(new CaseRun(name, servers, new Workload(name, opened.slice(-options.clients))));
     }
+    await measure(runs, options);
+  } finally {
+    await Promise.allSettled(opened.map((instance) => instance.close()));
+    await Promise.all(Object.values(started).map((servers) => servers.stop()));
   }
-  say(markdownTable(rows));
-  if (broken.length > 0) throw new Error(`stale reads in ${broken.join(', ')}`);
+  say(markdownTable([header, ...runs.map((one) => one.cells())]));
+  const broken = runs.find(({ name, tally }) => tally.staleReads > 0 && cases[name]!.isConsistent);
+  if (broken !== undefined) throw new Error(`stale reads in ${broken.name}`);
   return 0;
 }
 

@@ -1,5 +1,4 @@
 /** The cache servers of the caching benchmark, behind links that delay only the clients. */
-import { connect } from '@cashe/client';
 import { withRedis } from '../clients/redis-client.js';
 import { ClusterProcess, type MemberRoute, type MemberRoutes } from '../cluster/cluster-process.js';
 import { allThreadsMicros } from '../common/thread-time.js';
@@ -10,22 +9,16 @@ export interface Servers {
   readonly endpoint: string;
   readonly processes: ClusterProcess | RivalServer;
   cpuMicros(): number;
-  /** Prepares the servers for the next case. */
-  reset(): Promise<unknown>;
   stop(): Promise<void>;
 }
 
 export async function startRedis(links: Delays): Promise<Servers> {
   const server = await RivalServer.start('redis');
+  await withRedis(server.endpoint, (redis) => redis.config('SET', 'appendonly', 'no'));
   return {
     endpoint: await links.linkTo(server.endpoint),
     processes: server,
     cpuMicros: () => allThreadsMicros(server),
-    reset: () =>
-      withRedis(server.endpoint, async (redis) => {
-        await redis.config('SET', 'appendonly', 'no');
-        await redis.flushall();
-      }),
     stop: () => server.stop(),
   };
 }
@@ -44,10 +37,6 @@ export async function startCashe(links: Delays, shards: number): Promise<Servers
     endpoint: advertised[0]!.client,
     processes: cluster,
     cpuMicros: () => cluster.nodes.reduce((sum, node) => sum + allThreadsMicros(node), 0),
-    reset: async () => {
-      const cashe = await connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
-      await cashe.clear({ all: true }).finally(() => cashe.close());
-    },
     stop: () => cluster.stop('kill'),
   };
 }

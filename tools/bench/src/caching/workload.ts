@@ -33,13 +33,14 @@ export interface Rates {
   readonly updatesPerSecond: number;
 }
 
-class Tally {
+export class Tally {
   readonly requests: Latencies = new Latencies();
   staleReads = 0;
   queries = 0;
 }
 
 export class Workload {
+  readonly #prefix: string;
   readonly #instances: readonly Instance[];
   readonly #rows = Array.from({ length: ROW_COUNT }, () => ({ committed: 0, invalidated: 0 }));
   // Two generators, so that every case gets the same traffic however often it queries.
@@ -47,7 +48,9 @@ export class Workload {
   readonly #durations = xorshift(0x6c078965);
   #tally = new Tally();
 
-  constructor(instances: readonly Instance[]) {
+  /** Workloads with different names can share a cache. */
+  constructor(name: string, instances: readonly Instance[]) {
+    this.#prefix = `${name}:`;
     this.#instances = instances;
   }
 
@@ -59,8 +62,12 @@ export class Workload {
   }
 
   /** Starts requests and updates as a Poisson process, whether or not earlier ones have ended. */
-  async run(seconds: number, { requestsPerSecond, updatesPerSecond }: Rates): Promise<Tally> {
-    this.#tally = new Tally();
+  async run(
+    seconds: number,
+    { requestsPerSecond, updatesPerSecond }: Rates,
+    tally: Tally = new Tally(),
+  ): Promise<void> {
+    this.#tally = tally;
     const perSecond = requestsPerSecond + updatesPerSecond;
     const calls: Promise<unknown>[] = [];
     const errors: unknown[] = [];
@@ -76,7 +83,6 @@ export class Workload {
     }
     await Promise.all(calls);
     if (errors.length > 0) throw errors[0];
-    return this.#tally;
   }
 
   /** Is timed from its start and not from when it was due, because a timer errs by up to 1 ms. */
@@ -100,12 +106,12 @@ export class Workload {
     const id = this.#pickRow();
     const row = this.#rows[id]!;
     const version = ++row.committed;
-    await instance.invalidate(String(id));
+    await instance.invalidate(this.#prefix + id);
     row.invalidated = Math.max(row.invalidated, version);
   }
 
   #read(instance: Instance, id: number): Promise<Row> {
-    return instance.read(String(id), () => this.#query(id));
+    return instance.read(this.#prefix + id, () => this.#query(id));
   }
 
   async #readHottest(instance: Instance, count: number): Promise<void> {
