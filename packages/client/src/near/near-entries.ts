@@ -11,10 +11,38 @@ export interface NearLimits {
   readonly maxBytes: number;
 }
 
+/**
+ * A place in a circular list. The order of a Map would be simpler, but moving one key to its end
+ * again and again takes time in proportion to the Map's size.
+ */
+class Link<Entry> {
+  older: Link<Entry> = this;
+  newer: Link<Entry> = this;
+  readonly entry: Entry | undefined;
+
+  constructor(entry?: Entry) {
+    this.entry = entry;
+  }
+
+  unlink(): void {
+    this.older.newer = this.newer;
+    this.newer.older = this.older;
+  }
+
+  moveBefore(newer: Link<Entry>): void {
+    this.unlink();
+    this.older = newer.older;
+    this.newer = newer;
+    this.older.newer = this;
+    newer.older = this;
+  }
+}
+
 export class NearEntries<Entry extends Sized> {
   readonly #limits: NearLimits;
-  /** Least recently used first. */
-  readonly #byKey = new Map<string, Entry>();
+  /** Lies between the most and the least recently used entry. */
+  readonly #end = new Link<Entry>();
+  readonly #byKey = new Map<string, Link<Entry>>();
   readonly #byTag = new Map<string, Set<Entry>>();
   #bytes = 0;
 
@@ -27,7 +55,7 @@ export class NearEntries<Entry extends Sized> {
   }
 
   get(key: string): Entry | undefined {
-    return this.#byKey.get(key);
+    return this.#byKey.get(key)?.entry;
   }
 
   withTag(tag: string): Iterable<Entry> {
@@ -35,27 +63,29 @@ export class NearEntries<Entry extends Sized> {
   }
 
   use(entry: Entry): void {
-    this.#byKey.delete(entry.key);
-    this.#byKey.set(entry.key, entry);
+    this.#byKey.get(entry.key)?.moveBefore(this.#end);
   }
 
   add(entry: Entry): void {
     const { maxBytes, maxEntries } = this.#limits;
     this.remove(entry.key);
     if (entry.bytes > maxBytes) return;
-    this.#byKey.set(entry.key, entry);
+    this.#byKey.set(entry.key, new Link(entry));
+    this.use(entry);
     this.#bytes += entry.bytes;
     for (const tag of entry.tags) {
       this.#byTag.set(tag, (this.#byTag.get(tag) ?? new Set<Entry>()).add(entry));
     }
     while (this.size > maxEntries || this.#bytes > maxBytes) {
-      this.remove(this.#byKey.keys().next().value!);
+      this.remove(this.#end.newer.entry!.key);
     }
   }
 
   remove(key: string): void {
-    const entry = this.#byKey.get(key);
-    if (entry === undefined) return;
+    const link = this.#byKey.get(key);
+    if (link?.entry === undefined) return;
+    const { entry } = link;
+    link.unlink();
     this.#byKey.delete(key);
     this.#bytes -= entry.bytes;
     for (const tag of entry.tags) {
@@ -65,6 +95,6 @@ export class NearEntries<Entry extends Sized> {
   }
 
   removeIf(matches: (entry: Entry) => boolean): void {
-    for (const entry of this.#byKey.values()) if (matches(entry)) this.remove(entry.key);
+    for (const [key, { entry }] of this.#byKey) if (matches(entry!)) this.remove(key);
   }
 }
