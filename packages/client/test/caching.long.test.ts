@@ -120,7 +120,7 @@ describe('a near cache', () => {
     expect(await owner.get('rows:open3')).toBe('v');
   });
 
-  it('is told of changes without their values', async () => {
+  it('receives changes without their values', async () => {
     const open = jest.spyOn(StreamConnector.prototype, 'open');
     await nearCache(owner, { prefix: 'page:' }).ready;
     const received = new Promise((resolve) => {
