@@ -20,7 +20,8 @@ const timeoutMs = 20_000;
 export class Canary {
   readonly #writer: Cashe<'string'>;
   readonly #reader: Cashe<'string'>;
-  readonly #written: number[] = new Array<number>(workerCount).fill(0);
+  /** A write that has failed may or may not have taken effect. */
+  readonly #lanes = Array.from({ length: workerCount }, () => ({ acknowledged: 0, sent: 0 }));
   readonly #problems: string[] = [];
   #writes = 0;
   #reads = 0;
@@ -54,7 +55,7 @@ export class Canary {
   async finish(): Promise<CanaryStats> {
     this.#isStopping = true;
     await this.#workers;
-    await Promise.all(this.#written.map((last, lane) => this.#mustRead(lane, last, last)));
+    await Promise.all(this.#lanes.map((_, lane) => this.#mustRead(lane)));
     await Promise.all([this.#writer.close(), this.#reader.close()]);
     return {
       writes: this.#writes,
@@ -65,22 +66,23 @@ export class Canary {
   }
 
   async #runLane(lane: number): Promise<void> {
+    const writes = this.#lanes[lane]!;
     while (!this.#isStopping) {
-      const before = this.#written[lane] ?? 0;
-      const next = before + 1;
+      const next = ++writes.sent;
       const write = this.#timed(`write ${next}`, async () => {
         await this.#writer.set(keyOf(lane), String(next));
+        writes.acknowledged = next;
         this.#writes += 1;
       });
       // During the write either value is valid. After it only the new value is.
-      await Promise.all([write, this.#mustRead(lane, before, next)]);
-      this.#written[lane] = next;
-      await this.#mustRead(lane, next, next);
+      await Promise.all([write, this.#mustRead(lane)]);
+      await this.#mustRead(lane);
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
   }
 
-  async #mustRead(lane: number, min: number, max: number): Promise<void> {
+  async #mustRead(lane: number): Promise<void> {
+    const { acknowledged: min, sent: max } = this.#lanes[lane]!;
     await this.#timed(`read of ${min} to ${max}`, async () => {
       const found = Number((await this.#reader.get(keyOf(lane))) ?? 0);
       this.#reads += 1;
