@@ -15,6 +15,8 @@ const TAGS_PER_KEY_MAX = 1_024;
 /** A load that finds nothing never reports back, so its registration ends after this long. */
 const IDLE_MS = 3_600_000;
 const SWEEP_MS = 60_000;
+/** Limits how often a hot key moves to the end of a Set, because each move slows the next. */
+const RENEWAL_MS = 1_000;
 
 interface Tag {
   readonly name: string;
@@ -62,11 +64,16 @@ export class LoadTokens {
   issue(key: Bytes, tags: readonly string[], client: string, nowMs: number): number {
     if ((this.#loads.get(key)?.tags?.size ?? 0) > TAGS_PER_KEY_MAX) this.voidKey(key);
     const load = this.#loads.get(key) ?? this.#add(detached(key));
-    this.#uncharge(load);
+    const isRepeat =
+      load.holder !== undefined &&
+      nowMs - load.askedAtMs < RENEWAL_MS &&
+      tags.every((name) => load.tags?.has(name));
+    if (!isRepeat) this.#uncharge(load);
     let token = load.number;
     for (const name of [...(load.tags?.keys() ?? []), ...tags]) {
       token = Math.max(token, this.#link(load, name).number);
     }
+    if (isRepeat) return token;
     load.askedAtMs = nowMs;
     this.#charge(load, client);
     if (this.#bytes > this.#bytesMax) this.#shrink();
