@@ -40,6 +40,8 @@ interface Settle<T> {
 export class Calls {
   readonly #core: Core;
   readonly #settings: CallSettings;
+  /** The writes of many keys that have yet to submit some of their ops. */
+  readonly #large = new Set<ManyCaller<unknown>>();
 
   constructor(core: Core, settings: CallSettings) {
     this.#core = core;
@@ -52,6 +54,7 @@ export class Calls {
     makeOp: (options: O) => Op,
     conversion: Conversion<T>,
     given: O,
+    core: Pick<Core, 'submit'> = this.#core,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       requireKey(key);
@@ -65,7 +68,7 @@ export class Calls {
         isForAll || isRemoval ? this.#reporting([op], { resolve, reject }) : { resolve, reject };
       const sized = allowingFor(op.value.length, policy);
       const caller = new SingleCaller(key, sized, conversion, settle, span);
-      this.#submit(caller, op, options.signal);
+      this.#submit(caller, op, options.signal, core);
     });
   }
 
@@ -89,8 +92,13 @@ export class Calls {
     return this.#core.hasRoom(bytes);
   }
 
-  #submit<T>(caller: SingleCaller<T>, op: Op, signal: AbortSignal | undefined): void {
-    const call = this.#core.submit(caller, op, 0);
+  #submit<T>(
+    caller: SingleCaller<T>,
+    op: Op,
+    signal: AbortSignal | undefined,
+    core: Pick<Core, 'submit'> = this.#core,
+  ): void {
+    const call = core.submit(caller, op, 0);
     if (signal === undefined || call.isSettled) return;
     caller.unwatch = watchSignal(signal, () => this.#core.abort(call, 'the call was aborted'));
   }
@@ -119,7 +127,20 @@ export class Calls {
       const { signal } = options;
       if (signal !== undefined) caller.unwatch = watchSignal(signal, () => caller.abort());
       caller.start();
+      if (caller.isSubmitted || opRule(ops[0]!.kind).does !== 'write') return;
+      this.#large.add(caller);
+      caller.onSubmitted = () => this.#large.delete(caller);
     });
+  }
+
+  /** Puts the rest of each large write under the prefix ahead of the next call, if there is one. */
+  submitWritesUnder(prefix: string): boolean {
+    const callers = [...this.#large].filter((caller) => caller.hasUnsubmitted(prefix));
+    for (const caller of callers) {
+      caller.exceedsQueue = true;
+      caller.start();
+    }
+    return callers.length > 0;
   }
 
   /**

@@ -63,9 +63,9 @@ import type {
 import { Watches, type WatchPorts } from '../watch/watch.js';
 import type { Conversion } from './callers.js';
 import { type CallSettings, Calls, lockTtlOf, noOptions } from './calls.js';
+import { clearPages } from './clear.js';
 import {
   type Convert,
-  clearPage,
   conversions,
   converts,
   countPage,
@@ -412,20 +412,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * Deletes all keys with a prefix, or every key with `all: true`, and returns how many were
    * deleted. Keys are deleted in batches, and keys written after the call started are kept.
    * `timeoutMs` applies to each batch. An abort takes effect after the current batch; call `clear`
-   * again to delete the rest.
+   * again to delete the rest. This client's later calls under the prefix wait for the whole clear.
    */
   async clear(options: ClearOptions): Promise<number> {
-    const { all = false, onProgress, prefix = '' } = checkedOptions(options, optionTables.clear);
+    const { all = false, prefix = '' } = checkedOptions(options, optionTables.clear);
     if (all === (prefix !== '')) throw invalid('clear takes a prefix, or all: true for every key');
-    let [total, next]: [number, Uint8Array | undefined] = [0, undefined];
-    do {
-      const makeOp = (): Op => opFor.clear(prefix, next);
-      const page = await this.#calls.single(optionTables.clear, prefix, makeOp, clearPage, options);
-      total += page.removed;
-      next = page.next;
-      onProgress?.(total);
-    } while (next !== undefined);
-    return total;
+    return clearPages(this.#core, this.#calls, prefix, options);
   }
 
   /**

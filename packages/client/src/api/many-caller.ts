@@ -1,4 +1,4 @@
-import { missedRead, type Op, type OpPayload, type ReadResult } from '@cashe/codec/api';
+import { missedRead, type Op, type ReadResult } from '@cashe/codec/api';
 import { CasheError, type CasheOutcome } from '../core/error.js';
 import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
@@ -33,6 +33,9 @@ export class ManyCaller<T> implements Caller {
   #isTimedOut = false;
   #settledCount = 0;
   unwatch: (() => void) | undefined;
+  onSubmitted: (() => void) | undefined;
+  /** Makes `start` submit all remaining ops at once. */
+  exceedsQueue = false;
 
   constructor(
     core: Core,
@@ -60,19 +63,19 @@ export class ManyCaller<T> implements Caller {
    */
   start(): void {
     let submitted = 0;
-    while (this.#calls.length < this.#ops.length) {
+    while (!this.isSubmitted) {
       const index = this.#calls.length;
       const op = this.#ops[index];
       if (op === undefined) return;
       const isOver = this.#isAborted || this.#isTimedOut;
-      if (!isOver && !this.#core.hasRoom(op.value.length)) {
+      if (!isOver && !this.exceedsQueue && !this.#core.hasRoom(op.value.length)) {
         this.#core.onceRoom(this.deadlineMs, (hasRoom) => {
           this.#isTimedOut = !hasRoom;
           this.start();
         });
         return;
       }
-      if (submitted === submittedPerTurnMax) {
+      if (submitted === submittedPerTurnMax && !this.exceedsQueue) {
         realTimers.defer(() => this.start());
         return;
       }
@@ -81,6 +84,15 @@ export class ManyCaller<T> implements Caller {
       this.#calls.push(call);
       if (this.#isAborted) this.#core.abort(call, 'the call was aborted');
     }
+    this.onSubmitted?.();
+  }
+
+  get isSubmitted(): boolean {
+    return this.#calls.length === this.#ops.length;
+  }
+
+  hasUnsubmitted(prefix: string): boolean {
+    return this.#ops.slice(this.#calls.length).some(({ key }) => key.startsWith(prefix));
   }
 
   /** Aborts the submitted ops and those that are not submitted yet. */
@@ -94,16 +106,10 @@ export class ManyCaller<T> implements Caller {
     return this.#pauses?.extend(this.#deadlineMs) ?? this.#deadlineMs;
   }
 
-  onWritten(
-    index: number,
-    revision: number,
-    found: boolean,
-    isApplied: boolean,
-    payload: OpPayload | undefined,
-  ): void {
+  readonly onWritten: Caller['onWritten'] = (index, revision, found, isApplied, payload) => {
     const { written } = this.#conversion;
     this.#onResult(index, (key) => written(key, revision, found, isApplied, payload));
-  }
+  };
 
   onRead(index: number, result: ReadResult): void {
     this.#onResult(index, (key) => this.#conversion.read(key, result));

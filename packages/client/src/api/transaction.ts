@@ -8,6 +8,7 @@ import {
   type StepResult,
   transactionError,
 } from '@cashe/codec/api';
+import type { SubmittedOp } from '../core/calls/op-call.js';
 import { CasheError } from '../core/error.js';
 import {
   checkedOptions,
@@ -110,7 +111,7 @@ type Step = TransactionStep;
 /** A validated transaction op, with the conversion for its result. */
 interface PreparedTransaction<Result> {
   readonly key: string;
-  readonly op: Op;
+  readonly op: SubmittedOp;
   readonly conversion: Conversion<Result>;
 }
 
@@ -128,8 +129,9 @@ export function prepared<Request extends TransactionRequest, V>(
   const [big, elseBig] = [steps.map(usesBigint), elseSteps.map(usesBigint)];
   const error = transactionError(spec);
   if (error !== undefined) throw invalid(error);
-  const [first] = [...spec.conditions, ...spec.ops, ...spec.elseOps];
-  const key = first?.key ?? '';
+  const ops = [...spec.ops, ...spec.elseOps];
+  const keys = [...spec.conditions, ...ops].map(({ key }) => key);
+  const [key = ''] = keys;
   type Result = TransactionResult<Request, V>;
   const conversion: Conversion<Result> = {
     written: (_key, _revision, _found, _applied, payload) => {
@@ -148,7 +150,8 @@ export function prepared<Request extends TransactionRequest, V>(
       throw new Error('a transaction received a read result');
     },
   };
-  return { key, op: opFor.transaction(key, encodeTransaction(spec)), conversion };
+  const nested = { keys, tags: ops.flatMap(({ tags }) => tags) };
+  return { key, op: { ...opFor.transaction(key, encodeTransaction(spec)), nested }, conversion };
 }
 
 /**

@@ -41,7 +41,14 @@ export function footprintOf(
   else if (keys.length > (slot === undefined ? 0 : 1)) {
     slots = [...new Set(keys.map((key) => routing.slotOf(key)))];
   }
-  return { access, scope, keys: scope === 'keys' ? keys.map(nameOf) : [], slots };
+  const tags = commands.some(setsTags)
+    ? commands.filter(setsTags).flatMap((args) => args.slice(2).map(nameOf))
+    : undefined;
+  return { access, scope, keys: scope === 'keys' ? keys.map(nameOf) : [], slots, tags };
+}
+
+function setsTags(args: CommandArgs): boolean {
+  return /^settags$/i.test(args[0] ?? '');
 }
 
 function sortsByPattern(args: CommandArgs): boolean {

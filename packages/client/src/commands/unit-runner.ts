@@ -188,9 +188,12 @@ export class UnitRunner {
         : 'ifCrossing';
     const run: Run = { unit, deadline, trace, options, continues, places: [] };
     const send = (request: SentUnit, slot: number | undefined, submit: Submit): Promise<Reply> => {
-      if (script === undefined) return sendUnit({ ...request, database, protocol: 3 }, submit);
+      // Spreading the request would take a tenth of a command's CPU time.
+      const { unit, routingKey, isReadOnly } = request;
+      const whole = { unit, routingKey, isReadOnly, database, protocol: 3 } as const;
+      if (script === undefined) return sendUnit(whole, submit);
       return this.#withScript(script, slot, (isLoaded) =>
-        sendUnit({ ...request, database, protocol: 3, scripts: [script], isLoaded }, submit),
+        sendUnit({ ...whole, scripts: [script], isLoaded }, submit),
       );
     };
     const shards: Shards = {

@@ -8,6 +8,7 @@ import {
   Outcome,
   opFor,
   packSlots,
+  tagged,
 } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { FakeNode, Request } from '../support/fake-net.js';
@@ -261,6 +262,20 @@ describe('a call on all shards after a write whose slot moves', () => {
     expect([call.summary, later.summary]).toEqual(['written 1', 'pending']);
   });
 
+  it.each([
+    ['tag', 'UNKNOWN_OUTCOME unknown', 0],
+    ['other', 'pending', 1],
+  ])('repeats no invalidation that would undo a later write: %s', (tag, summary, repeats) => {
+    harness.start([node.address]);
+    const call = harness.submit(opFor.invalidateTag('tag'));
+    harness.time.settle();
+    harness.submit(tagged(opFor.set('b', new Uint8Array(0)), [tag]), { waitMs: 1_000 });
+    harness.time.advance(200);
+    succeed(1);
+    invalidate(0, 1);
+    expect([call.summary, written(2).length]).toEqual([summary, repeats]);
+  });
+
   it('does not repeat an invalidation that was still held when the write came back', () => {
     harness.start([node.address]);
     harness.set('a', '1');
@@ -319,6 +334,36 @@ describe('while the cluster announces that slots are moving', () => {
     announce(false, 1);
     succeed(0);
     expect(written(1)).toEqual(['1: 8/1 red,blue,b']);
+  });
+});
+
+describe('a write with the tag of an unfinished invalidation', () => {
+  const sent = () => written().join().match(/[A-Z]/g)?.sort().join('');
+
+  beforeEach(() => {
+    harness.start([node.address]);
+    harness.submit(opFor.invalidateTag('red'));
+    for (const [key, tag] of Object.entries({ A: 'red', B: 'blue' })) {
+      harness.submit(tagged(opFor.set(key, new Uint8Array(0)), [tag]), { waitMs: 2_000 });
+    }
+    harness.time.settle();
+  });
+
+  it('waits for at most a tenth of its time', () => {
+    harness.time.advance(150);
+    expect(sent()).toBe('B');
+    harness.time.advance(100);
+    expect(sent()).toBe('AB');
+  });
+
+  it('stops waiting once four newer invalidations are awaited', () => {
+    const steps = Array.from('CDEF', (key) => {
+      harness.submit(opFor.invalidateTag('red'));
+      harness.submit(tagged(opFor.set(key, new Uint8Array(0)), ['red']));
+      harness.time.settle();
+      return sent();
+    });
+    expect(steps).toEqual(['B', 'B', 'B', 'AB']);
   });
 });
 

@@ -1,10 +1,24 @@
 // An invalidation reaches the shards at different times, while another client moves tagged keys
-// between them. In whichever order the calls apply, no key may be left once all have returned.
+// between them. In whichever order the calls apply, no key may be left once all have returned,
+// except those that the client has tagged after its invalidation.
+import type { Cashe } from '@cashe/client';
 import { expect, it } from '@jest/globals';
 import { UnaryFronts } from '../../src/clients/unary-client.js';
 import { SeededRandom } from '../../src/environment/random.js';
 import { currentLeader } from '../../src/node/members.js';
 import { connectSdk, links, sdkOf, startSdk } from '../support/sdk-scenario.js';
+
+function taggedWrites(cashe: Cashe): Promise<unknown>[] {
+  const tags = ['tag'];
+  return [
+    cashe.set('a', 'new', { tags }),
+    cashe.transaction({
+      if: [{ key: 'b', exists: true }],
+      else: [{ set: 'b', value: 'new', tags }],
+    }),
+    Promise.all([cashe.commands.hset('c', { new: 1 }), cashe.commands.settags('c', tags)]),
+  ];
+}
 
 it.each([
   ['rename', 'an SDK client'],
@@ -26,6 +40,7 @@ it.each([
         cashe.commands.defineScript('s')([`busy${round}`], ['[]', `${at % 2 ? 31 : 1}`]),
       );
       calls.push(cashe.invalidateTag('tag'));
+      const later = isProxy ? [] : taggedWrites(cashe);
       await simulation.pass(random.between(0, 6));
       const moves = keys.map((key) => other.commands.execute([command, key, `live:${key}`]));
       if (round % 6 === 5 && !isProxy) {
@@ -33,8 +48,8 @@ it.each([
         simulation.time.after(random.between(0, 20), () => leader.crash(() => false));
         simulation.time.after(100, () => leader.start());
       }
-      expect((await settle([...moves, ...calls])).at(-1)).toBeUndefined();
-      expect(await settle([other.count()])).toEqual([0]);
+      expect((await settle([...moves, ...later, ...calls])).at(-1)).toBeUndefined();
+      expect(await settle([other.count()])).toEqual([later.length]);
     }
   },
   120_000,

@@ -196,7 +196,8 @@ describe('a burst takes at most 8 commits', () => {
     async () => {
       const clear: Call = (cashe, key) =>
         Promise.all([cashe.set(key, '1'), cashe.clear({ prefix: key })]);
-      const pairs = [{ clear }, { append, rateLimit }] as const;
+      const { 'three kinds': _invalidates, ...naming } = companions;
+      const pairs = [{ clear }, naming] as const;
       const sdk = await startSdk(roomy);
       expect(await slowPairs(sdk, pairs, MANY_REQUESTS, MANY_REQUESTS, sessionOf)).toEqual([]);
     },

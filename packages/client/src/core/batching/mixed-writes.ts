@@ -86,7 +86,10 @@ function partition(calls: readonly OpCall[], mayJoin: (call: OpCall) => boolean)
   for (const call of calls) {
     const isFree = mayJoin(call) && passed.blockerOf(call) === undefined;
     (isFree ? first : later).push(call);
-    if (!isFree) passed.add(call);
+    if (isFree) continue;
+    const holdsAll = call.scope === 'everything' && call.access === 'write';
+    if (holdsAll) return [first, later.concat(calls.slice(first.length + later.length))];
+    passed.add(call);
   }
   return [first, later];
 }

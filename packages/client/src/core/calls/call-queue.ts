@@ -6,6 +6,14 @@ export function byPosition(a: OpCall, b: OpCall): number {
   return a.position - b.position;
 }
 
+/** Sorts the calls by position. They usually are in order, and checking that costs far less. */
+export function inOrder(calls: OpCall[]): OpCall[] {
+  for (let at = 1; at < calls.length; at++) {
+    if (calls[at]!.position < calls[at - 1]!.position) return calls.sort(byPosition);
+  }
+  return calls;
+}
+
 /**
  * Calls waiting to be batched, in submission order. Calls that are aborted or otherwise settled
  * while queued are removed lazily. `waitingOpsMax` limits the total over all queues of a client.
@@ -47,13 +55,18 @@ export class CallQueue {
     }
   }
 
-  /** Returns the last unsettled call before `position` that matches. */
-  lastBefore(position: number, matches: (call: OpCall) => boolean): OpCall | undefined {
-    for (let at = this.#indexOf(position) - 1; at >= this.#head; at--) {
-      const call = this.#calls[at]!;
-      if (!call.isSettled && matches(call)) return call;
-    }
+  /** Returns the last unsettled call. */
+  peekLast(): OpCall | undefined {
+    for (let at = this.length - 1; at >= 0; at--) if (!this.at(at).isSettled) return this.at(at);
     return undefined;
+  }
+
+  at(index: number): OpCall {
+    return this.#calls[this.#head + index]!;
+  }
+
+  countBefore(position: number): number {
+    return this.#indexOf(position) - this.#head;
   }
 
   shift(): void {
@@ -90,13 +103,15 @@ export class CallQueue {
   /** Merges calls into the queue in submission order. */
   insert(calls: readonly OpCall[]): void {
     const lastPosition = this.#calls.at(-1)?.position ?? 0;
-    const passed = calls.some(({ position }) => position < lastPosition) ? this.takeAll() : [];
-    for (const call of [...passed, ...calls].sort(byPosition)) this.push(call);
+    const passed: OpCall[] = calls.some(({ position }) => position < lastPosition)
+      ? this.takeAll()
+      : [];
+    for (const call of inOrder(passed.concat(calls))) this.push(call);
   }
 
   /** Like `insert` for one call, which usually is the latest. */
   add(call: OpCall): void {
-    const isLatest = (this.#calls.at(-1)?.position ?? 0) <= call.position;
+    const isLatest = this.isEmpty || this.at(this.length - 1).position <= call.position;
     this.push(call);
     if (isLatest) return;
     this.#calls.pop();
@@ -106,6 +121,7 @@ export class CallQueue {
   /** The index of the first call at or after `position`. */
   #indexOf(position: number): number {
     let end = this.#calls.length;
+    if (end === 0 || this.#calls[end - 1]!.position < position) return end;
     for (let start = this.#head; start < end; ) {
       const middle = (start + end) >>> 1;
       if (this.#calls[middle]!.position < position) start = middle + 1;

@@ -15,8 +15,10 @@ export type Scope = 'nothing' | 'keys' | 'slots' | 'shards' | 'prefix' | 'everyt
 export interface Footprint {
   readonly access: Access;
   readonly scope: Scope;
-  /** The keys or the one prefix, for those two scopes. */
+  /** The keys or the one prefix, if they are all known. Otherwise it is empty. */
   readonly keys: readonly string[];
+  /** The tags that the call gives to keys. */
+  readonly tags?: readonly string[] | undefined;
   /** The distinct slots that the op's shard must own. A call that fans out has none. */
   readonly slots: readonly number[];
 }
@@ -45,7 +47,7 @@ export function precedes(earlier: Access, later: Access): boolean {
 }
 
 function mayUsePrefix({ keys, scope }: Footprint, prefix: string): boolean {
-  if (scope !== 'keys' && scope !== 'prefix') return true;
+  if (keys.length === 0) return true;
   if (scope === 'prefix' && prefix.startsWith(keys[0]!)) return true;
   return keys.some((key) => key.startsWith(prefix));
 }

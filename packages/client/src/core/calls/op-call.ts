@@ -18,6 +18,9 @@ import type { Access, Footprint, Scope } from './footprint.js';
 /** The `session` of a call that follows no other, and that none follows. */
 export const ALONE = -1;
 
+/** A transaction may list what its encoded conditions and steps use. */
+export type SubmittedOp = Op & { readonly nested?: Pick<Footprint, 'keys' | 'tags'> };
+
 /** The sampled trace that a call belongs to. */
 export interface CallTrace {
   /** W3C Trace Context of the call's span. */
@@ -52,6 +55,8 @@ export interface Caller {
   readonly mayBeOvertaken?: boolean | undefined;
   /** The op continues a call that began before `close`; see `Core.beginSequence`. */
   readonly isInSequence?: boolean | undefined;
+  /** The op is accepted even if the queue is full, as is one that has a `place`. */
+  readonly exceedsQueue?: boolean | undefined;
   /** Submits the op ahead of the calls that this result of `Core.keepPlace` holds back. */
   readonly place?: OpCall | undefined;
   /**
@@ -86,7 +91,7 @@ export interface Caller {
 /** A submitted op and its progress. */
 export class OpCall implements Footprint {
   readonly caller: Caller;
-  op: Op;
+  op: SubmittedOp;
   readonly request: CommandRequest | undefined;
   readonly index: number;
   /** An upper bound on the op's encoded size. */
@@ -118,6 +123,10 @@ export class OpCall implements Footprint {
   /** Where and since when later writes can follow it. See `Sessions`. */
   session: number = ALONE;
   epoch = 0;
+  /** Its index in the `WaitList`, or -1. */
+  waitIndex = -1;
+  /** The calls that wait for this one. */
+  blocked: OpCall[] | undefined = undefined;
   /** True until the op is put into a batch. Until then it certainly has no effect. */
   isWaiting = true;
   /** The circuit breaker to notify of the result. */
@@ -128,8 +137,8 @@ export class OpCall implements Footprint {
   movedTo: number | undefined = undefined;
   /** Whether the op has run; undefined until it is settled. */
   outcome: CasheOutcome | undefined = undefined;
-  /** For an invalidation, has a 1 for each slot whose owner has run it. */
-  coveredSlots: Uint8Array | undefined = undefined;
+  /** For an invalidation, whether a slot's owner has run it. */
+  covers: ((slot: number) => boolean) | undefined = undefined;
   /** True for an invalidation that may have overtaken an earlier write. */
   mustRepeat = false;
   /** True for a key-value write that the leader could not run among commands. */
@@ -184,7 +193,14 @@ export class OpCall implements Footprint {
   }
 
   get keys(): readonly string[] {
-    return this.caller.footprint?.keys ?? [this.op.key];
+    const listed = this.caller.footprint ?? this.op.nested;
+    return listed?.keys ?? (this.scope === 'slots' ? [] : [this.op.key]);
+  }
+
+  get tags(): readonly string[] {
+    // No caller is told that a loaded value was stored, and a concurrent invalidation may drop it.
+    if (this.op.loadToken !== undefined) return [];
+    return (this.caller.footprint ?? this.op.nested)?.tags ?? this.op.tags;
   }
 
   get isInvalidation(): boolean {
@@ -203,7 +219,7 @@ export class OpCall implements Footprint {
   }
 }
 
-/** Only the first page of a clear holds back writes, or a large one would slow them for long. */
+/** After its first page, a clear holds back writes through its place. */
 function accessOfRead(op: Op, isRemoval = false): Access {
   if (!isRemoval) return 'read';
   return op.value.length === 0 ? 'write' : 'fence';

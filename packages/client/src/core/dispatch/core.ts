@@ -51,7 +51,7 @@ export interface Core {
    */
   submit(caller: Caller, op: Op, index: number): OpCall;
   /**
-   * Holds back the calls that follow a write on its slots until `leavePlace`, so that its caller
+   * Holds back the calls that conflict with a write until `leavePlace`, so that its caller
    * can submit more ops ahead of them (`Caller.place`). Call it while the write is being settled.
    */
   keepPlace(call: OpCall): OpCall;
@@ -198,7 +198,8 @@ class ClientCore implements Core {
       return call;
     }
     // A command has been routed already, so its sender does the holding.
-    if (!call.isEvaluated && this.keyGroups.mustHold) this.#hold(call);
+    if (!call.isEvaluated && caller.place === undefined && this.keyGroups.mustHold)
+      this.#hold(call);
     else this.#route(call);
     return call;
   }
@@ -409,7 +410,9 @@ class ClientCore implements Core {
     if (error !== undefined) return error;
     const { waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
-    if (waitingOps > waitingOpsMax || waitingBytes > waitingBytesMax) {
+    const isFull = waitingOps > waitingOpsMax || waitingBytes > waitingBytesMax;
+    // The calls that fill the queue may be waiting for the place.
+    if (isFull && call.caller.place === undefined && call.caller.exceedsQueue !== true) {
       const message = `more than ${waitingOpsMax} ops or ${waitingBytesMax} bytes are queued`;
       return { code: 'RESOURCE_EXHAUSTED', message, outcome };
     }

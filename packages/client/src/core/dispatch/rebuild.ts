@@ -17,6 +17,7 @@ export function evacuate(lanes: Lanes, ledger: CallLedger): OpCall[] {
   for (const call of calls) {
     if (!call.isWaiting) ledger.unsealed(call);
     call.movedTo = undefined;
+    call.blocked = undefined;
   }
   return calls;
 }

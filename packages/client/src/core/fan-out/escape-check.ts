@@ -43,7 +43,7 @@ export class EscapeCheck {
   constructor(done: ReadonlyMap<number, Invalidated>, owners: SlotMap) {
     this.#done = done;
     this.#owners = owners;
-    this.shards = [...new Set(owners)];
+    this.shards = [...done.keys()].filter((group) => owners.includes(group));
   }
 
   queryFor(group: number, tag: string, routingKeys: RoutingKeys): Op {

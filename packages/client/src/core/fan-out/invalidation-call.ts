@@ -1,14 +1,16 @@
-import {
-  decodeScanPage,
-  type OpPayload,
-  type ReadResult,
-  SLOT_COUNT,
-  unpackSlots,
-} from '@cashe/codec';
+import { decodeScanPage, type OpPayload, type ReadResult, unpackSlots } from '@cashe/codec';
 import type { Caller } from '../calls/op-call.js';
-import type { CasheError, CasheOutcome } from '../error.js';
+import type { CasheError, CasheOutcome, Failure } from '../error.js';
 import { EscapeCheck, type Invalidated } from './escape-check.js';
 import { FanOutCall } from './fan-out-call.js';
+
+const notRepeated: Failure = {
+  code: 'UNKNOWN_OUTCOME',
+  message:
+    'the invalidation may have missed a key that was moving between shards, and was not repeated ' +
+    'because a later write of this client has the same tag; invalidate the tag again',
+  outcome: 'unknown',
+};
 
 /**
  * A tag invalidation, which is sent to every group. It is repeated if it may have missed a key that
@@ -30,7 +32,7 @@ export class InvalidationCall extends FanOutCall implements Caller {
     const groups = this.groups.routes.withKeys;
     this.#done.clear();
     this.#check = undefined;
-    this.call.coveredSlots = undefined;
+    this.call.covers = undefined;
     this.call.mustRepeat = false;
     this.#awaited = groups.length;
     for (const group of groups) this.groups.send(this, this.call.op, group);
@@ -53,8 +55,8 @@ export class InvalidationCall extends FanOutCall implements Caller {
   #cover(group: number): void {
     const { slots = [] } = this.#done.get(group)!;
     const owners = slots.length > 0 ? unpackSlots(slots) : this.groups.routes.initialOwners;
-    const before = this.call.coveredSlots ?? new Uint8Array(SLOT_COUNT);
-    this.call.coveredSlots = before.map((was, slot) => (owners[slot] === group ? 1 : was));
+    const { covers } = this.call;
+    this.call.covers = (slot) => owners[slot] === group || covers?.(slot) === true;
     this.groups.order.progressed(this.call);
   }
 
@@ -95,6 +97,10 @@ export class InvalidationCall extends FanOutCall implements Caller {
 
   #finish(mustRepeat: boolean): void {
     if (mustRepeat || this.call.mustRepeat) {
+      if (!this.isUnordered && this.groups.order.invalidations.isOvertaken(this.call)) {
+        this.#fail(notRepeated);
+        return;
+      }
       // The writes that have not been sent yet now wait for the repeat.
       if (!this.isUnordered) this.groups.order.recall();
       this.send();
@@ -108,7 +114,7 @@ export class InvalidationCall extends FanOutCall implements Caller {
     });
   }
 
-  #fail(failure: CasheError): void {
+  #fail(failure: Failure): void {
     // An invalidation that succeeded in some groups is not rolled back.
     const outcome: CasheOutcome = this.#isDoneSomewhere ? 'unknown' : failure.outcome;
     const isLate = failure.code === 'DEADLINE_EXCEEDED';

@@ -42,9 +42,6 @@ export interface LaneContext {
   hasRoom(group: number, link: NodeLink, bytes: number): boolean;
 }
 
-/** Number of retries that are sent without a pause. */
-export const immediateResendsMax = 3;
-
 /** A batch's `remaining_ms`: the time until the deadline, clamped to 1..2^32 - 1. */
 export function remainingMs(deadlineMs: number, nowMs: number): number {
   return Math.max(1, Math.min(0xffff_ffff, Math.ceil(deadlineMs - nowMs)));

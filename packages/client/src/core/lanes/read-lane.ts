@@ -10,14 +10,9 @@ import type {
   TransmissionOwner,
 } from '../connections/transmission.js';
 import type { CasheErrorCode } from '../error.js';
-import {
-  immediateResendsMax,
-  type LaneContext,
-  type Redirect,
-  remainingMs,
-} from './lane-context.js';
+import { type LaneContext, type Redirect, remainingMs } from './lane-context.js';
 import { LateCalls } from './late-calls.js';
-import { decideRead, describeResponse, errorCodeOf } from './retry.js';
+import { decideRead, describeResponse, errorCodeOf, immediateResendsMax } from './retry.js';
 
 /** The reads of one group at one consistency level. They are retried until their deadline. */
 export class ReadLane implements TransmissionOwner {

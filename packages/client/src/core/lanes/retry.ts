@@ -2,6 +2,9 @@
 import { Code, codeName, Outcome } from '@cashe/codec';
 import type { CasheErrorCode } from '../error.js';
 
+/** Number of retries that are sent without a pause. */
+export const immediateResendsMax = 3;
+
 /**
  * `executed`: the batch is committed and applied. `rejected`: this transmission will never execute.
  * `lost`: it may have executed, or may still do so.

@@ -21,14 +21,16 @@ import type {
   TransmissionOwner,
 } from '../connections/transmission.js';
 import type { CasheErrorCode } from '../error.js';
-import {
-  immediateResendsMax,
-  type LaneContext,
-  type Redirect,
-  remainingMs,
-} from './lane-context.js';
+import { type LaneContext, type Redirect, remainingMs } from './lane-context.js';
 import { LateCalls } from './late-calls.js';
-import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep } from './retry.js';
+import {
+  decideOpen,
+  decideWrite,
+  describeResponse,
+  errorCodeOf,
+  immediateResendsMax,
+  type NextStep,
+} from './retry.js';
 import { UnconfirmedCommands } from './unconfirmed-commands.js';
 import {
   hasOvertaken,

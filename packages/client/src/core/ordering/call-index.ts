@@ -1,4 +1,4 @@
-import { byPosition, CallQueue } from '../calls/call-queue.js';
+import { CallQueue, inOrder } from '../calls/call-queue.js';
 import { conflicts, precedes, type Scope, type ShardOf } from '../calls/footprint.js';
 import type { OpCall } from '../calls/op-call.js';
 
@@ -18,7 +18,7 @@ export class CallIndex {
   /** Only a search sorts these into the queues, so adding a call costs little. */
   #added: OpCall[];
   readonly #all = new CallQueue();
-  readonly #byKey: Queues<string> = new Map();
+  #byKey: Queues<string> = new Map();
   /** The calls that use some keys of a slot or all, and only those that use all. */
   #inSlot: Queues<number> | undefined;
   readonly #bySlot: Queues<number> = new Map();
@@ -62,7 +62,9 @@ export class CallIndex {
     if (this.#size === this.#added.length) return;
     this.#added = [...this.#all.takeAll(), ...this.#added];
     this.#size = this.#added.length;
-    for (const queues of [this.#byKey, this.#bySlot, this.#byShard]) queues.clear();
+    // A map that is cleared would keep its next entries alive until a major GC.
+    this.#byKey = new Map();
+    for (const queues of [this.#bySlot, this.#byShard]) queues.clear();
     this.#inSlot = undefined;
     this.#wide.takeAll();
   }
@@ -92,36 +94,41 @@ export class CallIndex {
   /** `range` is what the queue's calls lie in. All but the widest are known to overlap the call. */
   #search(queue: CallQueue | undefined, call: OpCall, range: Scope): OpCall | undefined {
     if (queue?.peek() === undefined) return undefined;
-    let verdict = 'pass' as Verdict;
-    const last = queue.lastBefore(call.position, (earlier) => {
+    for (let at = queue.countBefore(call.position) - 1; at >= 0; at--) {
+      const earlier = queue.at(at);
+      if (earlier.isSettled) continue;
       const isConflict =
         range === 'everything'
           ? conflicts(earlier, call, this.#shardOf)
           : precedes(earlier.access, call.access);
-      verdict = isConflict ? this.#judge(earlier, call) : 'pass';
+      const verdict = isConflict ? this.#judge(earlier, call) : 'pass';
+      if (verdict === 'wait') return earlier;
       // The rest of the queue is ahead of a write that uses its whole range.
       const used = earlier.scope === 'shards' ? 'slots' : earlier.scope;
-      const endsSearch = used === range && earlier.access === call.access;
-      return verdict === 'wait' || (verdict === 'follow' && endsSearch);
-    });
-    return verdict === 'wait' ? last : undefined;
+      if (verdict === 'follow' && used === range && earlier.access === call.access) break;
+    }
+    return undefined;
   }
 
   #index(): void {
     if (this.#added.length === 0) return;
-    for (const call of this.#added.splice(0).sort(byPosition)) {
-      const { scope } = call;
-      if (call.isSettled || scope === 'nothing') continue;
-      this.#all.add(call);
-      if (isWide(scope)) {
-        if (call.access !== 'message') this.#wide.add(call);
-        continue;
-      }
-      if (scope === 'keys') list(this.#byKey, call.keys, call);
-      else list(this.#bySlot, call.slots, call);
-      if (scope === 'shards') list(this.#byShard, new Set(call.slots.map(this.#shardOf)), call);
-      if (this.#inSlot !== undefined) list(this.#inSlot, call.slots, call);
+    // Searches often alternate with additions.
+    if (this.#added.length === 1) this.#file(this.#added.pop()!);
+    else for (const call of inOrder(this.#added.splice(0))) this.#file(call);
+  }
+
+  #file(call: OpCall): void {
+    const { scope } = call;
+    if (call.isSettled || scope === 'nothing') return;
+    this.#all.add(call);
+    if (isWide(scope)) {
+      if (call.access !== 'message') this.#wide.add(call);
+      return;
     }
+    if (scope === 'keys') list(this.#byKey, call.keys, call);
+    else list(this.#bySlot, call.slots, call);
+    if (scope === 'shards') list(this.#byShard, [...new Set(call.slots.map(this.#shardOf))], call);
+    if (this.#inSlot !== undefined) list(this.#inSlot, call.slots, call);
   }
 
   /** Built on demand, because it hashes every key. */
@@ -137,7 +144,7 @@ function isWide(scope: Scope): boolean {
   return scope === 'prefix' || scope === 'everything';
 }
 
-function list<Name>(queues: Queues<Name>, names: Iterable<Name>, call: OpCall): void {
+function list<Name>(queues: Queues<Name>, names: readonly Name[], call: OpCall): void {
   for (const name of names) {
     const queue = queues.get(name) ?? new CallQueue();
     if (queue.isEmpty) queues.set(name, queue);

@@ -5,12 +5,14 @@
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';
-import { byPosition } from '../calls/call-queue.js';
+import { inOrder } from '../calls/call-queue.js';
 import { ALONE, type OpCall } from '../calls/op-call.js';
 import type { SlotRoutes } from '../routing/slot-routes.js';
 import { CallIndex } from './call-index.js';
+import { OpenInvalidations } from './open-invalidations.js';
 import { overtaken, ReturnedWrites } from './returned-writes.js';
 import { isDirect, Sessions } from './sessions.js';
+import { type Wait, WaitList } from './wait-list.js';
 
 interface OrderPorts {
   readonly ledger: CallLedger;
@@ -27,14 +29,6 @@ interface OrderPorts {
   wake(afterMs?: number): void;
 }
 
-/** Why a call is not in a lane. */
-interface Wait {
-  readonly sinceMs: number;
-  notBeforeMs: number;
-  returned: ReturnedWrites | undefined;
-  blocker: OpCall | undefined;
-}
-
 /** A call that has been redirected more often than this is retried only after a pause. */
 const IMMEDIATE_MOVES_MAX = 1;
 const PAUSE_MS = 5;
@@ -43,12 +37,12 @@ const TURNS_SHARE_MAX = 1 / 10;
 
 export class CallOrder {
   readonly sessions: Sessions = new Sessions();
+  readonly invalidations: OpenInvalidations = new OpenInvalidations();
   readonly #ports: OrderPorts;
   /** The unfinished calls that can hold back others, wherever they are. */
   readonly #unfinished: CallIndex;
   /** `waitingOpsMax` limits these calls. */
-  readonly #waiting = new Map<OpCall, Wait>();
-  readonly #byBlocker = new Map<OpCall, OpCall[]>();
+  readonly #waiting = new WaitList();
   /** The waiting calls that the next `take` looks at. */
   #woken: OpCall[] = [];
   /** Whether every unfinished write is in a shard's session. A new one then needs no search. */
@@ -56,6 +50,8 @@ export class CallOrder {
   /** Transactions across shards that had used half of their time when they were sent. */
   readonly #late = new WeakSet<OpCall>();
   #hasBacklogFailed = false;
+  /** The sweep need not look at the waiting calls before this time. */
+  #sweepAtMs = Infinity;
   /** The writes that have travelled alone, and have settled since the last `take`. */
   readonly #probes: OpCall[] = [];
 
@@ -71,6 +67,12 @@ export class CallOrder {
     if (place?.isSettled) {
       this.#ports.ledger.failed(call, overtaken);
       return false;
+    }
+    if (call.isInvalidation && call.holdsOthers) {
+      call.onSettled = this.#settled;
+      this.invalidations.add(call);
+    } else if (this.invalidations.concern(call)) {
+      for (const older of this.invalidations.addWrite(call)) this.progressed(older);
     }
     const isFree = place === undefined && this.#tryRelease(call);
     if (call.holdsOthers) this.#unfinished.add(call);
@@ -132,9 +134,9 @@ export class CallOrder {
 
   /** Wakes the calls that wait for this one. */
   progressed(call: OpCall): void {
-    const blocked = this.#byBlocker.get(call);
+    const { blocked } = call;
     if (blocked === undefined) return;
-    this.#byBlocker.delete(call);
+    call.blocked = undefined;
     for (const one of blocked) this.#woken.push(one);
     this.#ports.wake();
   }
@@ -153,7 +155,7 @@ export class CallOrder {
     }
     const [released, rerouted, delayed]: [OpCall[], OpCall[], OpCall[]] = [[], [], []];
     // Each release appends the calls that may now follow it.
-    for (const call of this.#woken.sort(byPosition)) {
+    for (const call of inOrder(this.#woken)) {
       const wait = this.#waiting.get(call);
       if (wait === undefined || call.isPlace) continue;
       const { group } = call;
@@ -162,33 +164,47 @@ export class CallOrder {
         this.#waiting.delete(call);
         released.push(call);
         if (group >= 0 && group !== call.group) rerouted.push(call);
-        if (call.isCoordinated && usedShare(call, wait, nowMs) > 1 / 2) this.#late.add(call);
+        if (call.isCoordinated && wait.atShareMs(1 / 2) < nowMs) this.#late.add(call);
         this.progressed(call);
       }
     }
     this.#woken = delayed;
     this.#repeatInvalidationsAfter(rerouted);
-    return released.sort(byPosition);
+    return inOrder(released);
   }
 
   sweep(nowMs: number, expire: (call: OpCall, blocker: OpCall | undefined) => void): void {
     this.#trim();
     let isTooSlow = false;
-    for (const [call, wait] of this.#waiting) {
-      if (call.caller.deadlineMs <= nowMs) expire(call, wait.blocker);
-      if (wait.blocker?.isInvalidation)
-        isTooSlow ||= usedShare(call, wait, nowMs) > TURNS_SHARE_MAX;
+    for (const wait of nowMs < this.#sweepAtMs ? [] : this.#overdue(nowMs)) {
+      const { blocker, call } = wait;
+      if (call.caller.deadlineMs <= nowMs) expire(call, blocker);
+      isTooSlow ||= blocker?.isInvalidation === true;
+      if (!wait.isOverdue && call.tags.length > 0) this.#woken.push(call);
+      wait.isOverdue = true;
     }
-    // An invalidation that applies twice does less harm than calls that time out.
+    // Invalidations are rarely repeated, so it is better to follow them than to time out.
     if (isTooSlow) this.expectMoves(false);
     if (this.#woken.length === 0) return;
     this.#woken = this.#woken.filter(({ isSettled }) => !isSettled);
     this.#ports.wake();
   }
 
+  /** The overdue waits that the sweep has to act on. */
+  #overdue(nowMs: number): Wait[] {
+    this.#sweepAtMs = Infinity;
+    const { expectsMoves } = this.sessions;
+    return this.#waiting.filter((wait) => {
+      const isWatched = !wait.isOverdue || (expectsMoves && wait.blocker?.isInvalidation);
+      const atMs = isWatched ? wait.atShareMs(TURNS_SHARE_MAX) : wait.call.caller.deadlineMs;
+      this.#sweepAtMs = Math.min(this.#sweepAtMs, atMs);
+      return atMs <= nowMs;
+    });
+  }
+
   takeAll(): OpCall[] {
-    const calls = [...this.#waiting.keys()];
-    this.#waiting.clear();
+    const calls = this.#waiting.filter(() => true).map(({ call }) => call);
+    for (const call of calls) this.#waiting.delete(call);
     return calls;
   }
 
@@ -202,11 +218,17 @@ export class CallOrder {
     call.session = this.sessions.of(call, group, routes);
     const isWrite = call.access === 'write';
     if (isWrite && call.holdsOthers && !isDirect(call.session)) this.#areAllDirect = false;
-    const blocker = isWrite && this.#areAllDirect ? undefined : this.#unfinished.blockerOf(call);
+    let blocker = isWrite && this.#areAllDirect ? undefined : this.#unfinished.blockerOf(call);
+    const givesTags = this.invalidations.concern(call);
+    // The invalidation may be waiting for a shard that is down.
+    if (givesTags && !this.#waiting.get(call)?.isOverdue) {
+      blocker ??= this.invalidations.blockerOf(call);
+    }
     if (blocker !== undefined) {
       this.#hold(call, blocker);
       return false;
     }
+    if (givesTags) this.invalidations.released(call);
     call.group = group;
     call.epoch = this.sessions.epoch;
     if (call.isWrite && call.session === ALONE) call.onSettled = this.#settled;
@@ -214,13 +236,8 @@ export class CallOrder {
   }
 
   #hold(call: OpCall, blocker?: OpCall): Wait {
-    const wait = this.#waiting.get(call) ?? {
-      sinceMs: this.#ports.nowMs(),
-      notBeforeMs: 0,
-      returned: undefined,
-      blocker,
-    };
-    this.#waiting.set(call, wait);
+    const wait = this.#waiting.get(call) ?? this.#waiting.add(call, this.#ports.nowMs());
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, wait.atShareMs(TURNS_SHARE_MAX));
     wait.blocker = blocker;
     call.session = ALONE;
     call.onSettled = this.#settled;
@@ -230,13 +247,14 @@ export class CallOrder {
       this.#ports.wake();
     } else {
       blocker.onSettled = this.#settled;
-      if (!this.#byBlocker.get(blocker)?.push(call)) this.#byBlocker.set(blocker, [call]);
+      if (!blocker.blocked?.push(call)) blocker.blocked = [call];
     }
     return wait;
   }
 
   readonly #settled = (call: OpCall): void => {
     this.#waiting.delete(call);
+    if (call.isInvalidation) this.invalidations.settled(call);
     this.progressed(call);
     if (call.outcome !== 'committed') this.#hasBacklogFailed ||= this.#late.has(call);
     else if (call.isWrite && call.session === ALONE) this.#probes.push(call);
@@ -255,8 +273,8 @@ export class CallOrder {
   /** Once the backlog has failed a call, each later one would also be released too late. */
   #shedLate(nowMs: number): void {
     this.#hasBacklogFailed = false;
-    for (const [call, wait] of this.#waiting) {
-      if (call.isWrite && usedShare(call, wait, nowMs) > 1 / 2) this.#ports.shed(call);
+    for (const { call } of this.#waiting.filter((wait) => wait.atShareMs(1 / 2) < nowMs)) {
+      if (call.isWrite && !call.isSettled) this.#ports.shed(call);
     }
   }
 
@@ -280,8 +298,4 @@ export class CallOrder {
         access !== 'write' || (isDirect(session) && epoch === this.sessions.epoch),
     );
   }
-}
-
-function usedShare({ caller }: OpCall, { sinceMs }: Wait, nowMs: number): number {
-  return (nowMs - sinceMs) / (caller.deadlineMs - sinceMs);
 }

@@ -39,6 +39,9 @@ export class Sessions {
   /** `later.session` is the session that it would get. */
   readonly judge = (earlier: OpCall, later: OpCall): Verdict => {
     if (this.#isAhead(earlier, later)) return 'follow';
+    // An invalidation keeps nothing from a long clear, and all later calls would wait with it.
+    const isLongClear = earlier.isPlace && earlier.scope === 'prefix';
+    if (isLongClear && (later.isInvalidation || later.isPart)) return 'pass';
     return earlier.isInvalidation && this.#isOutOfTheWay(earlier, later) ? 'pass' : 'wait';
   };
 
@@ -52,7 +55,7 @@ export class Sessions {
   }
 
   /** A shard that is down must not delay the calls to those that have run an invalidation. */
-  #isOutOfTheWay({ coveredSlots, mustRepeat, session }: OpCall, later: OpCall): boolean {
+  #isOutOfTheWay({ covers, mustRepeat, session }: OpCall, later: OpCall): boolean {
     // The order of two invalidations makes no difference.
     if (later.isPart) return later.access === 'write';
     // The key of a redirected call may have another slot than the client assumes.
@@ -60,7 +63,7 @@ export class Sessions {
       return false;
     }
     if (later.access === 'write' && (this.expectsMoves || session !== EVERY_SHARD)) return false;
-    return later.slots.every((slot) => coveredSlots?.[slot] === 1);
+    return covers !== undefined && later.slots.every(covers);
   }
 }
 

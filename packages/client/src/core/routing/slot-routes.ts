@@ -3,7 +3,6 @@ import {
   epochsAgree,
   groupOfKey,
   initialSlots,
-  keyGroupCount,
   packSlots,
   SLOT_COUNT,
   type SlotMap,
@@ -30,7 +29,10 @@ export function slotRanges(packed: readonly number[]): SlotRange[] {
  * updated from server handshakes, topologies and redirects.
  */
 export class SlotRoutes {
+  /** The map at bootstrap. It must not be changed. */
+  readonly initialOwners: SlotMap;
   readonly #groupCount: number;
+  #withKeys: readonly number[] | undefined;
   /** Undefined while the bootstrap map still applies; that map is computed from the group count. */
   #map: SlotMap | undefined;
   /** The group that has all slots, if one does. */
@@ -45,15 +47,14 @@ export class SlotRoutes {
    */
   constructor(groupCount: number, packed: readonly number[], onChange: () => void) {
     this.#groupCount = groupCount;
+    this.initialOwners = initialSlots(groupCount);
     this.#map = packed.length === 0 ? undefined : unpackSlots(packed);
     this.#only = onlyGroupOf(this.map);
     this.#onChange = onChange;
   }
 
   groupOfSlot(slot: number): number {
-    if (this.#only !== undefined) return this.#only;
-    this.#map ??= this.initialOwners;
-    return this.#map[slot] ?? 0;
+    return this.#only ?? this.map[slot] ?? 0;
   }
 
   /** Does not hash the call's key while there is only one shard. */
@@ -68,17 +69,12 @@ export class SlotRoutes {
 
   /** All groups that have keys. */
   get withKeys(): readonly number[] {
-    if (this.#map !== undefined) return [...new Set(this.#map)];
-    const first = this.#groupCount === 1 ? 0 : 1;
-    return Array.from({ length: keyGroupCount(this.#groupCount) }, (_, at) => first + at);
+    this.#withKeys ??= [...new Set(this.map)];
+    return this.#withKeys;
   }
 
   get map(): SlotMap {
     return this.#map ?? this.initialOwners;
-  }
-
-  get initialOwners(): SlotMap {
-    return initialSlots(this.#groupCount);
   }
 
   /**
@@ -106,7 +102,7 @@ export class SlotRoutes {
     const maps = [...ownedSlots].map(([group, slots]): { group: number; map: SlotMap } => {
       return { group, map: slots.length === 0 ? this.initialOwners : unpackSlots(slots) };
     });
-    const found = this.initialOwners;
+    const found = this.initialOwners.slice();
     let areWhole = true;
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
       const owners = maps.filter(({ group, map }) => map[slot] === group);
@@ -123,7 +119,8 @@ export class SlotRoutes {
   /** Records a group that is said to own the slot. */
   learn(slot: number, group: number): void {
     if (this.groupOfSlot(slot) === group) return;
-    this.#map ??= this.map;
+    this.#map ??= this.initialOwners.slice();
+    this.#withKeys = undefined;
     this.#map[slot] = group;
     this.#only = onlyGroupOf(this.#map);
     this.#unconfirmed.add(slot);

@@ -1,0 +1,58 @@
+import type { OpCall } from '../calls/op-call.js';
+import type { ReturnedWrites } from './returned-writes.js';
+
+/** Why a call is not in a lane. */
+export class Wait {
+  readonly call: OpCall;
+  readonly sinceMs: number;
+  notBeforeMs = 0;
+  returned: ReturnedWrites | undefined = undefined;
+  blocker: OpCall | undefined = undefined;
+  /** Whether it has lasted too long to take further turns with invalidations. */
+  isOverdue = false;
+
+  constructor(call: OpCall, sinceMs: number) {
+    this.call = call;
+    this.sinceMs = sinceMs;
+  }
+
+  /** When the call has waited for this part of the time that it had left. */
+  atShareMs(share: number): number {
+    return this.sinceMs + share * (this.call.caller.deadlineMs - this.sinceMs);
+  }
+}
+
+/**
+ * The calls that wait. A `Map` would slow every read of a pending write: the tables that it
+ * discards keep their calls alive until a major GC.
+ */
+export class WaitList {
+  readonly #waits: Wait[] = [];
+
+  /** Returns the waits that match, in call order. */
+  filter(matches: (wait: Wait) => boolean): Wait[] {
+    return this.#waits
+      .filter(matches)
+      .sort((one, other) => one.call.position - other.call.position);
+  }
+
+  get({ waitIndex }: OpCall): Wait | undefined {
+    return waitIndex < 0 ? undefined : this.#waits[waitIndex];
+  }
+
+  add(call: OpCall, nowMs: number): Wait {
+    const wait = new Wait(call, nowMs);
+    call.waitIndex = this.#waits.push(wait) - 1;
+    return wait;
+  }
+
+  delete(call: OpCall): void {
+    if (this.get(call)?.call !== call) return;
+    const last = this.#waits.pop()!;
+    if (last.call !== call) {
+      this.#waits[call.waitIndex] = last;
+      last.call.waitIndex = call.waitIndex;
+    }
+    call.waitIndex = -1;
+  }
+}

@@ -1,0 +1,68 @@
+// A clear of several pages keeps its place among the calls of its client.
+import type { Cashe } from '@cashe/client';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { TestCluster } from '../src/index.js';
+
+jest.setTimeout(60_000);
+const prefix = 'k:';
+/** The keys with a letter are in the last page. */
+const entries = [...Array(9_000).keys(), 'x', 'y', 'z'].map(
+  (name) => [prefix + name, '50'] as const,
+);
+let cluster: TestCluster;
+let cashe: Cashe;
+
+beforeEach(() => {
+  cluster = new TestCluster();
+  cashe = cluster.connect({ timeoutMs: 60_000, waitingOpsMax: 1_000 });
+});
+afterEach(() => cluster.close());
+
+it('later calls find nothing from before a large clear', async () => {
+  await cashe.setMany(entries);
+  const results = await Promise.all([
+    cashe.clear({ prefix }),
+    cashe.increment('k:x'),
+    cashe.commands.append('k:y', '1'),
+    cashe.transaction({ if: [{ key: '{k:z}', exists: true }], else: [{ get: 'k:z' }] }),
+    cashe.get('k:z'),
+  ]);
+  expect(results).toMatchObject([
+    entries.length,
+    { count: 1 },
+    1,
+    { results: [undefined] },
+    undefined,
+  ]);
+});
+
+it('a clear removes all of an unawaited setMany that exceeds the queue', async () => {
+  await Promise.all([cashe.setMany(entries), cashe.clear({ prefix })]);
+  expect(await cashe.count()).toBe(0);
+});
+
+it('a clear goes on while the calls that wait for it fill the queue', async () => {
+  await cashe.setMany(entries);
+  await Promise.all([cashe.clear({ prefix }), cashe.setMany(entries.slice(-2_000))]);
+  expect(await cashe.count()).toBe(2_000);
+});
+
+it('invalidations and calls on other keys do not wait for the whole clear', async () => {
+  await cashe.setMany(entries);
+  const cleared = cashe.clear({ prefix });
+  const others = Promise.all([
+    cashe.invalidateTag('tag'),
+    cashe.transaction({ if: [{ key: 'other', exists: true }] }),
+    cashe.get('other'),
+  ]);
+  expect(await Promise.race([cleared, others])).toHaveLength(3);
+  await cleared;
+});
+
+it('a clear that is aborted lets the later calls run', async () => {
+  await cashe.setMany(entries);
+  const caller = new AbortController();
+  const cleared = cashe.clear({ prefix, signal: caller.signal, onProgress: () => caller.abort() });
+  const results = await Promise.all([cleared.catch(({ code }) => code), cashe.get('k:z')]);
+  expect(results).toEqual(['ABORTED', '50']);
+});
