@@ -186,6 +186,8 @@ it("keeps secrets private, and the operator's changes when it adds or replaces a
 it.each([
   ['', 'has no hosts yet'],
   ['a A', 'two hosts'],
+  ['fd00::1 fd00:0:0::01', 'two hosts'],
+  ['a=10.0.0.1 b=::ffff:a00:1', 'two hosts'],
   ['root@a', 'without a user or port'],
   ['../b=a', 'is not node/ID'],
   ['a --memory-bytes=lots', 'lots'],

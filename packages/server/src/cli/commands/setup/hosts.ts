@@ -1,5 +1,6 @@
 /** Works out each host's settings from the shared configuration, its `node.env` and the flags. */
 import { existsSync } from 'node:fs';
+import { isIPv6, SocketAddress } from 'node:net';
 import { join, posix } from 'node:path';
 import { quoted } from '@cashe/codec';
 import { formatAddress, parseAddress } from '../../../calls.js';
@@ -83,7 +84,7 @@ export function planHosts(config: Source, named: readonly NamedHost[], flags: In
     );
   });
   const hosts = [...others, ...changed];
-  requireDistinct(hosts.map(({ clientAddress }) => clientAddress));
+  requireDistinct(hosts.map(({ clientAddress }) => canonical(clientAddress)));
   return hosts;
 }
 
@@ -145,6 +146,15 @@ function checkDataDir(path: string): void {
   if (/^\/[\w./-]*$/.test(path) && !UNFIT_DATA_DIR.test(posix.normalize(path))) return;
   const rule = 'an absolute path of its own outside /home, /tmp, /usr and /etc, such as /mnt/cashe';
   fail(`a systemd unit cannot keep its data in ${quoted(path)}; it needs ${rule}`);
+}
+
+/** An IPv6 address has many spellings, and one of them may stand for an IPv4 address. */
+function canonical(address: string): string {
+  const parsed = parseAddress(address, 'dial');
+  if (!parsed.ok || !isIPv6(parsed.address.host)) return address;
+  const { host, port } = parsed.address;
+  const shortest = new SocketAddress({ address: host, family: 'ipv6' }).address;
+  return formatAddress(shortest.replace(/^::ffff:(?=\d+\.)/, ''), port);
 }
 
 function requireDistinct(names: readonly string[]): void {
