@@ -1,6 +1,7 @@
 /** The blocking commands of the Redis port. In a transaction or script they do not block. */
 import { type Bytes, type CommandArgs, detached, encodeReply, errorReply } from '@cashe/codec';
-import { commands } from '@cashe/commands';
+import { commands, waitPlanOf } from '@cashe/commands';
+import { realClock } from '../../system/real-time.js';
 import { type BlockingCommands, mayBlock } from '../shared/commands/blocking.js';
 import type { ConnectionCommand, Responder } from './client.js';
 import type { Connection } from './connection.js';
@@ -37,6 +38,10 @@ function block(
   client.isWorker = true;
   // After its first reply, the blocked command repeats failed attempts by itself.
   let resendsLeft = RESENDS_MAX;
+  const startedMs = realClock.nowMs();
+  // A client gives up soon after the timeout, and a later pop would take an element for nobody.
+  const isOverdue = (): boolean =>
+    realClock.nowMs() + RESEND_DELAY_MS - startedMs > (waitPlanOf(args)?.timeoutMs || Infinity);
   /** The last attempt's error, if an idle worker must not see it. */
   let withheld: Bytes | undefined;
   const call = blocking.run({
@@ -52,7 +57,7 @@ function block(
           isOutageError(reply) && !client.port.outages.isLoading && !isClusterClient(client);
         const hasNotRun = reply.startsWith('-TRYAGAIN');
         withheld = isHidden ? reply : undefined;
-        if (isHidden && hasNotRun && !client.isClosing && resendsLeft-- > 0) {
+        if (isHidden && hasNotRun && !client.isClosing && !isOverdue() && resendsLeft-- > 0) {
           const resend = (): void => (client.isClosing ? onReply(reply) : send());
           setTimeout(client.guarded<void>(resend), RESEND_DELAY_MS);
           return;

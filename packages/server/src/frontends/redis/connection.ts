@@ -31,6 +31,7 @@ import {
 import type { ClusterMap } from './cluster/cluster-map.js';
 import { Redirects } from './cluster/redirects.js';
 import { encodeError, tooLarge } from './error-replies.js';
+import { isCeleryLock } from './housekeeping.js';
 import { isOutageError, LOADING } from './outages.js';
 import { ProtocolError, RequestParser, TOO_LARGE } from './parser.js';
 import { type DeferredCommand, PendingUnit } from './pending-unit.js';
@@ -118,6 +119,8 @@ export class Connection implements Client, PipelineOwner {
   #state: 'open' | 'retiring' | 'closing' | 'closed' = 'open';
   /** A reply was withheld, so the client would take any later one for it. */
   #hasHungUp = false;
+  /** Whether the latest data command did so. A SCRIPT LOAD that follows is for that command. */
+  #releasesCeleryLock = false;
   #hasInputEnded = false;
   /** Stays true after RESET, because the replies to earlier commands may still be unsent. */
   #wasAuthenticated = false;
@@ -230,8 +233,8 @@ export class Connection implements Client, PipelineOwner {
     if (!this.#hasHungUp) this.#output.add(replies);
   }
 
-  dueError(reply: Bytes): Bytes {
-    const shown = this.#hasHungUp ? '' : this.#shownError(reply);
+  dueError(reply: Bytes, isHousekeeping: boolean): Bytes {
+    const shown = this.#hasHungUp ? '' : this.#shownError(reply, isHousekeeping);
     this.#hasHungUp = shown === '';
     return shown;
   }
@@ -244,19 +247,19 @@ export class Connection implements Client, PipelineOwner {
   }
 
   /** Returns '' if the error is withheld. */
-  #shownError(reply: Bytes): Bytes {
+  #shownError(reply: Bytes, isHousekeeping: boolean): Bytes {
     const { outageMode, outages } = this.port;
     if (this.clusterMap !== undefined || !isOutageError(reply)) return reply;
     if (outages.isLoading && reply.startsWith('-TRYAGAIN') && !isClusterClient(this)) {
       return `-LOADING ${reply.slice(1)}`;
     }
-    if (outageMode !== 'disconnect') return reply;
+    if (outageMode !== 'disconnect' && (!isHousekeeping || isClusterClient(this))) return reply;
     this.withhold(reply);
     return '';
   }
 
   #appendError(reply: Bytes): void {
-    if (!this.isMuted) this.pipeline.append(this.#shownError(reply));
+    if (!this.isMuted) this.pipeline.append(this.#shownError(reply, false));
   }
 
   push(message: Bytes, last?: SharedBulk): void {
@@ -493,6 +496,7 @@ export class Connection implements Client, PipelineOwner {
     } else if (command !== undefined && this.#needsLeader(route, args)) {
       const unit = new PendingUnit(false);
       unit.add(command, args, this.port.scripts);
+      this.#releasesCeleryLock = unit.isScripting && isCeleryLock(unit.key);
       unit.heldBytes = this.#parser.lastBytes;
       unit.statistics = route.statistics;
       this.pipeline.add(unit);
@@ -570,12 +574,13 @@ export class Connection implements Client, PipelineOwner {
   #defer(mayPublish: boolean, start: DeferredCommand['run']): void {
     const { isMuted, pipeline } = this;
     const statistics = this.#running;
+    const isHousekeeping = this.#releasesCeleryLock && this.lastCommand === 'script';
     const run: DeferredCommand['run'] = (done) => {
       if (this.#hasHungUp) return done('');
       start((reply) => {
         if (!this.#count(reply, statistics) || isMuted) return done(reply);
         const isFollowed = pipeline.length > 1 || this.hasMoreCommands;
-        done(this.dueError(isFollowed ? withoutResend(reply, this) : reply));
+        done(this.dueError(isFollowed ? withoutResend(reply, this) : reply, isHousekeeping));
       });
     };
     pipeline.defer({ run, mayPublish, isMuted, heldBytes: this.#parser.lastBytes, after: '' });

@@ -3,6 +3,7 @@
  * connection has run it. See docs/internals/commands.md#pipelines.
  */
 import { binaryOfReply } from '@cashe/codec';
+import { isHousekeeping } from './housekeeping.js';
 import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
@@ -76,7 +77,9 @@ export class DueReplies {
   #write(unit: PendingUnit): void {
     const owner = this.#owner;
     const isFailure = unit.hasFailed && unit.done === undefined && !unit.isMuted;
-    const reply = isFailure ? owner.dueError(binaryOfReply(unit.reply!)) : unit.reply!;
+    const reply = isFailure
+      ? owner.dueError(binaryOfReply(unit.reply!), isHousekeeping(unit.commands))
+      : unit.reply!;
     this.#onWritten(unit);
     if (unit.before !== '') owner.write(unit.before);
     if (unit.done !== undefined) unit.done(binaryOfReply(reply));

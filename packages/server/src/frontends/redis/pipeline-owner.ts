@@ -30,7 +30,7 @@ export interface PipelineOwner {
   admit(replyBytes: number): boolean;
   write(replies: EncodedReply): void;
   /** Returns the form in which a failure is written now, or hangs up in its place. */
-  dueError(reply: Bytes): Bytes;
+  dueError(reply: Bytes, isHousekeeping: boolean): Bytes;
   /** Handles an exception, which must not reach the session or the replica that called back. */
   crash(error: unknown): void;
   /** Called after a request has ended. The owner must call `send` again. */

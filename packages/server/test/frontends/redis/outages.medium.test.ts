@@ -86,11 +86,39 @@ it('in disconnect mode, sends exactly the replies before the first failure', asy
 
 it('repeats a blocking command that was shed, and closes the connection in the end', async () => {
   await start();
-  const replies = untilClosed(['BRPOPLPUSH a b 1', 'BRPOP a 1']);
+  const replies = untilClosed(['BRPOPLPUSH a b 600', 'BRPOP a 0']);
   await fail();
   (await leader.next()).response(['$3\r\njob\r\n']);
   for (let count = 0; count <= 16; count++) await fail();
   expect(await replies).toEqual(['job']);
+});
+
+it('starts no pop after the timeout of its command, when the client may have left', async () => {
+  await start();
+  const replies = untilClosed(['BRPOP a 0.01']);
+  await fail();
+  expect([await replies, leader.requests]).toEqual([[], []]);
+});
+
+it.each([
+  ['SET unacked_mutex token NX PX 300000', true],
+  ['ZREVRANGEBYSCORE shop:unacked_index 9 0', true],
+  ['SADD _kombu.binding.celery route', true],
+  ['MULTI,LLEN mail,LLEN mail\x06\x163,EXEC', true],
+  ['MULTI,EXPIRE rq:worker:a 9,HSET rq:worker:a state idle,EXEC', true],
+  ['ZREMRANGEBYSCORE rq:failed:mail 0 9', true],
+  ['SET lock unacked_mutex NX', false],
+  ['LLEN mail', false],
+  ['LPUSH mail\x06\x163 job', false],
+  ['HINCRBY rq:worker:a jobs 1', false],
+  ['MULTI,EXPIRE rq:worker:a 9,RPUSH rq:queue:mail job,EXEC', false],
+])("withholds by default only the errors of a worker's housekeeping: %j", async (text, hides) => {
+  await start();
+  for (const outcome of ['notCommitted', 'unknown']) {
+    const replies = untilClosed(text.split(','));
+    await fail(outcome);
+    expect(/TRYAGAIN|UNKNOWN/.test(`${await replies}`)).toBe(!hides);
+  }
 });
 
 it.each(['waits', 'unknown'])(
