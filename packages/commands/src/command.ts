@@ -169,6 +169,8 @@ export interface CommandContext {
   stamp(): Reply;
   /** The reply of `ARRIVAL_COMMAND`. */
   arrival(tag: Bytes, revision: number): Reply;
+  /** The reply of `cashe.room`. */
+  room?(key: Bytes): Reply;
   /**
    * Returns the key's type, revision, size, TTL in ms or -1, and tags; null if it does not exist.
    * The revision is 0 if the key has a change that is not applied yet.

@@ -5,7 +5,7 @@ import { restoreGroupCommand } from './collections/stream/group-admin.js';
 import { tidyCommand } from './collections/stream/tidy.js';
 import { ALL_KEYS, type Command, NO_KEYS, ONE_KEY } from './command.js';
 import { unknownCommand, wrongArity } from './errors.js';
-import { reserveCommand, smallestCommand } from './evaluate/restoring.js';
+import { reserveCommand, roomCommand, smallestCommand } from './evaluate/restoring.js';
 import { positionCommands } from './geo/positions.js';
 import { geoSearchCommands } from './geo/search.js';
 import { hyperLogLogCommands } from './hyperloglog/index.js';
@@ -136,6 +136,7 @@ const byName: ReadonlyMap<string, Command> = new Map(
     restoreGroupCommand,
     tidyCommand,
     reserveCommand,
+    roomCommand,
     smallestCommand,
     copyLibrariesCommand,
     wokenCommand(resolveCommand),

@@ -1,7 +1,6 @@
 /** Writes the keys and function libraries of a source to the cluster, and reports each outcome. */
 import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX } from '@cashe/codec';
 import type { Destination } from './destination/destination.js';
-import { fittingPages } from './destination/fitting-pages.js';
 import { KeyWriter } from './destination/key-writer.js';
 import { rejectionOf } from './destination/page-writer.js';
 import type { Staging } from './destination/staging.js';
@@ -42,6 +41,8 @@ export class Copier {
   /** Set by an import that follows its source. */
   imported: ImportedKeys | undefined;
   readonly #staging: Staging | undefined;
+  #expectedBytes = 0;
+  #hasWarned = false;
   #lasting: Witness[] = [];
   #expiring: Witness[] = [];
 
@@ -49,6 +50,23 @@ export class Copier {
     this.#staging = staging;
     this.destination = destination;
     this.report = report;
+  }
+
+  /** Takes the rough size of keys that will follow, and warns once if they may displace others. */
+  expect(bytes: number, entries: number): void {
+    this.report.expected += entries;
+    this.#expectedBytes += bytes;
+    const before = this.#staging?.before;
+    if (before === undefined || before.isEmpty || this.#hasWarned) return;
+    const lacksBytes = this.#expectedBytes > before.free.bytes;
+    if (!lacksBytes && this.report.expected <= before.free.entries) return;
+    this.#hasWarned = true;
+    const limit = lacksBytes ? 'cache.max_bytes' : 'cache.capacity';
+    const result = this.#staging?.evicts ? 'evictions of live keys' : 'rejected keys';
+    this.#staging?.io.printError(
+      `cashe: warning: the source seems larger than what ${limit} leaves free; ` +
+        `expect ${result}, unless the import replaces enough existing keys`,
+    );
   }
 
   /**
@@ -66,8 +84,7 @@ export class Copier {
     try {
       if (database >= DATABASE_COUNT) throw new Skip(NO_SUCH_DATABASE);
       if (source.key.length > KEY_BYTES_MAX) throw new Skip(LONG_KEY);
-      const read = pages((reason) => losses.add(reason));
-      for await (const page of fittingPages(read, this.#staging)) {
+      for await (const page of pages((reason) => losses.add(reason))) {
         await writer.write(page);
         report.progressed();
       }

@@ -62,7 +62,9 @@ export async function runImport(
         const staging = cluster && (await Staging.open(cluster, ports.io));
         const copier = new Copier(destination, report, staging);
         const copy = (): Promise<void> => source.copyTo(copier, clusterId);
-        await (staging ? staging.run(copy) : copy());
+        await (staging
+          ? staging.run(copy, () => staging.reportEvictions('import', 'source'))
+          : copy());
         await copier.checkEvictions();
       } catch (error) {
         throw stopped(error, report, options.follow === true);

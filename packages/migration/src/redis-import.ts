@@ -7,7 +7,7 @@ import { readExtras } from './extras.js';
 import { copyDatabase } from './key-copies.js';
 import { primariesOf } from './source/cluster-nodes.js';
 import { unlessRejected } from './source/key-reader.js';
-import { infoOf, keyCountsIn } from './source/redis-info.js';
+import { dataBytesIn, infoOf, keyCountsIn } from './source/redis-info.js';
 import { NotReady, type Readable, RedisSource, textOf } from './source/redis-source.js';
 import type { RedisUrl } from './source/redis-url.js';
 
@@ -47,6 +47,7 @@ export class RedisImport implements ImportSource {
     const sources = before === undefined ? [this.#first] : await this.#primaries(before, copier);
     const scans = sources.map((redis) => new Scan(redis, copier));
     for (const scan of scans) await scan.count(this.#url.database);
+    copier.expect(sources.length * dataBytesIn(info), 0);
     for (const scan of scans) await scan.copyKeys();
     const { libraries, losses } = await readExtras(sources);
     for (const code of libraries.values()) await copier.copyLibrary(code);
@@ -144,7 +145,7 @@ class Scan {
       }
       for (const [database, { keys }] of keyCountsIn(textOf(info))) this.#sizes.set(database, keys);
     }
-    for (const size of this.#sizes.values()) this.#copier.report.expected += size;
+    for (const size of this.#sizes.values()) this.#copier.expect(0, size);
   }
 
   async copyKeys(): Promise<void> {

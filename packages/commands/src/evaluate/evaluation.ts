@@ -55,7 +55,7 @@ import { OpUnit } from './op-unit.js';
 import type { KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
 import { ForeignKey, ownedBounds } from './owned-slots.js';
-import { inSmallerLayout, reserveCommand, smallestCommand } from './restoring.js';
+import { inSmallerLayout, reserveCommand, roomReply, smallestCommand } from './restoring.js';
 import { replay, StagedUnit } from './staged-unit.js';
 import { isConditional, takes } from './taking.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
@@ -610,6 +610,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#authorizeWrite(tag);
     const { before, arrival } = this.environment.view.arrivalOf?.(tag, revision) ?? {};
     return [this.shard(), ...[before, arrival].map((id) => (id ? [id.term, id.number] : []))];
+  }
+
+  room(key: Bytes): Reply {
+    return roomReply(this.overlay, storedKeyOf(this.keyspace.index, key), this.bytesLeft);
   }
 
   stamp(): Reply {

@@ -72,14 +72,16 @@ export class DryRun implements Destination {
 
   /**
    * Keeps only what later commands build on: a list's last position, and a stream's metadata and
-   * groups. A sorted set must keep an even number of elements.
+   * groups. A sorted set must keep an even number of elements. A sixteenth stays, or the
+   * overhead of a large collection would be counted again.
    */
   #shorten(stored: Bytes): void {
     const value = this.#keys.keyView().lookup(stored, false);
     if (value?.elements === undefined || value.dataBytes <= KEPT_BYTES_MAX) return;
     const { elements, type } = value;
-    const [start, end] =
-      type === 'stream' ? [1, elements.rank(AFTER_ENTRIES)] : [0, elements.size - 2];
+    const [start, last] =
+      type === 'stream' ? [1, elements.rank(AFTER_ENTRIES)] : [0, elements.size];
+    const end = last - 2 * Math.ceil(last / 32);
     if (start >= end) return;
     const bytes = this.#drop(EffectKind.DELETE_ELEMENTS, stored, start, end);
     this.#droppedBytes.set(stored, (this.#droppedBytes.get(stored) ?? 0) + bytes);

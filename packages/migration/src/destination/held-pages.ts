@@ -1,22 +1,28 @@
 /** A queue of one key's unwritten pages, which knows the memory that they need in a cluster. */
 import { deserialize, serialize } from 'node:v8';
+import type { CommandArgs } from '@cashe/codec';
 import { commandsOf, type Page, Skip } from '../page.js';
 import { listOf } from '../source/redis-source.js';
 import type { DryRun } from './dry-run.js';
 import { openDryRun } from './open-dry-run.js';
 import { rejectionOf } from './page-writer.js';
+import { Spool } from './spool.js';
 
 export class HeldPages {
   bytes = 0;
   readonly #meter: DryRun;
   /** Serialized, because a large key would exhaust the JavaScript heap. */
-  readonly #pages: { readonly content: Buffer; readonly bytes: number }[] = [];
+  readonly #pages: { readonly read: () => Buffer; readonly bytes: number }[] = [];
+  readonly #spool = new Spool();
+  readonly #setup: CommandArgs[];
 
-  static async create(valueBytesMax: number): Promise<HeldPages> {
-    return new HeldPages(await openDryRun(valueBytesMax));
+  /** `setup` follows the first page, which is measured under the empty name. */
+  static async create(valueBytesMax: number, setup: CommandArgs[]): Promise<HeldPages> {
+    return new HeldPages(await openDryRun(valueBytesMax), setup);
   }
 
-  private constructor(meter: DryRun) {
+  private constructor(meter: DryRun, setup: CommandArgs[]) {
+    this.#setup = setup;
     this.#meter = meter;
   }
 
@@ -32,7 +38,8 @@ export class HeldPages {
   async push(page: Page): Promise<void> {
     if (page.items.length === 0) return;
     const before = this.#meter.unfinishedBytes;
-    const unit = { commands: commandsOf(page, '', 0), isTransaction: true, watches: [] };
+    const commands = [...commandsOf(page, '', 0), ...this.#setup.splice(0)];
+    const unit = { commands, isTransaction: true, watches: [] };
     const reply = await this.#meter.write(unit, 0, '');
     const errors = listOf(reply).flatMap((one) => rejectionOf(one) ?? []);
     const rejection =
@@ -42,17 +49,21 @@ export class HeldPages {
     // The page of a consumer group fails here if its stream was written before the queue began.
     const isMeasured = errors.length === 0;
     const bytes = isMeasured ? this.#meter.unfinishedBytes - before : 2 * content.length;
-    this.#pages.push({ content, bytes });
+    this.#pages.push({ read: this.#spool.keep(content), bytes });
     this.bytes += bytes;
   }
 
   shift(): Page {
-    const { content, bytes } = this.#pages.shift()!;
+    const { read, bytes } = this.#pages.shift()!;
     this.bytes -= bytes;
-    return deserialize(content);
+    return deserialize(read());
   }
 
   all(): Page[] {
-    return this.#pages.map(({ content }) => deserialize(content));
+    return this.#pages.map(({ read }) => deserialize(read()));
+  }
+
+  close(): void {
+    this.#spool.close();
   }
 }

@@ -9,6 +9,7 @@ import { bytesOf, PAGE_BYTES, PAGE_ITEMS_MAX, type Page, Skip, type SourceKey } 
 import { unlessFailed } from './cluster-usage.js';
 import { type Destination, withReserve } from './destination.js';
 import { HeldPages } from './held-pages.js';
+import { roomOf } from './key-room.js';
 import { EVICTED, expiryCommand, isOutOfMemory, PageWriter, rejectionOf } from './page-writer.js';
 import { COPY_TTL_MS, type Staging } from './staging.js';
 
@@ -22,12 +23,21 @@ const AMPLE_BYTES = 256 * 1024 * 1024;
 const SIZE_TOLERANCE = 1 + 1 / 64;
 /** At most what the encoding adds to each field of an element. */
 const FIELD_OVERHEAD_BYTES = 8;
+/** The consumers' reserve is at most this part of a cache, or this size. */
+const RESERVE_PART = 1 / 32;
+const RESERVE_BYTES = 256 * 1024;
+/** A new key of up to this part of its room leaves enough for the run's concurrent writes. */
+const SHARED_PART_MAX = 1 / 16;
+const NO_ROOM = 'the key would not fit cache.max_bytes even after evictions (OOM)';
 
 export interface KeyOptions {
   /** A dry run has none, and writes in place. */
   readonly staging?: Staging | undefined;
   readonly ifAbsent?: boolean;
   readonly tags?: readonly Bytes[];
+  /** Whether the destination uses the consumers' reserve, and gives a key its smaller layout. */
+  readonly usesReserve?: boolean;
+  readonly choosesLayout?: boolean;
 }
 
 /** `kept` means that an existing key stays as it is. */
@@ -83,29 +93,39 @@ export class KeyWriter {
 
   /** Follows the last page, and fails like `write`. */
   async finish(): Promise<WriteOutcome> {
-    const { ifAbsent, staging } = this.#options;
+    const { staging } = this.#options;
     if (staging === undefined) return this.#outcome;
     const first = this.#first;
     if (first !== undefined) {
-      if (!ifAbsent && (await staging.shared(() => this.#writeWhole(first)))) return this.#outcome;
+      const outcome = await staging.shared(() => this.#writeSmall(staging, first));
+      if (outcome !== undefined) return outcome;
       await this.#startCopy(staging);
     }
     if (this.#isKept) return 'kept';
     const held = this.#held;
     if (held === undefined) return staging.shared(() => this.#publish(staging));
-    return staging.exclusively(() =>
-      // A signal may end the process right after this step, so a lost key is reported within it.
-      this.#writeHeld(staging, held).catch(async (error: unknown) => {
-        await this.discard();
-        throw error;
-      }),
-    );
+    const isNew = this.#oldBytes === 0 && !this.#writer.hasWritten;
+    const room = isNew
+      ? await roomOf(this.#destination, this.#database, this.#source.key)
+      : undefined;
+    const written =
+      held.bytes < SHARED_PART_MAX * (room?.bytes ?? 0)
+        ? staging.shared(() => this.#writeRest(staging, held))
+        : staging.exclusively(() =>
+            // A signal may end the process right after this step, so a lost key is reported within it.
+            this.#writeHeld(staging, held).catch(async (error: unknown) => {
+              await this.discard();
+              throw error;
+            }),
+          );
+    return written.finally(() => held.close());
   }
 
   /** Removes what has been written, and warns if the old value is gone too. */
   async discard(): Promise<void> {
     const { key } = this.#source;
     const writer = this.#writer;
+    this.#held?.close();
     let isLost = this.#isOldDeleted || writer.hasReplaced;
     if (writer.key !== key) await this.#options.staging?.drop(writer.key);
     else if (writer.hasWritten) await this.#call('DEL', key);
@@ -124,9 +144,17 @@ export class KeyWriter {
     return this.#options.ifAbsent === true && this.#oldBytes > 0;
   }
 
+  /** Resolves to undefined if the pages need several transactions. */
+  async #writeSmall(staging: Staging, pages: readonly Page[]): Promise<WriteOutcome | undefined> {
+    if (!this.#options.ifAbsent) return (await this.#writeWhole(pages)) ? this.#outcome : undefined;
+    if ((await this.#presentBytes()) > 0) return 'kept';
+    this.#nameCopy(staging);
+    return (await this.#writeWhole(pages)) ? this.#publish(staging) : undefined;
+  }
+
   /** Resolves to false if the pages need several transactions. */
   async #writeWhole(pages: readonly Page[]): Promise<boolean> {
-    const rejection = await this.#writer.tryWrite(pages);
+    const rejection = await this.#writer.tryWrite(pages, this.#source.expiresAtMs === undefined);
     if (rejection === undefined) return true;
     const isOneItem = pages.length === 1 && pages[0]!.items.length === 1;
     if (isOneItem || isOutOfMemory(rejection)) throw new Skip(rejection);
@@ -140,24 +168,38 @@ export class KeyWriter {
     for (const page of pages) await this.#stage(staging, page);
   }
 
-  /** If memory is short, holds back as much of the new value as the old one occupies. */
+  /**
+   * If memory is short, holds back as much of the new value as the old one occupies. If the cluster
+   * would evict for it, holds back all of it, because only the whole shows whether it can fit.
+   */
   async #stage(staging: Staging, page: Page): Promise<void> {
     if (this.#isKept) return;
     const oldBytes = this.#oldBytes;
-    if (this.#held === undefined && oldBytes > 0) {
+    if (this.#held === undefined && (oldBytes > 0 || staging.evicts)) {
       const { bytes, entries } = await staging.recentRoom();
       // If no further key fits, not even the start of the copy does.
       const mayCopy = entries > 0 || this.#writer.hasWritten;
       this.#heldBytesMax = oldBytes * SIZE_TOLERANCE + (mayCopy ? 0 : bytes);
       if (!mayCopy || bytes < oldBytes + AMPLE_BYTES)
-        this.#held = await HeldPages.create(staging.valueBytesMax);
+        this.#held = await this.#startHolding(staging);
     }
     const held = this.#held;
     if (held === undefined) return staging.shared(() => this.#copy(staging, page));
     await held.push(page);
-    while (held.bytesAfterFirst > this.#heldBytesMax) {
+    const bytesMax = staging.bytesMax * (1 + RESERVE_PART) + RESERVE_BYTES;
+    if (staging.evicts && held.bytes > bytesMax) throw new Skip(NO_ROOM);
+    while (!staging.evicts && held.bytesAfterFirst > this.#heldBytesMax) {
       await staging.shared(() => this.#copy(staging, held.shift()));
     }
+  }
+
+  #startHolding({ valueBytesMax }: Staging): Promise<HeldPages> {
+    const { choosesLayout, tags = [] } = this.#options;
+    return HeldPages.create(valueBytesMax, [
+      ['PEXPIRE', '', String(COPY_TTL_MS)],
+      ...(tags.length > 0 ? [['SETTAGS', '', ...tags]] : []),
+      ...(choosesLayout ? [['CASHE.SMALLEST']] : []),
+    ]);
   }
 
   async #writeHeld(staging: Staging, held: HeldPages): Promise<WriteOutcome> {
@@ -165,25 +207,56 @@ export class KeyWriter {
     const free = (await staging.usage.read())?.freeForKey;
     const hasCopy = this.#writer.key !== key;
     if (free && (held.bytes * SIZE_TOLERANCE > free.bytes || (!hasCopy && free.entries === 0))) {
-      const mayBeWhole = !hasCopy && this.#pages <= TIGHT_PAGES_MAX;
+      const mayBeWhole = !hasCopy && this.#oldBytes > 0 && this.#pages <= TIGHT_PAGES_MAX;
       if (mayBeWhole && (await this.#writeWhole(held.all()))) return this.#outcome;
+      const isKnownToFit = staging.evicts && (await this.#checkRoom(staging, held));
       // Applications may have shortened the old value meanwhile.
       const freedBytes = (await this.#presentBytes()) * SIZE_TOLERANCE;
-      // The cluster must first accept the part that may not fit.
+      // The old value stays while the part that may not fit is written.
       const bytesMax = held.bytes > free.bytes + freedBytes ? freedBytes : Infinity;
-      while (held.bytes > bytesMax) await this.#copy(staging, held.shift());
+      while ((isKnownToFit ? held.bytesAfterFirst : held.bytes) > bytesMax) {
+        await this.#copy(staging, held.shift());
+      }
       if (held.count > 0 && freedBytes > 0) {
         this.#warn('is missing until its new value is complete: there is no room for both values');
         this.#isOldDeleted = true;
         await this.#call('DEL', key);
       }
     }
+    return this.#writeRest(staging, held);
+  }
+
+  async #writeRest(staging: Staging, held: HeldPages): Promise<WriteOutcome> {
     while (held.count > 0) await this.#copy(staging, held.shift());
     return this.#publish(staging);
   }
 
-  async #copy(staging: Staging, page: Page): Promise<void> {
+  /** Throws a Skip if no eviction can make room for the key. Resolves to false if that is unknown. */
+  async #checkRoom(staging: Staging, held: HeldPages): Promise<boolean> {
     const { key, expiresAtMs } = this.#source;
+    const room = await roomOf(this.#destination, this.#database, key);
+    if (room === undefined) return false;
+    const copiedBytes = this.#writer.hasWritten ? await this.#presentBytes(this.#writer.key) : 0;
+    const bytes = held.bytes + (copiedBytes || staging.nameBytes(key, this.#database));
+    const usesReserve = this.#options.usesReserve || bytes <= this.#oldBytes * SIZE_TOLERANCE;
+    // Under `volatile-lru`, the keys with a TTL get half of the reserve in place of the room.
+    const bytesMax =
+      expiresAtMs === undefined
+        ? room.bytes + (usesReserve ? room.reserveBytes : 0)
+        : Math.max(room.bytes, room.reserveBytes / 2);
+    if (bytes > bytesMax) throw new Skip(NO_ROOM);
+    return true;
+  }
+
+  async #copy(staging: Staging, page: Page): Promise<void> {
+    // A replacement goes on, because the copy may already have displaced the old value.
+    if (staging.isStopping && this.#oldBytes === 0) throw new Skip('the run was interrupted');
+    this.#nameCopy(staging);
+    await this.#writer.write(page, this.#source.expiresAtMs === undefined);
+  }
+
+  #nameCopy(staging: Staging): void {
+    const { key } = this.#source;
     if (this.#writer.key === key) {
       this.#writer = this.#writerOf({
         key: staging.acquire(key, this.#database),
@@ -192,7 +265,6 @@ export class KeyWriter {
         },
       });
     }
-    await this.#writer.write(page, expiresAtMs === undefined);
   }
 
   async #publish(staging: Staging): Promise<WriteOutcome> {
@@ -233,8 +305,8 @@ export class KeyWriter {
     );
   }
 
-  async #presentBytes(): Promise<number> {
-    const bytes = await this.#call('MEMORY', 'USAGE', this.#source.key);
+  async #presentBytes(key: Bytes = this.#source.key): Promise<number> {
+    const bytes = await this.#call('MEMORY', 'USAGE', key);
     return typeof bytes === 'number' ? bytes : 0;
   }
 

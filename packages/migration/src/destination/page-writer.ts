@@ -59,12 +59,8 @@ export class PageWriter {
    * `volatile-lru`, keeps the key out of the reserve.
    */
   async write(page: Page, mayPersist = false): Promise<void> {
-    const rejection = await this.tryWrite([page]);
+    const rejection = await this.tryWrite([page], mayPersist);
     if (rejection === undefined) return;
-    if (mayPersist && this.#source.expiresAtMs !== undefined && isOutOfMemory(rejection)) {
-      this.#source = { key: this.key, expiresAtMs: undefined };
-      return this.write(page);
-    }
     const { items } = page;
     if (items.length === 1) throw new Skip(rejection);
     await this.write({ ...page, items: items.slice(0, items.length >> 1) }, mayPersist);
@@ -72,7 +68,7 @@ export class PageWriter {
   }
 
   /** Writes the pages in one transaction. Resolves to the reason if that has changed nothing. */
-  async tryWrite(pages: readonly Page[]): Promise<string | undefined> {
+  async tryWrite(pages: readonly Page[], mayPersist = false): Promise<string | undefined> {
     const { key } = this;
     const nowMs = Date.now();
     const writes = pages.flatMap((page) => {
@@ -90,6 +86,10 @@ export class PageWriter {
     const reply = await this.#send({ commands, isTransaction: true, watches: [] });
     const rejection = reply === undefined ? TOO_LARGE : rejectionOf(reply);
     if (rejection === undefined) this.#check(pages, listOf(reply ?? null));
+    else if (mayPersist && this.#source.expiresAtMs !== undefined && isOutOfMemory(rejection)) {
+      this.#source = { key, expiresAtMs: undefined };
+      return this.tryWrite(pages);
+    }
     return rejection;
   }
 

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import { type Bytes, quantity, unitOf } from '@cashe/codec';
 import type { ClusterClient, Io } from '../ports.js';
 import { abandonedCopies, RENEWAL_MS } from './abandoned-copies.js';
-import { ClusterUsage, type Room, statusOf, unlessFailed } from './cluster-usage.js';
+import { ClusterUsage, type Room, statusOf, type Usage, unlessFailed } from './cluster-usage.js';
 import { clusterDestination, type Destination } from './destination.js';
 import { StagingNames } from './staging-names.js';
 
@@ -13,16 +13,21 @@ export const COPY_TTL_MS = 600_000;
 /** Limit on each wait of a cleanup, because the cluster may be down. */
 const CLEANUP_MS = 5000;
 const READING_AGE_MS_MAX = 1000;
+/** A later name may have a longer number and hash tag, and is stored with its database. */
+const NAME_SLACK_BYTES = 8;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-type Limits = Pick<Staging, 'lruBytesMax' | 'valueBytesMax'>;
+type Target = Pick<Staging, 'before' | 'bytesMax' | 'evicts' | 'usage' | 'valueBytesMax'>;
 
 export class Staging {
   readonly usage: ClusterUsage;
   readonly io: Io;
   readonly valueBytesMax: number;
-  /** The cache's size if it may evict any key, and otherwise Infinity. */
-  readonly lruBytesMax: number;
+  /** The size of one node's cache. */
+  readonly bytesMax: number;
+  readonly evicts: boolean;
+  /** The usage before the first write. */
+  readonly before: Usage | undefined;
   readonly #destination: Destination;
   readonly #names: StagingNames;
   /** The temporary keys in use, with their databases. */
@@ -47,20 +52,39 @@ export class Staging {
     if (length > 0) {
       io.printError(`cashe: deleted ${quantity(length, 'temporary key')} of an interrupted run`);
     }
-    const isLru = cache?.evictionName === 'lru' || cache?.evictionName === 'unspecified';
+    const usage = new ClusterUsage(cluster);
     return new Staging(cluster, names, io, {
       valueBytesMax: limits?.valueBytesMax ?? Infinity,
-      lruBytesMax: isLru ? cache.bytesMax : Infinity,
+      bytesMax: cache?.bytesMax ?? Infinity,
+      evicts: cache?.evictionName !== 'noeviction',
+      usage,
+      before: await usage.read(),
     });
   }
 
-  private constructor(cluster: ClusterClient, names: StagingNames, io: Io, limits: Limits) {
+  private constructor(cluster: ClusterClient, names: StagingNames, io: Io, target: Target) {
     this.#destination = clusterDestination(cluster);
     this.#names = names;
-    this.usage = new ClusterUsage(cluster);
+    this.usage = target.usage;
     this.io = io;
-    this.valueBytesMax = limits.valueBytesMax;
-    this.lruBytesMax = limits.lruBytesMax;
+    this.valueBytesMax = target.valueBytesMax;
+    this.bytesMax = target.bytesMax;
+    this.evicts = target.evicts;
+    this.before = target.before;
+  }
+
+  get isStopping(): boolean {
+    return this.#isStopping;
+  }
+
+  async reportEvictions(command: string, source: string): Promise<void> {
+    const evicted = await this.usage.evictionsSince(this.before);
+    if (evicted === 0) return;
+    this.io.printError(
+      `cashe: warning: the cluster evicted ${quantity(evicted, 'key')} during the ${command}, ` +
+        `so writes that are newer than the ${source} may be lost; to prevent that, ` +
+        'first run: cashe config set cache.eviction noeviction',
+    );
   }
 
   /** However `work` ends, even by a signal, deletes its temporary keys and then calls `atEnd`. */
@@ -104,6 +128,11 @@ export class Staging {
     const name = this.#names.next(key, database);
     this.#copies.set(name, database);
     return name;
+  }
+
+  /** At least the length of the key's next temporary name. */
+  nameBytes(key: Bytes, database: number): number {
+    return this.#names.next(key, database).length + NAME_SLACK_BYTES;
   }
 
   release(name: Bytes): void {

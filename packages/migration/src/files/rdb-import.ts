@@ -1,26 +1,34 @@
 /** Copies an RDB file. It checks the whole file first, so a damaged one changes nothing. */
 import { type RdbPart, type RdbReader, readRdbFile } from '@cashe/commands';
 import { BATCH_BYTES_MAX, type Copier, type ImportSource } from '../copier.js';
+import type { Room } from '../destination/cluster-usage.js';
 import type { ImportReport } from '../import-report.js';
 import { bytesOf, PAGE_BYTES, PAGE_ITEMS_MAX } from '../page.js';
 import type { RdbInput } from './rdb-input.js';
 import { checkedParts, type KeyRecord, pageOf, pagesOf } from './rdb-pages.js';
 
 const BATCH_KEYS_MAX = 1000;
+const KEY_OVERHEAD_BYTES = 80;
+const ITEM_OVERHEAD_BYTES = 6;
+const TREE_FACTOR = 8 / 7;
 export const ONE_PRIMARY =
   'The file is from one primary of a cluster. Import the files of all primaries.';
 
 export class RdbImport implements ImportSource {
   readonly #input: RdbInput;
+  readonly #size: Room;
 
   /** Resolves to undefined if commands follow the RDB data, which makes the file an AOF. */
   static open(input: RdbInput, report: ImportReport): Promise<RdbImport | undefined> {
     return input.read(true, async (reader) => {
       const { size } = input;
-      let [count, isBase] = [0, false];
-      for (const { kind } of readRdbFile(reader, true)) {
-        if (kind === 'key') count += 1;
-        isBase ||= kind === 'aof';
+      let [bytes, entries, isBase] = [0, 0, false];
+      for (const record of readRdbFile(reader, true)) {
+        if (record.kind === 'key') {
+          entries += 1;
+          bytes += roughBytesOf(record);
+        }
+        isBase ||= record.kind === 'aof';
         report.checked(reader.offset / size);
       }
       if (!reader.isAtEnd()) {
@@ -31,17 +39,18 @@ export class RdbImport implements ImportSource {
       }
       if (isBase)
         report.leftOut('all later writes: this is the base of an AOF; import its directory');
-      report.expected += count;
-      return new RdbImport(input);
+      return new RdbImport(input, { bytes, entries });
     });
   }
 
-  private constructor(input: RdbInput) {
+  private constructor(input: RdbInput, size: Room) {
+    this.#size = size;
     this.#input = input;
   }
 
   copyTo(copier: Copier): Promise<void> {
     const { report } = copier;
+    copier.expect(this.#size.bytes, this.#size.entries);
     return this.#input.read(false, async (reader) => {
       const records = readRdbFile(reader, false);
       let batch: (() => Promise<boolean>)[] = [];
@@ -73,6 +82,18 @@ export class RdbImport implements ImportSource {
   close(): void {
     this.#input.close();
   }
+}
+
+/** Reads the key, and returns about the memory that it takes in a cluster. */
+function roughBytesOf({ key, parts }: KeyRecord): number {
+  let bytes = key.length + KEY_OVERHEAD_BYTES;
+  for (const part of parts) {
+    const itemBytes = bytesOf(pageOf(part)?.items[0] ?? []);
+    const copies = part.kind === 'scored' ? 2 : 1;
+    bytes +=
+      part.kind === 'string' ? itemBytes : copies * (itemBytes + ITEM_OVERHEAD_BYTES) * TREE_FACTOR;
+  }
+  return bytes;
 }
 
 /** A key of the file. A small one is read at once, so that many can be written concurrently. */

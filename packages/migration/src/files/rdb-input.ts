@@ -5,19 +5,16 @@ import {
   createWriteStream,
   existsSync,
   fstatSync,
-  mkdtempSync,
   openSync,
   readSync,
-  rmSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { type Bytes, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import { CommandError, errorCode, errorText, exitCodes, unreadable } from '@cashe/codec/failures';
 import { RdbError, RdbReader } from '@cashe/commands';
+import { openTemporary } from '../destination/spool.js';
 
 const CHUNK_BYTES = 256 * 1024;
 /** A listpack with an element of the largest size is somewhat larger itself. */
@@ -112,10 +109,7 @@ export class RdbInput {
   }
 
   static async #spool(name: string, stream: Readable, isGzip = false): Promise<RdbInput> {
-    const directory = mkdtempSync(join(tmpdir(), 'cashe-import-'));
-    const fd = openSync(join(directory, 'copy'), 'w+');
-    // The file has no name from here on, so nothing is left behind however the command ends.
-    rmSync(directory, { recursive: true });
+    const fd = openTemporary();
     const to = createWriteStream('', { fd, autoClose: false });
     await pipeline([stream, ...(isGzip ? [createGunzip()] : []), to]);
     return new RdbInput(name, fd);

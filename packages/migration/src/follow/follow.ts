@@ -6,6 +6,7 @@ import type { Io } from '../ports.js';
 import { addressOf } from '../source/connections.js';
 import type { Layout } from '../source/layout.js';
 import { LiveSource, type SourceOptions } from '../source/live-source.js';
+import { dataBytesIn, infoOf } from '../source/redis-info.js';
 import { isTransient, NotReady } from '../source/redis-source.js';
 import { Verifier } from '../verify/verifier.js';
 import { FailoverGuard } from './failover-guard.js';
@@ -55,6 +56,7 @@ export class FollowImport implements ImportSource {
   async copyTo(copier: Copier, clusterId = ''): Promise<void> {
     const { report } = copier;
     const first = await this.#retrying(() => this.#source.locate(), true);
+    await this.inspect(async (redis) => copier.expect(dataBytesIn(await infoOf(redis)), 0));
     const scope = `${clusterId}-${this.#options.url.database ?? 'all'}`;
     const journal = new JournalFiles(scope, this.#namesOf(first), (line) =>
       this.#io.printError(line),

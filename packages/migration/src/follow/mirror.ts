@@ -153,7 +153,7 @@ export class Mirror {
       for (const database of filled) this.#sweeps.add(database);
       for (const [database, { keys }] of counts) {
         server.scans.set(database, '0');
-        if (!this.#hasCopied) this.#copier.report.expected += keys;
+        if (!this.#hasCopied) this.#copier.expect(0, keys);
       }
       for (const database of this.#source.databases) {
         this.#enqueue(server, database, this.#copier.report.failedKeys(database));

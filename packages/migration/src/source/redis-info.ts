@@ -17,6 +17,12 @@ export function fieldIn(info: string, name: string): string | undefined {
   return new RegExp(`^${name}:(.*)`, 'm').exec(info)?.[1];
 }
 
+/** The memory that the server's keys take there, with its buffers. 0 if it is unknown. */
+export function dataBytesIn(info: string): number {
+  const bytesOf = (name: string): number => Number(fieldIn(info, name)) || 0;
+  return bytesOf('used_memory') - bytesOf('used_memory_startup');
+}
+
 export function offsetIn(info: string): number | undefined {
   const digits = /^master_repl_offset:(\d+)/m.exec(info)?.[1];
   return digits === undefined ? undefined : Number(digits);

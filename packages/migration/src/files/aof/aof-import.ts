@@ -62,8 +62,8 @@ export class AofImport implements ImportSource {
 
   async copyTo(copier: Copier): Promise<void> {
     const databases = Array.from({ length: DATABASE_COUNT }, (_, database) => database);
-    for (const database of databases)
-      copier.report.expected += Number(this.#run(['DBSIZE'], database));
+    copier.expect(this.#keys.bytes, 0);
+    for (const database of databases) copier.expect(0, Number(this.#run(['DBSIZE'], database)));
     for (const database of databases)
       await copyDatabase(this.#readable(database), copier, database);
     for (const code of this.#libraries.values()) await copier.copyLibrary(code);

@@ -52,8 +52,9 @@ export class PartWriter {
     const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;
     const source = { key: binaryOf(key), expiresAtMs };
     const tags = first.tags.map(binaryOfText);
-    const target = mayBeSmallerPlain(first) ? inSmallerLayout(destination) : destination;
-    this.#writer = new KeyWriter(target, database, source, { ...options, tags });
+    const choosesLayout = mayBeSmallerPlain(first);
+    const target = choosesLayout ? inSmallerLayout(destination) : destination;
+    this.#writer = new KeyWriter(target, database, source, { ...options, tags, choosesLayout });
     this.#savedAtMs = Date.now() - ageMs;
     this.#streamState = streamState.map((field) => binaryOf(field));
   }

@@ -86,7 +86,7 @@ export async function restore(
       settings === undefined || (current !== undefined && isAsLarge(settings, current));
     const staging = dryRun ? undefined : await Staging.open(kv, io);
     const usage = staging?.usage ?? new ClusterUsage(kv);
-    const before = await usage.read();
+    const before = staging?.before ?? (await usage.read());
     const run = new Restore(kv, io, total, queues, {
       dryRun,
       ifAbsent,
@@ -102,16 +102,9 @@ export async function restore(
       if (dryRun) await forEachBatch(selection, (batch) => run.preview(batch));
       else await run.writeAndVerify((each) => forEachBatch(selection, each));
     };
-    const reportEvictions = async (): Promise<void> => {
-      const evicted = await usage.evictionsSince(before);
-      if (evicted === 0) return;
-      io.printError(
-        `cashe: warning: the cluster evicted ${quantity(evicted, 'key')} during the restore, ` +
-          'so writes that are newer than the backup may be lost; to prevent that, ' +
-          'first run: cashe config set cache.eviction noeviction',
-      );
-    };
-    await (staging ? staging.run(work, reportEvictions) : work());
+    await (staging
+      ? staging.run(work, () => staging.reportEvictions('restore', 'backup'))
+      : work());
     const exitCode = await run.report();
     for (const difference of settings && current ? settingDifferences(settings, current) : []) {
       io.printError(`cashe: warning: ${difference}`);

@@ -87,9 +87,34 @@ describe.each([
       expect(await exec('TTL', 'list')).toBe(-1);
       expect(code === 0).toBe(mark === 'new');
       expect(/will not fit/.test(text)).toBe(load === 'restore' && mark === 'old');
-      expect(/no room for both/.test(text)).toBe(old === 2 && limit === 4.6);
+      expect(/no room for both/.test(text)).toBe(
+        old === 2 && limit === 4.6 && eviction === 'noeviction',
+      );
     },
   );
+
+  // Above 12 MiB, a replacement takes several steps, and above 16 MiB a temporary file.
+  it.each([
+    ['lru', 2, 0],
+    ['volatile-lru', 2, 0],
+    [load === 'restore' ? 'lru' : 'volatile-lru', 18, 0.1],
+  ])('under %s, evicts for %d MB over %d MB only if that fits', async (eviction, next, old) => {
+    await fill('list', 'new', next);
+    await run(save, file);
+    let bytes = Number(await exec('MEMORY', 'USAGE', 'list'));
+    await fill('list', 'old', old);
+    await fill('lasting', 'live', 0.5);
+    if (eviction !== 'lru') bytes += Number(await exec('MEMORY', 'USAGE', 'lasting'));
+    await exec('SET', 'session', 'x'.repeat(MB / 2), 'EX', 9999);
+    const before = [await keys(), await list()];
+    await configure({ eviction, max_bytes: bytes - 1 });
+    const { text } = await run(load, file);
+    for (const part of ['expect evictions', 'would not fit']) expect(text).toContain(part);
+    expect([await keys(), await list()]).toEqual(before);
+    await configure({ max_bytes: bytes + 128 });
+    expect((await run(load, file)).text).toMatch(/expect evictions.*the cluster evicted/s);
+    expect(await list()).toEqual(['new', next]);
+  });
 
   it('replaces a large key when the cache has room for no further key', async () => {
     await fill('list', 'new', 2);
