@@ -91,12 +91,12 @@ it('sends the skipped rest of a batch again, ahead of later calls on its key', a
   harness.set('l', 'e');
   await respond(0, count(1), SKIPPED, SKIPPED);
   await respond(1, count(2), count(3), count(4));
-  expect(await Promise.all(lengths)).toEqual([1, 2, 3, 4]);
   expect(batches()).toEqual([
     ['rpush l a', 'rpush l b', 'rpush l c'],
     ['rpush l b', 'rpush l c', 'rpush l d'],
     ['set l'],
   ]);
+  expect(await Promise.all(lengths)).toEqual([1, 2, 3, 4]);
 });
 
 it('fails it if a leader of an older release has run a later command on its key', async () => {

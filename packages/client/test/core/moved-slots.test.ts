@@ -356,6 +356,15 @@ describe('a write with the tag of an unfinished invalidation', () => {
     expect(sent()).toBe('AB');
   });
 
+  it('does not count the time for which other calls have held it', () => {
+    harness.submit(opFor.invalidateTag('green'));
+    harness.submit(tagged(opFor.set('C', new Uint8Array(0)), ['green']), { waitMs: 2_000 });
+    harness.time.advance(350);
+    expect(sent()).toBe('AB');
+    harness.time.advance(200);
+    expect(sent()).toBe('ABC');
+  });
+
   it('stops waiting once four newer invalidations are awaited', () => {
     const steps = Array.from('CDEF', (key) => {
       harness.submit(opFor.invalidateTag('red'));

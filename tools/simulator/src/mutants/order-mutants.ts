@@ -83,15 +83,15 @@ export const orderMutants: readonly Mutant[] = [
     breaks: 'a write does not wait for an invalidation of its tag that may be repeated',
     test: 'no key escapes its invalidation',
     isSimulated: false,
-    find: 'blocker ??= this.invalidations.blockerOf(call);',
-    put: 'blocker ??= undefined;',
+    find: 'if (this.#holdsForTags(call)) return false;',
+    put: 'if (!call.isWrite && this.#holdsForTags(call)) return false;',
   },
   {
     name: 'overtaken-invalidation-repeated',
     breaks: 'the repeat of an invalidation removes a later write of its client',
     test: 'repeats no invalidation that would undo a later write',
     isSimulated: false,
-    find: 'if (givesTags) this.invalidations.released(call);',
+    find: 'this.invalidations.released(call);',
     put: '',
   },
   {

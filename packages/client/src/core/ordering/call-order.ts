@@ -129,6 +129,7 @@ export class CallOrder {
   expectMoves(expectsMoves: boolean): void {
     if (expectsMoves === this.sessions.expectsMoves) return;
     this.sessions.expectsMoves = expectsMoves;
+    this.#sweepAtMs = -Infinity;
     this.recall();
   }
 
@@ -180,8 +181,10 @@ export class CallOrder {
       const { blocker, call } = wait;
       if (call.caller.deadlineMs <= nowMs) expire(call, blocker);
       isTooSlow ||= blocker?.isInvalidation === true;
-      if (!wait.isOverdue && call.tags.length > 0) this.#woken.push(call);
-      wait.isOverdue = true;
+      if (nowMs < wait.tagsEndMs) continue;
+      wait.tagsEndMs = Infinity;
+      wait.ignoresTags = true;
+      this.#woken.push(call);
     }
     // Invalidations are rarely repeated, so it is better to follow them than to time out.
     if (isTooSlow) this.expectMoves(false);
@@ -195,8 +198,9 @@ export class CallOrder {
     this.#sweepAtMs = Infinity;
     const { expectsMoves } = this.sessions;
     return this.#waiting.filter((wait) => {
-      const isWatched = !wait.isOverdue || (expectsMoves && wait.blocker?.isInvalidation);
-      const atMs = isWatched ? wait.atShareMs(TURNS_SHARE_MAX) : wait.call.caller.deadlineMs;
+      const takesTurns = expectsMoves && wait.blocker?.isInvalidation;
+      const endMs = takesTurns ? wait.atShareMs(TURNS_SHARE_MAX) : wait.call.caller.deadlineMs;
+      const atMs = Math.min(endMs, wait.tagsEndMs);
       this.#sweepAtMs = Math.min(this.#sweepAtMs, atMs);
       return atMs <= nowMs;
     });
@@ -218,20 +222,28 @@ export class CallOrder {
     call.session = this.sessions.of(call, group, routes);
     const isWrite = call.access === 'write';
     if (isWrite && call.holdsOthers && !isDirect(call.session)) this.#areAllDirect = false;
-    let blocker = isWrite && this.#areAllDirect ? undefined : this.#unfinished.blockerOf(call);
-    const givesTags = this.invalidations.concern(call);
-    // The invalidation may be waiting for a shard that is down.
-    if (givesTags && !this.#waiting.get(call)?.isOverdue) {
-      blocker ??= this.invalidations.blockerOf(call);
-    }
+    const blocker = isWrite && this.#areAllDirect ? undefined : this.#unfinished.blockerOf(call);
     if (blocker !== undefined) {
       this.#hold(call, blocker);
       return false;
     }
-    if (givesTags) this.invalidations.released(call);
+    if (this.invalidations.concern(call)) {
+      if (this.#holdsForTags(call)) return false;
+      this.invalidations.released(call);
+    }
     call.group = group;
     call.epoch = this.sessions.epoch;
     if (call.isWrite && call.session === ALONE) call.onSettled = this.#settled;
+    return true;
+  }
+
+  /** The time is limited, because the invalidation may be waiting for a shard that is down. */
+  #holdsForTags(call: OpCall): boolean {
+    const invalidation = this.invalidations.blockerOf(call);
+    if (invalidation === undefined || this.#waiting.get(call)?.ignoresTags) return false;
+    const wait = this.#hold(call, invalidation);
+    const limitMs = wait.atShareMs(TURNS_SHARE_MAX) - wait.sinceMs;
+    wait.tagsEndMs = Math.min(wait.tagsEndMs, this.#ports.nowMs() + limitMs);
     return true;
   }
 

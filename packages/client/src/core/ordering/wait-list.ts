@@ -8,8 +8,9 @@ export class Wait {
   notBeforeMs = 0;
   returned: ReturnedWrites | undefined = undefined;
   blocker: OpCall | undefined = undefined;
-  /** Whether it has lasted too long to take further turns with invalidations. */
-  isOverdue = false;
+  /** When a write stops waiting for the invalidations of its tags, once only those hold it. */
+  tagsEndMs: number = Infinity;
+  ignoresTags = false;
 
   constructor(call: OpCall, sinceMs: number) {
     this.call = call;
