@@ -6,7 +6,7 @@ import type { Destination } from './destination.js';
 const FLUSH_POLL_MS = 100;
 const FLUSH_POLLS_MAX = 300;
 
-export interface KeyRoom {
+interface KeyRoom {
   readonly bytes: number;
   readonly reserveBytes: number;
 }

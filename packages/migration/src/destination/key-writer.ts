@@ -112,7 +112,7 @@ export class KeyWriter {
       held.bytes < SHARED_PART_MAX * (room?.bytes ?? 0)
         ? staging.shared(() => this.#writeRest(staging, held))
         : staging.exclusively(() =>
-            // A signal may end the process right after this step, so a lost key is reported within it.
+            // A signal may end the process after this step, so a lost key is reported within it.
             this.#writeHeld(staging, held).catch(async (error: unknown) => {
               await this.discard();
               throw error;
@@ -231,7 +231,7 @@ export class KeyWriter {
     return this.#publish(staging);
   }
 
-  /** Throws a Skip if no eviction can make room for the key. Resolves to false if that is unknown. */
+  /** Throws a Skip if no eviction can make room for the key. Resolves to false if in doubt. */
   async #checkRoom(staging: Staging, held: HeldPages): Promise<boolean> {
     const { key, expiresAtMs } = this.#source;
     const room = await roomOf(this.#destination, this.#database, key);

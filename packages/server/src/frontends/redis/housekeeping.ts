@@ -5,7 +5,7 @@
 import type { Bytes, CommandArgs } from '@cashe/codec';
 
 /** Celery's keys may have the application's prefix. */
-const CELERY_KEY = /unacked_(mutex|index)$|_kombu\.binding\.|\.pidbox|celeryev[./]/;
+const CELERY_KEY = /unacked_(mutex|index)$|_kombu[.]binding[.]|\.pidbox|celeryev[./]/;
 const RQ_KEY = /^rq:(suspended$|groups$|workers$|workers?:|clean_registries:)/;
 const RQ_REGISTRY = /^rq:((wip|finished|failed|deferred):|queue:.*:intermediate$)/;
 /** Celery measures a queue together with its lists for other priorities, which have this mark. */
