@@ -118,7 +118,12 @@ export class SplitBudget {
       Math.abs(wanted - granted) <= (isWaiting ? 0 : Math.max(1, (total - need) / 4));
     if (granted > 0 && isBalanced && pool === grant.pool && grant.slots + granted === wanted + rest)
       return;
-    const isSoft = this.#isSoft(wanted - to.used, rest - from.used);
+    const isSoft = this.#isSoft(source, target, wanted >= to.used && rest >= from.used);
+    // Soft budgets stay above the data, so proposing lower ones again would change nothing.
+    const isKept = (slots: number, { budget, used }: Memory): boolean =>
+      budget === Math.max(slots, Math.min(budget, Math.ceil(used)));
+    if (isSoft && granted > 0 && pool === grant.pool && isKept(wanted, to) && isKept(rest, from))
+      return;
     this.#propose(source, { ...setBudget(rest, target.group, pool), isSoft });
     this.#propose(target, { ...setBudget(wanted), isSoft });
   }
@@ -138,9 +143,16 @@ export class SplitBudget {
     return { budget, used, need: Math.max(used, waiting), isWaiting: waiting > budget };
   }
 
-  /** Budgets evict only if they are meant to, because the data already exceeds one of them. */
-  #isSoft(...freeSlots: readonly number[]): true | undefined {
-    return this.#view !== undefined && freeSlots.every((free) => free >= 0) ? true : undefined;
+  /**
+   * Budgets evict only if the data exceeds one of them and the pair's nodes have no more memory for
+   * it. A pair can be full, or lose a slot to rounding, before it may take that memory.
+   */
+  #isSoft(source: Party, target: Party, fits: boolean): true | undefined {
+    if (this.#view === undefined) return undefined;
+    if (fits) return true;
+    const need = demandOf(source).used + demandOf(target).used + FREE_SLOTS_MIN;
+    const groups = [source.group, target.group];
+    return this.#view.resize(groups, 0, need, source.store.slotsPerNode()) >= need || undefined;
   }
 
   /**
@@ -163,7 +175,7 @@ export class SplitBudget {
     const isAlone = target.group === 0 && part.slots === target.store.slots.state.map.length;
     const budget = isAlone ? part.slots : finalBudget(grant.pool, part, rest);
     const left = rest.slots === 0 ? 0 : Math.max(1, grant.pool - budget);
-    const isSoft = this.#isSoft(budget - part.used, left - rest.used);
+    const isSoft = this.#isSoft(source, target, budget >= part.used && left >= rest.used);
     this.#propose(target, { ...setBudget(budget === part.slots ? 0 : budget), isSoft }, () => {
       this.#propose(source, { ...setBudget(left === rest.slots ? 0 : left), isSoft });
     });

@@ -6,6 +6,7 @@ import { planPlacement } from '../../src/placement/placement-plan.js';
 import { estimateBudgets } from '../../src/placement/shard-memory.js';
 import { finalBudget, SplitBudget, setBudget } from '../../src/placement/split-budget.js';
 import type { Replica } from '../../src/replica/replica.js';
+import { IN_1, IN_2 } from '../support/groups.js';
 
 /**
  * A leader that applies each control op at once, and reports the results when `settle` is called.
@@ -115,6 +116,53 @@ it('takes no memory for a new partner by a view from before their partnership', 
   expect([nextPool(), nextPool()]).toEqual([512, 512]);
   budget.observe(view);
   expect(nextPool()).toBeGreaterThanOrEqual(600);
+});
+
+describe.each(['prepare', 'finish'])('a full pair whose budgets are rounded in %s', (step) => {
+  it.each([
+    ['keeps room for its keys if its nodes have room', 100, 11],
+    ['stays within its pool if its nodes are full', 10, 10],
+  ])('%s', (_, freeSlots, slots) => {
+    // A slot holds four keys, so the shards use 4.25 and 5.25 of their 10 slots.
+    const drivers = [17, 21].map((length, at) => {
+      const driver = new Driver({ entriesMax: 4096 }, { groupId: at + 1, groupCount: 3 });
+      const keys = Array.from({ length }, (_key, n) => `{${[IN_1, IN_2][at]}}${n}`);
+      driver.write(keys.map((key) => setOp(key, 'value')));
+      return driver;
+    });
+    const pair = drivers.map((one) => ({ ...leaderOf(one), memory: { waitingSlots: 0 } }));
+    const budget = new SplitBudget();
+    budget.observe({ resize: (_groups, _budget, need) => Math.min(freeSlots, Math.ceil(need)) });
+    budget.prepare(...pair, []);
+    pair[0].settle();
+    drivers[0].control(setBudget(6, 2, 10));
+    drivers[1].control(setBudget(7));
+    budget[step](...pair, []);
+    for (const leader of pair) leader.settle();
+    expect(pair[0].store.slots.budget + pair[1].store.slots.budget).toBe(slots);
+  });
+});
+
+describe('group 0 gets all memory back after a cancelled first split', () => {
+  function shrunken() {
+    const driver = new Driver({});
+    driver.control(setBudget(400));
+    return leaderOf(driver);
+  }
+
+  it('when the last slots return to it', () => {
+    const slots = { count: 0, state: { grant: { pool: 400 } } };
+    const [emptied, meta] = [{ store: { slots, slotsNeeded: () => 0 } }, shrunken()];
+    new SplitBudget().finish(emptied, meta);
+    expect(meta.store.slots.budget).toBe(1024);
+  });
+
+  it('if the split has ended before that', () => {
+    const meta = shrunken();
+    expect(meta.store.slots.budget).toBe(400);
+    new SplitBudget().release(meta, meta.store.groups());
+    expect(meta.store.slots.budget).toBe(1024);
+  });
 });
 
 it.each([
