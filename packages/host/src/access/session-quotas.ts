@@ -122,6 +122,8 @@ export class SessionQuotas implements SessionWatcher {
 
   /** Reserves quota for a session about to be opened. On success the caller must call `opened`. */
   open(origin: Origin): OpRejection | undefined {
+    // The results of clients that have exited would make all others close their sessions for ever.
+    if (!this.#store.hasRoomForIdleResults()) this.#evictIdle();
     if (take(this.#sessions, origin, 1)) return undefined;
     return this.#rejection(this.#sessions);
   }
@@ -182,19 +184,21 @@ export class SessionQuotas implements SessionWatcher {
     return held;
   }
 
+  #evictIdle(): void {
+    if (this.#evicted.size > 0) return;
+    for (const { id, owner } of this.#store.idleSessions(this.#clusterTimeMs(), EVICTED_MAX)) {
+      this.#evicted.add(id);
+      const control = { kind: 'closeSession', session: id, principal: owner } as const;
+      this.#evict(control, () => this.#evicted.delete(id));
+    }
+  }
+
   /**
    * Builds the over-quota error and starts evicting idle sessions. The code is the retryable BUSY
    * while evictions are in flight, and RESOURCE_EXHAUSTED if no session is idle.
    */
   #rejection(quotas: Quotas): OpRejection {
-    if (this.#evicted.size === 0) {
-      const idle = this.#store.idleSessions(this.#clusterTimeMs(), EVICTED_MAX);
-      for (const { id, owner } of idle) {
-        this.#evicted.add(id);
-        const control = { kind: 'closeSession', session: id, principal: owner } as const;
-        this.#evict(control, () => this.#evicted.delete(id));
-      }
-    }
+    this.#evictIdle();
     if (this.#evicted.size === 0)
       return { code: Code.RESOURCE_EXHAUSTED, message: quotas.rejection };
     return {

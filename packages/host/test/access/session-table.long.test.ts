@@ -20,6 +20,24 @@ import { HostCluster } from '../support/host-cluster.js';
 const sessionBytesMax = BOUND * 1024;
 const PIPELINED = 60;
 
+it('frees the results of clients that have exited, so that others keep their sessions', async () => {
+  const { sim, leader, honest } = await place(undefined, {
+    sessionBytesMax,
+    sessionIdleMs: 60_000,
+  });
+  const swap = { ...set('page', 'x'.repeat(20_000)), returnPrevious: true };
+  const keepsResults = async (): Promise<boolean> => {
+    const client = new HostClient(sim);
+    await client.open(leader);
+    return (await client.write(leader, [swap])).keepsResults === true;
+  };
+  await honest.open(leader);
+  await honest.write(leader, [swap]);
+  const kept = [await keepsResults(), await keepsResults(), await keepsResults()];
+  await sim.time.run(61_000);
+  expect([...kept, await keepsResults()]).toEqual([true, true, false, true]);
+});
+
 describe('a greedy client cannot fill the session table', () => {
   it('by resending many executed batches at once', async () => {
     const here = await place(undefined, { sessionBytesMax });
@@ -136,6 +154,7 @@ it('a failed eviction of idle sessions is retried at the next rejection', () => 
     settings: () => ({ sessionsMax: 1 }),
     sessionBytesMax: () => sessionBytesMax,
     watchSessions: () => undefined,
+    hasRoomForIdleResults: () => true,
     idleSessions: () => [{ id: 1, owner: 'client/idle' }],
   };
   const evict = (_: unknown, done: () => void) => void ended.push(done);
