@@ -9,6 +9,10 @@ const args = process.argv.slice(2);
 const { looksLikeServe, relaunchWithV8Options } = await import(
   '../dist/cli/commands/serve/v8-relaunch.js'
 );
-if (looksLikeServe(args)) relaunchWithV8Options();
+if (looksLikeServe(args)) {
+  relaunchWithV8Options();
+  const { useCompileCache } = await import('../dist/cli/commands/serve/compile-cache.js');
+  useCompileCache();
+}
 const { main } = await import('../dist/cli/main.js');
 await main(args);
