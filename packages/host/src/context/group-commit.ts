@@ -89,6 +89,11 @@ export class GroupCommit {
     this.#sinceMs = Math.min(this.#sinceMs + ms, this.#nowMs());
   }
 
+  /** Whether `flush` would start a write. */
+  get isDue(): boolean {
+    return !this.#failed && this.#inFlight.length === 0 && this.#pending.length > 0;
+  }
+
   get idle(): boolean {
     return this.#inFlight.length === 0 && this.#pending.length === 0;
   }
@@ -184,7 +189,7 @@ export class GroupCommit {
 
   /** Starts the next write, of about one block, unless one is in flight. */
   flush(): void {
-    if (this.#failed || this.#inFlight.length > 0 || this.#pending.length === 0) return;
+    if (!this.isDue) return;
     let bytes = 0;
     let count = 0;
     for (const chunk of this.#pending) {

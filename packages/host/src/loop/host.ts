@@ -354,6 +354,11 @@ export class Host {
   }
 
   #finish(hasMore: boolean): void {
+    // Otherwise a restart could replay one shard's growth, but not the last entry of a quiet shard,
+    // which has released the memory for it.
+    if (this.replicas.size > 1 && this.commit.isDue) {
+      for (const replica of this.replicas.values()) replica.saveCommitIndex();
+    }
     this.commit.flush();
     const { clock } = this.#ports;
     const nowMs = clock.nowMs();

@@ -171,14 +171,18 @@ export class Placement {
     return undefined;
   }
 
-  /** Whether the data that cannot be evicted fits. Splits and merges have made room already. */
+  /**
+   * Whether the data that cannot be evicted fits. A split's target is empty, but a merge's may have
+   * grown since the reports by which the merge was chosen.
+   */
   #hasRoom(nodeUid: string, added: number): boolean {
     const { store } = this.#meta;
     const hosted = store.placement().flatMap((one) => (one.nodeUid === nodeUid ? one.group : []));
     const demands = [added, ...hosted].flatMap((one) => this.#parts.reported(one)?.demand ?? []);
     let load = 0;
     for (const one of demands) load += one.pinnedSlots / (one.slotsPerNode ?? nodeBudget(store));
-    return load <= OVERBOOKED_MAX || store.settings().nextKeyGroups === '';
+    const isMerging = mergeTarget(store.groups()) !== undefined;
+    return load <= OVERBOOKED_MAX || (!isMerging && store.settings().nextKeyGroups === '');
   }
 
   /**

@@ -5,6 +5,7 @@
 import type { HardState, Message, Ready } from '@cashe/raft';
 import type { CommitClient } from '../context/group-commit.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
+import { emptyRecords } from '../storage-ports.js';
 
 type Owner = CommitClient & ReplicaView<'persisted'>;
 
@@ -49,6 +50,15 @@ export class Outbox {
     // If no WAL write is pending for this replica, nothing needs to be waited for: release the
     // messages now.
     if (this.#commitNumber <= this.#durableNumber) this.release(this.#commitNumber);
+  }
+
+  /** Queues the commit index for the WAL, unless it is there already. */
+  saveCommitIndex(): void {
+    if (this.#lazy === undefined) return;
+    const { group, replicaId } = this.#replica;
+    const records = { ...emptyRecords(group, replicaId), hardState: this.#lazy };
+    this.#lazy = undefined;
+    this.#context.commit.add(this.#replica, records, 0);
   }
 
   #persist(ready: Ready): void {

@@ -332,6 +332,10 @@ export class Replica implements ReplicaView {
 
   // ---- the steps of a main loop iteration, in order ----
 
+  saveCommitIndex(): void {
+    this.#outbox.saveCommitIndex();
+  }
+
   /** Called when every Raft Ready up to `number` is durable in the WAL. */
   durable(number: number): void {
     this.#outbox.release(number);
