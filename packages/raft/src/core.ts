@@ -37,6 +37,11 @@ export interface RaftCore extends Omittable<AddedMethods> {
    * on this tick: a leader then sends its own too, so that they all share one frame.
    */
   tick(isBeat?: boolean): void;
+  /**
+   * How many of the next ticks will produce no output. The driver may run those late and together,
+   * but before any other input.
+   */
+  idleTicks?(): number;
   /** Whether this replica is a voter in the latest configuration of its log. */
   readonly hasVote: boolean;
   /** Handles one message from a peer. Stale or misaddressed messages are ignored. */

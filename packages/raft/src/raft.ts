@@ -10,6 +10,7 @@ import {
 } from './election.js';
 import { assert } from './errors.js';
 import { commitEntry, needsSnapshot } from './follower.js';
+import { idleTicks } from './idle.js';
 import {
   type Checkpoint,
   checkCheap,
@@ -85,6 +86,10 @@ export class Raft implements RaftCore {
     if (this.#state.role === 'leader') tickLeader(this.#state, isBeat);
     else tickElection(this.#state);
     checkCheap(this.#state);
+  }
+
+  idleTicks(): number {
+    return this.hasReady() ? 0 : idleTicks(this.#state);
   }
 
   get hasVote(): boolean {

@@ -37,6 +37,7 @@ import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
 import { untilCancelled } from './admin-retry.js';
 import { DesiredState, type SettingsRule } from './desired-state.js';
+import { PlannerPace } from './planner-pace.js';
 
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
 type Done = (response: AdminResponse) => void;
@@ -53,6 +54,7 @@ interface Wait {
 }
 
 interface AdminParts extends AdmissionParts, AutoRemoveParts {
+  readonly wake: () => void;
   readonly tlsOn: boolean;
   readonly settingsError?: SettingsRule | undefined;
   readonly ownMemoryBudget: Room;
@@ -82,6 +84,7 @@ const NOBODY: ReadonlySet<ReplicaId> = new Set();
 
 export class Admin {
   readonly departures: Departures;
+  readonly pace: PlannerPace = new PlannerPace();
   readonly #parts: AdminParts;
   readonly #meta: Replica;
   readonly #admission: Admission;
@@ -133,6 +136,10 @@ export class Admin {
     return [...this.#regrouping.waitsFor, ...shards, ...this.#placement.waitsFor, ...leavingNodes];
   }
 
+  get hasWaits(): boolean {
+    return this.#waits.length > 0;
+  }
+
   get delaysJoiningNodes(): boolean {
     return this.#splits.delaysJoiningNodes;
   }
@@ -150,6 +157,8 @@ export class Admin {
   execute(call: AdminCall, caller: AdminContext, respond: Done): void {
     const { deadlineMs } = caller;
     const done = untilCancelled(caller.signal, respond);
+    this.#parts.wake();
+    this.pace.notify();
     if (call.kind === 'transferLeadership') {
       this.#transfer(call.group, call.nodeId, caller, done);
     } else if (call.kind === 'planSplit') {
@@ -193,13 +202,21 @@ export class Admin {
 
   /**
    * Called once per host tick. Completes waiting calls, and advances cluster changes every
-   * `membershipMs`.
+   * `membershipMs` unless nothing has changed.
    */
   tick(): void {
     this.checkWaits();
     const nowMs = this.#parts.clock.nowMs();
     if (nowMs - this.#steppedAtMs < this.#parts.membershipMs) return;
     this.#steppedAtMs = nowMs;
+    if (!this.pace.take(this.#parts.replicas(), nowMs)) return;
+    this.#plan();
+    const isResharding = this.#meta.store.groups().split !== undefined;
+    const hasWork = this.hasWaits || isResharding || (this.#meta.leads && this.waitsFor.length > 0);
+    if (hasWork) this.pace.keepRunning(nowMs);
+  }
+
+  #plan(): void {
     this.departures.step();
     for (const replica of this.#parts.replicas()) {
       this.#step(replica);

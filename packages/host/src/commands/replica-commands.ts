@@ -136,6 +136,8 @@ export class ReplicaCommands {
 
   chargeStaleSteps(steps: number): void {
     this.#staleStepsLeft -= steps;
+    // A sleeping loop would renew the budget too late.
+    if (this.#staleStepsLeft < STALE_STEPS_PER_TICK / 2) this.#context.wake();
   }
 
   get keyObserver(): KeyUseObserver | undefined {

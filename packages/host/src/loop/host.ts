@@ -23,7 +23,6 @@ import type {
   ReplicaAddress,
   Scheduler,
   SnapshotSink,
-  TimerHandle,
   Transport,
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -33,6 +32,7 @@ import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 import { RunningReplicas } from './running-replicas.js';
 import { TermFilter } from './term-filter.js';
+import { Ticker } from './ticker.js';
 
 interface HostPorts {
   readonly config: HostConfig;
@@ -68,8 +68,10 @@ interface HostPorts {
   readonly observer?: HostObserver;
   readonly tracer?: HostTracer;
   readonly activity?: ActivityObserver;
-  /** Called once per tick, after the replicas have ticked. */
-  readonly onTick: () => void;
+  /** Called after the replicas have ticked. After a sleep, one call stands for several `ticks`. */
+  readonly onTick: (ticks: number) => void;
+  /** Whether `onTick` and `onTurn` have only periodic work. */
+  readonly isIdle: () => boolean;
   /** Called at the end of each loop iteration. Returning true schedules another one immediately. */
   readonly onTurn: () => boolean;
 }
@@ -92,10 +94,11 @@ export class Host {
   readonly #terms: TermFilter;
   #scheduled = false;
   #isTurning = false;
-  #ticker: TimerHandle | undefined;
-  /** When the next tick is due, and when the last one ran. */
-  #nextTickMs = 0;
-  #tickedAtMs = 0;
+  readonly #ticker: Ticker;
+  /** The ticks that only the Raft cores have had so far. */
+  #sleptTicks = 0;
+  /** A busy loop considers sleeping only once per tick. */
+  #maySleep = false;
   #ticks = 0;
   #beatAtMs = 0;
   #quietTurns = 0;
@@ -115,6 +118,8 @@ export class Host {
   constructor(ports: HostPorts) {
     this.#ports = ports;
     this.#terms = new TermFilter(ports.clock, ports.log);
+    const { clock, config, scheduler } = ports;
+    this.#ticker = new Ticker({ clock, scheduler, tickMs: config.tickMs, wake: () => this.wake() });
     this.commit = new GroupCommit({
       wal: ports.wal,
       nowMs: () => ports.clock.nowMs(),
@@ -193,9 +198,13 @@ export class Host {
     return this.#stallCount;
   }
 
+  get isAsleep(): boolean {
+    return this.#ticker.isAsleep;
+  }
+
   add(replica: Replica): void {
-    this.#replicas.add(replica);
     this.wake();
+    this.#replicas.add(replica);
   }
 
   /** Stops the group's replica and discards its queued writes. */
@@ -204,21 +213,21 @@ export class Host {
   }
 
   start(): void {
-    this.#tickedAtMs = this.#ports.clock.nowMs();
-    this.#nextTickMs = this.#tickedAtMs + this.#ports.config.tickMs;
-    this.#ticker = this.#ports.scheduler.every(this.#ports.config.tickMs, () => this.wake());
+    this.#ticker.start();
     this.wake();
   }
 
   /** Stops the main loop permanently. */
   stop(): void {
     this.#stopped = true;
-    this.#ticker?.cancel();
+    this.#ticker.stop();
   }
 
+  /** Schedules a turn. Outside one, call this before giving a Raft core any input. */
   wake(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
+    if (this.#ticker.isAsleep) this.#endSleep();
     const { scheduler } = this.#ports;
     if (scheduler.soon !== undefined && this.#mayRunImmediately())
       scheduler.soon(() => this.#turn(true));
@@ -234,7 +243,7 @@ export class Host {
   #mayRunImmediately(): boolean {
     if (this.#isTurning || this.#quietTurns > 0) return false;
     if (this.replicas.size > 1 && !this.#hasOnlyShard) return false;
-    return this.#ports.clock.nowMs() < this.#nextTickMs;
+    return !this.#ticker.isDue;
   }
 
   fatal(error: Error): void {
@@ -251,6 +260,7 @@ export class Host {
       return;
     }
     if (message.kind === 'pauseNotice' || message.kind === 'pauseResponse') {
+      this.wake();
       if (group === 0) this.pauses.receive(message);
       return;
     }
@@ -284,6 +294,7 @@ export class Host {
   }
 
   unreachable({ group, replicaId }: ReplicaAddress): void {
+    if (this.isAsleep) this.wake();
     this.#replicas.one(group, ({ raft }) => raft.reportUnreachable(replicaId));
   }
 
@@ -292,9 +303,9 @@ export class Host {
    * start an election early.
    */
   connectionRefused({ group, replicaId }: ReplicaAddress): void {
+    this.wake();
     if (group === 0) this.pauses.died(replicaId);
     this.#replicas.one(group, ({ raft }) => raft.forgetLeader(replicaId));
-    this.wake();
   }
 
   #pauseEnded(pause: Pause): void {
@@ -335,7 +346,7 @@ export class Host {
   #run(isImmediate: boolean): void {
     this.commit.deliver((group, step) => this.#replicas.one(group, step));
     const hasReceived = this.#replicas.each((replica) => replica.stepInbox());
-    const isTickDue = !isImmediate && this.#maybeTick();
+    const isTickDue = this.#maybeTick(isImmediate);
     const more = this.pauses.step() || isTickDue || hasReceived;
     const busySinceMs = this.#ports.clock.nowMs();
     const sentEntries = this.#replicas.each((replica) => {
@@ -370,46 +381,83 @@ export class Host {
     const more = this.#ports.onTurn() || hasWork || hasMore;
     if (this.#quietTurns > 0) this.#endQuietTurn();
     if (more) this.wake();
+    this.#ticker.sleep(this.#maySleep && !this.#scheduled ? this.#idleTicks() : 0);
+    this.#maySleep = this.#ticker.isAsleep;
+  }
+
+  /** How many of the next ticks have nothing to do but count. */
+  #idleTicks(): number {
+    if (this.#stalled || !this.commit.idle || !this.pauses.isIdle) return 0;
+    const { heartbeatTicks } = this.#ports.config;
+    let ticks = Number.POSITIVE_INFINITY;
+    for (const replica of this.replicas.values()) {
+      ticks = Math.min(ticks, replica.idleTicks());
+      if (replica.leads && this.replicas.size > 1) {
+        ticks = Math.min(ticks, heartbeatTicks - 1 - (this.#ticks % heartbeatTicks));
+      }
+      if (ticks === 0) return 0;
+    }
+    return this.#ports.isIdle() ? ticks : 0;
   }
 
   /**
-   * Runs at most one tick per loop iteration, after received messages. A few missed ticks are made
-   * up in later iterations and the rest are dropped, so that a local stall is not mistaken for
-   * leader silence.
+   * The cores get these ticks before the input that has ended the sleep. Afterwards they would
+   * count as the leader's silence, and shorten the lease that its heartbeat obtains.
    */
-  #maybeTick(): boolean {
-    const { tickMs } = this.#ports.config;
-    const nowMs = this.#ports.clock.nowMs();
-    if (nowMs < this.#nextTickMs) return false;
-    const lateTicks = (nowMs - this.#tickedAtMs) / tickMs - 1;
-    this.#tickedAtMs = nowMs;
-    this.#nextTickMs = Math.max(this.#nextTickMs + tickMs, nowMs - STALL_TICKS * tickMs);
-    this.#tick(lateTicks);
-    return nowMs >= this.#nextTickMs;
+  #endSleep(): void {
+    const count = this.#ticker.endSleep();
+    this.#ticks += count;
+    this.#sleptTicks += count;
+    this.#replicas.each(({ raft }) => {
+      for (let left = count; left > 0; left--) raft.tick();
+      return false;
+    });
   }
 
-  #tick(lateTicks: number): void {
+  /**
+   * Runs at most one tick per loop iteration, after received messages. Returns true if another is
+   * due.
+   */
+  #maybeTick(isImmediate: boolean): boolean {
+    const isDue = !isImmediate && this.#ticker.isDue;
+    const ticks = this.#sleptTicks + (isDue ? 1 : 0);
+    if (ticks === 0) return false;
+    this.#sleptTicks = 0;
+    this.#maySleep = true;
+    const lateTicks = isDue ? this.#ticker.take() : 0;
+    this.#ports.observer?.ticked?.(lateTicks * this.#ports.config.tickMs);
     if (lateTicks > STALL_TICKS) {
       this.#quietTurns = QUIET_TURNS;
       this.#setMayCampaign();
     }
+    const isBehind = isDue && this.#ticker.isDue;
     this.pauses.tick();
     this.#fitLog();
     this.#watchDisk();
-    this.#ticks += 1;
-    const { heartbeatTicks, tickMs } = this.#ports.config;
-    // Slow iterations drop ticks, but the followers of a quiet group go on counting theirs.
-    const isOverdue = this.#tickedAtMs - this.#beatAtMs >= 2 * heartbeatTicks * tickMs;
-    const isBeat = this.replicas.size > 1 && (isOverdue || this.#ticks % heartbeatTicks === 0);
-    if (isBeat) this.#beatAtMs = this.#tickedAtMs;
+    if (isDue) this.#tickCores();
     const replicas = [...this.replicas.values()];
     const isNeeded = replicas.some(({ raft }) => raft.hasVote);
     this.#hasOnlyShard = replicas.some(({ store }) => store.slots.count === SLOT_COUNT);
     this.#replicas.each((replica) => {
-      replica.tick(isBeat, isNeeded);
+      replica.tick(ticks, isNeeded);
       return false;
     });
-    this.#ports.onTick();
+    this.#ports.onTick(ticks);
+    return isBehind;
+  }
+
+  #tickCores(): void {
+    this.#ticks += 1;
+    const { heartbeatTicks, tickMs } = this.#ports.config;
+    const { tickedAtMs } = this.#ticker;
+    // Slow iterations drop ticks, but the followers of a quiet group go on counting theirs.
+    const isOverdue = tickedAtMs - this.#beatAtMs >= 2 * heartbeatTicks * tickMs;
+    const isBeat = this.replicas.size > 1 && (isOverdue || this.#ticks % heartbeatTicks === 0);
+    if (isBeat) this.#beatAtMs = tickedAtMs;
+    this.#replicas.each(({ raft }) => {
+      raft.tick(isBeat);
+      return false;
+    });
   }
 
   #endQuietTurn(): void {

@@ -104,6 +104,9 @@ export class Cluster {
       self: identity.replicaId,
       others: () => this.#peers.otherMetaReplicas(),
       send: (notice) => ports.transport.send(0, notice),
+      onReport: () => {
+        if (this.#meta().leads) this.#admin.pace.notify();
+      },
       onLeader: (group) => this.#onLeader(group),
       onConfiguration: () => ports.calls.topologyListeners.emit(undefined),
     });
@@ -172,6 +175,7 @@ export class Cluster {
         replicas: () => host.replicas.values(),
         reported: (group) => this.#groupHeartbeats.of(group),
         places: () => this.#activePlaces(),
+        wake: () => host.wake(),
       },
       this.#meta(),
     );
@@ -195,7 +199,8 @@ export class Cluster {
       onPeerPause: () => cluster?.onPeerPause(),
       onPaused: (pause) => ports.calls.pauseListeners.emit(pause),
       onNotice: (notice) => cluster?.onNotice(notice),
-      onTick: () => cluster?.onTick(),
+      onTick: (ticks) => cluster?.onTick(ticks),
+      isIdle: () => cluster?.isIdle === true,
       onTurn: () => cluster?.onTurn() === true,
     });
     const replicas = new LocalReplicas(identity, ports, host, {
@@ -482,21 +487,25 @@ export class Cluster {
     if (this.#peers.introduce(peer)) this.#ports.transport.setPeers(this.#peers.others());
   }
 
-  onTick(): void {
+  get isIdle(): boolean {
+    return !this.#admin.hasWaits && this.#migration.isIdle;
+  }
+
+  onTick(ticks: number): void {
+    this.#ticks += ticks;
+    const isDue = (periodTicks: number): boolean => this.#ticks % periodTicks < ticks;
     this.#holds.tick();
     this.#drain?.tick();
     this.#keyLearner.tick();
-    this.#ports.pageMemory?.trim();
+    for (let left = ticks; left > 0; left--) this.#ports.pageMemory?.trim();
     this.#admin.tick();
     this.#leadershipLog.tick();
     this.#updateServing();
-    this.#ticks += 1;
-    if (this.#ticks % HISTORY_CHECK_TICKS === 0) this.#history.check(this.host.replicas.values());
-    if (this.#groupCount > 1) this.#tickGroups();
-    if (this.#ticks % Math.ceil(DETOUR_STEP_MS / this.#ports.config.tickMs) === 0)
-      this.#detours.step();
-    if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
-    if (this.#ticks % LEADER_REBALANCE_TICKS === 0 && !this.#yieldsToSpans()) {
+    if (isDue(HISTORY_CHECK_TICKS)) this.#history.check(this.host.replicas.values());
+    if (this.#groupCount > 1) this.#tickGroups(isDue);
+    if (isDue(Math.ceil(DETOUR_STEP_MS / this.#ports.config.tickMs))) this.#detours.step();
+    if (isDue(this.#ports.config.electionTicksMax)) this.#askWhetherGone();
+    if (isDue(LEADER_REBALANCE_TICKS) && !this.#yieldsToSpans()) {
       this.#rebalancer.evaluate(this.#meta().store);
     }
     const removed = this.#meta().raft.status().removed;
@@ -506,10 +515,10 @@ export class Cluster {
     this.#ports.onRemoved();
   }
 
-  #tickGroups(): void {
+  #tickGroups(isDue: (periodTicks: number) => boolean): void {
     this.#replicas.tick();
     const { membershipMs, tickMs } = this.#ports.config;
-    if (this.#ticks % Math.ceil(membershipMs / tickMs) !== 0) return;
+    if (!isDue(Math.ceil(membershipMs / tickMs))) return;
     this.#replicas.follow(this.#meta().store);
     for (const replica of this.host.replicas.values()) this.#reportShard(replica);
     this.#colocateSplitLeaders();

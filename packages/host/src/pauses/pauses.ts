@@ -118,6 +118,10 @@ export class Pauses {
     this.#ports.wake();
   }
 
+  get isIdle(): boolean {
+    return this.#phase.name === 'idle' && this.#jobs.length === 0 && this.#peers.isEmpty;
+  }
+
   /** The time for which the other node may still be paused, or 0. */
   pauseLeftMs(nodeId: string): number {
     return Math.max(0, this.#peers.untilMs(nodeId) - this.#ports.clock.nowMs());

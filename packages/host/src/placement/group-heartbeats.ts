@@ -69,6 +69,7 @@ interface HeartbeatPorts {
   readonly self: ReplicaId;
   readonly others: () => readonly ReplicaId[];
   readonly send: (notice: GroupNotice) => void;
+  readonly onReport?: () => void;
   /** Called when a group has a new leader. */
   readonly onLeader: (group: number) => void;
   /** Called when a group's members or their roles have changed. */
@@ -123,6 +124,7 @@ export class GroupHeartbeats {
     if (known !== undefined && known.term > term) return;
     this.#reports.set(about.group, { ...about, from, term, receivedMs: this.#ports.nowMs() });
     this.#groupCount = Math.max(this.#groupCount, about.group + 1);
+    this.#ports.onReport?.();
     if (known?.term !== term) this.#ports.onLeader(about.group);
     else if (!isSame(known.configuration, about.configuration)) this.#ports.onConfiguration();
   }

@@ -114,6 +114,10 @@ export class SlotMigration {
     return this.#migrate(job) || isReordering;
   }
 
+  get isIdle(): boolean {
+    return this.#walk === undefined && nextJob(this.#parts.replicaOf) === undefined;
+  }
+
   #migrate(job: Job | undefined): boolean {
     const writtenBytes = Math.max(0, this.#parts.appliedBytes() - this.#seenBytes);
     this.#seenBytes += writtenBytes;

@@ -121,7 +121,7 @@ export class LeaderStamp {
     const { store, clusterClock } = this.#replica;
     if (this.#clockIndex > store.appliedIndex) return false;
     const nowMs = this.#context.clock.nowMs();
-    if (readWaits || this.#mustReclaim(clusterClock.stamp(nowMs))) return true;
+    if (readWaits || this.mustReclaim(clusterClock.stamp(nowMs))) return true;
     // TTLs count the cluster's downtime from when the last log entry was written. If that entry has
     // no cluster time (a no-op or a configuration), append one that has.
     const hasTtls = store.nextExpiryMs() !== Number.POSITIVE_INFINITY;
@@ -131,7 +131,8 @@ export class LeaderStamp {
     return (old || restart) && store.needsClock();
   }
 
-  #mustReclaim(clusterTimeMs: number): boolean {
+  /** Whether expired keys need an entry of their own by that time. */
+  mustReclaim(clusterTimeMs: number): boolean {
     const { store } = this.#replica;
     const overdueMs = clusterTimeMs - store.nextExpiryMs();
     if (overdueMs < 0) return false;

@@ -105,6 +105,11 @@ export class ReplicaReads {
     return this.#replica.raft.readIndexNow(nowMs) !== undefined;
   }
 
+  get hasPending(): boolean {
+    const queue = this.#queue;
+    return queue.hasQueued || queue.hasUnconfirmed || queue.hasConfirmed;
+  }
+
   get shedder(): LoadShedder {
     return this.#queue.shedder;
   }

@@ -11,6 +11,7 @@ import {
   type DecodedOp,
   type DerivedLimits,
   type Origin,
+  RECENCY_HINTS_MAX,
 } from '@cashe/codec';
 import type {
   Entry,
@@ -424,29 +425,44 @@ export class Replica implements ReplicaView {
   }
 
   /**
-   * Advances the replica by one tick. `isNeeded` is true if this node votes in some group, so that
-   * commits may wait for it.
+   * Does the periodic work, after the Raft core has had `ticks`. `isNeeded` is true if this node
+   * votes in some group, so that commits may wait for it.
    */
-  tick(isBeat: boolean = false, isNeeded: boolean = true): void {
+  tick(ticks: number = 1, isNeeded: boolean = true): void {
     const nowMs = this.#context.clock.nowMs();
     this.#writes.expire(this.#context.pauses.deadlineClockMs(), this.#held);
     this.reads.tick(nowMs);
     this.#writePacing.tick();
     this.#rounds.pacing.tick();
-    this.raft.tick(isBeat);
     if (this.leads) this.#quorumContact.tick(this.raft.status());
     this.#catchUp.tick(isNeeded && this.#onlyRebalances, this.#store.appliedIndex, this.#context);
     this.#repairs.tick(nowMs);
     this.#maybeClock(false);
     if (this.isSettled) this.#hintEntries.tick(nowMs);
     this.snapshots.tick();
-    this.#store.tick();
-    this.changes.tick();
+    for (let left = ticks; left > 0; left--) this.#store.tick();
+    this.changes.tick(ticks);
     this.commands.tick(nowMs);
     this.spans.observe();
     this.cuts.tick(nowMs);
     const lag = this.#lag.tick(this.#store.appliedIndex, this.#freshness.leaderCommit, nowMs);
     this.progress.report(this.group, this.snapshots.work ?? lag);
+  }
+
+  /** Whether a message, a write or a read is waiting here. */
+  get hasRequests(): boolean {
+    const hasWrites = this.#writes.hasQueued || this.#held.length > 0;
+    return hasWrites || this.#inbox.length > 0 || this.reads.hasPending;
+  }
+
+  /** How many of the next ticks the host may sleep through. */
+  idleTicks(): number {
+    const ticks = this.raft.idleTicks?.() ?? 0;
+    if (ticks === 0 || this.hasRequests || this.snapshots.isBusy || this.spans.holdsLog) return 0;
+    if (!this.leads) return this.#store.hints.size > RECENCY_HINTS_MAX ? 0 : ticks;
+    const { clock, config } = this.#context;
+    const untilMs = this.clusterClock.stamp(clock.nowMs() + ticks * config.tickMs);
+    return this.#leaderStamp.mustReclaim(untilMs) ? 0 : ticks;
   }
 
   /** Whether this is a learner that its group does not need yet. */

@@ -11,6 +11,8 @@ export interface HostObserver {
   proposed(batchCount: number, opCount: number): void;
   /** A block of the log became durable `ms` after its write began. */
   blockWritten(ms: number, bytes: number, entryCount: number): void;
+  /** The loop has ticked, `lateMs` after it should have. */
+  ticked?(lateMs: number): void;
   /** A replica's role, term or leader changed. */
   leadership(group: number, state: SoftState): void;
   /** An announced pause of this node has ended. */

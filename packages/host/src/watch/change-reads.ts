@@ -175,9 +175,9 @@ export class ChangeReads {
     });
   }
 
-  tick(): void {
-    this.#ticks += 1;
-    if (this.#history.isEmpty || this.#ticks % CHECK_TICKS !== 0) return;
+  tick(ticks: number): void {
+    this.#ticks += ticks;
+    if (this.#history.isEmpty || this.#ticks % CHECK_TICKS >= ticks) return;
     this.#noteAge();
     const nowMs = this.#context.clock.nowMs();
     // After a membership change, end the waiting polls early so that watchers advance to the

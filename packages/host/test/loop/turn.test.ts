@@ -37,8 +37,9 @@ describe('ticks', () => {
     ]);
   });
 
-  it('run after received messages, one per turn', async () => {
+  it('run after received messages, one per turn, on a node that stays awake', async () => {
     const { sim, follower } = await ready();
+    follower.replica.idleTicks = () => 0;
     const calls = observe(follower);
     await sim.time.run(1_000);
     const turns = calls.join('').match(/i+t?/g) ?? [];

@@ -8,8 +8,9 @@
 import type { Buffer } from 'node:buffer';
 import { constants } from 'node:http2';
 import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
-import { callerName, Quotas } from '@cashe/host';
+import { callerName, Quotas, type TimerHandle } from '@cashe/host';
 import { type Server, status } from '@grpc/grpc-js';
+import { realScheduler } from '../system/real-time.js';
 import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
 import { rejectCall, type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
@@ -122,7 +123,7 @@ export class TrafficGuard {
   readonly #options: TrafficOptions;
   readonly #connections = new Map<RpcConnection, Connection>();
   /** The sweep timer, which runs only while there are streams. */
-  #timer: NodeJS.Timeout | undefined;
+  #timer: TimerHandle | undefined;
   #openCount = 0;
   readonly #streams: Quotas;
   readonly #bytes: Quotas;
@@ -199,7 +200,7 @@ export class TrafficGuard {
     if (isFree) connection.freeStream = stream;
     if (isWatch) connection.watchCount += 1;
     stream.on('close', () => this.#forget(watched));
-    this.#timer ??= setInterval(() => this.#sweep(performance.now()), sweepMs);
+    this.#timer ??= realScheduler.every(sweepMs, () => this.#sweep(performance.now()));
     return true;
   }
 
@@ -284,7 +285,7 @@ export class TrafficGuard {
 
   #sweep(nowMs: number): void {
     if (this.#openCount === 0) {
-      clearInterval(this.#timer);
+      this.#timer?.cancel();
       this.#timer = undefined;
     }
     const { totalBytesMax } = this.#options.limits;

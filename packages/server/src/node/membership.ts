@@ -105,10 +105,10 @@ export async function transferLeaderships(
   const untilMs = Math.min(realClock.nowMs() + LEADER_TRANSFER_MS, options.deadlineMs);
   await new Promise<void>((resolve) => {
     const step = (): void => {
+      host.wake();
       const open = led.filter(
         (replica) => !isTransferred(replica) && startTransfer(replica, options),
       );
-      host.wake();
       if (open.length > 0 && realClock.nowMs() < untilMs) return;
       timer.cancel();
       resolve();
@@ -129,7 +129,9 @@ export async function transferLeaderships(
 export function returnLeaderships(host: LeadingHost, options: LeaderTransferOptions): TimerHandle {
   return realScheduler.every(LEADER_TRANSFER_STEP_MS, () => {
     for (const replica of host.replicas.values()) {
-      if (replica.leads && startTransfer(replica, options)) host.wake();
+      if (!replica.leads) continue;
+      host.wake();
+      startTransfer(replica, options);
     }
   });
 }

@@ -23,10 +23,12 @@ const SPARE_PART = 1 / 20;
 const GROWTH_BYTES = 24 * MIB;
 /** The copies of a forwarded command while it is resent, and their garbage. */
 const RESERVED_PAYLOADS = 7;
-export const LEDGER_CHECK_MS = 20;
+const CHECK_MS = 20;
 /** Reading the resident size is slow, so one check is skipped per SKIP_BYTES of spare memory. */
 const SKIP_BYTES = 512 * MIB;
 const SKIPS_MAX = 9;
+/** A node that allocates less between two checks sleeps through the skipped ones. */
+const QUIET_BYTES = MIB;
 
 interface ProcessMemory extends GarbageCollector {
   residentBytes(): number;
@@ -48,6 +50,7 @@ export class MemoryLedger {
   /** The lowest `managedBytes` since the last minor collection. */
   #survivedBytes = Number.POSITIVE_INFINITY;
   #skipsLeft = 0;
+  #checkedBytes = 0;
 
   constructor(limitBytes: number, memory: ProcessMemory = ownMemory()) {
     this.#usableBytes = limitBytes * (1 - KERNEL_PART) - KERNEL_BYTES;
@@ -56,13 +59,18 @@ export class MemoryLedger {
     this.#memory = memory;
   }
 
-  /** Call this every LEDGER_CHECK_MS. */
-  check(): void {
+  /** Returns the time until the next check. */
+  check(): number {
     const managed = this.#memory.managedBytes();
     const isDue = managed - this.#survivedBytes >= YOUNG_BYTES;
     if (isDue) this.#memory.collectYoung();
     if (isDue || managed < this.#survivedBytes) this.#survivedBytes = managed;
     if (isDue || this.#skipsLeft-- <= 0) this.makeRoom(0);
+    const isQuiet = Math.abs(managed - this.#checkedBytes) < QUIET_BYTES;
+    this.#checkedBytes = managed;
+    const slept = isQuiet ? Math.max(0, this.#skipsLeft) : 0;
+    this.#skipsLeft -= slept;
+    return (1 + slept) * CHECK_MS;
   }
 
   /** Collects garbage if allocating `bytes` would otherwise leave too little memory. */

@@ -22,6 +22,7 @@ export async function shutDown(node: NodeServices, reason: ExitReason): Promise<
   const host = failed ? undefined : state.cluster?.host;
   const isConnected = node.transport.isConnected.bind(node.transport);
   const transfer = { isConnected, deadlineMs, log: node.log };
+  host?.wake();
   for (const { raft } of host?.replicas.values() ?? []) raft.announceStop();
   if (host !== undefined) await transferLeaderships(host, transfer);
   const returning = host && returnLeaderships(host, transfer);

@@ -29,7 +29,6 @@ import { contactAt, memberAt } from './bootstrap/member-client.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { keepRecordCurrent } from './membership.js';
-import { LEDGER_CHECK_MS } from './memory-ledger.js';
 import type { NodeState } from './node-state.js';
 import type { NodeServices } from './services.js';
 import { drainBeforeRemoval } from './shutdown.js';
@@ -125,11 +124,12 @@ export class Startup {
     if (unfit !== undefined) throw new AdmissionError(unfit);
     this.#waitFor('its log to be replayed');
     const pageMemory = new PageMemory();
-    const checks = realScheduler.every(LEDGER_CHECK_MS, () => {
-      ledger.check();
+    const check = (): void => {
+      nextCheck = realScheduler.after(ledger.check(), check);
       pageMemory.isScarce = ledger.isScarce;
-    });
-    void this.#life.closed.then(() => checks.cancel());
+    };
+    let nextCheck = realScheduler.after(0, check);
+    void this.#life.closed.then(() => nextCheck.cancel());
     const startProgress = this.#node.startProgress;
     storage.onProgress = (done, total) =>
       startProgress.report(0, { step: 'checking its log', done, total });

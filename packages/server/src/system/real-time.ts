@@ -10,12 +10,14 @@ export const realClock: Clock = {
 
 /** The longest delay that `setTimeout` supports. Longer delays fire after 1 ms. */
 const timerMsMax = 2 ** 31 - 1;
+/** Periodic checks run at multiples of this time, so that they wake an idle node together. */
+const GRID_MS = 250;
 
 export const realScheduler: Scheduler & SessionScheduler = {
   defer: (run) => {
     setImmediate(run);
   },
-  every: (ms, run) => handleOf(setInterval(run, ms)),
+  every: (ms, run) => (ms % GRID_MS === 0 ? everyOnGrid(ms, run) : handleOf(setInterval(run, ms))),
   after,
   schedule: after,
   cancel: (timer) => (timer as TimerHandle).cancel(),
@@ -35,11 +37,28 @@ function afterCallback(run: () => void): void {
 }
 
 function after(ms: number, run: () => void): TimerHandle {
-  if (!(ms > timerMsMax)) return handleOf(setTimeout(run, ms));
+  // Node.js drops the fraction of a delay, so the timer would fire early.
+  if (!(ms > timerMsMax)) return handleOf(setTimeout(run, Math.ceil(ms)));
   let current = after(timerMsMax, () => {
     current = after(ms - timerMsMax, run);
   });
   return { cancel: () => current.cancel() };
+}
+
+/** An interval differs from `ms` by at most half of GRID_MS. */
+export function everyOnGrid(ms: number, run: () => void, keepsAlive = true): TimerHandle {
+  let timer: NodeJS.Timeout;
+  const arm = (): void => {
+    const nowMs = performance.now();
+    timer = setTimeout(fire, Math.ceil(Math.round((nowMs + ms) / GRID_MS) * GRID_MS - nowMs));
+    if (!keepsAlive) timer.unref();
+  };
+  const fire = (): void => {
+    arm();
+    run();
+  };
+  arm();
+  return { cancel: () => clearTimeout(timer) };
 }
 
 function handleOf(timer: NodeJS.Timeout): TimerHandle {

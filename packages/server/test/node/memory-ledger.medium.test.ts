@@ -43,13 +43,24 @@ describe('the memory ledger', () => {
 
   it('reads the resident size less often while gigabytes are free', () => {
     const { memory, ledger } = processWith(100, 16_384);
+    const checkBusy = (): number => {
+      memory.buffers = 2 - memory.buffers;
+      return ledger.check();
+    };
+    checkBusy();
     const checksUntil = (data: number, isScarce: boolean): number => {
       memory.data = data;
       let checks = 0;
-      for (; ledger.isScarce !== isScarce && checks < 100; checks++) ledger.check();
+      for (; ledger.isScarce !== isScarce && checks < 100; checks++) expect(checkBusy()).toBe(20);
       return checks;
     };
     expect([checksUntil(16_000, true), checksUntil(100, false)]).toEqual([10, 1]);
+  });
+
+  it('lets a quiet node sleep only while much memory is free', () => {
+    expect([1024, 16_384].map((limit) => processWith(300, limit).ledger.check())).toEqual([
+      20, 200,
+    ]);
   });
 
   it('reports when the largest command might not fit', () => {

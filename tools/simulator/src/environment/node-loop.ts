@@ -114,10 +114,11 @@ export class NodeLoop {
     for (const run of deferred) this.#time.after(LOOP_MS, () => this.#take(run, this.#deferred));
   }
 
-  /** Creates the scheduler for one process. `stepped` is called after each callback. */
-  scheduler(alive: () => boolean, stepped: () => void): Scheduler {
+  /** Creates one process's scheduler. `stepping` precedes each callback, and `stepped` follows. */
+  scheduler(alive: () => boolean, stepped: () => void, stepping?: () => void): Scheduler {
     const step = (run: Step) => () => {
       if (!alive()) return;
+      stepping?.();
       run();
       stepped();
     };

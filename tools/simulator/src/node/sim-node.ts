@@ -39,6 +39,7 @@ import { LOOP_MS, NodeLoop } from '../environment/node-loop.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { Timer } from '../environment/virtual-time.js';
 import { CheckedCalls } from '../invariants/checked-calls.js';
+import { sleepFault } from '../invariants/sleep-check.js';
 import { CLOCK_DRIFT_MAX } from '../reference/ttl-check.js';
 import { SimulationFailure } from '../run/failure.js';
 import { applyMsOf, type Delays } from '../run/swarm-timing.js';
@@ -444,7 +445,16 @@ export class SimNode implements SimulatedNode {
   }
 
   #scheduler(alive: () => boolean): Scheduler {
-    return this.#loop.scheduler(alive, () => this.#stepped());
+    return this.#loop.scheduler(
+      alive,
+      () => this.#stepped(),
+      () => this.#checkSleep(),
+    );
+  }
+
+  #checkSleep(): void {
+    const fault = this.cluster && sleepFault(this.cluster);
+    if (fault) this.world.fail(new SimulationFailure('liveness', `${this.nodeId} ${fault}`));
   }
 
   #stepped(): void {

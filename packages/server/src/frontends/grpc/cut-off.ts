@@ -2,6 +2,7 @@
  * gRPC retries a call only once it has failed. So a node that has lost contact with every leader
  * fails the calls that are safe to repeat, instead of holding them until their deadlines.
  */
+import { everyOnGrid } from '../../system/real-time.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { Isolation } from '../shared/isolation.js';
 
@@ -16,15 +17,16 @@ const CHECK_MS = 250;
 export function shedCallsWhileCutOff(dispatcher: Dispatcher, electionMs: number): () => void {
   const isolation = new Isolation(dispatcher.calls);
   const isolationMsMax = Math.max(ISOLATION_MS_MIN, ELECTION_TIMEOUTS * electionMs);
-  const timer = setInterval(() => {
+  const check = (): void => {
     if (isolation.durationMs() < isolationMsMax) return;
     dispatcher.shed(
       CALL_MS_MIN,
       (origin) => `use another node: ${dispatcher.calls.leaderlessReason(origin)}`,
     );
-  }, CHECK_MS).unref();
+  };
+  const timer = everyOnGrid(CHECK_MS, check, false);
   return () => {
-    clearInterval(timer);
+    timer.cancel();
     isolation.close();
   };
 }

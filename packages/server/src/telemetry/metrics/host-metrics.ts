@@ -5,8 +5,10 @@ import type { ReadState, SoftState } from '@cashe/raft';
 import type { Counter, Histogram } from 'prom-client';
 import type { CallMetrics } from './call-metrics.js';
 import { bytesBuckets, countBuckets, type Instruments, secondsBuckets } from './instruments.js';
+import { LoopDelay } from './loop-delay.js';
 
 export class HostMetrics implements HostObserver {
+  readonly loopDelay: LoopDelay = new LoopDelay();
   readonly #calls: CallMetrics;
   readonly #confirmed: Counter;
   readonly #entryBatches: Histogram;
@@ -140,6 +142,10 @@ export class HostMetrics implements HostObserver {
     this.#spans.observe(ms / 1000);
     this.#transactions.inc({ outcome: 'committed' }, committed);
     this.#transactions.inc({ outcome: 'aborted' }, count - committed);
+  }
+
+  ticked(lateMs: number): void {
+    this.loopDelay.record(lateMs, performance.now());
   }
 
   shardHeld(group: number, ms: number): void {

@@ -32,10 +32,11 @@ export class Metrics {
     this.#instruments = instruments;
     this.#sources = sources;
     this.reporters = calls;
-    this.host = new HostMetrics(instruments, calls);
+    const host = new HostMetrics(instruments, calls);
+    this.host = host;
     this.#groups = new GroupMetrics(instruments);
     this.#node = new NodeMetrics(instruments, build);
-    this.#process = new ProcessMetrics(instruments);
+    this.#process = new ProcessMetrics(instruments, host.loopDelay);
     this.#exposition = new Exposition(
       registry,
       () => this.#refresh(),

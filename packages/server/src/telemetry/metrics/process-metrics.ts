@@ -4,22 +4,11 @@
  * start and stop many nodes.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import {
-  constants,
-  type IntervalHistogram,
-  monitorEventLoopDelay,
-  PerformanceObserver,
-} from 'node:perf_hooks';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import type { Counter, Gauge } from 'prom-client';
-import { countAll, type Instruments, type Sample, setAll } from './instruments.js';
+import { countAll, type Instruments, setAll } from './instruments.js';
+import type { LoopDelay } from './loop-delay.js';
 
-/** Sampling interval of the event-loop delay. */
-const loopResolutionMs = 20;
-/**
- * The event-loop delay histogram is reset at this interval. A scrape covers the current and the
- * previous window.
- */
-const loopWindowMs = 30_000;
 const gcBuckets: readonly number[] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
 const gcKinds: ReadonlyMap<number, string> = new Map([
@@ -36,7 +25,7 @@ export class ProcessMetrics {
   readonly #cpu: Counter;
   readonly #gauges: readonly (readonly [Gauge, () => number | undefined])[];
 
-  constructor(instruments: Instruments) {
+  constructor(instruments: Instruments, loop: LoopDelay) {
     const pauses = instruments.histogram('cashe_gc_pause_seconds', 'Garbage collections', {
       names: ['kind'],
       buckets: gcBuckets,
@@ -47,7 +36,7 @@ export class ProcessMetrics {
       }
     });
     this.#gc.observe({ entryTypes: ['gc'] });
-    this.#loop = new LoopDelay();
+    this.#loop = loop;
     this.#loopDelay = instruments.gauge(
       'cashe_loop_delay_seconds',
       'Event-loop delay over the last 30 to 60 s: median, 99th percentile, maximum',
@@ -61,7 +50,7 @@ export class ProcessMetrics {
   }
 
   refresh(): void {
-    setAll(this.#loopDelay, this.#loop.current());
+    setAll(this.#loopDelay, this.#loop.samples());
     const { user, system } = process.cpuUsage();
     countAll(this.#cpu, [{ value: (user + system) / 1e6 }]);
     for (const [gauge, read] of this.#gauges) {
@@ -73,7 +62,6 @@ export class ProcessMetrics {
 
   close(): void {
     this.#gc.disconnect();
-    this.#loop.close();
   }
 }
 
@@ -81,57 +69,6 @@ function gcKind(entry: object): string {
   const detail: unknown = 'detail' in entry ? entry.detail : undefined;
   if (typeof detail !== 'object' || detail === null || !('kind' in detail)) return 'other';
   return (typeof detail.kind === 'number' && gcKinds.get(detail.kind)) || 'other';
-}
-
-/** Event-loop delay in seconds, by statistic (p50, p99, max). */
-type Delays = ReadonlyMap<string, number>;
-
-/** Reports the higher of the current and the previous window, so that no scrape misses a spike. */
-class LoopDelay {
-  readonly #monitor: IntervalHistogram = monitorEventLoopDelay({ resolution: loopResolutionMs });
-  readonly #timer: NodeJS.Timeout;
-  #before: Delays = new Map();
-
-  constructor() {
-    this.#monitor.enable();
-    this.#timer = setInterval(() => {
-      this.#before = this.#now();
-      this.#monitor.reset();
-    }, loopWindowMs);
-    this.#timer.unref();
-  }
-
-  current(): Sample[] {
-    const now = this.#now();
-    return [...now].map(([stat, value]) => ({
-      labels: { stat },
-      value: Math.max(value, this.#before.get(stat) ?? 0),
-    }));
-  }
-
-  close(): void {
-    clearInterval(this.#timer);
-    this.#monitor.disable();
-  }
-
-  #now(): Delays {
-    if (this.#monitor.count === 0)
-      return new Map([
-        ['p50', 0],
-        ['p99', 0],
-        ['max', 0],
-      ]);
-    return new Map([
-      ['p50', lateSeconds(this.#monitor.percentile(50))],
-      ['p99', lateSeconds(this.#monitor.percentile(99))],
-      ['max', lateSeconds(this.#monitor.max)],
-    ]);
-  }
-}
-
-/** Subtracts the sampling interval, which the monitor includes in every delay. */
-function lateSeconds(nanoseconds: number): number {
-  return Math.max(0, nanoseconds / 1e9 - loopResolutionMs / 1000);
 }
 
 type Reading = readonly [name: string, help: string, read: () => number | undefined];
