@@ -20,7 +20,7 @@ import { HostCluster } from '../support/host-cluster.js';
 const sessionBytesMax = BOUND * 1024;
 const PIPELINED = 60;
 
-it('frees the results of clients that have exited, so that others keep their sessions', async () => {
+it('frees the results of clients that have exited, so others keep their sessions', async () => {
   const { sim, leader, honest } = await place(undefined, {
     sessionBytesMax,
     sessionIdleMs: 60_000,

@@ -2,6 +2,7 @@
 // while others are served. The clients advertise a zero HTTP/2 window to a real server with small
 // limits.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { realScheduler } from '../../src/system/real-time.js';
 import { until } from '../support/api-fixture.js';
 import {
   type Attacker,
@@ -25,6 +26,7 @@ afterEach(() => {
   port?.close();
   port = undefined;
   jest.useRealTimers();
+  jest.restoreAllMocks();
 });
 
 const rejectedCount = (attacker: Attacker): number =>
@@ -58,6 +60,11 @@ describe('unread responses', () => {
       'clearTimeout',
     ];
     jest.useFakeTimers({ doNotFake });
+    // The sweeps must follow the fake clock, although timeouts stay real.
+    jest.spyOn(realScheduler, 'every').mockImplementation((ms, run) => {
+      const timer = setInterval(run, ms);
+      return { cancel: () => clearInterval(timer) };
+    });
     port = await AttackedPort.start({ stallMsMax: 1000 });
     await storeValue(900 * kib);
     const reader = await port.attacker(noWindow);

@@ -3,7 +3,7 @@ import { realScheduler } from '../../src/system/real-time.js';
 
 afterEach(() => jest.useRealTimers());
 
-it('runs periodic checks together although they were started apart, until they are cancelled', () => {
+it('runs periodic checks together although they were started apart, until cancelled', () => {
   jest.useFakeTimers();
   const times: number[] = [];
   const timers = [250, 500].map((ms) => {
