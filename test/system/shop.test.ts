@@ -118,7 +118,7 @@ describe('on its defaults', () => {
       .flatMap(({ code }) => shellCommands(code));
     expect(commands).not.toEqual([]);
     for (const { command, output } of commands) {
-      const line = command.replace(/localhost:808(\d)/, (_, at) => shop.instances[at]!.url);
+      const line = command.replace(/localhost:880(\d)/, (_, at) => shop.instances[at]!.url);
       const { stdout } = await promisify(execFile)('sh', ['-c', line]);
       expect(stdout.trimEnd()).toMatch(output);
     }

@@ -39,7 +39,7 @@ await cashe.clear({ prefix: 'shop:products:' });
 await cashe.clear({ prefix: 'shop:pages:' });
 await cashe.close();
 
-const firstPort = Number(process.env.PORT ?? 8080);
+const firstPort = Number(process.env.PORT ?? 8800);
 const instances = [0, 1, 2].map((offset) => {
   const env = { ...process.env, PORT: String(firstPort === 0 ? 0 : firstPort + offset) };
   return fork(new URL('server.js', import.meta.url), { env });

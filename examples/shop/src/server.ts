@@ -51,6 +51,6 @@ app.get('/stats', async () => cashe.stats());
 process.once('disconnect', () => process.exit());
 if (process.connected === false) process.exit();
 
-const address = await app.listen({ host: '127.0.0.1', port: Number(process.env.PORT ?? 8080) });
+const address = await app.listen({ host: '127.0.0.1', port: Number(process.env.PORT ?? 8800) });
 console.log(`process ${process.pid} serves ${address}`);
 await relayForever((error) => app.log.warn(error, 'the outbox could not be delivered'));
