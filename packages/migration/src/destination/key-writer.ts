@@ -3,7 +3,7 @@
  * transaction. A large one is built under a temporary name, and then renamed. For a cluster without
  * room for both values, see docs/internals/import.md#replacing-a-key.
  */
-import { type Bytes, isArrayReply, type Reply, unitOf } from '@cashe/codec';
+import { type Bytes, isArrayReply, type Reply, storedKeyOf, unitOf } from '@cashe/codec';
 import { placeOf } from '../key-place.js';
 import { bytesOf, PAGE_BYTES, PAGE_ITEMS_MAX, type Page, Skip, type SourceKey } from '../page.js';
 import { unlessFailed } from './cluster-usage.js';
@@ -28,6 +28,8 @@ const RESERVE_PART = 1 / 32;
 const RESERVE_BYTES = 256 * 1024;
 /** A new key of up to this part of its room leaves enough for the run's concurrent writes. */
 const SHARED_PART_MAX = 1 / 16;
+/** What the store charges for a TTL, such as that of a copy. */
+const TTL_BYTES = 28;
 const NO_ROOM = 'the key would not fit cache.max_bytes even after evictions (OOM)';
 
 export interface KeyOptions {
@@ -209,12 +211,13 @@ export class KeyWriter {
     if (free && (held.bytes * SIZE_TOLERANCE > free.bytes || (!hasCopy && free.entries === 0))) {
       const mayBeWhole = !hasCopy && this.#oldBytes > 0 && this.#pages <= TIGHT_PAGES_MAX;
       if (mayBeWhole && (await this.#writeWhole(held.all()))) return this.#outcome;
-      const isKnownToFit = staging.evicts && (await this.#checkRoom(staging, held));
+      const fit = staging.evicts ? await this.#checkRoom(staging, held) : 'unknown';
+      if (fit === 'inPlace') return this.#writeInPlace(held);
       // Applications may have shortened the old value meanwhile.
       const freedBytes = (await this.#presentBytes()) * SIZE_TOLERANCE;
       // The old value stays while the part that may not fit is written.
       const bytesMax = held.bytes > free.bytes + freedBytes ? freedBytes : Infinity;
-      while ((isKnownToFit ? held.bytesAfterFirst : held.bytes) > bytesMax) {
+      while ((fit === 'asCopy' ? held.bytesAfterFirst : held.bytes) > bytesMax) {
         await this.#copy(staging, held.shift());
       }
       if (held.count > 0 && freedBytes > 0) {
@@ -231,11 +234,18 @@ export class KeyWriter {
     return this.#publish(staging);
   }
 
-  /** Throws a Skip if no eviction can make room for the key. Resolves to false if in doubt. */
-  async #checkRoom(staging: Staging, held: HeldPages): Promise<boolean> {
+  async #writeInPlace(held: HeldPages): Promise<WriteOutcome> {
+    this.#warn('is incomplete while it is written: there is no room for a temporary name');
+    this.#isOldDeleted = (await this.#call('DEL', this.#source.key)) === 1;
+    while (held.count > 0) await this.#writer.write(held.shift());
+    return this.#isOldDeleted ? 'replaced' : this.#outcome;
+  }
+
+  /** Throws a Skip if no eviction can make room for the key. */
+  async #checkRoom(staging: Staging, held: HeldPages): Promise<'asCopy' | 'inPlace' | 'unknown'> {
     const { key, expiresAtMs } = this.#source;
     const room = await roomOf(this.#destination, this.#database, key);
-    if (room === undefined) return false;
+    if (room === undefined) return 'unknown';
     const copiedBytes = this.#writer.hasWritten ? await this.#presentBytes(this.#writer.key) : 0;
     const bytes = held.bytes + (copiedBytes || staging.nameBytes(key, this.#database));
     const usesReserve = this.#options.usesReserve || bytes <= this.#oldBytes * SIZE_TOLERANCE;
@@ -244,8 +254,13 @@ export class KeyWriter {
       expiresAtMs === undefined
         ? room.bytes + (usesReserve ? room.reserveBytes : 0)
         : Math.max(room.bytes, room.reserveBytes / 2);
-    if (bytes > bytesMax) throw new Skip(NO_ROOM);
-    return true;
+    if (bytes <= bytesMax) return 'asCopy';
+    // The pages were measured under the empty name.
+    const nameBytes = storedKeyOf(this.#database, key).length - storedKeyOf(0, '').length;
+    const ownBytes = held.bytes + nameBytes - (expiresAtMs === undefined ? TTL_BYTES : 0);
+    const needsCopy = this.#options.ifAbsent || this.#writer.key !== key;
+    if (needsCopy || ownBytes > bytesMax) throw new Skip(NO_ROOM);
+    return 'inPlace';
   }
 
   async #copy(staging: Staging, page: Page): Promise<void> {

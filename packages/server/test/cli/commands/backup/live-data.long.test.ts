@@ -95,26 +95,30 @@ describe.each([
 
   // Above 12 MiB, a replacement takes several steps, and above 16 MiB a temporary file.
   it.each([
-    ['lru', 2, 0],
-    ['volatile-lru', 2, 0],
-    [load === 'restore' ? 'lru' : 'volatile-lru', 18, 0.1],
-  ])('under %s, evicts for %d MB over %d MB only if that fits', async (eviction, next, old) => {
-    await fill('list', 'new', next);
-    await run(save, file);
-    let bytes = Number(await exec('MEMORY', 'USAGE', 'list'));
-    await fill('list', 'old', old);
-    await fill('lasting', 'live', 0.5);
-    if (eviction !== 'lru') bytes += Number(await exec('MEMORY', 'USAGE', 'lasting'));
-    await exec('SET', 'session', 'x'.repeat(MB / 2), 'EX', 9999);
-    const before = [await keys(), await list()];
-    await configure({ eviction, max_bytes: bytes - 1 });
-    const { text } = await run(load, file);
-    for (const part of ['expect evictions', 'would not fit']) expect(text).toContain(part);
-    expect([await keys(), await list()]).toEqual(before);
-    await configure({ max_bytes: bytes + 128 });
-    expect((await run(load, file)).text).toMatch(/expect evictions.*the cluster evicted/s);
-    expect(await list()).toEqual(['new', next]);
-  });
+    ['lru', 2, 0, 0],
+    ['lru', 2, 0, 128],
+    ['volatile-lru', 2, 0, 0],
+    [load === 'restore' ? 'lru' : 'volatile-lru', 18, 0.1, 128],
+  ])(
+    'under %s, evicts for %d MB over %d MB only if that fits, by %d bytes',
+    async (eviction, next, old, spare) => {
+      await fill('list', 'new', next);
+      await run(save, file);
+      let bytes = Number(await exec('MEMORY', 'USAGE', 'list'));
+      await fill('list', 'old', old);
+      await fill('lasting', 'live', 0.5);
+      if (eviction !== 'lru') bytes += Number(await exec('MEMORY', 'USAGE', 'lasting'));
+      await exec('SET', 'session', 'x'.repeat(MB / 2), 'EX', 9999);
+      const before = [await keys(), await list()];
+      await configure({ eviction, max_bytes: bytes - 1 });
+      const { text } = await run(load, file);
+      for (const part of ['expect evictions', 'would not fit']) expect(text).toContain(part);
+      expect([await keys(), await list()]).toEqual(before);
+      await configure({ max_bytes: bytes + spare });
+      expect((await run(load, file)).text).toMatch(/expect evictions.*the cluster evicted/s);
+      expect(await list()).toEqual(['new', next]);
+    },
+  );
 
   it('replaces a large key when the cache has room for no further key', async () => {
     await fill('list', 'new', 2);
