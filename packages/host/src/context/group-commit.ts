@@ -32,6 +32,8 @@ type RecordsDone = (counts: boolean) => void;
 
 /** Enough writes that one outlier does not move their median. */
 const DURATIONS_KEPT = 15;
+/** A node that lacks CPU time needs several loop iterations to notice that a write has ended. */
+const STALL_CHECKS_MIN = 8;
 
 export class GroupCommit {
   readonly #durationsMs: number[] = [];
@@ -47,6 +49,7 @@ export class GroupCommit {
   #sinceMs = 0;
   /** Record bytes of the write in flight. */
   #inFlightBytes = 0;
+  #stallChecks = 0;
   #failed = false;
   /** Stopped replicas. Their records are no longer written. */
   readonly #ended: WeakSet<CommitClient> = new WeakSet();
@@ -82,6 +85,11 @@ export class GroupCommit {
   /** Whether the in-flight write has taken `syncMs` longer than a slow disk needs for its bytes. */
   isOverdue(syncMs: number): boolean {
     return this.waitingMs() > syncMs + transferMs(this.#inFlightBytes);
+  }
+
+  /** Called at each tick. Returns whether the write is overdue through the disk's fault. */
+  checkForStall(syncMs: number): boolean {
+    return ++this.#stallChecks >= STALL_CHECKS_MIN && this.isOverdue(syncMs);
   }
 
   /** Leaves out time in which the event loop was blocked, and so could not see a write complete. */
@@ -199,6 +207,7 @@ export class GroupCommit {
       count += 1;
     }
     this.#inFlightBytes = bytes;
+    this.#stallChecks = 0;
     this.#inFlight = this.#pending.splice(0, count);
     this.#sinceMs = this.#nowMs();
     const records = this.#inFlight.map((chunk) => chunk.records);

@@ -487,7 +487,7 @@ export class Host {
     // A node at its WAL size limit may still campaign, because it may have the newest log and so be
     // the only node that can win.
     const unfit =
-      this.commit.isOverdue(this.#ports.config.slowSyncMs) || state === 'waitingForSpace';
+      this.commit.checkForStall(this.#ports.config.slowSyncMs) || state === 'waitingForSpace';
     const stalled = unfit || state !== 'ready';
     for (const replica of this.replicas.values()) replica.setLogFull(state === 'full');
     if (stalled && this.replicas.size > 0) this.#transferLeaderships();

@@ -30,6 +30,20 @@ async function failoverMs(sim, leader) {
   return sim.time.nowMs - sinceMs;
 }
 
+it('a node that gets no CPU time during a sync does not blame its disk', async () => {
+  const { sim, leader } = await started();
+  const client = new HostClient(sim);
+  await client.open(leader);
+  const { host } = leader.cluster;
+  leader.syncMs = 1520;
+  client.send(leader, [set('k', 'v')], () => undefined);
+  await sim.time.until(() => host.commit.waitingMs() > 0, 1000, 'the sync');
+  leader.block(1500);
+  leader.syncMs = 1;
+  await sim.time.run(2000);
+  expect(host.stallCount).toBe(0);
+});
+
 describe('an announced pause', () => {
   it('costs no election in any group, and does not lengthen later timeouts', async () => {
     const { sim } = await grouped();
