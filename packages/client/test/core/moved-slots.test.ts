@@ -262,18 +262,15 @@ describe('a call on all shards after a write whose slot moves', () => {
     expect([call.summary, later.summary]).toEqual(['written 1', 'pending']);
   });
 
-  it.each([
-    ['tag', 'UNKNOWN_OUTCOME unknown', 0],
-    ['other', 'pending', 1],
-  ])('repeats no invalidation that would undo a later write: %s', (tag, summary, repeats) => {
+  it('repeats an invalidation even if a write with its tag has gone ahead', () => {
     harness.start([node.address]);
     const call = harness.submit(opFor.invalidateTag('tag'));
     harness.time.settle();
-    harness.submit(tagged(opFor.set('b', new Uint8Array(0)), [tag]), { waitMs: 1_000 });
+    harness.submit(tagged(opFor.set('b', new Uint8Array(0)), ['tag']), { waitMs: 1_000 });
     harness.time.advance(200);
     succeed(1);
     invalidate(0, 1);
-    expect([call.summary, written(2).length]).toEqual([summary, repeats]);
+    expect([call.summary, written(2).length]).toEqual(['pending', 1]);
   });
 
   it('does not repeat an invalidation that was still held when the write came back', () => {

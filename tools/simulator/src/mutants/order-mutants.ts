@@ -83,16 +83,8 @@ export const orderMutants: readonly Mutant[] = [
     breaks: 'a write does not wait for an invalidation of its tag that may be repeated',
     test: 'no key escapes its invalidation',
     isSimulated: false,
-    find: 'if (this.#holdsForTags(call)) return false;',
-    put: 'if (!call.isWrite && this.#holdsForTags(call)) return false;',
-  },
-  {
-    name: 'overtaken-invalidation-repeated',
-    breaks: 'the repeat of an invalidation removes a later write of its client',
-    test: 'repeats no invalidation that would undo a later write',
-    isSimulated: false,
-    find: 'this.invalidations.released(call);',
-    put: '',
+    find: '&& this.#holdsForTags(call)) return false;',
+    put: '&& !call.isWrite && this.#holdsForTags(call)) return false;',
   },
   {
     name: 'message-passes-write',

@@ -176,7 +176,9 @@ describe('a burst takes at most 8 commits', () => {
     'if it pairs a write with %s',
     async (_, shardCount, way, pairs, keyCount) => {
       const sdk = await startSdk({ ...cluster, shardCount }, way);
-      expect(await slowPairs(sdk, pairs, keyCount)).toEqual([]);
+      // With several shards, a write must wait for every invalidation of its own tag.
+      const inTurns = shardCount > 1 ? [expect.stringMatching(/^invalidateTag \+ set: \d+$/)] : [];
+      expect(await slowPairs(sdk, pairs, keyCount)).toEqual(inTurns);
     },
     TEST_MS,
   );

@@ -196,6 +196,7 @@ export class Batcher {
     let weight = 0;
     let hasCommand = false;
     let omittedBytes = 0;
+    let latestMs = Infinity;
     for (;;) {
       const call = queue.peek();
       if (call === undefined || mustWait?.(call) === true) break;
@@ -206,7 +207,8 @@ export class Batcher {
           deadlines.shed(call);
           continue;
         }
-        if (calls[0] && deadlineMs > deadlines.latestWith(calls[0].caller.deadlineMs)) break;
+        if (calls.length === 0) latestMs = deadlines.latestWith(deadlineMs);
+        else if (deadlineMs > latestMs) break;
       }
       const message = this.#sizeError(call, limits);
       if (message !== '') {

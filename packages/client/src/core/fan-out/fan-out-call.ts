@@ -19,7 +19,7 @@ export interface Groups {
   send(caller: Caller, op: Op, group: number): void;
   /** Calls `then` once the client's earlier writes have settled, or at the deadline. */
   afterEarlierWrites(then: (error?: CasheError) => void): void;
-  readonly order: Pick<CallOrder, 'invalidations' | 'progressed' | 'recall'>;
+  readonly order: Pick<CallOrder, 'progressed' | 'recall'>;
 }
 
 /** A call that sends one op to every shard, and is the caller of those ops. */

@@ -1,16 +1,8 @@
 import { decodeScanPage, type OpPayload, type ReadResult, unpackSlots } from '@cashe/codec';
 import type { Caller } from '../calls/op-call.js';
-import type { CasheError, CasheOutcome, Failure } from '../error.js';
+import type { CasheError, CasheOutcome } from '../error.js';
 import { EscapeCheck, type Invalidated } from './escape-check.js';
 import { FanOutCall } from './fan-out-call.js';
-
-const notRepeated: Failure = {
-  code: 'UNKNOWN_OUTCOME',
-  message:
-    'the invalidation may have missed a key that was moving between shards, and was not repeated ' +
-    'because a later write of this client has the same tag; invalidate the tag again',
-  outcome: 'unknown',
-};
 
 /**
  * A tag invalidation, which is sent to every group. It is repeated if it may have missed a key that
@@ -97,10 +89,6 @@ export class InvalidationCall extends FanOutCall implements Caller {
 
   #finish(mustRepeat: boolean): void {
     if (mustRepeat || this.call.mustRepeat) {
-      if (!this.isUnordered && this.groups.order.invalidations.isOvertaken(this.call)) {
-        this.#fail(notRepeated);
-        return;
-      }
       // The writes that have not been sent yet now wait for the repeat.
       if (!this.isUnordered) this.groups.order.recall();
       this.send();
@@ -114,7 +102,7 @@ export class InvalidationCall extends FanOutCall implements Caller {
     });
   }
 
-  #fail(failure: Failure): void {
+  #fail(failure: CasheError): void {
     // An invalidation that succeeded in some groups is not rolled back.
     const outcome: CasheOutcome = this.#isDoneSomewhere ? 'unknown' : failure.outcome;
     const isLate = failure.code === 'DEADLINE_EXCEEDED';

@@ -37,7 +37,7 @@ const TURNS_SHARE_MAX = 1 / 10;
 
 export class CallOrder {
   readonly sessions: Sessions = new Sessions();
-  readonly invalidations: OpenInvalidations = new OpenInvalidations();
+  readonly #invalidations = new OpenInvalidations();
   readonly #ports: OrderPorts;
   /** The unfinished calls that can hold back others, wherever they are. */
   readonly #unfinished: CallIndex;
@@ -64,15 +64,22 @@ export class CallOrder {
   /** Returns true if a new call can go to its `group` now. Otherwise `take` returns it later. */
   admits(call: OpCall): boolean {
     const { place } = call.caller;
+    const isLoneRead = call.access === 'read' && !call.isWrite && this.#unfinished.size === 0;
+    if (isLoneRead && place === undefined && this.#ports.routes() !== undefined) {
+      call.group = this.#ports.groupFor(call);
+      return true;
+    }
     if (place?.isSettled) {
       this.#ports.ledger.failed(call, overtaken);
       return false;
     }
     if (call.isInvalidation && call.holdsOthers) {
       call.onSettled = this.#settled;
-      this.invalidations.add(call);
-    } else if (this.invalidations.concern(call)) {
-      for (const older of this.invalidations.addWrite(call)) this.progressed(older);
+      this.#invalidations.add(call);
+    } else if (this.#invalidations.concern(call)) {
+      const hasOneShard =
+        this.#ports.routes()?.withKeys.length === 1 && !this.sessions.expectsMoves;
+      for (const older of this.#invalidations.addWrite(call, hasOneShard)) this.progressed(older);
     }
     const isFree = place === undefined && this.#tryRelease(call);
     if (call.holdsOthers) this.#unfinished.add(call);
@@ -227,10 +234,7 @@ export class CallOrder {
       this.#hold(call, blocker);
       return false;
     }
-    if (this.invalidations.concern(call)) {
-      if (this.#holdsForTags(call)) return false;
-      this.invalidations.released(call);
-    }
+    if (this.#invalidations.concern(call) && this.#holdsForTags(call)) return false;
     call.group = group;
     call.epoch = this.sessions.epoch;
     if (call.isWrite && call.session === ALONE) call.onSettled = this.#settled;
@@ -239,11 +243,11 @@ export class CallOrder {
 
   /** The time is limited, because the invalidation may be waiting for a shard that is down. */
   #holdsForTags(call: OpCall): boolean {
-    const invalidation = this.invalidations.blockerOf(call);
+    const invalidation = this.#invalidations.blockerOf(call);
     if (invalidation === undefined || this.#waiting.get(call)?.ignoresTags) return false;
     const wait = this.#hold(call, invalidation);
     const limitMs = wait.atShareMs(TURNS_SHARE_MAX) - wait.sinceMs;
-    wait.tagsEndMs = Math.min(wait.tagsEndMs, this.#ports.nowMs() + limitMs);
+    wait.tagsEndMs = Math.min(wait.tagsEndMs, this.#ports.nowMs() + limitMs, wait.atShareMs(1 / 2));
     return true;
   }
 
@@ -266,7 +270,7 @@ export class CallOrder {
 
   readonly #settled = (call: OpCall): void => {
     this.#waiting.delete(call);
-    if (call.isInvalidation) this.invalidations.settled(call);
+    if (call.isInvalidation) this.#invalidations.settled(call);
     this.progressed(call);
     if (call.outcome !== 'committed') this.#hasBacklogFailed ||= this.#late.has(call);
     else if (call.isWrite && call.session === ALONE) this.#probes.push(call);
