@@ -55,7 +55,7 @@ export {
   type WatchPart,
   type WatchQuery,
 } from './ops/watch.js';
-export { misspelledOption } from './text/misspelling.js';
+export { misspelledOption } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodeText, lineAt, TextInputError } from './text/text-input.js';

@@ -574,8 +574,7 @@ export {
   TRACEPARENT_BYTES,
   type TraceContext,
 } from './session/traceparent.js';
-export { misspelledOption } from './text/misspelling.js';
-export { didYouMean } from './text/nearest.js';
+export { didYouMean, misspelledOption } from './text/nearest.js';
 export { quantity } from './text/quantity.js';
 export { quoted } from './text/quoted.js';
 export { quotedBytes } from './text/quoted-bytes.js';
