@@ -198,7 +198,7 @@ export class OpCall implements Footprint {
   }
 
   get tags(): readonly string[] {
-    // No caller is told that a loaded value was stored, and a concurrent invalidation may drop it.
+    // `getOrSet` does not promise to store its value, so a concurrent invalidation may drop it.
     if (this.op.loadToken !== undefined) return [];
     return (this.caller.footprint ?? this.op.nested)?.tags ?? this.op.tags;
   }
