@@ -9,6 +9,7 @@ import { Code, packSlots } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import { isResharded, mergeTarget, type NodeRecord, rangeMoves } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
+import { PeriodicPace } from '../context/periodic-pace.js';
 import type { AdminContext } from '../control/admin-context.js';
 import type { Room } from '../control/memory-budget.js';
 import { rejection, unknown } from '../control/rejection.js';
@@ -37,7 +38,6 @@ import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
 import { untilCancelled } from './admin-retry.js';
 import { DesiredState, type SettingsRule } from './desired-state.js';
-import { PlannerPace } from './planner-pace.js';
 
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
 type Done = (response: AdminResponse) => void;
@@ -84,7 +84,7 @@ const NOBODY: ReadonlySet<ReplicaId> = new Set();
 
 export class Admin {
   readonly departures: Departures;
-  readonly pace: PlannerPace = new PlannerPace();
+  readonly pace: PeriodicPace = new PeriodicPace();
   readonly #parts: AdminParts;
   readonly #meta: Replica;
   readonly #admission: Admission;
@@ -209,11 +209,21 @@ export class Admin {
     const nowMs = this.#parts.clock.nowMs();
     if (nowMs - this.#steppedAtMs < this.#parts.membershipMs) return;
     this.#steppedAtMs = nowMs;
-    if (!this.pace.take(this.#parts.replicas(), nowMs)) return;
+    if (!this.#isPlanDue(nowMs)) return;
     this.#plan();
     const isResharding = this.#meta.store.groups().split !== undefined;
     const hasWork = this.hasWaits || isResharding || (this.#meta.leads && this.waitsFor.length > 0);
     if (hasWork) this.pace.keepRunning(nowMs);
+  }
+
+  #isPlanDue(nowMs: number): boolean {
+    let version = 0;
+    for (const { leads, raft, store, term } of this.#parts.replicas()) {
+      version += term + store.appliedIndex;
+      const lacksPeer = leads && raft.ablePeers().length < raft.status().progress.length;
+      if (lacksPeer) this.pace.keepRunning(nowMs);
+    }
+    return this.pace.take(version, nowMs);
   }
 
   #plan(): void {

@@ -32,6 +32,7 @@ import { roundBudget } from '../commands/round-budget.js';
 import type { ClockedMessage, ClusterClock } from '../context/cluster-clock.js';
 import type { LoadShedder } from '../context/load-shedder.js';
 import { isForCore } from '../context/message-delay.js';
+import { PeriodicPace } from '../context/periodic-pace.js';
 import { lacksRedundancy } from '../context/redundancy.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import { SizeLimits } from '../context/size-limits.js';
@@ -129,6 +130,7 @@ export class Replica implements ReplicaView {
   #inbox: PeerMessage[] = [];
   readonly #committed: CommittedEntries;
   readonly #catchUp = new CatchUp();
+  readonly #retiredPace = new PeriodicPace();
   readonly #writePacing = new Pacing(THROTTLED_WRITE_BYTES_MAX);
   /** The revision of the access policy against which the queued writes were checked. */
   #checkedAccessRevision = 0;
@@ -430,18 +432,29 @@ export class Replica implements ReplicaView {
    */
   tick(ticks: number = 1, isNeeded: boolean = true): void {
     const nowMs = this.#context.clock.nowMs();
+    if (this.leads) this.#quorumContact.tick(this.raft.status());
+    if (!this.#skipsTick(nowMs)) this.#tickActive(ticks, isNeeded, nowMs);
+    // Even a retired shard must free the shared WAL, and end the polls of its watchers on time.
+    this.snapshots.tick();
+    this.changes.tick(ticks);
+  }
+
+  #skipsTick(nowMs: number): boolean {
+    if (this.group === 0 || this.#store.slots.count > 0) return false;
+    if (this.hasRequests || !this.raft.hasVote) this.#retiredPace.keepRunning(nowMs);
+    return !this.#retiredPace.take(this.#term + this.#store.appliedIndex, nowMs);
+  }
+
+  #tickActive(ticks: number, isNeeded: boolean, nowMs: number): void {
     this.#writes.expire(this.#context.pauses.deadlineClockMs(), this.#held);
     this.reads.tick(nowMs);
     this.#writePacing.tick();
     this.#rounds.pacing.tick();
-    if (this.leads) this.#quorumContact.tick(this.raft.status());
     this.#catchUp.tick(isNeeded && this.#onlyRebalances, this.#store.appliedIndex, this.#context);
     this.#repairs.tick(nowMs);
     this.#maybeClock(false);
     if (this.isSettled) this.#hintEntries.tick(nowMs);
-    this.snapshots.tick();
     for (let left = ticks; left > 0; left--) this.#store.tick();
-    this.changes.tick(ticks);
     this.commands.tick(nowMs);
     this.spans.observe();
     this.cuts.tick(nowMs);

@@ -3,7 +3,9 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { Placement } from '../../src/placement/placement.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
+import { ShardedClient } from '../support/sharded-client.js';
 import type { SimNode } from '../support/sim-node.js';
+import { merge, split, untilShards } from '../support/splits.js';
 
 async function idleCluster(options = {}, sleeps = true) {
   const sim = await HostCluster.start(options);
@@ -49,6 +51,27 @@ describe('an idle node', () => {
     } finally {
       step.mockRestore();
     }
+  });
+
+  it('ticks a retired shard once a second until a split reuses it', async () => {
+    const { sim, leader } = await idleCluster({ nodes: 1, groups: 2 });
+    const client = new ShardedClient(sim);
+    await merge(sim, leader, 2, 1);
+    await untilShards(sim, 1);
+    await sim.time.run(4_000);
+    const { commands, store } = leader.cluster.host.replicas.get(2);
+    const tick = jest.spyOn(commands, 'tick');
+    await sim.time.run(3_000);
+    expect(tick).toHaveBeenCalledTimes(3);
+
+    await split(sim, leader, 1, 2);
+    await untilShards(sim, 2);
+    for (let at = 0; at < 8; at++) await client.run(`SET key${at} 1 PX 5000`);
+    expect(store.keyCount()).toBeGreaterThan(0);
+    await sim.time.run(3_000);
+    tick.mockClear();
+    await sim.time.run(1_000);
+    expect(tick).toHaveBeenCalledTimes(25);
   });
 
   it('counts the ticks that it slept through before the heartbeat that ends them', async () => {
