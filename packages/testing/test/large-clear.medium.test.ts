@@ -16,7 +16,10 @@ beforeEach(() => {
   cluster = new TestCluster();
   cashe = cluster.connect({ timeoutMs: 60_000, waitingOpsMax: 1_000 });
 });
-afterEach(() => cluster.close());
+afterEach(() => {
+  jest.useRealTimers();
+  return cluster.close();
+});
 
 it('later calls find nothing from before a large clear', async () => {
   await cashe.setMany(entries);
@@ -65,4 +68,18 @@ it('a clear that is aborted lets the later calls run', async () => {
   const cleared = cashe.clear({ prefix, signal: caller.signal, onProgress: () => caller.abort() });
   const results = await Promise.all([cleared.catch(({ code }) => code), cashe.get('k:z')]);
   expect(results).toEqual(['ABORTED', '50']);
+});
+
+it('a slow clear lets the later calls run before they time out', async () => {
+  await cashe.setMany([...Array(40_000).keys()].map((name) => [prefix + name, '50']));
+  jest.useFakeTimers();
+  const results = await Promise.all([
+    cashe.clear({ prefix, onProgress: () => jest.advanceTimersByTime(20_000) }),
+    cashe.set('k:new', '1'),
+    cashe.get('k:new'),
+    cashe.publish('news', 'text'),
+    cashe.commands.eval('return 7', 0),
+  ]);
+  expect(results).toEqual([40_000, expect.anything(), '1', 0, 7]);
+  expect(await cashe.count()).toBe(1);
 });

@@ -8,6 +8,7 @@ import { clearPage } from './conversions.js';
 /**
  * Clears a prefix page by page. The clear keeps its place in the call order until the last page,
  * because it would spare a key that a later call has edited, and so that key's old contents.
+ * It leaves the place earlier rather than let later calls time out.
  */
 export async function clearPages(
   core: Core,
@@ -18,6 +19,7 @@ export async function clearPages(
   const exceedsQueue = calls.submitWritesUnder(prefix);
   let call: OpCall;
   let place: OpCall | undefined;
+  let keepsPlace = true;
   const inPlace: Pick<Core, 'submit'> = {
     submit: (caller, op, index) => {
       call = core.submit(Object.assign(caller, { exceedsQueue, place }), op, index);
@@ -28,7 +30,7 @@ export async function clearPages(
     ...clearPage,
     read: (key, result) => {
       const page = clearPage.read(key, result);
-      if (page.next !== undefined) place ??= core.keepPlace(call);
+      if (keepsPlace && page.next !== undefined) place ??= core.keepPlace(call);
       return page;
     },
   };
@@ -42,6 +44,11 @@ export async function clearPages(
       total += page.removed;
       next = page.next;
       onProgress?.(total);
+      if (place !== undefined && core.isPlaceOverdue(place)) {
+        core.leavePlace(place);
+        place = undefined;
+        keepsPlace = false;
+      }
     } while (next !== undefined);
     return total;
   } finally {

@@ -56,6 +56,8 @@ export interface Core {
    */
   keepPlace(call: OpCall): OpCall;
   leavePlace(place: OpCall): void;
+  /** Whether later calls are in danger of timing out behind this place. */
+  isPlaceOverdue(place: OpCall): boolean;
   /**
    * Starts a call that may need several ops in a row, such as a command across shards. `close`
    * waits for its `endSequence`, and accepts its ops (`Caller.isInSequence`) meanwhile. Returns
@@ -231,6 +233,10 @@ class ClientCore implements Core {
 
   leavePlace(place: OpCall): void {
     this.#ledger.written(place, 0, false);
+  }
+
+  isPlaceOverdue(place: OpCall): boolean {
+    return this.#lanes.order.isOverdue(place);
   }
 
   beginSequence(): boolean {

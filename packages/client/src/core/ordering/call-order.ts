@@ -96,6 +96,14 @@ export class CallOrder {
     this.returned([place]);
   }
 
+  /** Whether a call that was made after this place has waited for half of its time. */
+  isOverdue({ position }: OpCall): boolean {
+    const nowMs = this.#ports.nowMs();
+    const isLate = (wait: Wait): boolean =>
+      wait.call.position > position && wait.atShareMs(1 / 2) < nowMs;
+    return this.#waiting.filter(isLate).length > 0;
+  }
+
   /** Takes back calls that have not run. Their session must still have the later batches. */
   returned(calls: readonly OpCall[]): void {
     const open = calls.filter(({ isSettled }) => !isSettled);
