@@ -24,19 +24,32 @@ import type { Actions } from './program/actions.js';
 import { exitCodes } from './program/exit-codes.js';
 import { describeCommands, runProgram } from './program/program.js';
 
-/** Runs the command and exits, because pending connection attempts could keep the process alive. */
+/** How long a finished command's process may take to end by itself. */
+const EXIT_WAIT_MS = 50;
+
+/** Runs the command and ends the process. */
 export async function main(argv: readonly string[]): Promise<void> {
   const io = escapingIo(processIo());
   if (hasGarbledArgument(argv)) {
     io.printError('cashe: an argument is not UTF-8 (probably Latin-1 or Windows-1252); convert it');
-    process.exit(exitCodes.usage);
+    endProcess(exitCodes.usage);
+    return;
   }
   const here = actions(io);
   const serve: Actions['serve'] = async (...args) => {
     (await import('./commands/serve/v8-relaunch.js')).relaunchWithV8Options();
     return here.serve(...args);
   };
-  process.exit(await runProgram(argv, { ...here, serve }, io, packageVersion()));
+  endProcess(await runProgram(argv, { ...here, serve }, io, packageVersion()));
+}
+
+/**
+ * `process.exit` can deadlock with a compiler thread that waits for a garbage collection
+ * (nodejs/node#54918). So it is only the fallback, for connections that keep the process alive.
+ */
+function endProcess(code: number): void {
+  process.exitCode = code;
+  setTimeout(() => process.exit(code), EXIT_WAIT_MS).unref();
 }
 
 /** Runs a command in this process and resolves to its exit code. Only `serve` exits the process. */
