@@ -1,0 +1,22 @@
+import { ReplicaCommands } from '../../src/commands/replica-commands.js';
+import { BatchBudget } from '../../src/commands/work-budget.js';
+
+/**
+ * During `work`, only its counted steps end a batch. Otherwise a stall of the test's process would
+ * cut the batch short and add commits.
+ */
+export async function withUntimedBatches<T>(work: () => Promise<T>): Promise<T> {
+  const { isOverdue } = BatchBudget.prototype;
+  const { nowMs } = ReplicaCommands.prototype;
+  BatchBudget.prototype.isOverdue = function () {
+    ReplicaCommands.prototype.nowMs = () => 0;
+    const result = isOverdue.call(this);
+    ReplicaCommands.prototype.nowMs = nowMs;
+    return result;
+  };
+  try {
+    return await work();
+  } finally {
+    BatchBudget.prototype.isOverdue = isOverdue;
+  }
+}
