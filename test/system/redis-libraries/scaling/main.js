@@ -32,6 +32,8 @@ const programs = [
 ].filter(([, file]) => new RegExp(process.argv[3] ?? '').test(file));
 /** Leaves CPU time to the nodes. */
 const PAUSE_MS = 1000;
+/** Below the test's timeout, which would not say which application hangs. */
+const ROUND_MS_MAX = 400_000;
 const FILL_STEP = 200;
 
 let isPaused = false;
@@ -55,16 +57,19 @@ class Application {
     const exited = once(child, 'close').then(([code]) => {
       assert.ok(isOver && code === 0, `${file} exited with ${code}`);
     });
-    this.ended = Promise.all([exited, this.#drive(child)]);
+    this.ended = Promise.all([exited, this.#drive(child, file)]);
   }
 
-  async #drive({ stdin, stdout }) {
+  async #drive({ stdin, stdout }, file) {
     const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
     for (; !isOver; await sleep(PAUSE_MS)) {
       if (isPaused) continue;
       this.isWorking = true;
       stdin.write(`${this.rounds + 1}\n`);
+      const fail = () => assert.fail(`${file} hangs in round ${this.rounds + 1}`);
+      const timer = setTimeout(fail, ROUND_MS_MAX);
       const { done, value } = await lines.next();
+      clearTimeout(timer);
       if (done) return;
       assert.equal(value, `${++this.rounds}`);
       this.isWorking = false;
