@@ -49,6 +49,8 @@ export async function main(argv: readonly string[]): Promise<void> {
  */
 function endProcess(code: number): void {
   process.exitCode = code;
+  // A closed pipe reports its error later, which must not replace the exit code.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   setTimeout(() => process.exit(code), EXIT_WAIT_MS).unref();
 }
 
