@@ -85,11 +85,15 @@ export interface Client {
   readonly replyMode: ReplyMode;
   /** An earlier write has no reply yet, and one leader runs all the connection's commands. */
   readonly isWritingToOneShard: boolean;
+  /** The number of commands whose replies are not written yet. */
+  readonly pendingCount: number;
   /** The number of channels and patterns. Above 0, a RESP2 connection is in subscriber mode. */
   readonly subscriptions: number;
   subscriptionCounts: SubscriptionCounts;
   /** Set during a blocking command. Ends its wait, and returns whether it was still waiting. */
   unblock: ((withError: boolean) => boolean) | undefined;
+  /** For an immediate command whose reply must wait for the earlier ones. Parsing goes on. */
+  whenDue(later: Later): Later;
   /** Closes the connection once the commands that it has parsed have their replies. */
   close(): void;
   /** Handles a bug, which must not stop the node. The connection's state is unknown, so it ends. */

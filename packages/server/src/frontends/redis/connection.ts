@@ -212,6 +212,10 @@ export class Connection implements Client, PipelineOwner {
     return this.pipeline.hasWrites && !this.port.isSharded;
   }
 
+  get pendingCount(): number {
+    return this.pipeline.length;
+  }
+
   get outputBytes(): number {
     return this.#output.bytes;
   }
@@ -338,7 +342,6 @@ export class Connection implements Client, PipelineOwner {
     else done(encodeReply(result, this.protocol));
   }
 
-  /** For an immediate command whose reply must wait for the earlier ones. Parsing goes on. */
   whenDue(later: Later): Later {
     return (responder) => {
       const name = this.lastCommand;

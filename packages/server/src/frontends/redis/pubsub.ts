@@ -18,9 +18,10 @@ import {
   type ConnectionCommand,
   type Later,
   noSubscriptions,
-  type Responder,
+  type Timing,
 } from './client.js';
 import { followSlots, type ShardChannels } from './cluster/channel-moves.js';
+import { Confirmations } from './confirmations.js';
 import { SharedBulk } from './shared-bulk.js';
 
 /** The prefix of command and message names for each kind of subscription, as in PSUBSCRIBE. */
@@ -30,8 +31,6 @@ const NOUNS: Record<SubscriptionKind, string> = {
   pattern: 'pattern',
   shard: 'shardchannel',
 };
-/** Messages held for a client until its SUBSCRIBE is confirmed. More disconnect the client. */
-const HELD_BYTES_MAX = 32 * 1024 * 1024;
 /** Subscribers share the buffer of a message of this size. A smaller one is cheaper to copy. */
 const SHARED_BYTES_MIN = 32 * 1024;
 const EMPTY_BULK: Bytes = encodeReply('', 2);
@@ -65,18 +64,29 @@ class ClientSubscriber implements Subscriber, ShardChannels {
   readonly #pubsub: PubSub;
   readonly #bulks: SharedBulks;
   readonly #hooks: PubSubHooks;
+  readonly #confirmations: Confirmations;
   origin: Origin;
   checkedSlots: Buffer | undefined;
-  isConfirming = false;
-  /** Messages must not overtake the confirmation of their subscription. */
-  #held: Bytes | undefined;
 
   constructor(client: Client, pubsub: PubSub, bulks: SharedBulks, hooks: PubSubHooks) {
     this.#hooks = hooks;
     this.#bulks = bulks;
     this.#client = client;
     this.#pubsub = pubsub;
+    this.#confirmations = new Confirmations(client, pubsub);
     this.origin = client.origin;
+  }
+
+  get isConfirming(): boolean {
+    return this.#confirmations.pendingCount > 0;
+  }
+
+  /**
+   * A change never waits for the confirmations of earlier ones. Clients such as Celery do not read
+   * those before they cause a message, and one slow node delays each by a second.
+   */
+  get timing(): Timing {
+    return this.#client.pendingCount === this.#confirmations.pendingCount ? 'immediate' : 'alone';
   }
 
   get shardChannels(): ReadonlySet<Bytes> {
@@ -98,15 +108,16 @@ class ClientSubscriber implements Subscriber, ShardChannels {
 
   #deliver(kind: SubscriptionKind, name: Bytes, published: ChannelMessage): void {
     const { channel } = published;
-    const isShared = published.message.length >= SHARED_BYTES_MIN && this.#held === undefined;
+    const isShared =
+      published.message.length >= SHARED_BYTES_MIN && !this.#confirmations.holdsMessages;
     const message = isShared ? '' : published.message;
     const type = `${LETTERS[kind]}message`;
     const items = kind === 'pattern' ? [type, name, channel, message] : [type, channel, message];
     const push = this.#encode(items);
     if (isShared) this.#client.push(push.slice(0, -EMPTY_BULK.length), this.#bulkOf(published));
-    else if (this.#held === undefined) this.#client.push(push);
-    else if (this.#held.length < HELD_BYTES_MAX) this.#held += push;
-    else this.expel('ERR too many messages arrived before the subscription was confirmed');
+    else if (!this.#confirmations.push(push)) {
+      this.expel('ERR too many messages arrived before the subscription was confirmed');
+    }
   }
 
   #bulkOf(published: ChannelMessage): SharedBulk {
@@ -115,7 +126,7 @@ class ClientSubscriber implements Subscriber, ShardChannels {
     return bulk;
   }
 
-  subscribe(kind: SubscriptionKind, names: readonly Bytes[], responder: Responder): void {
+  subscribe(kind: SubscriptionKind, names: readonly Bytes[]): Later {
     const pubsub = this.#pubsub;
     if (this.#client.subscriptions === 0) this.origin = this.#client.origin;
     if (this.origin.principal !== this.#client.origin.principal) {
@@ -134,18 +145,18 @@ class ClientSubscriber implements Subscriber, ShardChannels {
     if (error === NO_POLICY) this.#client.close();
     if (error !== undefined) throw new CommandError(error);
     this.#updateMode();
-    this.#held = '';
     this.checkedSlots = undefined;
-    this.#confirm(replies, responder);
-    if (kind !== 'channel') return;
+    const confirmation = this.#confirmations.add('subscribe', replies);
+    if (kind !== 'channel') return confirmation;
     this.#hooks.onSubscribed(this.#client, added, (channel, message) => {
       if (!pubsub.namesOf(this, kind).has(channel)) return;
       this.deliver(kind, channel, { channel, message, isSharded: false, key: undefined });
     });
+    return confirmation;
   }
 
-  unsubscribe(kind: SubscriptionKind, given: readonly Bytes[], responder: Responder): void {
-    this.#confirm(this.remove(kind, given), responder);
+  unsubscribe(kind: SubscriptionKind, given: readonly Bytes[]): Later {
+    return this.#confirmations.add('unsubscribe', this.remove(kind, given));
   }
 
   remove(kind: SubscriptionKind, given: readonly Bytes[]): Bytes {
@@ -158,20 +169,6 @@ class ClientSubscriber implements Subscriber, ShardChannels {
     }
     this.#updateMode();
     return replies;
-  }
-
-  /** Replies once the other nodes know of the change, so that their subscriber counts are exact. */
-  #confirm(replies: Bytes, responder: Responder): void {
-    this.isConfirming = true;
-    this.#pubsub.confirm(() => {
-      const messages = replies + (this.#held ?? '');
-      this.#held = undefined;
-      this.isConfirming = false;
-      // Confirmations are messages, which CLIENT REPLY does not suppress.
-      const isMuted = this.#client.replyMode !== 'on';
-      if (isMuted) this.#client.push(messages);
-      responder.replyEncoded(isMuted ? '' : messages);
-    });
   }
 
   /** Redis counts shard channels apart from channels and patterns. */
@@ -243,8 +240,8 @@ function subscriptionCommands(
       syntax: `${noun} [${noun} ...]`,
       arity: -2,
       isAllowedSubscribed: true,
-      run: (client, args) => (responder) =>
-        subscriberOf(client).subscribe(kind, args.slice(1), responder),
+      timing: (_args, client) => subscriberOf(client).timing,
+      run: (client, args) => subscriberOf(client).subscribe(kind, args.slice(1)),
     },
     {
       name: `${LETTERS[kind]}unsubscribe`,
@@ -253,8 +250,8 @@ function subscriptionCommands(
       syntax: `[${noun} ...]`,
       arity: -1,
       isAllowedSubscribed: true,
-      run: (client, args) => (responder) =>
-        subscriberOf(client).unsubscribe(kind, args.slice(1), responder),
+      timing: (_args, client) => subscriberOf(client).timing,
+      run: (client, args) => subscriberOf(client).unsubscribe(kind, args.slice(1)),
     },
   ];
 }

@@ -52,6 +52,42 @@ it('a leader without the port counts and reaches subscribers from MULTI and Lua'
   expect(await subscriber.read()).toEqual(['message', 'c', '2']);
 });
 
+it('a subscription does not wait for the confirmations of earlier ones', async () => {
+  const [subscriber, writer] = [client(), client()];
+  await writer.call('ping');
+  subscriber.write(`${'subscribe done\r\nunsubscribe done\r\n'.repeat(50)}subscribe last\r\n`);
+  expect(await subscriber.read()).toEqual(['subscribe', 'done', 1]);
+  expect(await writer.call('publish', 'last', 1)).toBe(1);
+});
+
+it('pipelined changes get their replies in order, and messages only between them', async () => {
+  const [subscriber, writer] = [client(), client()];
+  const replies = [];
+  let published = 0;
+  for (let step = 0; step < 600; step++) {
+    const name = step % 5 < 3 ? 'subscribe' : 'unsubscribe';
+    replies.push([name, `c${step % 3}`]);
+    subscriber.write(`${name} c${step % 3}\r\n`);
+    published += Number(await writer.call('publish', `c${(step % 7) % 3}`, step));
+  }
+  expect(published).toBeGreaterThan(0);
+  const channels = new Set();
+  let lastMessage = -1;
+  while (replies.length > 0 || published > 0) {
+    const [type, channel, value] = (await subscriber.read()) as string[];
+    if (type === 'message') {
+      expect(channels).toContain(channel);
+      expect(Number(value)).toBeGreaterThan(lastMessage);
+      lastMessage = Number(value);
+      published -= 1;
+      continue;
+    }
+    if (type === 'subscribe') channels.add(channel);
+    else channels.delete(channel);
+    expect([type, channel, value]).toEqual([...replies.shift()!, channels.size]);
+  }
+});
+
 it('a new policy ends the subscriptions and waits that it does not permit', async () => {
   const [lost, kept, waiter] = [client(), client(), client()];
   await lost.call('subscribe', 'secret');
