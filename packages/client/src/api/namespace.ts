@@ -243,6 +243,7 @@ export class Namespace<T, Given = T> {
   /** Deletes all keys of the namespace, or only those that start with `prefix`. */
   async clear(options: Omit<ClearOptions, 'all'> = {}): Promise<number> {
     const { prefix = '', ...rest } = checkedOptions(options, optionTables.clear);
+    if ('all' in rest && rest.all) throw invalid("a namespace's clear takes no all: call clear()");
     return this.#cashe.clear({ ...rest, prefix: this.#fullKey(prefix) });
   }
 

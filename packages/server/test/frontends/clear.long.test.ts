@@ -104,6 +104,7 @@ describe('clearing', () => {
     await fill('any:', 5);
     await expect(cashe.clear({})).rejects.toThrow('clear takes a prefix, or all: true');
     await expect(cashe.clear({ prefix: '' })).rejects.toThrow('clear takes a prefix');
+    await expect(cashe.namespace('any').clear({ all: true })).rejects.toThrow('call clear()');
     expect(await cashe.clear({ all: true })).toBeGreaterThan(4);
     expect(await cashe.count()).toBe(0);
   });
