@@ -65,6 +65,21 @@ describe('a request that cannot be decoded', () => {
   });
 });
 
+it('the small responses of a reflection stream share their writes', async () => {
+  const stream = session.request({
+    ':method': 'POST',
+    ':path': reflection[0],
+    'content-type': 'application/grpc',
+  });
+  const chunks = [];
+  stream.on('data', (chunk) => chunks.push(chunk));
+  stream.end(Buffer.concat(Array(4000).fill(grpcMessage(Buffer.alloc(0)))));
+  const [[trailers]] = await Promise.all([once(stream, 'trailers'), once(stream, 'end')]);
+  expect(trailers['grpc-status']).toBe(String(status.OK));
+  expect(String(Buffer.concat(chunks)).match(/unknown request/g)).toHaveLength(4000);
+  expect(chunks.length).toBeLessThan(1000);
+});
+
 describe('an unknown health service name', () => {
   const name = (index: number): string => `${index}`.padEnd(256 * 1024, 'x');
 

@@ -6,6 +6,8 @@ import { Buffer } from 'node:buffer';
 import { createReader, createWriter, type WireWriter } from '@cashe/codec';
 import { type PublicFile, publicFiles } from '@cashe/proto/reflection';
 import { type Server, type ServerDuplexStream, status } from '@grpc/grpc-js';
+import { streamOf } from '../../net/grpc-js/call-stream.js';
+import { shareWrites } from '../../node-internals/shared-writes.js';
 import { shown } from '../shared/failure.js';
 import { rejectMalformed } from './library-requests.js';
 import { servesOnly } from './received.js';
@@ -32,6 +34,8 @@ export function addReflection(server: Server, guard: StreamGuard): void {
   const host = guardStreams(rejectMalformed(server), guard);
   // The serializer builds each response, so a client that does not read holds only its queries.
   const handle = (call: ServerDuplexStream<Query, Query>): void => {
+    const stream = streamOf(call);
+    if (stream !== undefined) shareWrites(call, stream);
     call.on('data', (query: Query) => call.write(query));
     call.on('end', () => call.end());
   };
