@@ -243,7 +243,9 @@ export class Namespace<T, Given = T> {
   /** Deletes all keys of the namespace, or only those that start with `prefix`. */
   async clear(options: Omit<ClearOptions, 'all'> = {}): Promise<number> {
     const { prefix = '', ...rest } = checkedOptions(options, optionTables.clear);
-    if ('all' in rest && rest.all) throw invalid("a namespace's clear takes no all: call clear()");
+    if ('all' in rest && rest.all) {
+      throw invalid('a namespace does not accept all: true; call clear() to delete its keys');
+    }
     return this.#cashe.clear({ ...rest, prefix: this.#fullKey(prefix) });
   }
 
