@@ -14,7 +14,7 @@ export class DemandMeter {
   readonly #replica: Owner;
   readonly #loanWait: LoanWait;
   #steps: { readonly atMs: number; readonly slots: number }[] = [];
-  #last = { atMs: 0, used: 0, evictions: 0, limits: {} };
+  #last = { atMs: 0, used: 0, entries: 0, evictions: 0, limits: {}, stableMap: {} };
   #reported = { used: 0, waiting: 0 };
   #slotCount = 0;
   #handedOver: number | undefined;
@@ -32,7 +32,9 @@ export class DemandMeter {
     const last = this.#last;
     // Migrations and lowered limits add and evict keys too, but no client asked for that.
     const limits = store.isWithinLimits() ? store.slots.state : {};
-    this.#last = { atMs: nowMs, used, evictions, limits };
+    const { giving, map, taking } = store.slots.state;
+    const stableMap = giving === undefined && taking === undefined ? map : {};
+    this.#last = { atMs: nowMs, used, entries, evictions, limits, stableMap };
     this.#steps = this.#steps.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
     // The growth so far may have been that of regrouped keys which have left.
     const isRegrouped = store.slots.state.handedOver !== this.#handedOver;
@@ -40,9 +42,16 @@ export class DemandMeter {
     if (isRegrouped || store.slots.count < this.#slotCount) this.#loanWait.forget();
     this.#slotCount = store.slots.count;
     this.#handedOver = store.slots.state.handedOver;
-    if (limits === last.limits && nowMs - last.atMs < WINDOW_MS) {
-      const evicted = ((evictions - last.evictions) * used) / Math.max(1, entries);
-      this.#steps.push({ atMs: nowMs, slots: used - last.used + evicted });
+    const isRecent = nowMs - last.atMs < WINDOW_MS;
+    const evicted = evictions - last.evictions;
+    const slotsOf = (keys: number): number => (keys * used) / Math.max(1, entries);
+    if (isRecent && limits === last.limits) {
+      this.#steps.push({ atMs: nowMs, slots: used - last.used + slotsOf(evicted) });
+    } else if (isRecent && stableMap === last.stableMap && !isRegrouped) {
+      // The budget has changed, so only the evicted keys that new ones replaced count. Without
+      // them, a shard that loses memory would seem to get fewer writes, and lose more.
+      const replaced = evicted - Math.max(0, last.entries - entries);
+      this.#steps.push({ atMs: nowMs, slots: slotsOf(Math.max(0, replaced)) });
     }
     const { waiting, wanted } = this.#loanWait.demand(store, nowMs);
     const change = Math.max(this.#growth, Math.abs(used - this.#reported.used));
