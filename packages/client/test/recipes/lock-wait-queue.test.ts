@@ -150,7 +150,8 @@ describe('the waiters for a lock', () => {
     await jest.advanceTimersByTimeAsync(30_000);
     expect(watches).toHaveLength(64);
     expect(waiters.filter(({ attempts }) => attempts > 50)).toHaveLength(6);
-    waiters[0]?.leave();
+    // The jitter of the first retry decides which waiters get a watch.
+    waiters.find(({ attempts }) => attempts <= 50)?.leave();
     await jest.advanceTimersByTimeAsync(1_000);
     const open = (): number => watches.filter(({ isOpen }) => isOpen).length;
     expect([watches.length, open()]).toEqual([65, 64]);
