@@ -1,4 +1,5 @@
-// Races and faults, on the in-memory cluster. test/system/frameworks.test.ts has the frameworks.
+// Races and faults, on the in-memory cluster. test/system/frameworks.heavy.test.ts runs the real
+// frameworks.
 import { PassThrough } from 'node:stream';
 import { promisify } from 'node:util';
 import { waitUntil } from '@cashe/bench';
