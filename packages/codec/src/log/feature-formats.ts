@@ -111,4 +111,11 @@ export const FeatureFormat = {
 
   /** A `set` may carry a load token. */
   loadTokens: 22,
+
+  // Release 0.10.0
+
+  /** A load token covers tags that its miss did not name, and an entry records its stale period. */
+  lateTags: 23,
+  /** Invalidating a tag also invalidates the wildcard tags of its prefixes. */
+  wildcardTags: 23,
 } as const;
