@@ -1,3 +1,4 @@
+export { wildcardTag } from '@cashe/codec/api';
 // Through that entry point, so that a program's declarations can name the messages of `Admin`.
 export type { Admin } from './admin/gen/index.js';
 export {

@@ -55,6 +55,7 @@ export {
   type WatchPart,
   type WatchQuery,
 } from './ops/watch.js';
+export { coarsenTags, isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
 export { misspelledOption } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';

@@ -535,6 +535,7 @@ export {
   type WatchPart,
   type WatchQuery,
 } from './ops/watch.js';
+export { coarsenTags, isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
 export {
   decodeForwardRequest,
   decodeForwardResponse,

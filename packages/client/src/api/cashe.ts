@@ -572,6 +572,11 @@ export class Cashe<F extends ValueFormat = 'string'> {
     await this.#calls.single(optionTables.invalidateTag, tag, makeOp, existence, options);
   }
 
+  /** Like `invalidateTag`, for any number of tags. */
+  async invalidateTags(tags: Iterable<string>, options: CallOptions = noOptions): Promise<void> {
+    await Promise.all([...new Set(tags)].map((tag) => this.invalidateTag(tag, options)));
+  }
+
   /**
    * Acquires a distributed lock, waiting while another owner holds it. Rejects with
    * DEADLINE_EXCEEDED if it is still held at the deadline. The lock is renewed automatically until
