@@ -32,6 +32,7 @@ export {
   type PackingLibrary,
   textCodec,
 } from './codecs/codecs.js';
+export type { CachedClass } from './codecs/exact-json.js';
 export { richJsonCodec } from './codecs/rich-json.js';
 export type { StandardIssue, StandardResult, StandardSchema } from './codecs/standard-schema.js';
 export type {

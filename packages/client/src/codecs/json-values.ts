@@ -1,4 +1,5 @@
-/** Finds the values that JSON would silently replace with something else. */
+/** Finds and names the values that JSON would silently replace with something else. */
+import { printable, quoted } from '@cashe/codec/api';
 
 const RICH_HINT = 'use richJsonCodec()';
 const richTypes: readonly string[] = ['Map', 'Set', 'Uint8Array'];
@@ -11,6 +12,52 @@ export class LossError extends TypeError {}
 /** The built-in type of an object, such as `Map`. Unlike `instanceof`, it works across realms. */
 export function typeNameOf(value: object): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
+}
+
+const builtIns = ['Object', 'Array', 'Date', 'Map', 'Set', 'Uint8Array'] as const;
+type ObjectKind = (typeof builtIns)[number] | 'Buffer' | 'NullPrototype' | 'Instance';
+
+/** Classifies an object of any realm. That of a subclass, even of Array or Date, is an instance. */
+export function kindOf(value: object): ObjectKind {
+  const prototype: object | null = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype) return 'Object';
+  if (prototype === Array.prototype) return 'Array';
+  if (prototype === Date.prototype) return 'Date';
+  if (prototype === null) return 'NullPrototype';
+  if (Buffer.isBuffer(value)) return 'Buffer';
+  if (!Object.hasOwn(prototype, 'constructor')) {
+    // Query string parsers derive their results from an empty object without a prototype.
+    const isBare = !Object.getPrototypeOf(prototype) && Reflect.ownKeys(prototype).length === 0;
+    return isBare ? 'NullPrototype' : 'Instance';
+  }
+  const type = builtIns.find((name) => name === prototype.constructor?.name);
+  return type !== undefined && type === typeNameOf(value) ? type : 'Instance';
+}
+
+/** Names the type of a value for a message, without revealing the value. */
+export function describeType(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return `a ${typeof value}`;
+  // A minifier renames classes, such as Prisma's Decimal, but leaves their tags.
+  const name = String(Object.getPrototypeOf(value)?.constructor?.name ?? '');
+  const best = name.length > 2 && name !== 'Object' ? name : typeNameOf(value);
+  return `an instance of ${best === 'Object' ? 'a class' : printable(best)}`;
+}
+
+/** The property names and positions that lead from a value to one of its fields. */
+export type FieldPath = (string | number)[];
+
+/** Writes a path as code would, such as `rows[0].price`. */
+export function pathText(path: Readonly<FieldPath>): string {
+  const steps = path.map((step, at) => {
+    if (typeof step === 'number') return `[${step}]`;
+    if (!/^[A-Za-z_$][\w$]{0,63}$/.test(step)) return `[${quoted(step)}]`;
+    return at === 0 ? step : `.${step}`;
+  });
+  return steps.join('');
+}
+
+export function describeField(path: Readonly<FieldPath>): string {
+  return path.length === 0 ? 'the value' : `the field ${pathText(path)}`;
 }
 
 /** `JSON.stringify`, but it throws a TypeError instead of losing a value, and reports Dates. */

@@ -7,7 +7,7 @@ import { textOf } from '../api/values.js';
 import type { ValueCodec } from '../options/options.js';
 import { strictJson, typeNameOf } from './json-values.js';
 
-const TAG = '$type';
+export const TAG = '$type';
 
 /**
  * Values as JSON that keeps Dates, Buffers, Uint8Arrays, Maps, Sets, BigInts, `undefined`, NaN and
@@ -23,16 +23,25 @@ export function richJsonCodec<T>(): ValueCodec<T> {
   };
 }
 
-function tagged(type: string, value?: unknown): object {
+export function tagged(type: string, value?: unknown): object {
   return { [TAG]: type, value };
 }
 
-function packed(value: unknown, ancestors: Set<object>): unknown {
+export function packedPrimitive(value: unknown): unknown {
   if (value === undefined) return tagged('undefined');
   if (typeof value === 'bigint') return tagged('BigInt', String(value));
   if (Object.is(value, -0)) return tagged('Number', '-0');
   if (typeof value === 'number' && !Number.isFinite(value)) return tagged('Number', String(value));
-  if (typeof value !== 'object' || value === null) return value;
+  return value;
+}
+
+export function packedBytes(bytes: Uint8Array): object {
+  const base64 = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
+  return tagged(Buffer.isBuffer(bytes) ? 'Buffer' : 'Uint8Array', base64);
+}
+
+function packed(value: unknown, ancestors: Set<object>): unknown {
+  if (typeof value !== 'object' || value === null) return packedPrimitive(value);
   if (ancestors.has(value)) throw new TypeError('the value contains a circular reference');
   ancestors.add(value);
   const result = packedObject(value, (inner) => packed(inner, ancestors));
@@ -44,11 +53,7 @@ function packedObject(value: object, pack: (inner: unknown) => unknown): unknown
   const type = typeNameOf(value);
   if (type === 'Date') return tagged(type, (value as Date).toJSON());
   if (type === 'Map' || type === 'Set') return tagged(type, pack([...(value as Set<unknown>)]));
-  if (type === 'Uint8Array') {
-    const { buffer, byteOffset, byteLength } = value as Uint8Array;
-    const base64 = Buffer.from(buffer, byteOffset, byteLength).toString('base64');
-    return tagged(Buffer.isBuffer(value) ? 'Buffer' : type, base64);
-  }
+  if (type === 'Uint8Array') return packedBytes(value as Uint8Array);
   if ('toJSON' in value && typeof value.toJSON === 'function') return pack(value.toJSON());
   if (Array.isArray(value)) return Array.from(value, pack);
   const entries = Object.entries(value).map(([key, inner]) => [key, pack(inner)]);
@@ -59,11 +64,25 @@ function packedObject(value: object, pack: (inner: unknown) => unknown): unknown
   return Object.hasOwn(value, TAG) ? tagged('Object', entries) : Object.fromEntries(entries);
 }
 
-function unpacked(json: unknown): unknown {
+/** Restores a value with a tag that this file does not define. Its content is already unpacked. */
+type Revive = (tag: unknown, content: unknown) => unknown;
+
+/** Replaces the tagged values in freshly parsed JSON, in place. */
+export function unpacked(json: unknown, revive?: Revive): unknown {
   if (typeof json !== 'object' || json === null) return json;
-  if (Array.isArray(json)) return json.map(unpacked);
-  const value: unknown = Reflect.get(json, 'value');
-  switch (Reflect.get(json, TAG)) {
+  if (Array.isArray(json)) {
+    for (let at = 0; at < json.length; at++) json[at] = unpacked(json[at], revive);
+    return json;
+  }
+  const fields = json as Record<string, unknown>;
+  for (const key of Object.keys(fields)) {
+    const field = fields[key];
+    if (typeof field === 'object') fields[key] = unpacked(field, revive);
+  }
+  const { [TAG]: tag, value } = fields;
+  switch (tag) {
+    case undefined:
+      return json;
     case 'undefined':
       return undefined;
     case 'BigInt':
@@ -71,18 +90,18 @@ function unpacked(json: unknown): unknown {
     case 'Number':
       return Number(value);
     case 'Date':
-      return new Date((value as string | null) ?? Number.NaN);
+      return new Date((value as string | number | null) ?? Number.NaN);
     case 'Buffer':
       return Buffer.from(value as string, 'base64');
     case 'Uint8Array':
       return new Uint8Array(Buffer.from(value as string, 'base64'));
     case 'Map':
-      return new Map(unpacked(value) as [unknown, unknown][]);
+      return new Map(value as [unknown, unknown][]);
     case 'Set':
-      return new Set(unpacked(value) as unknown[]);
+      return new Set(value as unknown[]);
     case 'Object':
-      return Object.fromEntries(unpacked(value) as [string, unknown][]);
+      return Object.fromEntries(value as [string, unknown][]);
     default:
-      return Object.fromEntries(Object.entries(json).map(([key, one]) => [key, unpacked(one)]));
+      return revive === undefined ? json : revive(tag, value);
   }
 }

@@ -1,0 +1,82 @@
+/**
+ * Turns the arguments of a cached function into a part of its key and tag, such as
+ * `9,(lang='en',sizes=[1,2])`. Deployments invalidate each other's results by this text, so it must
+ * stay the same in all releases.
+ */
+import { createHash } from 'node:crypto';
+import { ExactWalk } from '../codecs/exact-walk.js';
+import { describeType, type FieldPath, kindOf, pathText } from '../codecs/json-values.js';
+import { invalid } from '../core/option-check.js';
+
+/** A longer text is replaced by its hash. */
+const KEY_BYTES_MAX = 200;
+/**
+ * The quote and the escape character, the syntax of hash tags and tag families, control characters
+ * and lone surrogates. Unicode has fixed these two categories, so all Node.js versions agree.
+ */
+const ESCAPED = /['%{}<>:\p{Cc}\p{Cs}]/gu;
+
+/** Different arguments get different texts. The order of an object's properties is ignored. */
+export function argumentKey(args: readonly unknown[]): string {
+  if (args.length === 0) return '-';
+  const text = (args.length === 1 ? primitiveText(args[0]) : undefined) ?? listText(args);
+  if (Buffer.byteLength(text) <= KEY_BYTES_MAX) return text;
+  return `#${createHash('sha256').update(text).digest('base64url')}`;
+}
+
+function primitiveText(value: unknown): string | undefined {
+  switch (typeof value) {
+    case 'string':
+      return `'${value.replace(ESCAPED, escaped)}'`;
+    case 'number':
+      return Object.is(value, -0) ? '-0' : String(value);
+    case 'bigint':
+      return `${value}n`;
+    case 'boolean':
+    case 'undefined':
+      return String(value);
+    default:
+      return value === null ? 'null' : undefined;
+  }
+}
+
+function escaped(character: string): string {
+  const hex = character.charCodeAt(0).toString(16).toUpperCase();
+  return hex.length > 2 ? `%u${hex}` : `%${hex.padStart(2, '0')}`;
+}
+
+function listText(args: readonly unknown[]): string {
+  const walk = new ExactWalk(unsupportedError);
+
+  function textOf(value: unknown): string {
+    return primitiveText(value) ?? walk.enter(value as object, objectText);
+  }
+
+  function objectText(value: object): string {
+    switch (kindOf(value)) {
+      case 'Array':
+        return `[${walk.items(value as unknown[], textOf).join()}]`;
+      case 'Date':
+        return `@${(value as Date).getTime()}`;
+      case 'Object':
+      case 'NullPrototype':
+        return `(${walk.entries(value, textOf).map(propertyText).sort().join()})`;
+      default:
+        throw walk.error(`is ${describeType(value)}`);
+    }
+  }
+
+  return walk.items(args, textOf).join();
+}
+
+function propertyText([name, text]: readonly [string, string]): string {
+  return `${/^\w+$/.test(name) ? name : primitiveText(name)}=${text}`;
+}
+
+function unsupportedError([at, ...path]: Readonly<FieldPath>, reason: string): Error {
+  const field = path.length === 0 ? '' : `the field ${pathText(path)} of `;
+  return invalid(
+    `${field}argument ${Number(at) + 1} ${reason}, so it cannot be part of a cache key: ` +
+      'pass numbers, strings, Dates, arrays or plain objects, or set the option key',
+  );
+}
