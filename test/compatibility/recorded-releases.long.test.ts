@@ -18,6 +18,7 @@ const releases = {
   'release-71560b3b': ['budgets', 'keyed', 'moving'],
   'release-a877ebb6': ['soft-budgets', 'redis-slots'],
   'release-47250560': ['mixed'],
+  'release-7a3d67d5': ['loaded'],
 };
 
 let directory = '';
@@ -47,7 +48,9 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     expect(await withNode(pathOf(name), contentsOf)).toEqual(contents);
   });
 
-  const keyed = names.filter((one) => ['keyed', 'moving', 'redis-slots', 'mixed'].includes(one));
+  const keyed = names.filter((one) =>
+    ['keyed', 'moving', 'redis-slots', 'mixed', 'loaded'].includes(one),
+  );
   for (const name of keyed) {
     it(`keeps the idempotency records and the tags of the ${name} data directory`, async () => {
       const { contents, responses } = await recordingOf(name);

@@ -13,7 +13,14 @@ import { type Contents, contentsOf } from './contents.js';
 import { withNode } from './fixtures.js';
 import { migrated, range } from './grouped-keys.js';
 import { keyedCalls, writeTagged } from './recorded-calls.js';
-import { churn, writeEverything, writeGrouped, writeLarge, writeMixed } from './recorded-writes.js';
+import {
+  churn,
+  writeEverything,
+  writeGrouped,
+  writeLarge,
+  writeLoaded,
+  writeMixed,
+} from './recorded-writes.js';
 
 export interface Recording {
   /** The applied index and the digest of each group. */
@@ -158,6 +165,14 @@ const scenarios: Record<string, Scenario> = {
       await writeMixed(client, redis, 'unsplit');
       const responses = await scenarios['keyed'].write(client, run, backUp, endpoint);
       await writeMixed(client, redis, 'tail');
+      return responses;
+    },
+  },
+  loaded: {
+    async write(client, run, backUp, endpoint) {
+      await writeLoaded(client, 'unsplit');
+      const responses = await scenarios['keyed'].write(client, run, backUp, endpoint);
+      await writeLoaded(client, 'tail');
       return responses;
     },
   },

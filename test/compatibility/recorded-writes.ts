@@ -159,3 +159,17 @@ export async function writeMixed(cashe: Cashe, redis: string, prefix: string): P
   const ones = counts.map(() => 1);
   expect(replies.slice(4)).toEqual([...ones, '+OK', prefix, ...ones, '+OK', ...ones]);
 }
+
+/** Loads whose tokens the leader accepts, and loads that an invalidation has voided. */
+export async function writeLoaded(cashe: Cashe, prefix: string): Promise<void> {
+  const key = (name: string | number): string => `${prefix}:loaded:${name}`;
+  const tags = [key('tag')];
+  await cashe.getOrSet(key('deleted'), () => cashe.delete(key('deleted')).then(() => 'void'));
+  await cashe.getOrSet(key('tagged'), () => cashe.invalidateTag(tags[0]).then(() => 'void'), {
+    tags,
+  });
+  await Promise.all(range(8).map((at) => cashe.getOrSet(key(at), () => `${at}`, { tags })));
+  await cashe.getOrSet(key('locked'), () => 'kept', { lock: 'cluster' });
+  const found = await cashe.getMany(['deleted', 'tagged', 7, 'locked'].map(key));
+  expect(found).toEqual([undefined, undefined, '7', 'kept']);
+}
