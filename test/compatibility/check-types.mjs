@@ -17,6 +17,7 @@ import {
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { API, SignatureKind, SymbolFlags } from 'typescript/unstable/sync';
+import { inferredUses } from './inferred-uses.mjs';
 import { ANY_VALUE, propertiesOf, shapeOf, valuesOf, variations } from './type-samples.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -223,7 +224,7 @@ const scratch = mkdtempSync(join(root, '.tsbuild/types-'));
 try {
   const found = releases.map((release, at) => {
     const home = join(scratch, String(at));
-    return { home, release, candidates: allUses(home, release) };
+    return { home, release, candidates: [...allUses(home, release), ...inferredUses] };
   });
   // Releases share most lines, and each is compiled only once.
   const lines = new Set(found.flatMap(({ candidates }) => candidates));

@@ -3,6 +3,7 @@ import { type Admin, createAdmin } from '../admin/gen/admin.js';
 import type { AdminInvoker } from '../admin/types.js';
 import type { createCommands } from '../commands/commands.js';
 import type { Commands } from '../commands/types.js';
+import type { Stated } from '../compat/inference.js';
 import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
 import { defineNativeSource, type NativeSource } from '../near/native-source.js';
 import type { CacheStats, LoadedMany, LoadedTtl } from '../options/caching-options.js';
@@ -266,7 +267,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   async getOrSet<R extends Loaded, A extends ValueFormat = F>(
     key: string,
     load: (key: string) => R | Promise<R>,
-    options: GetOrSetOptions & LoadedTtl<NonNullable<R>> & Pick<GetOptions<A>, 'as'> = noOptions,
+    options: GetOrSetOptions &
+      LoadedTtl<Stated<NonNullable<R>>> &
+      Pick<GetOptions<A>, 'as'> = noOptions,
   ): Promise<ValueOf<A> | Extract<R, undefined>> {
     options = checkedOptions(options, optionTables.getOrSet);
     requireKey(key);

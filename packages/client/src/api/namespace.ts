@@ -2,6 +2,7 @@ import { quoted } from '@cashe/codec/api';
 import { checked, checkedCodec } from '../codecs/checked-codec.js';
 import { jsonCodec } from '../codecs/codecs.js';
 import { LossError, strictJson } from '../codecs/json-values.js';
+import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
 import { defineNativeSource, type NativeSource, nativeSourceOf } from '../near/native-source.js';
@@ -309,7 +310,7 @@ export class Namespace<T, Given = T> {
   async getOrSet<R extends Given | undefined>(
     key: string,
     load: (key: string) => R | Promise<R>,
-    options: GetOrSetOptions & LoadedTtl<Exclude<R, undefined>> = noOptions,
+    options: GetOrSetOptions & LoadedTtl<Stated<Exclude<R, undefined>>> = noOptions,
   ): Promise<T | Extract<R, undefined>> {
     const full = this.#fullKey(key);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');

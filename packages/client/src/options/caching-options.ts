@@ -32,6 +32,7 @@ export interface LoadOptions {
   readonly onRefreshError?: ((error: unknown, key: string) => void) | undefined;
 }
 
+// Pass `Stated<V>` where V is inferred, or options of a wider type would widen the call's result.
 export interface LoadedTtl<V> {
   /**
    * Returns the TTL of a loaded value in ms: 0 to not cache it, null for no expiry, or undefined

@@ -1,5 +1,6 @@
 import type { ValueFormat } from '../api/values.js';
 import type { StandardSchema } from '../codecs/standard-schema.js';
+import type { Stated } from '../compat/inference.js';
 import type { CasheError, CoreOptions } from '../core/index.js';
 import type { TlsOptions } from '../transport/tls-source.js';
 import type { TokenSource } from '../transport/token.js';
@@ -403,7 +404,7 @@ export interface ValueCodec<T, Given = T> {
  * `T` is the type that reads return. `Given` is the type that writes accept, which differs if the
  * schema transforms values.
  */
-export interface NamespaceOptions<T, Given = T> extends LoadOptions, LoadedTtl<Given> {
+export interface NamespaceOptions<T, Given = T> extends LoadOptions, LoadedTtl<Stated<Given>> {
   /**
    * Serves `get`, `getEntry`, `getMany`, `getOrSet` and `getOrSetMany` from the memory of this
    * process. They stay linearizable, unless they run inside `scope` or `maxStaleMs` is set.

@@ -1,0 +1,68 @@
+// Uses of the SDK whose result type is inferred from a loader or a codec. A new option that mentions
+// the same type parameter takes part in that inference, and can widen the result. These lines cannot
+// be derived from the declarations, which give no literal for a callback.
+
+const ROW = '{ id: number }';
+const ROWS = `client.Namespace<${ROW}>`;
+
+/** The subject's type, a method, its arguments before the options, and the type of its result. */
+const loads = [
+  ['client.Cashe', 'getOrSet', `'k', async () => String()`, 'string'],
+  ['client.Cashe', 'getOrSet', `'k', () => new Uint8Array()`, 'string'],
+  [`client.Cashe<'bytes'>`, 'getOrSet', `'k', (key) => key`, 'Uint8Array'],
+  ['client.Cashe', 'getOrSetMany', `['k'], () => ({ k: 'v' })`, '(string | undefined)[]'],
+  [ROWS, 'getOrSet', `'k', async () => ({ id: 1 })`, ROW],
+  [`client.Namespace<${ROW} | null>`, 'getOrSet', `'k', () => null`, `${ROW} | null`],
+  [ROWS, 'getOrSetMany', `['k'], () => ({ k: { id: 1 } })`, `(${ROW} | undefined)[]`],
+];
+
+/** The ways in which a wrapper derives the type of its options. */
+function derivedOptions(method, at, omitted) {
+  const whole = `NonNullable<Parameters<typeof x.${method}>[${at}]>`;
+  return [whole, `Omit<${whole}, ${omitted}>`, `Partial<Omit<${whole}, ${omitted}>>`];
+}
+
+function* loaderWrappers() {
+  for (const [subject, method, args, result] of loads) {
+    for (const type of derivedOptions(method, 2, `'as'`)) {
+      for (const options of ['o', '{ ttlMs: 1, ...o }']) {
+        const [head, call] = [`(x: ${subject}, o?: ${type})`, `x.${method}(${args}, ${options})`];
+        yield `${head}: Promise<${result}> => ${call};`;
+        yield `${head} => { const result = ${call}; result satisfies Promise<${result}>; };`;
+      }
+    }
+  }
+}
+
+function* namespaceWrappers() {
+  const sources = { codec: `client.ValueCodec<${ROW}>`, schema: `client.StandardSchema<${ROW}>` };
+  for (const type of derivedOptions('namespace', 1, `'codec' | 'schema'`)) {
+    yield `(x: client.Cashe, o: ${type}): ${ROWS} => x.namespace('n', o);`;
+    yield `(x: client.Cashe, o: ${type}) => x.namespace<${ROW}>('n', o);`;
+    for (const [name, source] of Object.entries(sources)) {
+      const call = `x.namespace('n', { ...o, ${name} })`;
+      const check = `(value: Parameters<typeof rows.set>[1]): ${ROW} => value; return rows`;
+      yield `(x: client.Cashe, o: ${type}, ${name}: ${source}): ${ROWS} => { const rows = ${call}; ${check}; };`;
+    }
+  }
+}
+
+const callbacks = [
+  `(x: client.Cashe): Promise<string> => x.getOrSet('k', () => String(), { ttlMsOf: (v) => v.indexOf('a') });`,
+  `(x: client.Cashe) => x.getOrSet('k', async (key) => key || undefined, { ttlMsOf: (v) => v.indexOf('a') });`,
+  `(x: client.Cashe) => x.getOrSet('k', () => 'v', { ttlMsOf: (v: string | Uint8Array) => v.length });`,
+  `(x: client.Cashe) => x.getOrSet('k', () => undefined, { ttlMsOf: (v: string) => v.length });`,
+  `(x: client.Cashe) => x.getOrSetMany(['k'], () => ({ k: 'v' }), { ttlMsOf: (v) => v.indexOf('a') });`,
+  `(x: ${ROWS}) => x.getOrSet('k', () => ({ id: 1, ms: 2 }), { ttlMsOf: (v) => v.ms });`,
+  `(x: client.Cashe) => x.namespace('n', { ttlMsOf: (v: ${ROW}) => v.id }).getOrSet('k', () => ({ id: 1 }));`,
+  `(x: client.Cashe, codec: client.ValueCodec<${ROW}>) => x.namespace('n', { codec, ttlMsOf: (v) => v.id });`,
+  `<R extends string,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<R>) => x.getOrSet('k', load, o);`,
+  `<R extends client.Loaded,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<NonNullable<R>>) => x.getOrSet('k', load, o);`,
+  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: client.LoadedTtl<T>) => x.getOrSet('k', load, o);`,
+  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: Parameters<typeof x.getOrSet>[2]): Promise<T> => x.getOrSet('k', load, o);`,
+  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, ttl: (v: T) => number) => x.getOrSet('k', load, { ttlMsOf: (v) => ttl(v) });`,
+  `<T extends ${ROW},>(x: client.Namespace<T>, load: () => T) => x.getOrSet('k', load, { ttlMsOf: (v) => v.id });`,
+  `<T,>(x: client.Cashe, o: client.NamespaceOptions<T>): client.Namespace<T> => x.namespace('n', o);`,
+];
+
+export const inferredUses = [...loaderWrappers(), ...namespaceWrappers(), ...callbacks];
