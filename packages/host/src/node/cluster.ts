@@ -70,7 +70,7 @@ export class Cluster {
   readonly #rebalancer: LeaderRebalancer;
   #newLeaderAtMs = 0;
   readonly #detours: Detours;
-  /** The groups that were last reported to have no leader, with the term of that report. */
+  /** The groups whose local replica knows no leader, with the term in which that was reported. */
   readonly #leaderlessTerms = new Map<number, number>();
   /**
    * True while this node has joined but has not yet applied the meta group entry that admitted it.
@@ -394,9 +394,20 @@ export class Cluster {
     const { group } = replica;
     const { role, term } = state;
     const leader = this.#leaders.leaderOf(group).nodeId;
-    this.#leadershipLog.note({ group, role, term, leader });
+    // A voter that is cut off from its leader changes its role with every lost pre-vote and every
+    // stall. Listeners would give up their calls each time, before a detour could return the
+    // response. `leader` does not show the loss, because it may come from a shard's last report.
+    const isLeaderless = state.leaderId === 0 || leader === '';
+    const isNews = !isLeaderless || this.#leaderlessTerms.get(group) !== term;
+    if (isLeaderless) this.#leaderlessTerms.set(group, term);
+    else this.#leaderlessTerms.delete(group);
     this.#ports.observer?.leadership(group, state);
-    this.#onLeader(group);
+    if (isNews) {
+      this.#leadershipLog.note({ group, role, term, leader });
+      this.#onLeader(group);
+    } else {
+      this.#ports.calls.topologyListeners.emit(undefined);
+    }
     if (role === 'leader') {
       this.#reportShard(replica);
       this.#updateReach();
@@ -414,12 +425,7 @@ export class Cluster {
   #onLeader(group: number): void {
     const leader = this.#leaders.leaderOf(group);
     if (leader.nodeId !== '') this.#newLeaderAtMs = this.#ports.clock.nowMs();
-    // A voter that is cut off from its leader changes its role with every failed pre-vote.
-    // Listeners would give up their calls each time, before a detour could return the response.
-    const isNews = leader.nodeId !== '' || this.#leaderlessTerms.get(group) !== leader.term;
-    if (leader.nodeId === '') this.#leaderlessTerms.set(group, leader.term);
-    else this.#leaderlessTerms.delete(group);
-    if (isNews) this.#ports.calls.leaderListeners.emit(leader);
+    this.#ports.calls.leaderListeners.emit(leader);
     this.#ports.calls.topologyListeners.emit(undefined);
   }
 

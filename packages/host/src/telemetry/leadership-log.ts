@@ -30,8 +30,6 @@ export class LeadershipLog {
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** Keyed by group. */
   readonly #windows = new Map<number, LogWindow>();
-  /** By group: the term of the latest change, if that change left the group without a leader. */
-  readonly #leaderlessTerms = new Map<number, number>();
 
   constructor(log: Pick<Logger, 'info'>, clock: Pick<Clock, 'nowMs'>) {
     this.#log = log;
@@ -39,16 +37,6 @@ export class LeadershipLog {
   }
 
   note(line: LeadershipLine): void {
-    const { group, term, leader } = line;
-    // Log the lack of a leader once per term. Without a quorum, a replica alternates between
-    // follower and pre-candidate indefinitely.
-    if (leader === '' && this.#leaderlessTerms.get(group) === term) return;
-    if (leader === '') this.#leaderlessTerms.set(group, term);
-    else this.#leaderlessTerms.delete(group);
-    this.#write(line);
-  }
-
-  #write(line: LeadershipLine): void {
     const window = this.#current(line.group);
     if (window.lines >= LEADERSHIP_LINES_MAX) {
       window.leftOut += 1;
@@ -69,7 +57,7 @@ export class LeadershipLog {
       if (last === undefined || this.#clock.nowMs() < windowEndMs) continue;
       // The line being written no longer counts as suppressed.
       this.#windows.set(group, this.#window(leftOut - 1));
-      this.#write(last);
+      this.note(last);
     }
   }
 

@@ -30,22 +30,6 @@ describe('leadership log lines', () => {
     expect(lines.at(-1)).toEqual(change(99));
   });
 
-  it('are not repeated while pre-votes fail in the same term', () => {
-    const { lines, log, change, advance } = logged();
-    for (let round = 0; round < 100; round++) {
-      log.note({ ...change(4), role: 'preCandidate' });
-      log.note(change(4));
-      advance(300);
-    }
-    log.note({ ...change(4), leader: 'b' });
-    log.note(change(4));
-    expect(lines.map(({ role, leader }) => [role, leader])).toEqual([
-      ['preCandidate', ''],
-      ['follower', 'b'],
-      ['follower', ''],
-    ]);
-  });
-
   it('are not repeated if none was suppressed', () => {
     const { lines, log, change, advance } = logged();
     log.note(change(1));
