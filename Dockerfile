@@ -20,6 +20,7 @@ COPY packages/host/package.json packages/host/
 COPY packages/keyv/package.json packages/keyv/
 COPY packages/lua/package.json packages/lua/
 COPY packages/migration/package.json packages/migration/
+COPY packages/postgres/package.json packages/postgres/
 COPY packages/proto/package.json packages/proto/
 COPY packages/raft/package.json packages/raft/
 COPY packages/server/package.json packages/server/
@@ -37,7 +38,7 @@ RUN node_modules/.bin/tsc -b packages/server
 # What a node loads at run time: the server's dependencies, without tools or install scripts.
 FROM manifests AS dependencies
 RUN npm ci --no-progress --omit=dev --workspace=@cashe/cli \
-  && rm -rf tools packages/keyv packages/testing \
+  && rm -rf tools packages/keyv packages/postgres packages/testing \
     package.json package-lock.json .npmrc
 
 FROM ${NODE_IMAGE} AS final

@@ -1,0 +1,1 @@
+export { type MigrationOptions, migrationSql } from './schema/migration.js';
