@@ -109,7 +109,15 @@ const sessionBodies = {
       kind: 'read',
       fields: { code, results: { max: 'BATCH_OPS_MAX' } },
     },
-    ReadResult: { fields: { code, loadToken: omittedIfZero, near: { isOmitted: true } } },
+    ReadResult: {
+      fields: {
+        code,
+        loadToken: omittedIfZero,
+        near: { isOmitted: true },
+        exactToken: omittedIfZero,
+        stalePeriodMs: { isOmitted: true },
+      },
+    },
     SessionCallResponse: { proto: 'SessionAnswer', kind: 'session', fields: { code } },
     GroupLeader: { kind: 'leader', fields: { pauseMs: { isOmitted: true } } },
   },

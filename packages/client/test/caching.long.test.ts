@@ -46,6 +46,25 @@ describe('load tokens', () => {
     expect(await load()).toEqual([404, 200]);
   });
 
+  it('cover the tags that only the PUT names, and change after a rejection', async () => {
+    const cashe = await clientOf(nodes[0]);
+    const miss = async () =>
+      (await sendRequest(nodes[1], 'GET', '/v1/keys/late?load=true')).headers.get(
+        'cashe-load-token',
+      );
+    async function put(token) {
+      const headers = { 'cashe-load-token': token, 'cashe-tags': 'row' };
+      return (await sendRequest(nodes[2], 'PUT', '/v1/keys/late', { headers, body: 'v' })).status;
+    }
+    const token = await miss();
+    await cashe.invalidateTag('another row');
+    expect(await miss()).toBe(token);
+    await cashe.invalidateTag('row');
+    expect(await put(token)).toBe(412);
+    await cashe.invalidateTag('row');
+    expect(await put(await miss())).toBe(200);
+  });
+
   it.each([0, 1, 2])('work over gRPC on node %d', async (at) => {
     const kv = new KVClient(nodes[at].clientAddress, credentials.createInsecure());
     opened.push(kv);

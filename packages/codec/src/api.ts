@@ -6,6 +6,7 @@ export { BATCH_BYTES_TARGET, CLIENT_NAME_BYTES_MAX, transferMs } from './limits.
 export {
   type CacheRead,
   cacheGet,
+  groupOfToken,
   HIDDEN_TAG,
   NEAR_PREFIXES_MAX,
   NEAR_USED_KEYS_MAX,
@@ -41,6 +42,7 @@ export {
   tagged,
 } from './ops/ops.js';
 export type { RangeInput } from './ops/scan.js';
+export { withStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,
   type KeyCondition,

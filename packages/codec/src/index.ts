@@ -445,6 +445,7 @@ export {
   chargeOfTags,
   exceedsOldTagLimits,
   keyBytesOf,
+  needsRoomForStalePeriod,
   type OpRejection,
   tagsError,
   validateKey,
@@ -505,6 +506,7 @@ export {
   type ScanRange,
 } from './ops/scan.js';
 export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
+export { stalePeriodOf, withoutStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,
   encodeTransactionResult,

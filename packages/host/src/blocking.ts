@@ -5,3 +5,4 @@ export { KeyChanges } from './commands/key-changes.js';
 export { KeyFeed } from './commands/key-feed.js';
 export { Reservations } from './commands/reservations.js';
 export { Waiters } from './commands/waiters.js';
+export { LoadMemory } from './context/load-memory.js';

@@ -30,7 +30,7 @@ import {
   type WriteBatch,
   type WriteResponse,
 } from '@cashe/codec';
-import { CacheReads, KeyChanges, KeyFeed } from '@cashe/host/blocking';
+import { CacheReads, KeyChanges, KeyFeed, LoadMemory } from '@cashe/host/blocking';
 import {
   type AppliedEntry,
   createStore,
@@ -45,6 +45,7 @@ import { TestCommands } from './commands.js';
 import { type Connection, TestWaiters } from './waiters.js';
 import { TestWatches } from './watches.js';
 
+const LOAD_TOKEN_BYTES_MAX: number = 64 * 1024 * 1024;
 const NODE = 'testing';
 const BATCHES_MAX = 256;
 const BYTES_MAX = 16 * 1024 * 1024;
@@ -104,7 +105,8 @@ export class TestNode {
       feed: new KeyFeed(shard, changes),
       nowMs: () => clock.nowMs(),
       random: () => 0,
-      acceptsTokens: () => true,
+      memory: new LoadMemory(LOAD_TOKEN_BYTES_MAX, () => 0),
+      hasFormat: () => true,
     });
     this.#commands = new TestCommands(
       this.#store,

@@ -4,11 +4,14 @@ import {
   type CacheRead,
   cacheGet,
   decodeNearState,
+  groupOfToken,
   type NearState,
   type NearSync,
   nearSync,
   type Op,
   opFor,
+  tagged,
+  withStalePeriod,
 } from '@cashe/codec/api';
 import type { CallPolicy, Conversion } from '../api/callers.js';
 import type { Calls } from '../api/calls.js';
@@ -21,9 +24,21 @@ import type { Time } from '../platform/time.js';
 
 export interface Lookup<V = Uint8Array> {
   readonly entry: Entry<V> | undefined;
-  /** Both are undefined if they were not requested, or the cluster's release lacks them. */
-  readonly token?: string | undefined;
+  /** This and the rest are undefined if they were not requested, or the cluster lacks them. */
   readonly near?: NearState | undefined;
+  /** For the store of the loaded value. */
+  readonly token?: string | undefined;
+  /**
+   * Equal for two misses only if neither the key nor a tag that the earlier misses have named was
+   * invalidated between them.
+   */
+  readonly generation?: string | undefined;
+  /** Whether the token covers any tag as of this read. The cluster then has log format 23. */
+  readonly coversLateTags?: boolean | undefined;
+  /** The shard that has served a read with `token` or `near`. */
+  readonly group?: number | undefined;
+  /** The stale period that the entry was stored with. */
+  readonly graceMs?: number | undefined;
 }
 
 /** After a node has rejected the fields of a read, they are left out for this long. */
@@ -34,11 +49,19 @@ const OP_BYTES = 256;
 
 const lookup: Conversion<Lookup> = {
   written: mismatch,
-  read: (key, result) => ({
-    entry: conversions.bytes.entry.read(key, result),
-    token: result.loadToken,
-    near: result.near && decodeNearState(result.near),
-  }),
+  read: (key, result) => {
+    const { exactToken, loadToken } = result;
+    const near = result.near && decodeNearState(result.near);
+    return {
+      entry: conversions.bytes.entry.read(key, result),
+      near,
+      token: exactToken ?? loadToken,
+      generation: loadToken,
+      coversLateTags: exactToken !== undefined,
+      group: loadToken === undefined ? near?.group : groupOfToken(loadToken),
+      graceMs: result.stalePeriodMs,
+    };
+  },
 };
 
 export class CacheOps {
@@ -57,10 +80,26 @@ export class CacheOps {
     const send = (op: Op): Promise<Lookup> =>
       this.#calls.read(op, lookup, policy, signal, optionTables.getEntry.name);
     if (this.#time.nowMs() < this.#oldUntilMs) return send(opFor.get(key));
-    return send(cacheGet(key, query)).catch((error: unknown) => {
+    const { confirm, load, near, staleWithinMs, tags } = query;
+    const op = cacheGet(key, { load, tags, staleWithinMs, near, confirm, exact: true });
+    return send(op).catch((error: unknown) => {
       this.#requireOldRelease(error);
       return send(opFor.get(key));
     });
+  }
+
+  /**
+   * Whether a store with this token and these tags would be accepted now. It is false once a loaded
+   * value has been stored, and on a leader whose release cannot tell.
+   */
+  async confirm(
+    key: string,
+    token: string,
+    tags: readonly string[],
+    policy: CallPolicy,
+  ): Promise<boolean> {
+    const query = { load: false, tags, staleWithinMs: 0, near: false, confirm: token };
+    return (await this.read(key, query, policy))?.token === token;
   }
 
   readonly sync = async (routingKey: string, sync: NearSync): Promise<NearState | undefined> => {
@@ -74,9 +113,18 @@ export class CacheOps {
     }
   };
 
-  store(key: string, value: Uint8Array, options: SetOptions, token?: string): Promise<SetResult> {
+  /** `graceMs` is recorded as the entry's stale period, and must be part of its TTL. */
+  store(
+    key: string,
+    value: Uint8Array,
+    options: SetOptions,
+    token?: string,
+    graceMs?: number,
+  ): Promise<SetResult> {
     const makeOp = (checked: SetOptions): Op => {
-      const op = withWriteOptions(setOp({ key, value }, checked), checked);
+      const plain = withWriteOptions(setOp({ key, value }, checked), checked);
+      const op =
+        graceMs === undefined ? plain : tagged(plain, withStalePeriod(plain.tags, graceMs));
       return token === undefined ? op : { ...op, loadToken: token };
     };
     const { set } = conversions.bytes;

@@ -205,7 +205,10 @@ export class CachedKeys {
   }
 
   #fetch(key: string, query: CacheRead, policy: CallPolicy, signal?: AbortSignal): Promise<Lookup> {
-    const read = (): Promise<Lookup> => this.#caching.ops.read(key, query, policy, signal);
+    const read = (): Promise<Lookup> =>
+      this.#caching.ops
+        .read(key, query, policy, signal)
+        .then((found) => (found?.token ? { ...found, token: found.generation } : found));
     return this.#near?.fetch(key, read) ?? read();
   }
 
@@ -232,7 +235,7 @@ export class CachedKeys {
         ops.read(key, query, policy()),
         ops.read(key, call.queryOf(key), policy()),
       ]);
-      return ops.store(key, value, options, (own.token === token && wider.token) || token);
+      return ops.store(key, value, options, (own.generation === token && wider.token) || token);
     };
     return {
       key,

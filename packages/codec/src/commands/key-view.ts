@@ -74,6 +74,8 @@ export interface StoredValue {
   readonly hasExpiredFields?: boolean;
   /** Absent for a value that has not been applied to the store yet. */
   metadata?(): { readonly revision: number; readonly tags: readonly string[] };
+  /** The TTL that the stored key was last given, or 0. */
+  fullTtlMs?(): number;
 }
 
 export interface KeyPage {

@@ -15,6 +15,7 @@ import {
 import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
 import { LIBRARIES_FORMAT } from '../commands/libraries.js';
 import { LARGE_FORMAT } from '../limits.js';
+import { exceedsOldTagLimits, needsRoomForStalePeriod } from '../ops/key.js';
 import { COMMANDS_FORMAT, opsFormat } from '../ops/ops.js';
 import type { ControlOp } from '../types.js';
 import { FeatureFormat } from './feature-formats.js';
@@ -25,8 +26,8 @@ import {
   movesFieldTtls,
   movesIdempotencyRecords,
   movesLongKeys,
-  movesManyTags,
   movesPooledRecords,
+  movesTags,
 } from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
@@ -75,6 +76,9 @@ export function formatOfAccess({ tokens }: AccessPolicy): number {
  */
 export function formatVersionOf(control: ControlOp | undefined): number {
   if (control?.kind === 'setBudget' && control.isSoft) return FeatureFormat.softBudgets;
+  if (control?.kind === 'moveKeys' && movesTags(control.keys, needsRoomForStalePeriod)) {
+    return FeatureFormat.lateTags;
+  }
   if (control?.kind === 'moveKeys' && movesAges(control.keys)) return FeatureFormat.keyAges;
   if (control?.kind === 'barNode') return 2;
   if (control?.kind === 'setAccess') return formatOfAccess(control.policy);
@@ -91,7 +95,9 @@ export function formatVersionOf(control: ControlOp | undefined): number {
   }
   if (control !== undefined && isForMerges(control)) return FeatureFormat.merges;
   if (control?.kind === 'splitGroup' && control.isAutomatic) return AUTO_SPLIT_FORMAT;
-  if (control?.kind === 'moveKeys' && movesManyTags(control.keys)) return FeatureFormat.manyTags;
+  if (control?.kind === 'moveKeys' && movesTags(control.keys, exceedsOldTagLimits)) {
+    return FeatureFormat.manyTags;
+  }
   if (control?.kind === 'moveKeys' && movesCompactCollections(control.keys)) {
     return FeatureFormat.compactCollections;
   }

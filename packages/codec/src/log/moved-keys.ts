@@ -11,7 +11,7 @@ import { isStoredKey } from '../commands/stored-key.js';
 import { CodecError, unknownField } from '../errors.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { poolOfRecordAt, RecordPool } from '../ops/idempotency-pools.js';
-import { exceedsOldTagLimits, tagsError } from '../ops/key.js';
+import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
@@ -173,15 +173,15 @@ export function movesFieldTtls(bytes: Uint8Array): boolean {
   return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(hasClock);
 }
 
-/** Whether the chunk has a key that needs `FeatureFormat.manyTags`. */
-export function movesManyTags(bytes: Uint8Array): boolean {
+/** Whether the chunk has a key whose tags pass the test. */
+export function movesTags(bytes: Uint8Array, test: (tags: readonly string[]) => boolean): boolean {
   return someKey(bytes, (fields) => {
     const tags: string[] = [];
     for (let field = fields.next(); field !== 0; field = fields.next()) {
       if (field === 0x3a) tags.push(fields.string());
       else fields.skip(field);
     }
-    return exceedsOldTagLimits(tags);
+    return test(tags);
   });
 }
 

@@ -10,6 +10,8 @@ export interface CacheRead {
   readonly tags: readonly string[];
   readonly staleWithinMs: number;
   readonly near: boolean;
+  readonly exact?: boolean | undefined;
+  readonly confirm?: string | undefined;
 }
 
 export interface NearSync {
@@ -44,6 +46,11 @@ export const nearRead: CacheRead = { load: false, tags: [], staleWithinMs: 0, ne
 
 export function cacheGet(key: string, read: CacheRead): Op {
   return withCacheRead(opFor.get(key), encodeCacheRead(read));
+}
+
+/** Returns the shard that has issued a load token. */
+export function groupOfToken(token: string): number {
+  return Number.parseInt(token, 10);
 }
 
 /** `routingKey` selects the shard, and is not read. */

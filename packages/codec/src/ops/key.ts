@@ -10,6 +10,7 @@ import {
   TAGS_MAX,
 } from '../limits.js';
 import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
+import { stalePeriodOf, withoutStalePeriod } from './stale-period.js';
 
 /** The reason for a rejection: an error code and a human-readable message. */
 export interface OpRejection {
@@ -37,6 +38,19 @@ export function validateKey(key: string): OpRejection | undefined {
 
 /** Returns a validation error, or undefined if a key may have these tags. */
 export function tagsError(tags: readonly string[]): string | undefined {
+  return limitError(withoutStalePeriod(tags));
+}
+
+/**
+ * Whether valid tags fit the limits only because the stale period does not count, which needs
+ * `FeatureFormat.lateTags`.
+ */
+export function needsRoomForStalePeriod(tags: readonly string[]): boolean {
+  if (tags.length <= FEW_TAGS_MAX || stalePeriodOf(tags) === undefined) return false;
+  return limitError(tags) !== undefined;
+}
+
+function limitError(tags: readonly string[]): string | undefined {
   if (tags.length > TAGS_MAX) return `a key may have at most ${TAGS_MAX} tags`;
   let totalBytes = 0;
   for (const tag of tags) {

@@ -241,7 +241,8 @@ export class OpParser implements Cursor {
     if (length < 0) return this.#fail('the tags are truncated');
     const tagsEnd = this.pos + length;
     const tags = new Set<string>();
-    while (this.pos < tagsEnd && tags.size <= TAGS_MAX) {
+    // One more may be the stale period.
+    while (this.pos < tagsEnd && tags.size <= TAGS_MAX + 1) {
       const field = this.bytes[this.pos++];
       const tagBytes = readLength(this, tagsEnd);
       if (field !== TAG_NAME || tagBytes < 0) return this.#fail('the tags are truncated');

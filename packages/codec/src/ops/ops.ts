@@ -11,7 +11,7 @@ import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
 import { mustBind } from './idempotency.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
-import { exceedsOldTagLimits } from './key.js';
+import { exceedsOldTagLimits, needsRoomForStalePeriod } from './key.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 
@@ -252,6 +252,7 @@ export function isWrite(kind: OpKind): kind is WriteKind {
  * transaction are not included.
  */
 export function formatOf(op: Op): number {
+  if (needsRoomForStalePeriod(op.tags)) return FeatureFormat.lateTags;
   if (op.loadToken !== undefined) return FeatureFormat.loadTokens;
   if (op.idempotency !== undefined) {
     return mustBind(op.idempotency) ? FeatureFormat.requiredBindings : FeatureFormat.idempotency;
@@ -448,9 +449,11 @@ export interface ReadResult {
   /** Code.UNSPECIFIED stands for OK. */
   readonly code: Code;
   readonly message: string;
-  /** What the op's `cacheRead` has asked for: a token, or an encoded `NearState`. */
+  /** What the op's `cacheRead` has asked for; see kv.proto. `near` is an encoded `NearState`. */
   readonly loadToken?: string | undefined;
   readonly near?: Uint8Array | undefined;
+  readonly exactToken?: string | undefined;
+  readonly stalePeriodMs?: number | undefined;
 }
 
 /** The result of reading a key that does not exist. */

@@ -27,11 +27,17 @@ function resultBytes(result: ReadResult): number {
   if (version > 0) bytes += 1 + varintBytes(version);
   if (ttlMs !== undefined) bytes += 1 + varintBytes(ttlMs);
   if (code > 0) bytes += 1 + varintBytes(code);
-  const added = result.loadToken ?? result.near;
-  if (added !== undefined) bytes += 1 + varintBytes(added.length) + added.length;
+  bytes += optionalBytes(result.loadToken) + optionalBytes(result.exactToken);
+  bytes += optionalBytes(result.near);
+  if (result.stalePeriodMs !== undefined) bytes += 1 + varintBytes(result.stalePeriodMs);
   if (message === '') return bytes;
   const messageBytes = utf8Bytes(message);
   return bytes + 1 + varintBytes(messageBytes) + messageBytes;
+}
+
+/** The size of an optional field of bytes or ASCII text. */
+function optionalBytes(field: string | Uint8Array | undefined): number {
+  return field === undefined ? 0 : 1 + varintBytes(field.length) + field.length;
 }
 
 const RESULT_FRAMING_BYTES_MAX = 6;

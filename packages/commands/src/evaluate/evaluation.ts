@@ -29,6 +29,7 @@ import {
   STAMP_COMMAND,
   type StoredValue,
   storedKeyOf,
+  withoutStalePeriod,
 } from '@cashe/codec';
 import { isCancelled } from '../collections/stream/cancellation.js';
 import {
@@ -570,7 +571,13 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const value = this.overlay.lookup(storedKeyOf(this.keyspace.index, key), false)!;
     const { revision, tags } = value.metadata?.() ?? { revision: 0, tags: [] };
     const ttlMs = value.expireAtMs === 0 ? -1 : value.expireAtMs - this.environment.view.nowMs;
-    return [value.type, revision, value.dataBytes, ttlMs, ...tags.map(binaryOfText)];
+    return [
+      value.type,
+      revision,
+      value.dataBytes,
+      ttlMs,
+      ...withoutStalePeriod(tags).map(binaryOfText),
+    ];
   }
 
   version(key: Bytes): Bytes {

@@ -18,6 +18,7 @@ import {
   LARGE_FORMAT,
   LARGE_VALUE_BYTES_MIN,
   type LentValue,
+  needsRoomForStalePeriod,
   noKeyGroups,
   SHORT_KEY_BYTES_MAX,
   type StoredValue,
@@ -191,7 +192,9 @@ export class OverlayKeyspace implements Keyspace {
     const stored = this.#stored(key);
     const old = this.#overlay.lookup(stored, false);
     if (old === undefined) return false;
-    if (exceedsOldTagLimits(tags)) {
+    if (needsRoomForStalePeriod(tags)) {
+      this.#user.requireFormat(FeatureFormat.lateTags, 'a stale period on a key with so many tags');
+    } else if (exceedsOldTagLimits(tags)) {
       this.#user.requireFormat(FeatureFormat.manyTags, 'more than 8 tags, or tags above 256 bytes');
     }
     const copiedBytes = old.type === 'string' ? old.dataBytes : 0;

@@ -10,8 +10,10 @@ import {
   type DecodedOp,
   decodeCacheRead,
   encodeNearState,
+  FeatureFormat,
   HIDDEN_TAG,
   isNearSync,
+  type KeyView,
   missedRead,
   NEAR_PREFIXES_MAX,
   NEAR_USED_KEYS_MAX,
@@ -20,10 +22,13 @@ import {
   type NearSync,
   type Origin,
   type ReadResult,
+  stalePeriodOf,
   tagsError,
   textOfBinary,
   unlessMalformed,
+  withoutStalePeriod,
 } from '@cashe/codec';
+import type { LoadMemory } from '../context/load-memory.js';
 import type { StoreView } from '../context/replica-context.js';
 import { keyOf, LoadGate } from './load-gate.js';
 
@@ -35,6 +40,8 @@ interface Feed {
 
 type Reader = { allows(permission: 'read', key: Bytes): boolean } | undefined;
 
+type Stored = ReturnType<KeyView['lookup']>;
+
 interface Shard {
   readonly group: number;
   readonly term: number;
@@ -44,10 +51,11 @@ interface Shard {
 
 interface CachePorts {
   readonly feed: Feed;
+  readonly memory: LoadMemory;
   nowMs(): number;
   random(): number;
-  /** Whether all members can apply a `set` that has a token. */
-  acceptsTokens(): boolean;
+  /** Whether all members know this log format. */
+  hasFormat(format: number): boolean;
 }
 
 /** One sync examines this many changes and returns this many bytes. Then another follows. */
@@ -64,7 +72,7 @@ const malformed: ReadResult = {
 };
 
 export class CacheReads {
-  readonly loads: LoadGate = new LoadGate(() => this.#epoch());
+  readonly loads: LoadGate;
   /** The work of all syncs so far, in single-key reads. */
   work = 0;
   readonly #shard: Shard;
@@ -76,16 +84,19 @@ export class CacheReads {
   constructor(shard: Shard, ports: CachePorts) {
     this.#shard = shard;
     this.#ports = ports;
+    this.loads = new LoadGate(ports.memory, () => this.#epoch());
   }
 
   /** A follower can serve only a hit that needs neither a token nor a position. */
   needsLeader(op: DecodedOp, clusterTimeMs: number): boolean {
     const query = queryOf(op);
-    if (query === undefined || query.near || isNearSync(op)) return true;
+    if (query === undefined || query.near || query.confirm || isNearSync(op)) return true;
     const view = this.#shard.store.keyView(clusterTimeMs, undefined);
-    const expireAtMs = view.lookup(keyOf(op), false)?.expireAtMs;
-    if (expireAtMs === undefined) return true;
-    return expireAtMs > 0 && expireAtMs - view.nowMs <= query.staleWithinMs;
+    const stored = view.lookup(keyOf(op), false);
+    if (stored === undefined) return true;
+    const { expireAtMs } = stored;
+    const periodMs = this.#isExact(query) ? periodOf(stored, tagsOf(stored)) : undefined;
+    return expireAtMs > 0 && expireAtMs - view.nowMs <= (periodMs ?? query.staleWithinMs);
   }
 
   /** A transaction across shards is acknowledged before they apply it, so a sync waits for it. */
@@ -105,19 +116,40 @@ export class CacheReads {
     if (query.sync !== undefined) {
       return { ...missedRead, near: encodeNearState(this.#changesFor(query.sync, origin)) };
     }
-    const isFresh = result.found && (result.ttlMs ?? Infinity) > query.staleWithinMs;
-    if (query.load && !isFresh && this.#ports.acceptsTokens()) {
+    if (!query.confirm) return this.#completeGet(op, query, result, origin);
+    const isValid = this.loads.accepts(query.confirm, keyOf(op), query.tags);
+    return { ...missedRead, exactToken: isValid ? query.confirm : '' };
+  }
+
+  #completeGet(op: DecodedOp, query: CacheRead, plain: ReadResult, origin: Origin): ReadResult {
+    const isExact = this.#isExact(query);
+    const stored = plain.found && (isExact || query.near) ? this.#lookup(op) : undefined;
+    const storedTags = tagsOf(stored);
+    const stalePeriodMs = isExact ? periodOf(stored, storedTags) : undefined;
+    let result = stalePeriodMs === undefined ? plain : { ...plain, stalePeriodMs };
+    const isFresh =
+      plain.found && (plain.ttlMs ?? Infinity) > (stalePeriodMs ?? query.staleWithinMs);
+    if (query.load && !isFresh && this.#ports.hasFormat(FeatureFormat.loadTokens)) {
       const client = `${origin.principal} ${origin.address}`;
       const loadToken = this.loads.issue(keyOf(op), query.tags, client, this.#ports.nowMs());
-      return { ...result, loadToken };
+      if (!isExact) return { ...result, loadToken };
+      result = { ...result, loadToken, exactToken: this.loads.latest() };
     }
     if (!query.near || !result.found) return result;
     const reader = this.#shard.access.authorizer(origin);
-    const stored = this.#shard.store.keyView(0, undefined).lookup(keyOf(op), false);
-    const tags = (stored?.metadata?.().tags ?? []).map((tag) =>
+    const tags = withoutStalePeriod(storedTags).map((tag) =>
       reader?.allows('read', binaryOfText(tag)) === false ? HIDDEN_TAG : tag,
     );
     return { ...result, near: encodeNearState({ ...this.#head(origin), tags }) };
+  }
+
+  /** An older node that forwards the result would drop the fields that it does not know. */
+  #isExact({ exact }: CacheRead): boolean {
+    return exact === true && this.#ports.hasFormat(FeatureFormat.lateTags);
+  }
+
+  #lookup(op: DecodedOp): Stored {
+    return this.#shard.store.keyView(0, undefined).lookup(keyOf(op), false);
   }
 
   /** Called when the shard may have lost keys to another. */
@@ -182,6 +214,21 @@ export class CacheReads {
     }
     this.work += keys.length;
   }
+}
+
+/** Whether this is the result of `CacheRead.confirm`, which is neither a hit nor a miss. */
+export function isConfirmation({ exactToken, loadToken }: ReadResult): boolean {
+  return exactToken !== undefined && loadToken === undefined;
+}
+
+function tagsOf(stored: Stored): readonly string[] {
+  return stored?.metadata?.().tags ?? [];
+}
+
+/** A new TTL that leaves no time before the stale period cancels that period. */
+function periodOf(stored: Stored, tags: readonly string[]): number | undefined {
+  const periodMs = stalePeriodOf(tags);
+  return periodMs && periodMs >= (stored?.fullTtlMs?.() ?? 0) ? undefined : periodMs;
 }
 
 function hasPrefix(key: Bytes, prefixes: readonly Bytes[]): boolean {

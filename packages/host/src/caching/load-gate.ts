@@ -13,8 +13,10 @@ import {
   type OpException,
   type RejectedOp,
   unlessMalformed,
+  wildcardsOf,
 } from '@cashe/codec';
 import type { LoadObserver } from '@cashe/commands';
+import type { LoadMemory } from '../context/load-memory.js';
 import type { QueuedWrite } from '../writes/queued-write.js';
 import { LoadTokens } from './load-tokens.js';
 
@@ -29,16 +31,21 @@ interface Names {
 }
 
 export class LoadGate implements LoadObserver {
-  readonly tokens: LoadTokens = new LoadTokens();
+  readonly tokens: LoadTokens;
+  /** The number of loaded values that were rejected for their token. */
+  rejectedCount = 0;
   /** The entries that the leader has built but not applied. */
   unapplied: () => Iterable<Entry> = () => [];
   readonly #epoch: () => string;
   /** The admitted batches with a loaded value that are not applied yet. */
   readonly #storing = new Set<Ops>();
   readonly #names = new WeakMap<Entry, Names>();
+  /** The unapplied entries that invalidate tags, and were proposed before a token was issued. */
+  readonly #overlapped = new Set<Entry>();
 
   /** `epoch` identifies this leadership, so that no other leader accepts its tokens. */
-  constructor(epoch: () => string) {
+  constructor(memory: LoadMemory, epoch: () => string) {
+    this.tokens = new LoadTokens(memory);
     this.#epoch = epoch;
   }
 
@@ -54,9 +61,35 @@ export class LoadGate implements LoadObserver {
     const token = this.tokens.issue(key, tags, client, nowMs);
     for (const entry of this.unapplied()) {
       const names = this.#namesIn(entry);
+      if (names.tags.size > 0) this.#overlapped.add(entry);
       if (names.keys.has(key) || tags.some((tag) => names.tags.has(tag))) this.tokens.voidKey(key);
     }
     return `${this.#epoch()}.${token}`;
+  }
+
+  /** The token of this moment, for a key that `issue` has just registered. */
+  latest(): string {
+    return `${this.#epoch()}.${this.tokens.latest}`;
+  }
+
+  /** Whether a `set` with this token and these tags would be admitted now. */
+  accepts(token: string, key: Bytes, tags: readonly string[]): boolean {
+    for (const entry of this.#overlapped) {
+      const invalidated = this.#namesIn(entry).tags;
+      if (tags.some((tag) => invalidated.has(tag))) return false;
+    }
+    return this.tokens.isValid(this.#numberOf(token), key, tags);
+  }
+
+  /** Voids the tags of the applied entries again, for the tokens that were issued meanwhile. */
+  entriesApplied(): void {
+    if (this.#overlapped.size === 0) return;
+    const waiting = new Set(this.unapplied());
+    for (const entry of this.#overlapped) {
+      if (waiting.has(entry)) continue;
+      this.#overlapped.delete(entry);
+      for (const tag of this.#namesIn(entry).tags) this.tokens.voidTag(tag);
+    }
   }
 
   #namesIn(entry: Entry): Names {
@@ -90,6 +123,8 @@ export class LoadGate implements LoadObserver {
       if (op === undefined) continue;
       if (op.loadToken === undefined) this.voidFor(op);
       else if (!this.#hasValidToken(op)) {
+        this.rejectedCount += 1;
+        this.tokens.rejected(this.#numberOf(op.loadToken), keyOf(op));
         rejections ??= [...batch.rejections];
         rejections.push({ index, code: Code.CONDITION_FAILED, message: '' });
       }
@@ -142,10 +177,13 @@ export class LoadGate implements LoadObserver {
   }
 
   #hasValidToken(op: DecodedOp): boolean {
-    if (op.loadToken === undefined) return false;
+    return op.loadToken !== undefined && this.accepts(op.loadToken, keyOf(op), op.tags);
+  }
+
+  /** Returns NaN for the token of another leader. */
+  #numberOf(token: string): number {
     const prefix = `${this.#epoch()}.`;
-    if (!op.loadToken.startsWith(prefix)) return false;
-    return this.tokens.isValid(Number(op.loadToken.slice(prefix.length)), keyOf(op), op.tags);
+    return token.startsWith(prefix) ? Number(token.slice(prefix.length)) : Number.NaN;
   }
 }
 
@@ -153,8 +191,10 @@ function voidNames(op: DecodedOp, voider: Voider): void {
   const { kind } = op;
   if (isLoaded(op)) return;
   if (kind === 'set' || kind === 'delete' || kind === 'increment') voider.voidKey(keyOf(op));
-  else if (kind === 'invalidateTag') voider.voidTag(op.key);
-  else if (kind === 'transaction') {
+  else if (kind === 'invalidateTag') {
+    voider.voidTag(op.key);
+    for (const wildcard of wildcardsOf(op.key)) voider.voidTag(wildcard);
+  } else if (kind === 'transaction') {
     const { elseOps, ops } = decodeTransaction(op);
     for (const step of [...ops, ...elseOps]) voidNames(step, voider);
   }

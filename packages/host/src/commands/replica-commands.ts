@@ -54,7 +54,15 @@ import { WatchRegistry } from './watch-registry.js';
 type Context = CommandCallbacks &
   Pick<
     ReplicaContext,
-    'activity' | 'clock' | 'commands' | 'config' | 'longRuns' | 'members' | 'random' | 'wake'
+    | 'activity'
+    | 'clock'
+    | 'commands'
+    | 'config'
+    | 'loadMemory'
+    | 'longRuns'
+    | 'members'
+    | 'random'
+    | 'wake'
   >;
 
 /**
@@ -110,7 +118,8 @@ export class ReplicaCommands {
       feed: this.keyFeed,
       nowMs: () => this.nowMs(),
       random: context.random,
-      acceptsTokens: () => this.#outdatedMember(FeatureFormat.loadTokens) === undefined,
+      memory: context.loadMemory,
+      hasFormat: (format) => this.#outdatedMember(format) === undefined,
     });
     this.watches = new WatchRegistry(replica, this.keyChanges, context.config.payloadBytesDefault);
     this.waiters = new Waiters({
@@ -322,6 +331,7 @@ export class ReplicaCommands {
   /** Called after entries are applied. */
   applied(): void {
     this.waiters.applied();
+    this.caching.loads.entriesApplied();
     this.versions.applied(this.#loggedEvaluator);
     const { count, keys } = this.#replica.store.slots;
     // A merge may return the slots, and their keys may have changed in the other shard.
@@ -341,7 +351,7 @@ export class ReplicaCommands {
     this.waiters.tick(nowMs);
     this.versions.expire(nowMs);
     this.keyFeed.tick(nowMs);
-    this.caching.loads.tokens.expire(nowMs);
+    this.#context.loadMemory.expire(nowMs);
     const { isSettled } = this.#replica;
     const publishesEvents = isSettled && pubsub?.wantsEvents === true;
     // A new leader has applied its first entries without publishing their events.

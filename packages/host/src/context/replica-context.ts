@@ -14,6 +14,7 @@ import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 import type { ClusterClock } from './cluster-clock.js';
 import type { GroupCommit } from './group-commit.js';
+import type { LoadMemory } from './load-memory.js';
 
 /** The members of the Raft core that every part may use. They change nothing. */
 type RaftQuery = 'ablePeers' | 'hasVote' | 'isThrottled' | 'mayVote' | 'status';
@@ -80,6 +81,7 @@ export interface ReplicaContext {
   readonly commit: GroupCommit;
   readonly pauses: Pick<Pauses, 'run' | 'deadlineClockMs' | 'unpausedClockMs' | 'holdDeadlines'>;
   readonly longRuns: LongRuns;
+  readonly loadMemory: LoadMemory;
   readonly access: AccessPorts;
   readonly commands: CommandPorts;
   readonly random: () => number;

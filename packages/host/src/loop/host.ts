@@ -10,6 +10,7 @@ import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { CommandPorts } from '../command-ports.js';
 import { GroupCommit } from '../context/group-commit.js';
+import { LoadMemory } from '../context/load-memory.js';
 import type { ApplyObserver, ReplicaContext } from '../context/replica-context.js';
 import { type HostConfig, STALL_TICKS } from '../host-config.js';
 import { LongRuns } from '../pauses/long-runs.js';
@@ -165,6 +166,7 @@ export class Host {
       commit: this.commit,
       pauses: this.pauses,
       longRuns: this.#longRuns,
+      loadMemory: new LoadMemory(ports.config.loadTokenBytesMax, ports.random),
       access: ports.access,
       commands: ports.commands ?? {},
       random: ports.random,

@@ -13,7 +13,7 @@ import {
   type RejectedOp,
   SCANS_PER_BATCH_MAX,
 } from '@cashe/codec';
-import type { CacheReads } from '../caching/cache-reads.js';
+import { type CacheReads, isConfirmation } from '../caching/cache-reads.js';
 import type { LongRead } from '../commands/long-read.js';
 import { Queries, type QueryView, STEPS_PER_OP } from '../commands/queries.js';
 import type { StoreView } from '../context/replica-context.js';
@@ -205,7 +205,7 @@ export function serveRead(
       results.push(opRejection(Code.RETRY, RESPONSE_FULL));
       continue;
     }
-    if (isUse) view.looked(result.found);
+    if (isUse && !isConfirmation(result)) view.looked(result.found);
     bytes += size;
     results.push(result);
   }

@@ -118,6 +118,14 @@ export function clientBytesIn(memoryBytes: number): number {
   return Math.max(CLIENT_BYTES_MIN, Math.floor(memoryBytes / CLIENT_PART));
 }
 
+const LOAD_TOKEN_PART = 32;
+const LOAD_TOKEN_BYTES_MAX: number = 128 * MIB;
+
+/** The memory for the load tokens of all shards. */
+export function loadTokenBytesIn(memoryBytes: number): number {
+  return Math.min(LOAD_TOKEN_BYTES_MAX, Math.floor(memoryBytes / LOAD_TOKEN_PART));
+}
+
 /** The default limit on the arguments of one command, and on its reply and changes. */
 export function payloadBytesIn(memoryBytes: number): number {
   const mebibytes = Math.round((memoryBytes - RUNTIME_BYTES - TAIL_BYTES) / PAYLOAD_PART / MIB);

@@ -49,6 +49,7 @@ export interface RaftOptions extends Fields<'raft'> {
   readonly changeBytesMax: number;
   /** The limit on a command's arguments, and on its reply and changes, where the setting is 0. */
   readonly payloadBytesDefault?: number;
+  readonly loadTokenBytesMax?: number;
   /** Whether `walBytesMax` and `followerLogBytesMax` are defaults, which grow with the data. */
   readonly walGrows?: boolean;
   readonly followerLogGrows?: boolean;

@@ -7,7 +7,7 @@ import { defaultCallLimits } from './call-limits.js';
 import { ConfigError, type ConfigPlace } from './errors.js';
 import { withFallback } from './fallback.js';
 import { fieldsOf } from './fields.js';
-import { clientBytesIn, payloadBytesIn } from './memory.js';
+import { clientBytesIn, loadTokenBytesIn, payloadBytesIn } from './memory.js';
 import type { OptionSpec } from './option.js';
 import type {
   GivenSettings,
@@ -273,6 +273,7 @@ function raftOptions(
     followerLogGrows: options['raft.follower_log_bytes_max'] === undefined,
     changeBytesMax: Math.min(hostConfig().changeBytesMax, clientBytesIn(memoryBytes)),
     payloadBytesDefault: payloadBytesIn(memoryBytes),
+    loadTokenBytesMax: loadTokenBytesIn(memoryBytes),
   };
 }
 

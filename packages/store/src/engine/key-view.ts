@@ -251,6 +251,11 @@ class RecordValue implements StoredValue {
     return this.engine.expiryOf(this.record);
   }
 
+  fullTtlMs(): number {
+    const ttlId = this.engine.records.ttlIdOf(this.record);
+    return ttlId === NONE ? 0 : this.engine.ttlTable.ttlMs(ttlId);
+  }
+
   metadata(): { readonly revision: number; readonly tags: readonly string[] } {
     const { records, tags } = this.engine;
     const revision = records.counter(this.record, Counter.revision);

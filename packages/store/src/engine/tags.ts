@@ -10,6 +10,7 @@ import {
   chargeOfTags,
   exceedsOldTagLimits,
   FeatureFormat,
+  needsRoomForStalePeriod,
   TAG_LINK_BYTES,
   TAG_OVERHEAD_BYTES,
   TAGS_FORMAT,
@@ -52,8 +53,8 @@ export class Tags {
   readonly sum: DigestSum = new DigestSum();
   /** Grows whenever a record loses many tags, by the further keys that it counts as. */
   releasedWeight = 0;
-  /** Whether any record so far has needed `FeatureFormat.manyTags`. */
-  private hasExceededOldLimits = false;
+  /** The newest format that the number or size of any record's tags has needed so far, or 0. */
+  private limitsFormat = 0;
   private readonly records: Records;
   private readonly capacity: Capacity;
   private readonly seed: number;
@@ -79,7 +80,7 @@ export class Tags {
 
   /** The oldest snapshot format that can hold the current tags. */
   get format(): number {
-    if (this.hasExceededOldLimits) return FeatureFormat.manyTags;
+    if (this.limitsFormat > 0) return this.limitsFormat;
     return this.tags !== undefined && this.tags.size > 0 ? TAGS_FORMAT : 1;
   }
 
@@ -133,7 +134,8 @@ export class Tags {
       return;
     }
     if (this.records.tagOf(record) !== NONE) this.release(record);
-    if (names.length > 0) this.hasExceededOldLimits ||= exceedsOldTagLimits(names);
+    if (needsRoomForStalePeriod(names)) this.limitsFormat = FeatureFormat.lateTags;
+    else if (exceedsOldTagLimits(names)) this.limitsFormat ||= FeatureFormat.manyTags;
     // `add` prepends, so iterate backwards to preserve the order.
     for (let at = names.length - 1; at >= 0; at--) this.add(record, names[at]!);
   }

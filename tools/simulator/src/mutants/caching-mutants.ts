@@ -66,6 +66,13 @@ export const cachingMutants: readonly Mutant[] = [
     put: 'of [])',
   },
   {
+    name: 'late-tag-ignores-unapplied',
+    breaks: 'a token covers a late tag whose invalidation was in flight',
+    test: 'is void for a tag whose invalidation was not yet applied',
+    find: 'this.#overlapped.add(entry);',
+    put: ';',
+  },
+  {
     name: 'rejected-store-voids',
     breaks: 'two loaders reject each other',
     test: 'outlasts the rejected store of another load',
@@ -90,8 +97,8 @@ export const cachingMutants: readonly Mutant[] = [
     name: 'token-of-any-leader',
     breaks: "a leader accepts its predecessor's tokens",
     test: 'is void at the next leader',
-    find: 'new LoadGate(() => this.#epoch())',
-    put: "new LoadGate(() => '')",
+    find: 'new LoadGate(ports.memory, () => this.#epoch())',
+    put: "new LoadGate(ports.memory, () => '')",
   },
   {
     name: 'token-outlives-hand-off',
@@ -111,8 +118,8 @@ export const cachingMutants: readonly Mutant[] = [
     name: 'token-ignores-earlier-tags',
     breaks: 'a caller without tags shares a load whose tag was invalidated',
     test: 'are kept apart by the invalidation of its tag',
-    find: '[...(load.tags?.keys() ?? []), ...tags]',
-    put: 'tags',
+    find: 'this.#isAnyVoided(load.tags,',
+    put: 'this.#isAnyVoided(this.#hashesOf(tags),',
   },
   {
     name: 'outdated-load-shared',

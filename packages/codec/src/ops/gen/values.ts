@@ -240,6 +240,8 @@ export function decodeCacheRead(bytes: Uint8Array): CacheRead {
   let staleWithinMs$: number = 0;
   let near$: boolean = false;
   let sync$: NearSync | undefined;
+  let exact$: boolean | undefined;
+  let confirm$: string | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -257,6 +259,12 @@ export function decodeCacheRead(bytes: Uint8Array): CacheRead {
       case 42:
         sync$ = readNearSync(reader);
         break;
+      case 48:
+        exact$ = reader.bool();
+        break;
+      case 58:
+        confirm$ = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
@@ -267,11 +275,13 @@ export function decodeCacheRead(bytes: Uint8Array): CacheRead {
     staleWithinMs: staleWithinMs$,
     near: near$,
     sync: sync$,
+    exact: exact$,
+    confirm: confirm$,
   };
 }
 
 export function encodeCacheRead(message: CacheReadInput): Uint8Array {
-  const writer = createWriter(120);
+  const writer = createWriter(168 + (message.confirm?.length ?? 0));
   writeCacheRead(writer, message);
   return writer.finish();
 }
@@ -799,6 +809,8 @@ interface CacheRead {
   readonly staleWithinMs: number;
   readonly near: boolean;
   readonly sync: NearSync | undefined;
+  readonly exact: boolean | undefined;
+  readonly confirm: string | undefined;
 }
 
 interface NearSync {
@@ -814,6 +826,8 @@ interface CacheReadInput {
   readonly staleWithinMs: number;
   readonly near: boolean;
   readonly sync?: NearSyncInput | undefined;
+  readonly exact?: boolean | undefined;
+  readonly confirm?: string | undefined;
 }
 
 function writeCacheRead(writer: WireWriter, message: CacheReadInput): void {
@@ -828,6 +842,12 @@ function writeCacheRead(writer: WireWriter, message: CacheReadInput): void {
     writer.begin(5, 8 + syncFields.epoch.length);
     writeNearSync(writer, syncFields);
     writer.end();
+  }
+  if (message.exact !== undefined) {
+    writer.boolAlways(6, message.exact);
+  }
+  if (message.confirm !== undefined) {
+    writer.stringAlways(7, message.confirm);
   }
 }
 

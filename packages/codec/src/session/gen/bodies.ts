@@ -544,7 +544,7 @@ export function writeReadResponse(writer: WireWriter, message: ReadResponseInput
   writer.uint(5, message.ageMs);
   for (const item of message.results) {
     const resultsFields = item;
-    writer.begin(6, 18 + resultsFields.value.length + resultsFields.message.length + (resultsFields.loadToken?.length ?? 0) + (resultsFields.near?.length ?? 0));
+    writer.begin(6, 22 + resultsFields.value.length + resultsFields.message.length + (resultsFields.loadToken?.length ?? 0) + (resultsFields.near?.length ?? 0) + (resultsFields.exactToken?.length ?? 0));
     writeReadResult(writer, resultsFields);
     writer.end();
   }
@@ -988,6 +988,8 @@ function readReadResult(reader: WireReader): ReadResult {
   let message$: string = '';
   let loadToken$: string | undefined;
   let near$: Uint8Array | undefined;
+  let exactToken$: string | undefined;
+  let stalePeriodMs$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -1017,6 +1019,12 @@ function readReadResult(reader: WireReader): ReadResult {
       case 74:
         near$ = reader.view();
         break;
+      case 82:
+        exactToken$ = reader.string();
+        break;
+      case 88:
+        stalePeriodMs$ = reader.uint();
+        break;
       default:
         reader.skip(tag);
     }
@@ -1033,6 +1041,8 @@ function readReadResult(reader: WireReader): ReadResult {
   };
   if (loadToken$) message.loadToken = loadToken$;
   if (near$ !== undefined) message.near = near$;
+  if (exactToken$) message.exactToken = exactToken$;
+  if (stalePeriodMs$ !== undefined) message.stalePeriodMs = stalePeriodMs$;
   return message;
 }
 
@@ -1056,6 +1066,8 @@ interface ReadResult {
   readonly message: string;
   loadToken?: string;
   near?: Uint8Array;
+  exactToken?: string;
+  stalePeriodMs?: number;
 }
 
 interface ReadResponseInput {
@@ -1082,6 +1094,12 @@ function writeReadResult(writer: WireWriter, message: ReadResultInput): void {
   }
   if (message.near !== undefined) {
     writer.bytesAlways(9, message.near);
+  }
+  if (message.exactToken !== undefined) {
+    writer.string(10, message.exactToken);
+  }
+  if (message.stalePeriodMs !== undefined) {
+    writer.uintAlways(11, message.stalePeriodMs);
   }
 }
 
@@ -1160,4 +1178,6 @@ interface ReadResultInput {
   readonly message: string;
   readonly loadToken?: string | undefined;
   readonly near?: Uint8Array | undefined;
+  readonly exactToken?: string | undefined;
+  readonly stalePeriodMs?: number | undefined;
 }

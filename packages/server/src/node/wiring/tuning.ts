@@ -45,6 +45,7 @@ export function hostSettings(raft: RaftOptions): Partial<HostConfig> {
     followerLogBytesMax: raft.followerLogGrows ? Infinity : raft.followerLogBytesMax,
     changeBytesMax: raft.changeBytesMax,
     payloadBytesDefault: raft.payloadBytesDefault ?? PAYLOAD_BYTES_DEFAULT,
+    ...(raft.loadTokenBytesMax && { loadTokenBytesMax: raft.loadTokenBytesMax }),
   };
 }
 

@@ -500,7 +500,7 @@ export interface GetRequest {
   load?:
     | boolean
     | undefined;
-  /** The tags that the loaded value will have. Implies `load`. */
+  /** The tags of the loaded value, as far as they are known. Implies `load`. */
   loadTags?: Tags | undefined;
 }
 
@@ -577,8 +577,8 @@ export interface SetRequest {
     | Tags
     | undefined;
   /**
-   * A token from Get, for this key and these tags. The condition fails, with revision 0, if any of
-   * them has been written or invalidated since, or the leader has changed. Not in a transaction.
+   * A token from Get for this key. The condition fails, with revision 0, if the key or one of `tags`
+   * has been written or invalidated since, or the leader has changed. Not in a transaction.
    */
   loadToken?: string | undefined;
 }
@@ -1560,7 +1560,21 @@ export interface CacheRead {
   /** Return the position and the tags of a value that is not stale. */
   near: boolean;
   /** Required for a has, which then reads no key. Its key only selects the group. */
-  sync: NearSync | undefined;
+  sync:
+    | NearSync
+    | undefined;
+  /**
+   * From log format 23: return exact_token and stale_period_ms. An entry's own stale period then
+   * replaces stale_within_ms, and `near` also applies to a stale value.
+   */
+  exact?:
+    | boolean
+    | undefined;
+  /**
+   * A load token. The get returns no value, and `found` is false. It returns this token as
+   * exact_token if a set with it and with `tags` would be admitted now.
+   */
+  confirm?: string | undefined;
 }
 
 /** NearSync asks a group's leader for the changes from a position on. */
@@ -1937,7 +1951,15 @@ export interface ReadResult {
     | string
     | undefined;
   /** With CacheRead.near or sync: an encoded NearState. */
-  near?: Uint8Array | undefined;
+  near?:
+    | Uint8Array
+    | undefined;
+  /** With CacheRead.exact: a token as of this read. load_token dates from the first miss that got it. */
+  exactToken?:
+    | string
+    | undefined;
+  /** With CacheRead.exact: the stale period that the entry was stored with, if any. */
+  stalePeriodMs?: number | undefined;
 }
 
 /** SessionAnswer is the response to OpenSession or CloseSession. */
@@ -10808,7 +10830,15 @@ export const OpKey: MessageFns<OpKey> = {
 };
 
 function createBaseCacheRead(): CacheRead {
-  return { load: false, tags: [], staleWithinMs: 0, near: false, sync: undefined };
+  return {
+    load: false,
+    tags: [],
+    staleWithinMs: 0,
+    near: false,
+    sync: undefined,
+    exact: undefined,
+    confirm: undefined,
+  };
 }
 
 export const CacheRead: MessageFns<CacheRead> = {
@@ -10827,6 +10857,12 @@ export const CacheRead: MessageFns<CacheRead> = {
     }
     if (message.sync !== undefined) {
       NearSync.encode(message.sync, writer.uint32(42).fork()).join();
+    }
+    if (message.exact !== undefined) {
+      writer.uint32(48).bool(message.exact);
+    }
+    if (message.confirm !== undefined) {
+      writer.uint32(58).string(message.confirm);
     }
     return writer;
   },
@@ -10884,6 +10920,22 @@ export const CacheRead: MessageFns<CacheRead> = {
             message.sync = NearSync.decode(reader, reader.uint32());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.exact = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.confirm = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -10907,6 +10959,8 @@ export const CacheRead: MessageFns<CacheRead> = {
         : 0,
       near: isSet(object.near) ? globalThis.Boolean(object.near) : false,
       sync: isSet(object.sync) ? NearSync.fromJSON(object.sync) : undefined,
+      exact: isSet(object.exact) ? globalThis.Boolean(object.exact) : undefined,
+      confirm: isSet(object.confirm) ? globalThis.String(object.confirm) : undefined,
     };
   },
 
@@ -10927,6 +10981,12 @@ export const CacheRead: MessageFns<CacheRead> = {
     if (message.sync !== undefined) {
       obj.sync = NearSync.toJSON(message.sync);
     }
+    if (message.exact !== undefined) {
+      obj.exact = message.exact;
+    }
+    if (message.confirm !== undefined) {
+      obj.confirm = message.confirm;
+    }
     return obj;
   },
 
@@ -10940,6 +11000,8 @@ export const CacheRead: MessageFns<CacheRead> = {
     message.staleWithinMs = object.staleWithinMs ?? 0;
     message.near = object.near ?? false;
     message.sync = (object.sync !== undefined && object.sync !== null) ? NearSync.fromPartial(object.sync) : undefined;
+    message.exact = object.exact ?? undefined;
+    message.confirm = object.confirm ?? undefined;
     return message;
   },
 };
@@ -13646,6 +13708,8 @@ function createBaseReadResult(): ReadResult {
     message: "",
     loadToken: undefined,
     near: undefined,
+    exactToken: undefined,
+    stalePeriodMs: undefined,
   };
 }
 
@@ -13677,6 +13741,12 @@ export const ReadResult: MessageFns<ReadResult> = {
     }
     if (message.near !== undefined) {
       writer.uint32(74).bytes(message.near);
+    }
+    if (message.exactToken !== undefined) {
+      writer.uint32(82).string(message.exactToken);
+    }
+    if (message.stalePeriodMs !== undefined) {
+      writer.uint32(88).uint64(message.stalePeriodMs);
     }
     return writer;
   },
@@ -13766,6 +13836,22 @@ export const ReadResult: MessageFns<ReadResult> = {
             message.near = reader.bytes();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.exactToken = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.stalePeriodMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -13797,6 +13883,16 @@ export const ReadResult: MessageFns<ReadResult> = {
         ? globalThis.String(object.load_token)
         : undefined,
       near: isSet(object.near) ? bytesFromBase64(object.near) : undefined,
+      exactToken: isSet(object.exactToken)
+        ? globalThis.String(object.exactToken)
+        : isSet(object.exact_token)
+        ? globalThis.String(object.exact_token)
+        : undefined,
+      stalePeriodMs: isSet(object.stalePeriodMs)
+        ? globalThis.Number(object.stalePeriodMs)
+        : isSet(object.stale_period_ms)
+        ? globalThis.Number(object.stale_period_ms)
+        : undefined,
     };
   },
 
@@ -13829,6 +13925,12 @@ export const ReadResult: MessageFns<ReadResult> = {
     if (message.near !== undefined) {
       obj.near = base64FromBytes(message.near);
     }
+    if (message.exactToken !== undefined) {
+      obj.exactToken = message.exactToken;
+    }
+    if (message.stalePeriodMs !== undefined) {
+      obj.stalePeriodMs = Math.round(message.stalePeriodMs);
+    }
     return obj;
   },
 
@@ -13846,6 +13948,8 @@ export const ReadResult: MessageFns<ReadResult> = {
     message.message = object.message ?? "";
     message.loadToken = object.loadToken ?? undefined;
     message.near = object.near ?? undefined;
+    message.exactToken = object.exactToken ?? undefined;
+    message.stalePeriodMs = object.stalePeriodMs ?? undefined;
     return message;
   },
 };
