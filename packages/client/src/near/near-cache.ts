@@ -19,6 +19,7 @@ import {
 import type { Entry, ReadOptions, Watching } from '../options/options.js';
 import type { Lookup } from '../recipes/cache-ops.js';
 import type { OwnWriteSource } from '../recipes/own-writes.js';
+import { heapBytesOf } from './heap-bytes.js';
 import { type NativeSource, nativeSourceOf } from './native-source.js';
 import { NEAR_BYTES_MAX_DEFAULT, NearStore } from './near-store.js';
 import { Scopes } from './scopes.js';
@@ -37,10 +38,7 @@ export interface NearCacheOptions<V> {
    * than this many ms before it. Default: 10,000.
    */
   readonly maxStaleMs?: number | undefined;
-  /**
-   * Returns the size of a value in bytes. Default: an estimate from its length, or that of its
-   * JSON.
-   */
+  /** Returns the size of a value in bytes. Default: an estimate of its memory. */
   readonly sizeOf?: ((value: V) => number) | undefined;
 }
 
@@ -93,7 +91,7 @@ export class NearCache<V> {
       time: native?.caching.time ?? realTimers,
       scopes: this.#scopes,
       sync: native?.caching.ops.sync ?? (async () => undefined),
-      sizeOf: options.sizeOf ?? bytesIn,
+      sizeOf: (value: V) => (options.sizeOf ?? heapBytesOf)(value),
       watchSilentMs: () => this.#watch.silentMs,
     };
     this.#store = new NearStore(ports, { maxBytes, maxEntries });
@@ -203,10 +201,4 @@ export function nearCache<V>(
   options: NearCacheOptions<V> = {},
 ): NearCache<V> {
   return new NearCache(source, checkedOptions(options, optionTable));
-}
-
-function bytesIn(value: unknown): number {
-  if (value instanceof Uint8Array) return value.length;
-  const text = typeof value === 'string' ? value : JSON.stringify(value);
-  return 2 * (text?.length ?? 0);
 }

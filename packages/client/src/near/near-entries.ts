@@ -3,7 +3,7 @@
 interface Sized {
   readonly key: string;
   readonly tags: readonly string[];
-  readonly bytes: number;
+  bytes: number;
 }
 
 export interface NearLimits {
@@ -67,15 +67,29 @@ export class NearEntries<Entry extends Sized> {
   }
 
   add(entry: Entry): void {
-    const { maxBytes, maxEntries } = this.#limits;
     this.remove(entry.key);
-    if (entry.bytes > maxBytes) return;
+    if (entry.bytes > this.#limits.maxBytes) return;
     this.#byKey.set(entry.key, new Link(entry));
     this.use(entry);
     this.#bytes += entry.bytes;
     for (const tag of entry.tags) {
       this.#byTag.set(tag, (this.#byTag.get(tag) ?? new Set<Entry>()).add(entry));
     }
+    this.#evict();
+  }
+
+  /** Returns whether the entry is kept with its new size. */
+  grow(entry: Entry, bytes: number): boolean {
+    if (this.get(entry.key) !== entry || entry.bytes + bytes > this.#limits.maxBytes) return false;
+    entry.bytes += bytes;
+    this.#bytes += bytes;
+    this.use(entry);
+    this.#evict();
+    return true;
+  }
+
+  #evict(): void {
+    const { maxBytes, maxEntries } = this.#limits;
     while (this.size > maxEntries || this.#bytes > maxBytes) {
       this.remove(this.#end.newer.entry!.key);
     }

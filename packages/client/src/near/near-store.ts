@@ -11,12 +11,13 @@ import type { WaitLimits } from '../recipes/lock.js';
 import type { WriteScope } from '../recipes/own-writes.js';
 import { NearEntries, type NearLimits } from './near-entries.js';
 import { NearShard, type ShardPorts } from './near-shard.js';
+import type { Grow } from './parsed-values.js';
 import type { Scopes } from './scopes.js';
 
 export const NEAR_BYTES_MAX_DEFAULT: number = 64 * 1024 * 1024;
 /** Approximate memory of an entry and of each of its tags, in addition to their text. */
-const ENTRY_BYTES = 200;
-const TAG_BYTES = 100;
+const ENTRY_BYTES = 400;
+const TAG_BYTES = 250;
 /** A key's use is reported to the cluster at most this often. */
 const USE_MS = 1_000;
 /** Background syncs run at half of `maxStaleMs`, within these limits. */
@@ -29,7 +30,7 @@ interface NearEntry<V> {
   readonly key: string;
   readonly read: Entry<V>;
   readonly tags: readonly string[];
-  readonly bytes: number;
+  bytes: number;
   /** When its read was sent. */
   readonly readMs: number;
   readonly expiryMs: number;
@@ -51,7 +52,7 @@ interface NearPorts<V> {
   readonly time: Time;
   readonly scopes: Scopes;
   readonly sync: ShardPorts['sync'];
-  sizeOf(value: V): number;
+  sizeOf(value: V, grow: Grow): number;
   /** How long ago a watch of all the keys last got a message, if there is one. */
   readonly watchSilentMs?: () => number;
 }
@@ -69,7 +70,8 @@ export class NearStore<V> {
 
   constructor(ports: NearPorts<V>, limits: NearLimits) {
     this.#ports = ports;
-    this.#entries = new NearEntries(limits);
+    // The first entry's overhead is free, so that even a limit of a few hundred bytes holds values.
+    this.#entries = new NearEntries({ ...limits, maxBytes: limits.maxBytes + ENTRY_BYTES });
     this.#shardPorts = {
       nowMs: () => ports.scopes.nowMs(),
       prefixes: () => this.#prefixes,
@@ -183,11 +185,13 @@ export class NearStore<V> {
     // The mark may be from another epoch, and would last as long as the key's reads overlap.
     if (offset < reading.offsetMin) return void this.#reading.delete(key);
     if (offset < (shard?.offsetMin ?? 0)) return;
-    let bytes = this.#ports.sizeOf(entry.value) + 2 * key.length + ENTRY_BYTES;
+    let bytes = 2 * key.length + ENTRY_BYTES;
     for (const tag of near?.tags ?? []) bytes += 2 * tag.length + TAG_BYTES;
     const expiryMs = readMs + (entry.ttlMs ?? Number.POSITIVE_INFINITY);
     const usedMs = readMs;
-    this.#entries.add({ key, read: entry, tags, bytes, readMs, expiryMs, shard, offset, usedMs });
+    const kept = { key, read: entry, tags, bytes, readMs, expiryMs, shard, offset, usedMs };
+    kept.bytes += this.#ports.sizeOf(entry.value, (more) => this.#entries.grow(kept, more));
+    this.#entries.add(kept);
   }
 
   #apply(shard: NearShard, { isTag, name, offset }: NearChange): void {

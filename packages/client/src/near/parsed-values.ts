@@ -1,53 +1,67 @@
 /** Keeps the parsed form of small JSON values, because copying one is much faster than parsing. */
 import { textOf } from '../api/values.js';
+import { heapBytesOf } from './heap-bytes.js';
 
 const PARSED_BYTES_MAX = 8192;
-/** An estimate of the memory of a parsed value, for each byte of its JSON. */
-const PARSED_BYTES_PER_BYTE = 3;
+/** The approximate memory of a Uint8Array, its buffer and its record here, without the content. */
+const ARRAY_BYTES = 400;
+const TEMPLATE_BYTES = 56;
 
-type Tree = Record<string, unknown>;
+type Tree = Record<string | number, unknown>;
 
-/** An object or array that no caller sees, and those of its members that need copies too. */
+/** An object or array that no caller sees. Its members that need copies too form a list. */
 interface Template {
   readonly tree: Tree;
-  readonly nested: (readonly [name: string, template: Template])[];
+  /** Its name or index in its parent. */
+  readonly name: string | number;
+  readonly firstMember: Template | undefined;
+  readonly next: Template | undefined;
 }
 
+/** Adds to the size of a value in the near cache. Returns false if the cache cannot keep that. */
+export type Grow = (bytes: number) => boolean;
+
 export class ParsedValues {
-  readonly #templates = new WeakMap<Uint8Array, Template>();
+  /** A value has its `Grow` until it is first parsed. */
+  readonly #known = new WeakMap<Uint8Array, Template | Grow>();
+
+  /** Returns the size of bytes that enter the near cache. Their parsed form is added later. */
+  readonly sizeOf = (bytes: Uint8Array, grow: Grow): number => {
+    if (bytes.length <= PARSED_BYTES_MAX) this.#known.set(bytes, grow);
+    return bytes.buffer.byteLength + ARRAY_BYTES;
+  };
 
   /** Returns a new value at each call. The bytes must never change. */
   readonly decode = (bytes: Uint8Array): unknown => {
-    const known = this.#templates.get(bytes);
-    if (known !== undefined) return copyOf(known);
+    const known = this.#known.get(bytes);
+    if (typeof known === 'object') return copyOf(known);
     const value: unknown = JSON.parse(textOf('', bytes));
-    if (bytes.length > PARSED_BYTES_MAX || !isTree(value)) return value;
-    const template = templateOf(value);
-    this.#templates.set(bytes, template);
+    if (known === undefined) return value;
+    this.#known.delete(bytes);
+    if (!isTree(value) || !known(heapBytesOf(value, TEMPLATE_BYTES))) return value;
+    const template = templateOf(value, '', undefined);
+    this.#known.set(bytes, template);
     return copyOf(template);
   };
-}
-
-/** The memory that the parsed form may take for as long as the bytes live. */
-export function parsedBytesOf({ length }: Uint8Array): number {
-  return length > PARSED_BYTES_MAX ? 0 : PARSED_BYTES_PER_BYTE * length;
 }
 
 function isTree(value: unknown): value is Tree {
   return typeof value === 'object' && value !== null;
 }
 
-function templateOf(tree: Tree): Template {
-  const nested: Template['nested'] = [];
-  for (const name of Object.keys(tree)) {
-    const member = tree[name];
-    if (isTree(member)) nested.push([name, templateOf(member)]);
+function templateOf(tree: Tree, name: Template['name'], next: Template | undefined): Template {
+  let firstMember: Template | undefined;
+  for (const own of Array.isArray(tree) ? tree.keys() : Object.keys(tree)) {
+    const member = tree[own];
+    if (isTree(member)) firstMember = templateOf(member, own, firstMember);
   }
-  return { tree, nested };
+  return { tree, name, firstMember, next };
 }
 
-function copyOf({ nested, tree }: Template): unknown {
+function copyOf({ firstMember, tree }: Template): unknown {
   const copy = (Array.isArray(tree) ? tree.slice() : { ...tree }) as Tree;
-  for (const [name, template] of nested) copy[name] = copyOf(template);
+  for (let member = firstMember; member !== undefined; member = member.next) {
+    copy[member.name] = copyOf(member);
+  }
   return copy;
 }

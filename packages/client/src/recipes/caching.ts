@@ -1,7 +1,7 @@
 /** What a client's `getOrSet` calls and near caches share. */
 import type { Calls } from '../api/calls.js';
 import { NEAR_BYTES_MAX_DEFAULT, NearStore } from '../near/near-store.js';
-import { ParsedValues, parsedBytesOf } from '../near/parsed-values.js';
+import { ParsedValues } from '../near/parsed-values.js';
 import { Scopes } from '../near/scopes.js';
 import type { NearOptions } from '../options/caching-options.js';
 import type { Time } from '../platform/time.js';
@@ -12,9 +12,6 @@ import type { LockClient } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { OwnWrites } from './own-writes.js';
 import { ReadThrough } from './read-through.js';
-
-/** The approximate memory of a Uint8Array and its buffer, in addition to their content. */
-const ARRAY_BYTES = 400;
 
 interface CachingParts extends Pick<Caching, 'calls' | 'ownWrites'> {
   readonly locks: LockClient;
@@ -51,9 +48,7 @@ export class Caching {
     this.ownWrites = parts.ownWrites;
     this.ops = new CacheOps(calls, time);
     this.scopes = new Scopes(time);
-    const sizeOf = (bytes: Uint8Array): number =>
-      bytes.buffer.byteLength + parsedBytesOf(bytes) + ARRAY_BYTES;
-    const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf };
+    const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf: this.parsed.sizeOf };
     this.#near = new NearStore(ports, { maxBytes, maxEntries: Number.POSITIVE_INFINITY });
   }
 
