@@ -13,6 +13,7 @@ if (!/^\d{1,9}$/.test(process.env.TEST_SEED)) throw new Error('TEST_SEED must ha
 require('./late-optimization.cjs');
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
+const { CpuMeter } = require('./cpu-meter.cjs');
 const { newContext } = require('./global.cjs');
 const { endProcesses, guardProcesses } = require('./process-guard.cjs');
 const { trackStorages } = require('./storage-tracker.cjs');
@@ -37,7 +38,7 @@ const exitAtOnce = () => process.kill(process.pid, 'SIGKILL');
 
 module.exports = class {
   #file;
-  #before = process.cpuUsage();
+  #cpu = new CpuMeter();
   #context;
   #cancelTimers;
   global;
@@ -82,8 +83,8 @@ module.exports = class {
     this.#context = null;
     disableStorages();
     process.off('disconnect', exitAtOnce);
-    const { user, system } = process.cpuUsage(this.#before);
-    const cpuMs = (user + system) / 1_000;
+    if (process.env.TEST_CPU_LOG) this.#cpu.appendTo(process.env.TEST_CPU_LOG, this.#file);
+    const cpuMs = this.#cpu.ownMs;
     if (cpuMs <= quickCpuMsMax || suiteOf(this.#file) !== 'quick') return;
     const seconds = (cpuMs / 1_000).toFixed(1);
     process.stderr.write(`${this.#file}: ${seconds} s of CPU time; should it be a medium test?\n`);
