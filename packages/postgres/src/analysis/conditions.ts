@@ -1,0 +1,62 @@
+// Finds the equalities that hold wherever a condition is true.
+import type { A_Expr, Node, SubLink } from 'libpg-query';
+import type { Expressions } from './expressions.js';
+import type { Fact, Operand, Origin, Scan } from './model.js';
+import type { Scope } from './scope.js';
+import { namesOf } from './syntax.js';
+
+/** The condition must have been checked. Anything under a NOT, a CASE or a function is ignored. */
+export function factsOf(node: Node | undefined, scope: Scope, expressions: Expressions): Fact[] {
+  if (node === undefined) return [];
+  if ('A_Expr' in node) return comparisonFacts(node.A_Expr, scope, expressions);
+  if ('SubLink' in node) return subqueryFacts(node.SubLink, scope, expressions);
+  if (!('BoolExpr' in node) || node.BoolExpr.boolop === 'NOT_EXPR') return [];
+  const branches = (node.BoolExpr.args ?? []).map((arg) => factsOf(arg, scope, expressions));
+  if (node.BoolExpr.boolop === 'AND_EXPR') return branches.flat();
+  return (branches[0] ?? []).flatMap(({ scan, filter }) => {
+    const others = branches.slice(1).map((facts) => {
+      const own = facts.filter((fact) => fact.scan === scan).map((fact) => fact.filter);
+      return own.find(([term]) => term?.column === filter[0]?.column) ?? own[0];
+    });
+    if (!others.every((other) => other !== undefined)) return [];
+    return { scan, filter: [...filter, ...others.flat()] };
+  });
+}
+
+export function equalityFacts(left: Origin | undefined, right: Origin | undefined): Fact[] {
+  if (!left?.column.kind || left.column.kind !== right?.column.kind) return [];
+  return [factOf(left, [right]), factOf(right, [left])];
+}
+
+/** Turns facts into filters, for the scans whose other rows the condition discards. */
+export function pushDown(facts: readonly Fact[], scans: readonly Scan[]): void {
+  for (const { scan, filter } of facts) if (scans.includes(scan)) scan.filters.push(filter);
+}
+
+function factOf({ scan, column }: Origin, operands: readonly Operand[]): Fact {
+  return { scan, filter: operands.map((equals) => ({ column, equals })) };
+}
+
+function comparisonFacts(comparison: A_Expr, scope: Scope, expressions: Expressions): Fact[] {
+  const { kind, name, lexpr, rexpr } = comparison;
+  if (!lexpr || !rexpr || namesOf(name).join() !== '=') return [];
+  const facts = (column: Node, value: Node, isArray: boolean): Fact[] => {
+    const origin = expressions.originOf(column, scope);
+    if (!origin?.column.kind) return [];
+    const operands = expressions.operandsOf(value, scope, origin.column.kind, isArray);
+    return operands ? [factOf(origin, operands)] : [];
+  };
+  if (kind === 'AEXPR_OP') return [...facts(lexpr, rexpr, false), ...facts(rexpr, lexpr, false)];
+  return kind === 'AEXPR_IN' || kind === 'AEXPR_OP_ANY' ? facts(lexpr, rexpr, true) : [];
+}
+
+function subqueryFacts(link: SubLink, scope: Scope, expressions: Expressions): Fact[] {
+  const { columns, filterable, factsIfAny = [] } = expressions.rowsOf(link);
+  if (link.subLinkType === 'EXISTS_SUBLINK') return [...factsIfAny];
+  const isEquality = link.operName === undefined || namesOf(link.operName).join() === '=';
+  if (link.subLinkType !== 'ANY_SUBLINK' || !isEquality) return [];
+  const facts = equalityFacts(expressions.originOf(link.testexpr, scope), columns[0]?.origin);
+  // Other rows of the subquery can turn false into null, which discards a row all the same.
+  pushDown(facts, filterable);
+  return facts;
+}

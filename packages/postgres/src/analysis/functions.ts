@@ -1,0 +1,32 @@
+// What we know of PostgreSQL's own functions, beyond what its catalog says.
+import { words } from './syntax.js';
+
+/**
+ * These are declared stable rather than immutable, but read no table and no clock. They depend
+ * only on settings that all connections share, such as the time zone.
+ */
+export const repeatableFunctions: ReadonlySet<string> = words(`
+  array_to_json array_to_string concat concat_ws convert_from convert_to date date_add date_part
+  date_subtract date_trunc extract format generate_series json_agg json_agg_strict json_build_array
+  json_build_object json_object_agg jsonb_agg jsonb_agg_strict jsonb_build_array jsonb_build_object
+  jsonb_object_agg length make_timestamptz overlaps phraseto_tsquery plainto_tsquery quote_literal
+  quote_nullable row_to_json timezone to_char to_date to_json to_jsonb to_number to_timestamp
+  to_tsquery to_tsvector ts_headline unaccent websearch_to_tsquery`);
+
+/** Common functions that write nothing. A query that calls any other is followed by a drain. */
+export const readOnlyFunctions: ReadonlySet<string> = new Set([
+  ...repeatableFunctions,
+  ...words(`
+    abs age array_agg array_length array_position array_remove avg bool_and bool_or btrim
+    cardinality ceil char_length clock_timestamp count current_database current_setting decode
+    dense_rank encode every first_value floor gen_random_uuid json_array_elements json_array_length
+    jsonb_array_elements jsonb_array_elements_text jsonb_array_length jsonb_each jsonb_typeof lag
+    last_value lead left like_escape lower ltrim max md5 min now position power random rank
+    regexp_replace replace right round row_number rtrim split_part sqrt starts_with string_agg
+    string_to_array strpos substr substring sum trunc ts_rank ts_rank_cd unnest upper version`),
+]);
+
+/** These return a date or a time whatever their arguments are. */
+export const temporalFunctions: ReadonlySet<string> = words(`
+  date date_add date_bin date_subtract date_trunc make_date make_timestamp make_timestamptz
+  timezone to_date to_timestamp`);

@@ -1,0 +1,60 @@
+// Helpers for the trees of PostgreSQL's parser, in which a node is `{ [its type]: its fields }`.
+import { type Node, parseSync } from 'libpg-query';
+
+/** Ends an analysis. Its message tells the user why the result is not cached. */
+export class Uncacheable extends Error {}
+
+/** Parsing blocks the event loop, so a longer text counts as not understood. */
+const parsedCharactersMax = 1_000_000;
+
+export function parseStatements(text: string): Node[] {
+  if (text.length > parsedCharactersMax) {
+    throw new Uncacheable(`a query is longer than ${parsedCharactersMax} characters`);
+  }
+  if (text.trim() === '') return [];
+  try {
+    return (parseSync(text).stmts ?? []).flatMap(({ stmt }) => stmt ?? []);
+  } catch {
+    // The parser's message quotes the query, which may hold a secret.
+    throw new Uncacheable('a query could not be parsed');
+  }
+}
+
+export function typeOf(node: object): string {
+  return Object.keys(node)[0] ?? '';
+}
+
+function isNode(part: object): part is Node {
+  return /^[A-Z]/.test(typeOf(part));
+}
+
+/** The outermost nodes in any part of a tree. */
+export function nodesIn(part: unknown): Node[] {
+  if (typeof part !== 'object' || part === null) return [];
+  return isNode(part) ? [part] : childrenOf(part);
+}
+
+export function childrenOf(node: object): Node[] {
+  return Object.values(node).flatMap(nodesIn);
+}
+
+/** The nodes at all depths of any part of a tree. */
+export function allNodesIn(part: unknown): Node[] {
+  const found = nodesIn(part);
+  for (const node of found) for (const child of childrenOf(node)) found.push(child);
+  return found;
+}
+
+/** The parts of a dotted name or a list of names. A star becomes '', which no identifier is. */
+export function namesOf(nodes: readonly Node[] = []): string[] {
+  return nodes.map((node) => ('String' in node ? (node.String.sval ?? '') : ''));
+}
+
+/** Quotes a name for a message, so that it cannot break a line of a log. */
+export function quoted(...parts: readonly (string | undefined)[]): string {
+  return JSON.stringify(parts.filter((part) => part !== undefined).join('.'));
+}
+
+export function words(text: string): ReadonlySet<string> {
+  return new Set(text.trim().split(/\s+/));
+}
