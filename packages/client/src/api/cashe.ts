@@ -47,7 +47,6 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import type { Time } from '../platform/time.js';
-import { warnerOf } from '../platform/warnings.js';
 import type { Caching, createCaching } from '../recipes/caching.js';
 import { Elections } from '../recipes/election.js';
 import { acquire, type LockClient } from '../recipes/lock.js';
@@ -118,7 +117,6 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #watches: Watches;
   readonly #subscriptions: LazySubscriptions;
   readonly #createCommands: () => Commands<F>;
-  readonly #warnOfDate = warnerOf('CASHE_DATE_AS_STRING');
   #commands: Commands<F> | undefined;
   #adminInvoker: Promise<AdminInvoker> | undefined;
   #isClosed = false;
@@ -328,7 +326,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: NamespaceOptions<T, Given> = noOptions,
   ): Namespace<T, Given> {
     const checked = checkedOptions(options, optionTables.namespace);
-    return new Namespace(this, name, checked, this.#warnOfDate, this.#native);
+    return new Namespace(this, name, checked, this.#native);
   }
 
   /** Returns whether the key exists. Unlike `get`, it does not mark the key as recently used. */

@@ -137,7 +137,6 @@ export class Namespace<T, Given = T> {
     cashe: BytesClient,
     name: string,
     options: NamespaceOptions<T, Given>,
-    warnOfDate?: (message: string) => void,
     client: NativeSource<unknown> = nativeSourceOf(cashe)!,
   ) {
     if (typeof name !== 'string' || name === '')
@@ -145,11 +144,13 @@ export class Namespace<T, Given = T> {
     this.prefix = `${name}:`;
     this.#cashe = cashe;
     const { schema } = options;
-    // A schema decides for itself what a Date's string becomes.
-    const onDate = schema ? undefined : () => warnOfDate?.(dateWarning(name));
     const { decode: parse } = options.near ? client.caching.parsed : jsonCodec();
-    const { codec = defaultCodec<T & Given>(onDate, parse) } = options;
-    this.#codec = schema === undefined ? codec : checkedCodec(schema, codec);
+    const { codec = defaultCodec<T & Given>(parse) } = options;
+    // A schema decides for itself what a stored field becomes.
+    this.#codec =
+      schema === undefined
+        ? client.caching.typeChanges.watched(name, codec, options.codec === undefined)
+        : checkedCodec(schema, codec);
     this.#ttlMs = options.ttlMs;
     this.#schema = schema;
     this.#onNotCached = options.onNotCached ?? warnOnce();
@@ -568,21 +569,11 @@ function returnsPrevious<O extends { readonly returnPrevious?: boolean | undefin
   return options?.returnPrevious === true;
 }
 
+function defaultCodec<T>(parse: (bytes: Uint8Array) => unknown): ValueCodec<T> {
+  return { decode: (bytes) => parse(bytes) as T, encode: strictJson };
+}
+
 /** Reports only the first value, because a loader usually returns the same kind on every call. */
-function defaultCodec<T>(
-  onDate: (() => void) | undefined,
-  parse: (bytes: Uint8Array) => unknown,
-): ValueCodec<T> {
-  return { decode: (bytes) => parse(bytes) as T, encode: (value) => strictJson(value, onDate) };
-}
-
-function dateWarning(name: string): string {
-  return (
-    `the namespace ${quoted(name)} stores a Date, which it will read back as a string; ` +
-    'pass codec: richJsonCodec() to keep Dates, or codec: jsonCodec() to accept strings'
-  );
-}
-
 function warnOnce(): (error: CasheError) => void {
   const warn = warnerOf('CASHE_NOT_CACHED');
   return ({ message }) => warn(`getOrSet returned a value without caching it: ${message}`);

@@ -60,11 +60,9 @@ export function describeField(path: Readonly<FieldPath>): string {
   return path.length === 0 ? 'the value' : `the field ${pathText(path)}`;
 }
 
-/** `JSON.stringify`, but it throws a TypeError instead of losing a value, and reports Dates. */
-export function strictJson(value: unknown, onDate?: () => void): string {
+/** `JSON.stringify`, but it throws a TypeError instead of losing a value. */
+export function strictJson(value: unknown): string {
   const text: string | undefined = JSON.stringify(value, function (this: object, key, item) {
-    const mayBeDate = typeof item === 'string' && item.endsWith('Z');
-    if (mayBeDate && onDate !== undefined && isDate(Reflect.get(this, key))) onDate();
     return requireLossless(this, key, item);
   });
   if (text === undefined) throw new TypeError(`JSON cannot represent ${typeof value}`);

@@ -15,12 +15,14 @@ export const TAG = '$type';
  */
 export function richJsonCodec<T>(): ValueCodec<T> {
   return {
-    encode: (value) => {
-      if (value === undefined) throw new TypeError('undefined means a miss and cannot be stored');
-      return strictJson(packed(value, new Set()));
-    },
+    encode: encodeRichJson,
     decode: (bytes) => unpacked(JSON.parse(textOf('', bytes))) as T,
   };
+}
+
+export function encodeRichJson(value: unknown): string {
+  if (value === undefined) throw new TypeError('undefined means a miss and cannot be stored');
+  return strictJson(packed(value, new Set()));
 }
 
 export function tagged(type: string, value?: unknown): object {

@@ -1,5 +1,6 @@
 /** What a client's `getOrSet` calls and near caches share. */
 import type { Calls } from '../api/calls.js';
+import { TypeChanges } from '../codecs/type-changes.js';
 import { NEAR_BYTES_MAX_DEFAULT, NearStore } from '../near/near-store.js';
 import { ParsedValues } from '../near/parsed-values.js';
 import { Scopes } from '../near/scopes.js';
@@ -33,6 +34,7 @@ export class Caching {
   readonly ops: CacheOps;
   readonly scopes: Scopes;
   readonly parsed: ParsedValues = new ParsedValues();
+  readonly typeChanges: TypeChanges = new TypeChanges();
   readonly counts: Counts = zeroCounts();
   readonly warnOfRefresh: (message: string) => void = warnerOf('CASHE_REFRESH_FAILED');
   /** One for all near namespaces, so that they share their syncs and one memory limit. */
