@@ -2,12 +2,13 @@
 import { Cashe } from './api/cashe.js';
 import type { ValueFormat } from './api/values.js';
 import { CasheError, type CasheErrorCode, type Core, createCore } from './core/index.js';
-import { isFakeTimer, realTimers } from './core/real-timers.js';
+import { realTimers } from './core/real-timers.js';
 import { coreOptionsOf, timeoutMsDefault } from './options/connect-options.js';
 import { ignoredVariableHint } from './options/connection-url.js';
 import type { ConnectOptions } from './options/options.js';
 import { NodeRandom, nodeClock, nodeScheduler } from './platform/node-ports.js';
 import { spanStarter } from './platform/tracing.js';
+import { randomFraction, wallMs } from './platform/unpatched.js';
 import { createCaching } from './recipes/caching.js';
 import { GrpcConnector } from './transport/session-connector.js';
 import { StreamConnector, watchMethod } from './transport/stream-connector.js';
@@ -44,11 +45,11 @@ export async function openClient(
     closeTimeoutMs: coreOptions.closeTimeoutMs,
     failOpen: options.failOpen,
     nearMaxBytes: options.nearMaxBytes,
-    time: { ...realTimers, wallMs: isFakeTimer(Date) ? realTimers.nowMs : Date.now },
+    time: { ...realTimers, wallMs, fraction: randomFraction },
     startSpan: spanStarter(),
     watches: {
       connector: new StreamConnector(watchMethod, tls, options.token),
-      fraction: Math.random,
+      fraction: randomFraction,
     },
     loadSubscriptions: async () => {
       const { grpcSubscriptions } = await import('./subscribe/grpc-subscriptions.js');

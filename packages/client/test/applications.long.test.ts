@@ -34,6 +34,12 @@ it('recovers from long and repeated outages, and exits after close()', async () 
   expect(await outputOf(program, join(directory, 'data'), ...addresses)).toBe('closed');
 });
 
+it('reads without the time and randomness that Next.js forbids in a prerender', async () => {
+  const [unused] = await freePorts(1);
+  const program = join(__dirname, 'programs/prerender.mjs');
+  expect(JSON.parse(await outputOf(program, endpoint, `127.0.0.1:${unused}`))).toEqual([]);
+});
+
 describe.each(['node:test', 'sinon'])('under the fake timers of %s', (library) => {
   it.each(['before', 'after'])('works when they are installed %s the import', async (when) => {
     const program = join(__dirname, 'programs/fake-timers.mjs');

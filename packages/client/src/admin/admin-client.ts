@@ -7,6 +7,7 @@ import { CasheError } from '../core/error.js';
 import { type OptionTable, rule } from '../core/option-check.js';
 import type { ClientStatus } from '../core/status.js';
 import { checkedOptions, flag, optionTables } from '../options/known-options.js';
+import { randomFraction } from '../platform/unpatched.js';
 import { endpointOf } from '../transport/endpoint.js';
 import type { TlsSource } from '../transport/tls-source.js';
 import { type Authorization, authorizationOf, type TokenSource } from '../transport/token.js';
@@ -185,7 +186,7 @@ export class AdminClient implements AdminInvoker {
       }
       if (!retry && reported !== undefined) throw failureOf(reported, context);
       const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** round);
-      await context.sleep(backoffMs * (0.5 + Math.random() / 2));
+      await context.sleep(backoffMs * (0.5 + randomFraction() / 2));
     }
   }
 

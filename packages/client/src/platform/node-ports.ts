@@ -1,7 +1,7 @@
-import { randomFillSync } from 'node:crypto';
 import type { Clock, Random, Scheduler } from '../core/ports.js';
 import { realTimers } from '../core/real-timers.js';
 import { soonOf } from '../core/soon.js';
+import { randomBytes, randomFraction } from './unpatched.js';
 
 export const nodeClock: Clock = { nowMs: realTimers.nowMs };
 
@@ -33,7 +33,7 @@ export class NodeRandom implements Random {
 
   bytes8(): Uint8Array {
     if (this.#used + 8 > this.#pool.length) {
-      this.#pool = randomFillSync(new Uint8Array(poolBytes));
+      this.#pool = randomBytes(poolBytes);
       this.#used = 0;
     }
     const bytes = this.#pool.subarray(this.#used, this.#used + 8);
@@ -42,6 +42,6 @@ export class NodeRandom implements Random {
   }
 
   fraction(): number {
-    return Math.random();
+    return randomFraction();
   }
 }

@@ -4,6 +4,8 @@ export interface Time {
   nowMs(): number;
   /** Unix time, which goes on while the machine is suspended. */
   wallMs?(): number;
+  /** Replaces `Math.random`, which a real client must not call: see unpatched.ts. */
+  readonly fraction?: () => number;
   /**
    * Calls `run` once after the delay. The timer keeps the process alive only if `isAwaited` is
    * true. Returns a function that cancels it.
@@ -56,7 +58,7 @@ export class RetryDelays {
 
   /** Returns the next delay in ms, and doubles the base delay up to its maximum. */
   nextMs(): number {
-    const pauseMs = this.#nextMs * (0.5 + Math.random() / 2);
+    const pauseMs = this.#nextMs * (0.5 + (this.#time.fraction ?? Math.random)() / 2);
     this.#nextMs = Math.min(2 * this.#nextMs, RETRY_DELAY_MS_MAX);
     return pauseMs;
   }

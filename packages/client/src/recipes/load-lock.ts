@@ -1,9 +1,9 @@
 /** The lock of `getOrSet` with `lock: 'cluster'`, as one process uses it for one load. */
-import { randomUUID } from 'node:crypto';
 import { hashTag } from '@cashe/codec/api';
 import { CasheError } from '../core/error.js';
 import type { Lock } from '../options/options.js';
 import { RetryDelays, type Time } from '../platform/time.js';
+import { randomId } from '../platform/unpatched.js';
 import type { Flight } from './loads-in-flight.js';
 import { isLockQuotaError, LOCK_TTL_MS_DEFAULT, type LockClient, tryToAcquire } from './lock.js';
 import type { LockWaiter, LockWaitQueues } from './lock-wait-queue.js';
@@ -30,7 +30,7 @@ export class LoadLock {
   readonly #lockKey: string;
   readonly #ttlMs: number;
   readonly #beganMs: number;
-  readonly #owner = randomUUID();
+  readonly #owner = randomId();
   readonly #waiter: LockWaiter;
   readonly #delays: RetryDelays;
   #lock: Lock | undefined;

@@ -7,6 +7,7 @@ import {
 import { CasheError, type CasheErrorCode } from '../core/error.js';
 import type { Connector, Link, LinkFailure, LinkHandler, Topology } from '../core/ports.js';
 import { realTimers } from '../core/real-timers.js';
+import { randomFraction } from '../platform/unpatched.js';
 import { type CallEnd, type CallTarget, GrpcCall } from './call.js';
 import { Connection } from './connection.js';
 import { endpointOf } from './endpoint.js';
@@ -186,7 +187,7 @@ class GrpcLink implements Link {
   #retryTopology(): void {
     if (this.#isClosed) return;
     this.#topology = undefined;
-    const delayMs = topologyRetryMs * (1 + Math.random());
+    const delayMs = topologyRetryMs * (1 + randomFraction());
     this.#cancelTopologyRetry = realTimers.after(delayMs, () => this.watchTopology());
   }
 }

@@ -1,5 +1,4 @@
 /** The SDK's blocking commands. Each attempt runs in the client's own session, exactly once. */
-import { randomUUID } from 'node:crypto';
 import {
   type Bytes,
   Code,
@@ -15,6 +14,7 @@ import { abortedError, watchSignal } from '../../api/callers.js';
 import type { OpCall } from '../../core/calls/op-call.js';
 import { CasheError } from '../../core/error.js';
 import type { Core } from '../../core/index.js';
+import { randomId } from '../../platform/unpatched.js';
 import type { Attempt, CommandPorts, UnitOptions, UnitRunner } from '../unit-runner.js';
 import {
   BlockedCommand,
@@ -89,7 +89,7 @@ export class Waits {
     core.onClosing(() => {
       for (const wait of this.#open) wait.close();
     });
-    const clientId = randomUUID();
+    const clientId = randomId();
     let lastId = 0;
     const newId = (): Bytes => `${clientId}.${++lastId}`;
     return { core, time, runner: this.#runner, routingKeys: new RoutingKeys(), newId };

@@ -12,6 +12,7 @@ import {
   SLOT_COUNT,
   scanShards,
 } from '@cashe/codec';
+import { randomFraction } from '../../platform/unpatched.js';
 import { runFunctionCommand } from './functions.js';
 import {
   itemsOf,
@@ -100,7 +101,7 @@ function merged(name: string, replies: readonly Reply[]): Reply {
   if (name === 'dbsize') return replies.reduce((sum: number, reply) => sum + Number(reply), 0);
   if (name === 'randomkey') {
     const keys = replies.filter((key) => key !== null);
-    return keys[Math.floor(Math.random() * keys.length)] ?? null;
+    return keys[Math.floor(randomFraction() * keys.length)] ?? null;
   }
   // For SCRIPT EXISTS, a script exists only if every shard has it.
   if (name === 'script' && typeof itemsOf(first)[0] === 'number') {
