@@ -559,6 +559,7 @@ export {
   encodeMixedResult,
   type KeyEdit,
   mayMix,
+  type TagEdit,
 } from './session/mixed-batches.js';
 export { MixedResultShortener, type OmittedValue } from './session/mixed-results.js';
 export { exceptionFields, exceptionOf, withPayload } from './session/op-exception.js';

@@ -168,7 +168,7 @@ export interface CommandContext {
   /** Returns the number of this shard, and the `ReadStamp` of the transaction's keys. */
   stamp(): Reply;
   /** The reply of `ARRIVAL_COMMAND`. */
-  arrival(tag: Bytes, revision: number): Reply;
+  arrival(tags: readonly Bytes[], revision: number): Reply;
   /** The reply of `cashe.room`. */
   room?(key: Bytes): Reply;
   /**

@@ -60,10 +60,10 @@ const stampCommand: Command = {
 const arrivalCommand: Command = {
   ...stampCommand,
   name: ARRIVAL_COMMAND,
-  syntax: 'tag revision',
-  arity: 3,
-  summary: 'Returns which transaction across shards first gave a key the tag after a revision.',
-  run: (context, args) => context.arrival(args[1]!, Number(args[2])),
+  syntax: 'tag revision [tag ...]',
+  arity: -3,
+  summary: 'Returns which transaction across shards first gave a key such a tag after a revision.',
+  run: (context, args) => context.arrival([args[1]!, ...args.slice(3)], Number(args[2])),
 };
 
 /** Internal, and not listed: it serves the REST route `/v1/describe`. */

@@ -54,7 +54,7 @@ export class ScratchTrials implements OpTrials {
     this.#scratch = scratch;
     this.#slots = store.slots;
     scratch.nowMs = Math.max(store.engine.nowMs, nowMs);
-    this.#metadata = new RoundMetadata(store.engine, scratch.nowMs);
+    this.#metadata = new RoundMetadata(store.engine, scratch.nowMs, scratch.matchesWildcards);
   }
 
   otherOwnerOf(op: DecodedOp): number | undefined {
@@ -137,7 +137,7 @@ export class ScratchTrials implements OpTrials {
     engine.keyListener = undefined;
     const edits: KeyEdit[] =
       op.kind === 'invalidateTag'
-        ? [{ kind: 'invalidate', tag: op.key, writtenKeys: this.#metadata.writtenWith(op.key) }]
+        ? [this.#metadata.invalidationOf(op.key)]
         : Array.from(events, ([key, event]) => this.#editOf(event, key, before.get(key)));
     const revision = engine.revision > this.#metadata.revision ? engine.revision : 0;
     return { revision, exception, edits };

@@ -5,7 +5,9 @@ import {
   EffectKind,
   type EffectList,
   type NewEffect,
+  type TagEdit,
   tagsOfEffect,
+  wildcardsOf,
 } from '@cashe/codec';
 import type { Engine } from './engine/engine.js';
 import { Counter, NONE } from './engine/records.js';
@@ -25,6 +27,7 @@ const missing: Metadata = { revision: 0, version: 0, tags: [] };
 export class RoundMetadata {
   readonly #engine: Engine;
   readonly #nowMs: number;
+  readonly #matchesWildcards: boolean;
   readonly #written: Map<Bytes, Metadata> = new Map();
   /** The written keys that have had each tag since its last invalidation. */
   readonly #keysByTag: Map<string, Set<Bytes>> = new Map();
@@ -32,7 +35,8 @@ export class RoundMetadata {
   readonly #invalidTags: Set<string> = new Set();
   #changeCount = 0;
 
-  constructor(engine: Engine, nowMs: number) {
+  constructor(engine: Engine, nowMs: number, matchesWildcards: boolean) {
+    this.#matchesWildcards = matchesWildcards;
     this.#engine = engine;
     this.#nowMs = nowMs;
   }
@@ -52,8 +56,15 @@ export class RoundMetadata {
     return this.#written.get(key) ?? this.#stored(key);
   }
 
+  /** What invalidating the tag would do now. */
+  invalidationOf(tag: string): TagEdit {
+    const wildcards = this.#matchesWildcards ? wildcardsOf(tag) : [];
+    const writtenKeys = [tag, ...wildcards].flatMap((name) => this.#writtenWith(name));
+    return { kind: 'invalidate', tag, wildcards, writtenKeys };
+  }
+
   /** The keys that the round has changed, and that now have the tag. */
-  writtenWith(tag: string): Bytes[] {
+  #writtenWith(tag: string): Bytes[] {
     return [...(this.#keysByTag.get(tag) ?? [])].filter((key) => this.of(key).tags.includes(tag));
   }
 
@@ -108,9 +119,12 @@ export class RoundMetadata {
   }
 
   #invalidate(tag: string): void {
-    for (const key of this.writtenWith(tag)) this.#set(key, missing);
-    this.#keysByTag.delete(tag);
-    this.#invalidTags.add(tag);
+    const { wildcards, writtenKeys } = this.invalidationOf(tag);
+    for (const key of writtenKeys) this.#set(key, missing);
+    for (const name of [tag, ...wildcards]) {
+      this.#keysByTag.delete(name);
+      this.#invalidTags.add(name);
+    }
   }
 
   #write(key: Bytes, tags: readonly string[] | undefined): void {

@@ -202,6 +202,7 @@ export class Store implements StateMachine {
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
     this.ages.note(engine);
     engine.checksTtls = header.formatVersion >= FeatureFormat.checkedTtls;
+    engine.matchesWildcards = header.formatVersion >= FeatureFormat.wildcardTags;
     const hasEffects = decoded.outcomes !== undefined || header.span?.kind === 'prepare';
     if (hasEffects && header.formatVersion >= FeatureFormat.ttlShare)
       engine.capacity.hasTtlShare = true;
@@ -341,8 +342,9 @@ export class Store implements StateMachine {
     return createKeyView(this.engine, Math.max(this.engine.nowMs, clusterTimeMs), hints);
   }
 
-  opTrials(clusterTimeMs: number): OpTrials {
+  opTrials(clusterTimeMs: number, matchesWildcards = false): OpTrials {
     this.scratch = scratchEngine(this.scratch, this.settings().defaultTtlMs);
+    this.scratch.matchesWildcards = matchesWildcards;
     return new ScratchTrials(this, this.scratch, clusterTimeMs);
   }
 

@@ -271,7 +271,7 @@ export interface StateMachine {
   /** Returns a `keyView` for an early round. */
   recordingView(clusterTimeMs: number, hints?: RecencyHints): RecordingView;
   /** Begins the trials of the key-value ops in one round. */
-  opTrials(clusterTimeMs: number): OpTrials;
+  opTrials(clusterTimeMs: number, matchesWildcards?: boolean): OpTrials;
   /** The revision of the latest change. A key listener may read it. */
   readonly revision: number;
   /** Reports all future changes of keys to the listener. Undefined unsubscribes. */

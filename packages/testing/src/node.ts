@@ -10,6 +10,7 @@ import {
   decodeOps,
   deriveLimits,
   type EntryHeader,
+  FeatureFormat,
   formatVersionOf,
   initialSettings,
   isCommandWait,
@@ -237,14 +238,16 @@ export class TestNode {
     if (decoded.kind === 'rejected') {
       return { ...rejected, code: decoded.code, message: decoded.message };
     }
-    const { format, rejections } = this.#caching.loads.check(decoded);
+    const { rejections } = this.#caching.loads.check(decoded);
+    const invalidates = decoded.ops.some((op) => op?.kind === 'invalidateTag');
+    const formatVersion = Math.max(decoded.format, invalidates ? FeatureFormat.wildcardTags : 0);
     const opCount = decoded.ops.length;
     const numbers = { session, sequence, firstOutstanding, crc: crc32(ops) };
     const envelope = { ...numbers, principal: PRINCIPAL, opCount, rejections };
     this.#logReads();
     const { responses } = decoded.ops.some((op) => op?.kind === 'execute')
       ? this.#applyRound({ ...envelope, rejections: [] }, decoded.ops)
-      : this.#apply({ formatVersion: format, envelopes: [envelope] }, [ops]);
+      : this.#apply({ formatVersion, envelopes: [envelope] }, [ops]);
     const [result] = responses;
     if (result?.code !== Code.OK) return { ...rejected, code: result?.code ?? Code.UNAVAILABLE };
     this.#caching.loads.applied(decoded.ops, result.exceptions);

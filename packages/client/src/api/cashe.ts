@@ -75,6 +75,7 @@ import {
   timeLeft,
 } from './conversions.js';
 import { incrementOp } from './increment.js';
+import { invalidateInBatches } from './invalidation.js';
 import { Namespace } from './namespace.js';
 import { entriesOf, type Page, rangeOf } from './scan.js';
 import {
@@ -573,9 +574,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
     await this.#calls.single(optionTables.invalidateTag, tag, makeOp, existence, options);
   }
 
-  /** Like `invalidateTag`, for any number of tags. */
+  /**
+   * Like `invalidateTag`, for any number of tags. Each batch of 1,000 costs one commit per shard,
+   * and has its own timeout.
+   */
   async invalidateTags(tags: Iterable<string>, options: CallOptions = noOptions): Promise<void> {
-    await Promise.all([...new Set(tags)].map((tag) => this.invalidateTag(tag, options)));
+    await invalidateInBatches(this.#calls, tags, options);
   }
 
   /**

@@ -40,6 +40,7 @@ import { warnerOf } from '../platform/warnings.js';
 import type { CachedKeys, Source } from '../recipes/cached-keys.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
+import { distinctTags } from './invalidation.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import { checkedTags, requireEntries, requireIterable } from './set-entries.js';
 import {
@@ -93,6 +94,7 @@ interface BytesClient {
     options: AsBytes<TransactionOptions>,
   ): Promise<AnyTransactionResult>;
   invalidateTag(tag: string, options?: CallOptions): Promise<void>;
+  invalidateTags(tags: Iterable<string>, options?: CallOptions): Promise<void>;
   scan(options: AsBytes<ScanOptions<'bytes'>>): AsyncIterableIterator<ScannedEntry<Uint8Array>>;
   watch(options: AsBytes<WatchOptions<'bytes'>>): Watching<Uint8Array>;
 }
@@ -421,6 +423,12 @@ export class Namespace<T, Given = T> {
   /** Invalidates the keys that currently have the tag. Tags are scoped to the namespace. */
   async invalidateTag(tag: string, options?: CallOptions): Promise<void> {
     return this.#cashe.invalidateTag(this.#fullKey(tag), options);
+  }
+
+  /** Like `invalidateTag`, for any number of tags. */
+  async invalidateTags(tags: Iterable<string>, options?: CallOptions): Promise<void> {
+    const full = distinctTags(tags).map((tag) => this.#fullKey(tag));
+    return this.#cashe.invalidateTags(full, options);
   }
 
   /** Iterates over the keys in order, without the namespace prefix. */

@@ -3,7 +3,7 @@
  * changes of its shard have been applied up to a sync that was sent after that time. See
  * docs/internals/caching.md#the-near-cache.
  */
-import { HIDDEN_TAG, NEAR_PREFIXES_MAX, type NearChange } from '@cashe/codec/api';
+import { HIDDEN_TAG, NEAR_PREFIXES_MAX, type NearChange, wildcardsOf } from '@cashe/codec/api';
 import type { Entry } from '../options/options.js';
 import { sleep, type Time } from '../platform/time.js';
 import type { Lookup } from '../recipes/cache-ops.js';
@@ -25,6 +25,8 @@ const REFRESH_MS_MIN = 10;
 const REFRESH_MS_MAX = 1_000;
 /** They stop after this many intervals without a read. */
 const IDLE_REFRESHES_MAX = 300;
+/** After so many own invalidations during overlapping reads, those in flight are not kept. */
+const OWN_TAGS_MAX = 16_384;
 
 interface NearEntry<V> {
   readonly key: string;
@@ -63,6 +65,9 @@ export class NearStore<V> {
   readonly #entries: NearEntries<NearEntry<V>>;
   readonly #shards = new Map<number, NearShard>();
   readonly #reading = new Map<string, Reading>();
+  /** The tags that this client has invalidated during reads, each with `#ownTagCount` by then. */
+  readonly #ownTags = new Map<string, number>();
+  #ownTagCount = 0;
   #prefixes: readonly string[] = [];
   #refresh: { readonly ms: number; readonly cancel: () => void } | undefined;
   #idleRefreshes = 0;
@@ -161,12 +166,15 @@ export class NearStore<V> {
     const reading = this.#reading.get(key) ?? { count: 0, offsetMin: 0, revisionMin: 0 };
     this.#reading.set(key, reading);
     reading.count += 1;
+    const ownTagCount = this.#ownTagCount;
     try {
       const lookup = await read();
+      if (this.#wasInvalidated(lookup, ownTagCount)) return lookup;
       if (this.#reading.get(key) === reading) this.#keep(key, lookup, readMs, reading);
       return lookup;
     } finally {
       if (--reading.count === 0 && this.#reading.get(key) === reading) this.#reading.delete(key);
+      if (this.#reading.size === 0 && this.#ownTags.size > 0) this.#ownTags.clear();
     }
   }
 
@@ -214,14 +222,29 @@ export class NearStore<V> {
       this.#entries.remove(name);
       this.#reading.delete(name);
     } else if (scope === 'tag') {
-      for (const tag of [name, HIDDEN_TAG]) {
-        for (const { key } of this.#entries.withTag(tag)) this.#entries.remove(key);
-      }
-      this.#reading.clear();
+      this.#invalidated(name);
     } else {
       this.#entries.removeIf(({ key }) => key.startsWith(name));
       this.#reading.clear();
     }
+  }
+
+  #invalidated(name: string): void {
+    if (this.#ownTags.size >= OWN_TAGS_MAX) {
+      this.#reading.clear();
+      this.#ownTags.clear();
+    }
+    this.#ownTagCount += 1;
+    for (const tag of [name, HIDDEN_TAG, ...wildcardsOf(name)]) {
+      for (const { key } of this.#entries.withTag(tag)) this.#entries.remove(key);
+      if (this.#reading.size > 0) this.#ownTags.set(tag, this.#ownTagCount);
+    }
+  }
+
+  /** Whether this client has invalidated a tag of the value since `#ownTagCount` was `count`. */
+  #wasInvalidated({ near }: Lookup<V>, count: number): boolean {
+    if (count === this.#ownTagCount) return false;
+    return near?.tags.some((tag) => (this.#ownTags.get(tag) ?? 0) > count) ?? true;
   }
 
   /** A watch has reported that the key's values before this revision are outdated. */

@@ -245,6 +245,7 @@ type TableName =
   | 'deleteMany'
   | 'transaction'
   | 'invalidateTag'
+  | 'invalidateTags'
   | 'namespace'
   | 'entry'
   | 'deleteEntry';
@@ -285,6 +286,7 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   deleteMany: table('deleteMany', removeMany, waits, onRemoval),
   transaction: table('transaction', { ...call, as: format }, waits, onWrite),
   invalidateTag: table('invalidateTag', call, waits),
+  invalidateTags: table('invalidateTags', call, waits),
   namespace: {
     ...table('namespace', namespace, expires, onWrite),
     addedLater: [...Object.keys(loading), 'lock', 'near'],

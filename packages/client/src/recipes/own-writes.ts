@@ -4,6 +4,7 @@
  * outcome: one that fails may still take effect, and dropping a cached value is always safe.
  */
 import { type Op, opRule } from '@cashe/codec/api';
+import type { SubmittedOp } from '../core/calls/op-call.js';
 
 /** What a write affects: one key, all keys with a prefix, or all keys with a tag. */
 export type WriteScope = 'key' | 'prefix' | 'tag';
@@ -33,10 +34,11 @@ export class OwnWrites {
   }
 
   /** Called before an op is submitted. Reads are ignored. */
-  started(op: Op): void {
+  started(op: SubmittedOp): void {
     const scope = scopeOf(op);
     if (scope === 'tag') this.#invalidations += 1;
-    if (scope !== undefined) this.#report(scope, op.key);
+    if (op.invalidated) for (const tag of op.invalidated) this.#report('tag', tag);
+    else if (scope !== undefined) this.#report(scope, op.key);
     // A new TTL does not make a load outdated, but a near cache must not outlast it.
     else if (op.kind === 'touch' || op.kind === 'getAndTouch') this.#reportToCaches('key', op.key);
   }
@@ -56,12 +58,13 @@ export class OwnWrites {
    * `setMany` or `clear`, settles. A read may have run before one of the later ops and cached an
    * old value since the first report.
    */
-  settled(ops: readonly Op[]): void {
+  settled(ops: readonly SubmittedOp[]): void {
     if (ops[0]?.kind === 'invalidateTag') this.#invalidations -= 1;
     for (const cache of this.#caches) {
       for (const op of ops) {
         const scope = scopeOf(op);
-        if (scope !== undefined) cache(scope, op.key);
+        if (op.invalidated) for (const tag of op.invalidated) cache('tag', tag);
+        else if (scope !== undefined) cache(scope, op.key);
       }
     }
   }

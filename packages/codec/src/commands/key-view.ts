@@ -121,7 +121,7 @@ export interface KeyView {
   /** Takes keys without their database. Absent in a store that is never sharded. */
   stampOf?(keys: readonly Bytes[]): ReadStamp;
   /** Absent in a store that is never sharded. */
-  arrivalOf?(tag: Bytes, revision: number): TagArrival;
+  arrivalOf?(tags: readonly Bytes[], revision: number): TagArrival;
   readonly libraries: LibraryTable;
   /** `isCompact` selects the layout, and with it the map's `bytes`; see COMPACT_MARK. */
   emptyMap(type: CollectionType, isCompact: boolean): OrderedMap;

@@ -21,12 +21,16 @@ export type KeyEdit =
       /** Replaces the tags afterwards. */
       readonly tags: readonly string[] | undefined;
     }
-  | {
-      readonly kind: 'invalidate';
-      readonly tag: string;
-      /** The keys with the tag that the round has changed. */
-      readonly writtenKeys: readonly Bytes[];
-    };
+  | TagEdit;
+
+export interface TagEdit {
+  readonly kind: 'invalidate';
+  readonly tag: string;
+  /** The wildcard tags that are invalidated with it. None before `FeatureFormat.wildcardTags`. */
+  readonly wildcards: readonly string[];
+  /** The keys with any of these tags that the round has changed. */
+  readonly writtenKeys: readonly Bytes[];
+}
 
 /**
  * Effects cannot express a lock's holder, a clear's watch event or an op's idempotency record, and

@@ -613,9 +613,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return [group, ...ownedBounds(ownsSlot), ...epoch];
   }
 
-  arrival(tag: Bytes, revision: number): Reply {
-    this.#authorizeWrite(tag);
-    const { before, arrival } = this.environment.view.arrivalOf?.(tag, revision) ?? {};
+  arrival(tags: readonly Bytes[], revision: number): Reply {
+    for (const tag of tags) this.#authorizeWrite(tag);
+    this.charge(tags.length);
+    const { before, arrival } = this.environment.view.arrivalOf?.(tags, revision) ?? {};
     return [this.shard(), ...[before, arrival].map((id) => (id ? [id.term, id.number] : []))];
   }
 

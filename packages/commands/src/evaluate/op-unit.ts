@@ -49,7 +49,9 @@ export class OpUnit implements CommandUnit {
 function apply(edit: KeyEdit, context: Context): void {
   const { keyspace, overlay } = context;
   if (edit.kind === 'invalidate') {
-    overlay.invalidateTag(edit.tag, edit.writtenKeys);
+    if (edit.wildcards.length > 0)
+      context.requireFormat(FeatureFormat.wildcardTags, 'wildcard tags');
+    overlay.invalidateTag(edit);
     return;
   }
   const { key } = edit;

@@ -21,6 +21,7 @@ import {
   poolOfRecord,
   type RecordPool,
   type StoredValue,
+  type TagEdit,
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
 import type { Speculation } from '../scripts/speculation.js';
@@ -120,11 +121,13 @@ export class Overlay {
   }
 
   /** Buffered values have no tags, so the caller lists the `writtenKeys` that have this one. */
-  invalidateTag(tag: string, writtenKeys: readonly Bytes[]): void {
+  invalidateTag({ tag, wildcards, writtenKeys }: TagEdit): void {
     for (const key of writtenKeys) this.set(key, null);
     this.#invalidTags ??= new Set();
-    if (!this.#invalidTags.has(tag)) this.#undo.push({ key: undefined, invalidTag: tag });
-    this.#invalidTags.add(tag);
+    for (const invalidTag of [tag, ...wildcards]) {
+      if (!this.#invalidTags.has(invalidTag)) this.#undo.push({ key: undefined, invalidTag });
+      this.#invalidTags.add(invalidTag);
+    }
     this.version++;
     this.record(EffectKind.INVALIDATE_TAG, '', '', encodeTags([tag]), 0, 0);
   }

@@ -13,7 +13,7 @@ import type { StoreView } from '../context/replica-context.js';
 export type KeyChangeListener = (kind: KeyEvent, key: Bytes, isEffect: boolean) => void;
 
 export class KeyChanges {
-  /** Called for each invalidated tag, while there are listeners. */
+  /** Called for each invalidated tag that some key has, while there are listeners. */
   onTag: ((tag: Bytes) => void) | undefined;
   readonly #store: () => StoreView<'listenToKeys'>;
   #listeners: readonly KeyChangeListener[] = [];

@@ -409,6 +409,11 @@ export class ReplicaCommands {
   readonly #outdatedMember = (format: number): string | undefined =>
     this.#context.members().find((node) => node.formatVersionMax < format)?.nodeId;
 
+  /** Whether an invalidation that is proposed now also invalidates wildcard tags. */
+  get matchesWildcards(): boolean {
+    return this.#outdatedMember(FeatureFormat.wildcardTags) === undefined;
+  }
+
   readonly #looked = (found: boolean, key: Bytes): void => {
     this.#replica.lookups.count(found);
     this.#context.activity?.looked(found, key);

@@ -323,7 +323,8 @@ export class Round {
   }
 
   #evaluateMixed(op: DecodedOp, budget: BatchBudget, shortener: MixedResultShortener): Outcome {
-    this.#trials ??= this.#leader.store.opTrials(this.#clusterTimeMs);
+    const { commands, store } = this.#leader;
+    this.#trials ??= store.opTrials(this.#clusterTimeMs, commands.matchesWildcards);
     const owner = this.#trials.otherOwnerOf(op);
     if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
     if (budget.isOverdue() || this.#span !== undefined) return leftUndone;

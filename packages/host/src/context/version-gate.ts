@@ -17,6 +17,7 @@ import {
   formatOfNodes,
   formatVersionOf,
   SLOTS_FORMAT,
+  TAGS_FORMAT,
 } from '@cashe/codec';
 import type { NodeRecord, StateMachine } from '@cashe/store';
 import type { AdminCall } from '../ports.js';
@@ -77,7 +78,9 @@ export function upgradeFirst({ nodeId }: NodeRecord): string {
 
 /** Returns the batch with those ops rejected that some member's release is too old to apply. */
 export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
-  if (olderThan(nodes, batch.format) === undefined) return withRecordPools(batch, nodes);
+  if (olderThan(nodes, batch.format) === undefined) {
+    return withWildcards(withRecordPools(batch, nodes), nodes);
+  }
   const rejections = [...batch.rejections];
   const ops = batch.ops.map((op, index) => {
     const older = op && olderThan(nodes, neededBy(op));
@@ -94,6 +97,14 @@ function withRecordPools<Batch extends Ops>(batch: Batch, nodes: readonly NodeRe
   const format = FeatureFormat.recordPools;
   if (batch.format !== FeatureFormat.idempotency || olderThan(nodes, format)) return batch;
   return batch.ops.some((op) => op?.idempotency !== undefined) ? { ...batch, format } : batch;
+}
+
+/** The format of its entry also tells `apply` whether an invalidation reaches wildcard tags. */
+function withWildcards<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
+  const format = FeatureFormat.wildcardTags;
+  if (batch.format < TAGS_FORMAT || batch.format >= format || olderThan(nodes, format))
+    return batch;
+  return batch.ops.some((op) => op?.kind === 'invalidateTag') ? { ...batch, format } : batch;
 }
 
 /** The format version that an op needs, including the ops nested in a transaction. */

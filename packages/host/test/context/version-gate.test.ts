@@ -8,6 +8,7 @@ import {
   encodeTransaction,
   OpsEncoder,
   opFor,
+  TAGS_FORMAT,
   tagged,
 } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
@@ -46,6 +47,13 @@ it('rejects only the op that some member could not apply', () => {
     weight: 3,
   });
   expect(knownToAll(batch, members(4, 4, 4))).toBe(batch);
+});
+
+it('logs an invalidation in the format of wildcard tags once all members have it', () => {
+  const ops = [DecodedOp.of(opFor.invalidateTag('a:b'))];
+  const batch = { ops, rejections: [], format: TAGS_FORMAT, weight: 1 };
+  expect(knownToAll(batch, members(23, 22))).toBe(batch);
+  expect(knownToAll(batch, members(23, 23)).format).toBe(23);
 });
 
 it('rejects long keys, also inside a transaction, until all members have format 17', () => {

@@ -18,6 +18,7 @@ import {
   type KeySpan,
   LARGE_FORMAT,
   type Settings,
+  wildcardsOf,
   writeBinary,
 } from '@cashe/codec';
 import { Collections } from '../collections/collections.js';
@@ -70,6 +71,8 @@ export class Engine {
   session: number = UNKNOWN_HOLDER;
   /** Whether the entry being applied has `FeatureFormat.checkedTtls`. */
   checksTtls = false;
+  /** Whether the entry being applied has `FeatureFormat.wildcardTags`. */
+  matchesWildcards = false;
   revision = 0;
   evictions = 0;
   expiries = 0;
@@ -402,16 +405,19 @@ export class Engine {
     return Code.OK;
   }
 
-  /** Logically deletes all keys that currently have the tag. */
+  /** Logically deletes all keys that currently have the tag, or a wildcard tag that covers it. */
   invalidateTag(name: string): Code {
     this.beginChange();
-    this.tags.invalidate(name, this.revision);
     this.hiddenAt = this.revision;
-    if (this.keyListener !== undefined) {
-      const bytes = bytesOfBinary(binaryOfText(name));
-      this.keyListener('tag', { bytes, keyStart: 0, keyEnd: bytes.length }, this.inEffects);
-    }
+    this.hideTagged(name);
+    if (this.matchesWildcards) for (const wildcard of wildcardsOf(name)) this.hideTagged(wildcard);
     return Code.OK;
+  }
+
+  private hideTagged(name: string): void {
+    if (!this.tags.invalidate(name, this.revision) || this.keyListener === undefined) return;
+    const bytes = bytesOfBinary(binaryOfText(name));
+    this.keyListener('tag', { bytes, keyStart: 0, keyEnd: bytes.length }, this.inEffects);
   }
 
   /** Moves the key to the most recently used end of the LRU list. */

@@ -95,9 +95,9 @@ export class EngineView implements KeyView {
     if (this.engine.spans.heldKeys?.size) this.metUnloggedExpiry = true;
   }
 
-  arrivalOf(tag: Bytes, revision: number): TagArrival {
+  arrivalOf(tags: readonly Bytes[], revision: number): TagArrival {
     const { arrivals, prepared, preparedEffects } = this.engine.spans;
-    return arrivals.since(revision, tag, prepared, preparedEffects);
+    return arrivals.since(revision, tags, prepared, preparedEffects);
   }
 
   stampOf(keys: readonly Bytes[]): ReadStamp {

@@ -104,10 +104,14 @@ export class Tags {
     return names.reduce((most, name) => Math.max(most, this.table.invalidBefore(name)), 0);
   }
 
-  /** Logically deletes every record that has the tag and was written before `revision`. */
-  invalidate(name: string, revision: number): void {
+  /**
+   * Logically deletes every record that has the tag and was written before `revision`. Returns
+   * false if the tag is not in use.
+   */
+  invalidate(name: string, revision: number): boolean {
     const tag = this.tags?.find(name) ?? NONE;
     if (tag !== NONE) this.setInvalid(tag, revision);
+    return tag !== NONE;
   }
 
   /** Returns the next invalidated record to reclaim, or NONE. */

@@ -12,6 +12,7 @@ import {
   type SpanId,
   type TagArrival,
   tagsOfEffect,
+  wildcardsOf,
 } from '@cashe/codec';
 
 type Changes = readonly (readonly DecodedEffect[])[];
@@ -47,7 +48,12 @@ export class TagArrivals {
   }
 
   /** A prepared span counts as applied, because other shards may have applied it already. */
-  since(revision: number, tag: Bytes, prepared: SpanId | undefined, effects: Changes): TagArrival {
+  since(
+    revision: number,
+    invalidated: readonly Bytes[],
+    prepared: SpanId | undefined,
+    effects: Changes,
+  ): TagArrival {
     const forgotten = this.#forgotten;
     if (forgotten !== undefined && forgotten.revision >= revision) {
       return { before: forgotten.id, arrival: noSpan };
@@ -55,10 +61,12 @@ export class TagArrivals {
     const lastAt = this.#spans.findLastIndex((span) => span.revision < revision);
     const later = this.#spans.slice(lastAt + 1);
     if (prepared !== undefined) later.push({ id: prepared, revision, tags: tagsIn(effects) });
-    const hash = hashOfBinary(tag);
+    const names =
+      later.length === 0 ? [] : invalidated.flatMap((tag) => [tag, ...wildcardsOf(tag)]);
+    const hashes = new Set(names.map((name) => hashOfBinary(name)));
     return {
       before: (this.#spans[lastAt] ?? forgotten)?.id ?? noSpan,
-      arrival: later.find(({ tags }) => tags?.includes(hash) ?? true)?.id,
+      arrival: later.find(({ tags }) => tags?.some((hash) => hashes.has(hash)) ?? true)?.id,
     };
   }
 }

@@ -5,9 +5,11 @@ import {
   DecodedOp,
   decodeTransactionResult,
   encodeTransaction,
+  FeatureFormat,
   keySpanOf,
   opFor,
   tagged,
+  wildcardTag,
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants, SavedEntries } from '../../src/index.js';
@@ -23,6 +25,17 @@ const found = (driver: Driver, ...keys: string[]): string[] =>
   keys.filter((key) => driver.read(key).found);
 
 describe('an invalidated tag', () => {
+  it('reaches the wildcard tags of its prefixes, but not in an entry of an older format', () => {
+    const driver = new Driver();
+    const keys = ['k', 'ka:', 'ka:b:', 'ka:b:c:', 'kb:'];
+    for (const key of keys) set(driver, key, wildcardTag(key.slice(1)));
+    const ops = [opFor.invalidateTag('a:b:c')];
+    driver.write(ops, { formatVersion: FeatureFormat.wildcardTags - 1 });
+    expect(found(driver, ...keys)).toEqual(keys);
+    driver.write(ops, { formatVersion: FeatureFormat.wildcardTags });
+    expect(found(driver, ...keys)).toEqual(['ka:b:c:', 'kb:']);
+  });
+
   it('hides its current keys from every kind of op', () => {
     const driver = new Driver();
     set(driver, '{t}a', 'x', 'y');

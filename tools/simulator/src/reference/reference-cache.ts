@@ -12,6 +12,7 @@ import {
   opFor,
   type Settings,
   type Step,
+  wildcardsOf,
 } from '@cashe/codec';
 import {
   EVICTIONS_PER_ENTRY_MAX,
@@ -90,6 +91,7 @@ export class ReferenceCache {
   expiries = 0;
   hasTtlShare = false;
   checksTtls = false;
+  matchesWildcards = false;
   #settings: Settings;
   /** Total size of all keys and values. */
   #dataBytes = 0;
@@ -492,8 +494,10 @@ export class ReferenceCache {
         return this.#touch(op);
       case 'invalidateTag':
         if (!this.#isAtomic) this.revision += 1;
-        this.#invalid.delete(key);
-        this.#invalid.set(key, this.revision);
+        for (const tag of [key, ...(this.matchesWildcards ? wildcardsOf(key) : [])]) {
+          this.#invalid.delete(tag);
+          this.#invalid.set(tag, this.revision);
+        }
         return Code.OK;
       case 'increment':
         return this.#increment(op);

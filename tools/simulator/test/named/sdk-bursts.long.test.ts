@@ -42,6 +42,7 @@ const methods: Calls = {
   getEntry: (cashe, key) => cashe.getEntry(key),
   getOrSet: (cashe, key) => cashe.getOrSet(key, () => '1'),
   getOrSetMany: (cashe, key) => cashe.getOrSetMany([key], () => new Map([[key, '1']])),
+  invalidateTags: (cashe, key) => cashe.invalidateTags([`a${key}`, `b${key}`]),
   has: (cashe, key) => cashe.has(key),
   ttl: (cashe, key) => cashe.ttl(key),
   getAndTouch: (cashe, key) => cashe.getAndTouch(key, { ttlMs: 1e7 }),

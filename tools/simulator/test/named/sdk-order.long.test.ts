@@ -1,6 +1,6 @@
 // An SDK client that awaits none of its calls gets the results of one that awaits each. The second
 // client never holds a read or mixes a batch, and its cluster has no faults.
-import type { Cashe } from '@cashe/client';
+import { type Cashe, wildcardTag } from '@cashe/client';
 import { describe, expect, it } from '@jest/globals';
 import { OPERATOR } from '../../src/clients/principals.js';
 import { SeededRandom } from '../../src/environment/random.js';
@@ -213,6 +213,25 @@ describe('calls that are not awaited', () => {
       ...[2, { results: [{ count: 32 }, '32'] }],
       { value: '32', revision: revision + 7, version: 7 },
     ]);
+  });
+
+  it('see an invalidation of their batch reach wildcard tags', async () => {
+    const { cashe, scenario, settle } = await startSdk({});
+    const tags = [wildcardTag('row:')];
+    await settle([cashe.setMany({ stored: '5', edited: '5' }, { tags })]);
+    const calls = mixed(cashe, [
+      () => cashe.set('k', '1', { tags }),
+      () => cashe.invalidateTag('rows:1'),
+      () => cashe.invalidateTags(['other', 'row:1']),
+      () => cashe.increment('stored'),
+      () => cashe.commands.incr('edited'),
+      () => cashe.transaction({ if: [{ key: 'k', version: 3 }] }),
+    ]);
+    expect(await settle([...calls, cashe.get('k')])).toMatchObject([
+      ...[1, { applied: true }, 2, undefined, 3, undefined],
+      ...[1, { count: 1 }, 2, 1, 3, { succeeded: true }, '111'],
+    ]);
+    scenario.simulation.groups.checkStores(scenario.nodes);
   });
 
   it('need the permissions of awaited ones', async () => {

@@ -1,10 +1,10 @@
 // Random calls of every data method of the SDK, on a few keys that lie in different shards.
-import type { Cashe } from '@cashe/client';
+import { type Cashe, wildcardTag } from '@cashe/client';
 import type { SeededRandom } from '../../src/environment/random.js';
 
 const FAMILIES = ['{a}', '{b}', '{c}', '{d}'];
 export const KEYS: readonly string[] = FAMILIES.flatMap((one) => [`${one}:1`, `${one}:2`]);
-const TAGS = ['red', 'blue'];
+const TAGS = ['red', wildcardTag('blue:')];
 /** TTLs are multiples of this, so they stay comparable although the clusters' times differ. */
 export const DAY_MS = 86_400_000;
 
@@ -86,7 +86,11 @@ const keyWrites: Methods = {
     commands.execute(['eval', 's', 2, key, far, JSON.stringify([['APPEND', far, value]])]),
 };
 
-const invalidations: Methods = { invalidateTag: (cashe, { tag }) => cashe.invalidateTag(tag) };
+const invalidations: Methods = {
+  invalidateTag: (cashe, { tag }) => cashe.invalidateTag(tag),
+  invalidateTags: (cashe, { tag, value }) =>
+    cashe.invalidateTags([value, `blue:${value}`, `${tag}.`]),
+};
 
 /** Returns the values of all keys, in whichever shard they are. */
 function sorted({ commands }: Cashe, name: string): Promise<unknown> {

@@ -15,6 +15,8 @@ export class CallLedger {
   /** How many of them are no plain reads. */
   openWrites = 0;
   waitingOps = 0;
+  /** How many of them count against `waitingOpsMax`. */
+  limitedOps = 0;
   waitingBytes = 0;
   readonly #onRoom: () => void;
   readonly #outage: () => LinkFailure | undefined;
@@ -27,8 +29,7 @@ export class CallLedger {
   accept(call: OpCall): void {
     this.openOps += 1;
     if (call.access !== 'read') this.openWrites += 1;
-    this.waitingOps += 1;
-    this.waitingBytes += chargeOf(call);
+    this.#count(call, 1);
   }
 
   /** Records that the call has been put into a batch. */
@@ -40,8 +41,7 @@ export class CallLedger {
   /** Records that the call has left its batch and is queued again. */
   unsealed(call: OpCall): void {
     call.isWaiting = true;
-    this.waitingOps += 1;
-    this.waitingBytes += chargeOf(call);
+    this.#count(call, 1);
   }
 
   written(
@@ -86,9 +86,14 @@ export class CallLedger {
   }
 
   #release(call: OpCall): void {
-    this.waitingOps -= 1;
-    this.waitingBytes -= chargeOf(call);
+    this.#count(call, -1);
     this.#onRoom();
+  }
+
+  #count(call: OpCall, change: 1 | -1): void {
+    this.waitingOps += change;
+    this.waitingBytes += change * chargeOf(call);
+    if (!call.isPart || call.caller.countsOnlyBytes !== true) this.limitedOps += change;
   }
 }
 

@@ -18,8 +18,12 @@ import type { Access, Footprint, Scope } from './footprint.js';
 /** The `session` of a call that follows no other, and that none follows. */
 export const ALONE = -1;
 
-/** A transaction may list what its encoded conditions and steps use. */
-export type SubmittedOp = Op & { readonly nested?: Pick<Footprint, 'keys' | 'tags'> };
+export type SubmittedOp = Op & {
+  /** A transaction may list what its encoded conditions and steps use. */
+  readonly nested?: Pick<Footprint, 'keys' | 'tags'>;
+  /** An invalidation may list all of its tags. Its key is the first. */
+  readonly invalidated?: readonly string[];
+};
 
 /** The sampled trace that a call belongs to. */
 export interface CallTrace {
@@ -57,6 +61,8 @@ export interface Caller {
   readonly isInSequence?: boolean | undefined;
   /** The op is accepted even if the queue is full, as is one that has a `place`. */
   readonly exceedsQueue?: boolean | undefined;
+  /** The parts of a call that fans out count against `waitingBytesMax`, not `waitingOpsMax`. */
+  readonly countsOnlyBytes?: boolean | undefined;
   /** Submits the op ahead of the calls that this result of `Core.keepPlace` holds back. */
   readonly place?: OpCall | undefined;
   /**
@@ -203,6 +209,11 @@ export class OpCall implements Footprint {
     return (this.caller.footprint ?? this.op.nested)?.tags ?? this.op.tags;
   }
 
+  /** The tags of an invalidation. */
+  get invalidated(): readonly string[] {
+    return this.op.invalidated ?? [this.op.key];
+  }
+
   get isInvalidation(): boolean {
     return this.isForAll && this.isWrite;
   }
@@ -238,7 +249,8 @@ function scopeOf({ caller, isEvaluated, isForAll, isPart, isWrite, op }: OpCall)
 }
 
 /** A UTF-16 unit takes at most 3 bytes in UTF-8. 32 bytes cover field tags, lengths and the TTL. */
-function bytesMaxOf(op: Op): number {
+function bytesMaxOf(op: SubmittedOp): number {
+  if (op.invalidated) return op.invalidated.reduce((sum, tag) => sum + tag.length * 3 + 32, 0);
   if (op.tags.length > 0 && exceedsOldTagLimits(op.tags)) return encodedOpBytes(op);
   return op.value.length + op.key.length * 3 + 32 + ((op.cacheRead ?? op.loadToken)?.length ?? 0);
 }

@@ -297,10 +297,10 @@ class ClientCore implements Core {
   }
 
   hasRoom(bytes: number): boolean {
-    const { waitingOps, waitingBytes } = this.#ledger;
+    const { limitedOps, waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
     if (waitingOps === 0) return true;
-    return waitingOps < waitingOpsMax && waitingBytes + chargeOf({ bytes }) <= waitingBytesMax;
+    return limitedOps < waitingOpsMax && waitingBytes + chargeOf({ bytes }) <= waitingBytesMax;
   }
 
   onceRoom(deadlineMs: number, run: (hasRoom: boolean) => void): void {
@@ -387,7 +387,7 @@ class ClientCore implements Core {
       // The hello of a proxy session may show neither feature, but its node has this release.
       runsCommands: () => this.#runsCommands || call.caller.isUnordered === true,
       send: (caller, op, group) => {
-        const place = call.isWrite && op === call.op ? call : undefined;
+        const place = call.isWrite && op.kind === call.op.kind ? call : undefined;
         lanes.push(this.#accept(caller, op, group, place, true));
       },
       afterEarlierWrites: (then) => {
@@ -414,9 +414,9 @@ class ClientCore implements Core {
     if (rejected !== undefined) return { ...rejected, outcome };
     const error = validateOp(call.op);
     if (error !== undefined) return error;
-    const { waitingOps, waitingBytes } = this.#ledger;
+    const { limitedOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
-    const isFull = waitingOps > waitingOpsMax || waitingBytes > waitingBytesMax;
+    const isFull = limitedOps > waitingOpsMax || waitingBytes > waitingBytesMax;
     // The calls that fill the queue may be waiting for the place.
     if (isFull && call.caller.place === undefined && call.caller.exceedsQueue !== true) {
       const message = `more than ${waitingOpsMax} ops or ${waitingBytesMax} bytes are queued`;

@@ -5,7 +5,9 @@
  */
 import {
   ARRIVAL_COMMAND,
+  type Bytes,
   binaryOfText,
+  type CommandArgs,
   compareSpans,
   decodeCommandResult,
   decodeReply,
@@ -25,6 +27,8 @@ import type { Coverage } from '../routing/slot-routes.js';
 
 /** A shard's response to the invalidation. */
 export interface Invalidated extends Coverage {
+  /** The revisions of its first and its last tag. */
+  readonly firstRevision: number;
   readonly revision: number;
 }
 
@@ -33,6 +37,9 @@ export class EscapeCheck {
   readonly shards: readonly number[];
   readonly #done: ReadonlyMap<number, Invalidated>;
   readonly #owners: SlotMap;
+  readonly #tags: readonly Bytes[];
+  /** The commands to which each shard has yet to reply. */
+  readonly #open = new Map<number, readonly CommandArgs[]>();
   /** The newest span that any shard applied before the invalidation. */
   #before: SpanId = { term: 0, number: 0 };
   /** The spans that gave the tag to a key after the invalidation. */
@@ -40,33 +47,63 @@ export class EscapeCheck {
   #hasLostKeys = false;
   #lacksReply = false;
 
-  constructor(done: ReadonlyMap<number, Invalidated>, owners: SlotMap) {
+  constructor(done: ReadonlyMap<number, Invalidated>, owners: SlotMap, tags: readonly string[]) {
+    this.#tags = tags.map((tag) => binaryOfText(tag));
     this.#done = done;
     this.#owners = owners;
     this.shards = [...done.keys()].filter((group) => owners.includes(group));
+    for (const group of this.shards) this.#plan(group, [this.#tags]);
   }
 
-  queryFor(group: number, tag: string, routingKeys: RoutingKeys): Op {
-    const { revision } = this.#done.get(group)!;
+  /** Prepares one command for each list of tags. */
+  #plan(group: number, lists: readonly (readonly Bytes[])[]): void {
+    const { firstRevision, revision } = this.#done.get(group)!;
+    const commands = lists.map(([tag = '', ...more]) => [
+      ARRIVAL_COMMAND,
+      tag,
+      `${firstRevision}`,
+      ...more,
+    ]);
+    // A span between two of the tags counts as before the invalidation, and also as after it.
+    const hasGaps = revision - firstRevision >= this.#tags.length;
+    if (hasGaps) commands.push([ARRIVAL_COMMAND, this.#tags[0]!, `${revision}`]);
+    this.#open.set(group, commands);
+  }
+
+  queryFor(group: number, routingKeys: RoutingKeys): Op {
     const request = encodeCommandRequest({
       database: 0,
       protocol: 2,
-      units: [unitOf([ARRIVAL_COMMAND, binaryOfText(tag), `${revision}`])],
+      units: this.#open.get(group)!.map((args) => unitOf(args)),
       scripts: [],
       suppliesScripts: false,
     });
     return opFor.query(routingKeys.ofSlot(this.#owners.indexOf(group)), request);
   }
 
-  /** Takes the result of a group's query. Returns false if a busy leader has skipped it. */
+  /** Takes the result of a group's query. Returns false if the group needs another query. */
   add(group: number, result: Uint8Array): boolean {
     const replies = unlessMalformed(() =>
       decodeCommandResult(result).replies.map((one) => decodeReply(one)),
     );
-    if (replies?.length === 0) return false;
-    const reply = replies?.[0] ?? null;
+    const open = this.#open.get(group)!;
+    // Release 0.9.0 takes only one tag per command.
+    if (open[0]!.length > 3 && errorTextOf(replies?.[0] ?? null)?.startsWith('ERR wrong number')) {
+      this.#plan(
+        group,
+        this.#tags.map((tag) => [tag]),
+      );
+      return false;
+    }
+    for (const reply of replies ?? [null]) this.#addReply(group, reply);
+    // A busy leader skips commands.
+    this.#open.set(group, open.slice(replies?.length));
+    return replies === undefined || replies.length >= open.length;
+  }
+
+  #addReply(group: number, reply: Reply): void {
     // Releases before 0.9.0 keep no such history.
-    if (errorTextOf(reply)?.startsWith('ERR unknown command')) return true;
+    if (errorTextOf(reply)?.startsWith('ERR unknown command')) return;
     const [owned = [], before = [], arrival = []] = itemsOf(reply).map((one) =>
       itemsOf(one).map(Number),
     );
@@ -74,7 +111,6 @@ export class EscapeCheck {
     this.#hasLostKeys ||= !this.#stillOwns(group, owned.slice(1));
     if (compareSpans(spanOf(before), this.#before) > 0) this.#before = spanOf(before);
     if (arrival.length > 0) this.#arrivals.push(spanOf(arrival));
-    return true;
   }
 
   get mustRepeat(): boolean {

@@ -1,15 +1,37 @@
-import { decodeScanPage, type OpPayload, type ReadResult, unpackSlots } from '@cashe/codec';
+import {
+  compareBytes,
+  decodeScanPage,
+  type OpPayload,
+  opFor,
+  type ReadResult,
+  unpackSlots,
+} from '@cashe/codec';
 import type { Caller } from '../calls/op-call.js';
 import type { CasheError, CasheOutcome } from '../error.js';
 import { EscapeCheck, type Invalidated } from './escape-check.js';
 import { FanOutCall } from './fan-out-call.js';
 
+const noBytes = new Uint8Array(0);
+
+/** A shard's responses so far. */
+interface Progress {
+  /** The slots that the shard reported with the first, encoded. */
+  readonly coverage: Uint8Array;
+  count: number;
+  firstRevision: number;
+  revision: number;
+}
+
 /**
- * A tag invalidation, which is sent to every group. It is repeated if it may have missed a key that
- * moved between shards meanwhile.
+ * An invalidation, which sends one op per tag to every group. It is repeated if it may have missed
+ * a key that moved between shards meanwhile.
  */
 export class InvalidationCall extends FanOutCall implements Caller {
   readonly isStale = false;
+  /** One call must not fill the queue because the cluster has many shards. */
+  readonly countsOnlyBytes: boolean = this.call.invalidated.length > 1;
+  readonly #progress = new Map<number, Progress>();
+  /** The groups that have run all ops. */
   readonly #done = new Map<number, Invalidated>();
   /** Set once all groups have run the invalidation. */
   #check: EscapeCheck | undefined;
@@ -22,12 +44,14 @@ export class InvalidationCall extends FanOutCall implements Caller {
   /** Sends the invalidation to every shard. */
   send(): void {
     const groups = this.groups.routes.withKeys;
+    this.#progress.clear();
     this.#done.clear();
     this.#check = undefined;
     this.call.covers = undefined;
     this.call.mustRepeat = false;
-    this.#awaited = groups.length;
-    for (const group of groups) this.groups.send(this, this.call.op, group);
+    const ops = this.call.op.invalidated?.map((tag) => opFor.invalidateTag(tag)) ?? [this.call.op];
+    this.#awaited = groups.length * ops.length;
+    for (const group of groups) for (const op of ops) this.groups.send(this, op, group);
   }
 
   onWritten(
@@ -38,10 +62,35 @@ export class InvalidationCall extends FanOutCall implements Caller {
     payload: OpPayload | undefined,
   ): void {
     this.#isDoneSomewhere = true;
-    this.#done.set(group, { ...(payload?.result && decodeScanPage(payload.result)), revision });
     this.#revision = Math.max(this.#revision, revision);
-    if (this.#awaited > 1 || this.#done.size > 1) this.#cover(group);
+    const progress = this.#advance(group, revision, payload?.result);
+    if (progress.count === this.call.invalidated.length) {
+      this.#done.set(group, {
+        ...(payload?.result && decodeScanPage(payload.result)),
+        ...progress,
+      });
+      if (this.#awaited > 1 || this.#done.size > 1) this.#cover(group);
+    }
     this.#settled();
+  }
+
+  #advance(group: number, revision: number, coverage: Uint8Array = noBytes): Progress {
+    let progress = this.#progress.get(group);
+    if (progress === undefined) {
+      progress = {
+        coverage: new Uint8Array(coverage),
+        count: 0,
+        firstRevision: revision,
+        revision,
+      };
+      this.#progress.set(group, progress);
+    }
+    // Slots have moved between two batches, so the tags have reached different keys.
+    if (compareBytes(coverage, progress.coverage) !== 0) this.call.mustRepeat = true;
+    progress.count += 1;
+    progress.firstRevision = Math.min(progress.firstRevision, revision);
+    progress.revision = Math.max(progress.revision, revision);
+    return progress;
   }
 
   #cover(group: number): void {
@@ -77,13 +126,13 @@ export class InvalidationCall extends FanOutCall implements Caller {
       return;
     }
     const map = owners.length > 0 ? unpackSlots(owners) : this.groups.routes.initialOwners;
-    this.#check = new EscapeCheck(this.#done, map);
+    this.#check = new EscapeCheck(this.#done, map, this.call.invalidated);
     this.#awaited = this.#check.shards.length;
     for (const group of this.#check.shards) this.#query(group);
   }
 
   #query(group: number): void {
-    const op = this.#check!.queryFor(group, this.call.op.key, this.groups.routingKeys);
+    const op = this.#check!.queryFor(group, this.groups.routingKeys);
     this.groups.send(this, op, group);
   }
 
@@ -107,7 +156,8 @@ export class InvalidationCall extends FanOutCall implements Caller {
     const outcome: CasheOutcome = this.#isDoneSomewhere ? 'unknown' : failure.outcome;
     const isLate = failure.code === 'DEADLINE_EXCEEDED';
     const code = isLate && this.#hasRunEverywhere ? 'UNKNOWN_OUTCOME' : failure.code;
-    const note = outcome === failure.outcome ? '' : '; it took effect on some shards';
+    const where = this.call.invalidated.length > 1 ? 'for some tags or shards' : 'on some shards';
+    const note = outcome === failure.outcome ? '' : `; it took effect ${where}`;
     this.ledger.failed(this.call, { code, message: failure.message + note, outcome });
   }
 }

@@ -1,3 +1,4 @@
+import { wildcardsOf } from '@cashe/codec';
 import { CallQueue, inOrder } from '../calls/call-queue.js';
 import type { OpCall } from '../calls/op-call.js';
 
@@ -12,34 +13,56 @@ const ONE_SHARD_AWAITED_MAX = 4;
  * runs, because a miss does less harm than a stale value.
  */
 export class OpenInvalidations {
+  /** Only a tagged write sorts these into `#byTag`, so many tags otherwise cost nothing here. */
+  readonly #added = new CallQueue();
+  /** The tags that each of the others reaches, including wildcard tags. */
+  readonly #reached = new Map<OpCall, ReadonlySet<string>>();
   readonly #byTag = new Map<string, CallQueue>();
   /** The newest invalidations that have a write with their tag after them, in call order. */
   #awaited: OpCall[] = [];
 
   concern(call: OpCall): boolean {
-    return this.#byTag.size > 0 && call.holdsOthers && call.tags.length > 0;
+    const hasAny = this.#byTag.size > 0 || !this.#added.isEmpty;
+    return hasAny && call.holdsOthers && call.tags.length > 0;
   }
 
   add(call: OpCall): void {
-    const invalidations = this.#byTag.get(call.op.key) ?? new CallQueue();
-    invalidations.push(call);
-    this.#byTag.set(call.op.key, invalidations);
+    this.#added.push(call);
   }
 
-  settled({ op }: OpCall): void {
+  #index(call: OpCall): void {
+    const reached = new Set(call.invalidated.flatMap((tag) => [tag, ...wildcardsOf(tag)]));
+    this.#reached.set(call, reached);
+    for (const tag of reached) {
+      const invalidations = this.#byTag.get(tag) ?? new CallQueue();
+      invalidations.push(call);
+      this.#byTag.set(tag, invalidations);
+    }
+  }
+
+  settled(call: OpCall): void {
+    // `peek` drops the settled calls at the front of a queue.
+    this.#added.peek();
+    const reached = this.#reached.get(call);
+    if (reached === undefined) return;
+    this.#reached.delete(call);
     this.#awaited = this.#awaited.filter(({ isSettled }) => !isSettled);
-    if (this.#byTag.get(op.key)?.peek() === undefined) this.#byTag.delete(op.key);
+    for (const tag of reached)
+      if (this.#byTag.get(tag)?.peek() === undefined) this.#byTag.delete(tag);
   }
 
   /** Takes note of a new write, and returns the invalidations that are no longer awaited. */
   addWrite(write: OpCall, hasOneShard: boolean): OpCall[] {
+    for (const call of this.#added.takeAll()) if (!call.isSettled) this.#index(call);
     const awaitedMax = hasOneShard ? ONE_SHARD_AWAITED_MAX : AWAITED_MAX;
     this.#awaited = inOrder([...new Set([...this.#awaited, ...this.#latestBefore(write)])]);
     return this.#awaited.splice(0, Math.max(0, this.#awaited.length - awaitedMax));
   }
 
   blockerOf({ position, tags }: OpCall): OpCall | undefined {
-    return this.#awaited.findLast((one) => one.position < position && tags.includes(one.op.key));
+    return this.#awaited.findLast(
+      (one) => one.position < position && tags.some((tag) => this.#reached.get(one)?.has(tag)),
+    );
   }
 
   /** The latest invalidation of each of the write's tags, unless it comes after the write. */
