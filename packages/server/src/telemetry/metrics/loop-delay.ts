@@ -5,6 +5,11 @@ import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 import type { Sample } from './instruments.js';
 
 const WINDOW_MS = 30_000;
+/**
+ * A stalled loop does not tick, so one sample per stall would vanish among the punctual ticks. A
+ * stall counts once for each such interval, which is how often an idle node ticks.
+ */
+const STALL_SAMPLE_MS = 50;
 const PERCENTILES: Readonly<Record<string, number>> = { p50: 50, p99: 99, max: 100 };
 
 export class LoopDelay {
@@ -19,7 +24,9 @@ export class LoopDelay {
       this.#current.reset();
       this.#windowEndMs = nowMs + WINDOW_MS;
     }
-    this.#current.record(1 + Math.max(0, Math.round(delayMs * 1000)));
+    const sample = 1 + Math.max(0, Math.round(delayMs * 1000));
+    const count = Math.max(1, Math.floor(Math.min(delayMs, WINDOW_MS) / STALL_SAMPLE_MS));
+    for (let left = count; left > 0; left--) this.#current.record(sample);
   }
 
   /** In seconds, the higher of the current and the previous window, so no scrape misses a spike. */

@@ -10,3 +10,17 @@ it('reports a stall for one to two windows', () => {
   delay.record(20, 60_000);
   expect(seconds()).toEqual(['0.02', '0.02', '0.02']);
 });
+
+it.each([
+  [120, 1400],
+  [400, 1400],
+  [2000, 20_000],
+])('shows stalls of %d ms after every %d ms in the 99th percentile', (stallMs, gapMs) => {
+  const delay = new LoopDelay();
+  for (let nowMs = 0, tick = 1; nowMs < 59_000; tick++) {
+    const lateMs = tick % (gapMs / 10) === 0 ? stallMs : 0;
+    nowMs += 10 + lateMs;
+    delay.record(lateMs, nowMs);
+  }
+  expect(delay.samples().map(({ value }) => value > 0.1)).toEqual([false, true, true]);
+});
