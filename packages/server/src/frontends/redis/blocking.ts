@@ -1,12 +1,19 @@
 /** The blocking commands of the Redis port. In a transaction or script they do not block. */
-import { type Bytes, type CommandArgs, detached, encodeReply, errorReply } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandArgs,
+  detached,
+  encodeReply,
+  errorReply,
+  NULL_ARRAY,
+} from '@cashe/codec';
 import { commands, waitPlanOf } from '@cashe/commands';
 import { realClock } from '../../system/real-time.js';
 import { type BlockingCommands, mayBlock } from '../shared/commands/blocking.js';
 import type { ConnectionCommand, Responder } from './client.js';
 import type { Connection } from './connection.js';
 import { isOutageError } from './outages.js';
-import { isClusterClient, RESEND_DELAY_MS, RESENDS_MAX } from './resends.js';
+import { isClusterClient, isIoredis, RESEND_DELAY_MS, RESENDS_MAX } from './resends.js';
 
 const UNBLOCKED: Bytes = encodeReply(
   errorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK'),
@@ -40,8 +47,14 @@ function block(
   let resendsLeft = RESENDS_MAX;
   const startedMs = realClock.nowMs();
   // A client gives up soon after the timeout, and a later pop would take an element for nobody.
-  const isOverdue = (): boolean =>
-    realClock.nowMs() + RESEND_DELAY_MS - startedMs > (waitPlanOf(args)?.timeoutMs || Infinity);
+  const isOverdue = (sinceMs: number = startedMs): boolean =>
+    realClock.nowMs() + RESEND_DELAY_MS - sinceMs > (waitPlanOf(args)?.timeoutMs || Infinity);
+  // ioredis resends the command after every reconnect, so only a reply can end its call.
+  const timesOut = (error: Bytes): boolean =>
+    error.startsWith('-TRYAGAIN') &&
+    isIoredis(client) &&
+    client.port.outageMode !== 'disconnect' &&
+    isOverdue(Math.min(startedMs, client.port.outages.droppedMs(client)));
   /** The last attempt's error, if an idle worker must not see it. */
   let withheld: Bytes | undefined;
   const call = blocking.run({
@@ -70,8 +83,12 @@ function block(
     done: (reply) => {
       removeHook();
       client.unblock = undefined;
-      if (reply === withheld) client.withhold(reply);
-      responder.replyEncoded(reply === withheld ? '' : reply);
+      if (reply !== withheld) responder.replyEncoded(reply);
+      else if (timesOut(reply)) responder.replyEncoded(encodeReply(NULL_ARRAY, client.protocol));
+      else {
+        client.withhold(reply);
+        responder.replyEncoded('');
+      }
     },
   });
 }

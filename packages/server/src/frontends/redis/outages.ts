@@ -42,7 +42,12 @@ export class Outages {
 
   /** Whether the client should stay in its loop of reconnects, because its setup would fail. */
   mustWait(client: NotedClient & { readonly openedMs: number }): boolean {
-    return !this.#hasServed || client.openedMs >= (this.#workers.addedMs(client) ?? Infinity);
+    return !this.#hasServed || client.openedMs >= this.droppedMs(client);
+  }
+
+  /** When this outage first closed a connection of that worker, or else Infinity. */
+  droppedMs(client: NotedClient): number {
+    return this.#workers.addedMs(client) ?? Infinity;
   }
 
   noteDroppedWorker(client: NotedClient): void {

@@ -14,10 +14,13 @@ export const RESENDS_MAX = 16;
 export const RESEND_DELAY_MS = 100;
 
 const RETRIED = /^-(?:TRYAGAIN|LOADING) /;
-const IOREDIS = /^io(redis|valkey)/;
 
 function libraryOf({ libraryName, port }: PipelineOwner): Bytes {
   return libraryName || port.assumedLibrary;
+}
+
+export function isIoredis(owner: PipelineOwner): boolean {
+  return /^io(redis|valkey)/.test(libraryOf(owner));
 }
 
 export function isRedisPy(owner: PipelineOwner): boolean {
@@ -37,7 +40,7 @@ export function isClusterClient(owner: PipelineOwner): boolean {
 export function resentBy(owner: PipelineOwner): 'nothing' | 'commands' | 'pipelines' {
   const library = libraryOf(owner);
   if (library.startsWith('node-redis')) return 'nothing';
-  if (!IOREDIS.test(library) && !isRedisPy(owner)) return 'pipelines';
+  if (!isIoredis(owner) && !isRedisPy(owner)) return 'pipelines';
   return isClusterClient(owner) ? 'commands' : 'nothing';
 }
 
@@ -90,7 +93,7 @@ export function replaceUnsafeErrors(
  */
 function racingResends(units: readonly PendingUnit[], owner: PipelineOwner): Set<PendingUnit> {
   const racing = new Set<PendingUnit>();
-  if (owner.clusterMap === undefined || !IOREDIS.test(libraryOf(owner))) return racing;
+  if (owner.clusterMap === undefined || !isIoredis(owner)) return racing;
   const resent = units.filter((unit) => isRejected(unit) && unit.watches.length === 0);
   for (const inOrder of [resent, resent.toReversed()]) {
     const [used, written] = [new KeySet(), new KeySet()];
@@ -114,7 +117,7 @@ export function takeResend(
 ): boolean {
   if (code !== 'DEADLINE_EXCEEDED' && code !== 'RESOURCE_EXHAUSTED') return false;
   if (outcome !== 'notCommitted' && units.some((unit) => !unit.isReadOnly)) return false;
-  if (owner.isClosing || !IOREDIS.test(libraryOf(owner))) return false;
+  if (owner.isClosing || !isIoredis(owner)) return false;
   if (resentBy(owner) === 'nothing' || units[0]!.done !== undefined) return false;
   // A shard that is down must not hold back the replies of the others.
   const { calls } = owner.port.dispatcher;

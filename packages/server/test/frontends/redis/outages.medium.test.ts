@@ -1,5 +1,5 @@
 // What the clients of a standalone Redis see of an outage.
-import { afterEach, expect, it } from '@jest/globals';
+import { afterEach, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { blockingCommands } from '../../../src/frontends/redis/blocking.js';
 import { BlockingCommands } from '../../../src/frontends/shared/commands/blocking.js';
@@ -98,6 +98,40 @@ it('starts no pop after the timeout of its command, when the client may have lef
   const replies = untilClosed(['BRPOP a 0.01']);
   await fail();
   expect([await replies, leader.requests]).toEqual([[], []]);
+});
+
+it.each([
+  ['ioredis', {}, 'notCommitted', [null, '+OK']],
+  ['', { assumedLibrary: 'ioredis' }, 'notCommitted', [null, '+OK']],
+  ['ioredis', {}, 'unknown', []],
+  ['ioredis', disconnect, 'notCommitted', []],
+  ['redis-py', {}, 'notCommitted', []],
+])(
+  'ends an overdue pop of "%s" with %j that is %s: %j',
+  async (library, options, outcome, sent) => {
+    await start(options);
+    const replies = untilClosed(['BLPOP a 0.01'], await named(library));
+    await fail(outcome);
+    expect(await replies).toEqual(sent);
+  },
+);
+
+it('counts the time before a reconnect of ioredis towards the timeout of its pop', async () => {
+  await start({ limits: { isolationMs: Infinity } });
+  leader.setServing(false);
+  const pop = async (timeout: number, failures: number, outcome?: string) => {
+    const replies = untilClosed([`BLPOP a ${timeout}`], await named('ioredis'));
+    for (let count = 0; count < failures; count++) await fail(outcome);
+    return replies;
+  };
+  expect(await pop(600, 1, 'unknown')).toEqual([]);
+  const nowMs = realClock.nowMs.bind(realClock);
+  const clock = jest.spyOn(realClock, 'nowMs').mockImplementation(() => nowMs() + 600_000);
+  try {
+    expect([await pop(600, 17), await pop(6000, 17)]).toEqual([[null, '+OK'], []]);
+  } finally {
+    clock.mockRestore();
+  }
 });
 
 it.each([
