@@ -16,12 +16,21 @@ const CONCURRENT_MAX = 500;
 const MARKER = 'cashe-restoring';
 const MARKER_TTL_SECONDS = '86400';
 const DEFAULT_COUNTER = /(?:^|[:_{-])(?:bull|bq)\}?:.+:id$/s;
+/** The type and last name of the keys in which the libraries keep a queue's state. */
+const STATE_KEYS: readonly RegExp[] = [
+  /^list (wait|waiting|active|paused)$/,
+  /^zset (delayed|completed|failed|priority|prioritized|repeat|waiting-children)$/,
+  /^set (succeeded|failed|stalled|stalling)$/,
+  /^(hash jobs|stream events|string (stalled-check|stallBlock|meta-paused))$/,
+];
 
 interface Queue {
   readonly database: number;
   /** Ends with a colon. */
   readonly prefix: Bytes;
   counter?: Saved;
+  /** Whether any key besides the counter is typical of a queue. Undefined if it has no other. */
+  hasQueueData?: boolean;
   selectedKeys: number;
   state?: 'skipped' | 'claimed' | 'resumed';
 }
@@ -109,19 +118,27 @@ export class Queues {
     });
   }
 
-  /** Drops the candidates without a counter, such as the prefix of a repeated job. */
+  /**
+   * Drops the candidates without a counter, such as the prefix of a repeated job, and those that
+   * only have a queue's name.
+   */
   async #count(selection: Selection): Promise<void> {
     const includes = (saved: Saved): boolean => this.#queueOf(saved) !== undefined;
     for await (const { entries, parts } of batchesOf({ file: selection.file, includes })) {
-      for (const saved of [...entries, ...parts.filter(({ isLast }) => isLast)]) {
+      for (const saved of [...entries, ...parts]) {
         const queue = this.#queueOf(saved)!;
-        if (selection.includes(saved)) queue.selectedKeys += 1;
-        const isCounter = nameOf(saved) === `${queue.prefix}id` && asPart(saved).type === 'string';
-        if (isCounter) queue.counter = saved;
+        const { isLast, items, type } = asPart(saved);
+        if (isLast && selection.includes(saved)) queue.selectedKeys += 1;
+        const key = `${type} ${nameOf(saved).slice(queue.prefix.length)}`;
+        if (key !== 'string id') {
+          queue.hasQueueData ||= revealsQueue(saved) || STATE_KEYS.some((one) => one.test(key));
+        } else if (items[0]?.fields.every((value) => /^\d+$/.test(binaryOf(value)))) {
+          queue.counter = saved;
+        }
       }
     }
-    for (const [name, { counter, selectedKeys }] of this.#queues) {
-      if (counter !== undefined) continue;
+    for (const [name, { counter, hasQueueData, selectedKeys }] of this.#queues) {
+      if (counter !== undefined && hasQueueData !== false) continue;
       this.#queues.delete(name);
       const outer = this.#queueAround(name);
       if (outer !== undefined) outer.selectedKeys += selectedKeys;

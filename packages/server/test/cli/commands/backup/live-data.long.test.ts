@@ -256,3 +256,20 @@ describe.each(['bull:mail:', '{shop}:mail:'])('the queue %s', (queue) => {
     expect(await restore()).toMatch(/^0 entries restored\n8 keys of queues in use skipped/);
   });
 });
+
+it('recognizes a queue by its contents, and not by the name of a key alone', async () => {
+  await exec('MSET', 'cache:bq:report:id', 'a-uuid', 'pit-bull:rex:id', 7, 'bq:mail:id', 1);
+  const lost = [
+    ['SET', 'cache:bq:report:name', 'sales'],
+    ['SADD', 'cache:bq:report:waiting', 'ada'],
+    ['SET', 'pit-bull:rex:active', 'yes'],
+    ['HSET', 'pit-bull:rex:owner', 'name', 'Ada'],
+    ['HSET', 'bq:mail:jobs', '1', '{}'],
+  ];
+  for (const command of lost) await exec(...command);
+  await run('backup', file);
+  await exec('DEL', ...lost.map(([, key]) => key));
+  const { text } = await run('restore', file, '--if-absent');
+  expect(text.match(/the queue \S+/g)).toEqual(['the queue "bq:mail:"']);
+  expect(text).toMatch(/^4 entries restored/);
+});
