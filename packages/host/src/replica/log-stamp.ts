@@ -6,12 +6,22 @@
 import type { Entry, Term } from '@cashe/raft';
 import { decodeEntry } from '@cashe/store';
 
+/** A smaller change of the wall clock waits for the next periodic entry. */
+const WALL_STEP_MS_MIN = 1_000;
+
 export class LogStamp {
   /**
    * Whether the last appended entry has no timestamp, because it is a leader's no-op or a
    * configuration entry.
    */
   endsUnstamped = false;
+  /**
+   * Whether the wall clock was set after the last entry was written. Until another one is, a
+   * restart would take that step for downtime.
+   */
+  precedesWallStep = false;
+  /** Wall time minus monotonic time, as of the last step. */
+  #wallOffsetMs: number | undefined;
   #entry: Entry | undefined;
   /**
    * The wall time in the header of the entry's WAL block. Set only for an entry read at startup.
@@ -44,8 +54,16 @@ export class LogStamp {
       if (entry?.kind !== 'normal') continue;
       this.#entry = entry;
       this.#wallMs = 0;
+      this.precedesWallStep = false;
       return;
     }
+  }
+
+  observeWallOffset(offsetMs: number): void {
+    this.#wallOffsetMs ??= offsetMs;
+    if (Math.abs(offsetMs - this.#wallOffsetMs) < WALL_STEP_MS_MIN) return;
+    this.#wallOffsetMs = offsetMs;
+    this.precedesWallStep = true;
   }
 
   clusterTimeMs(): number {

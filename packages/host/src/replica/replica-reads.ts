@@ -241,11 +241,16 @@ export class ReplicaReads {
   serve(): boolean {
     const queue = this.#queue;
     const neededMs = queue.serve(this.#context.clock);
-    if (neededMs > 0 && this.#servesAsFollower) this.#client.requestLogTime(neededMs);
-    else if (neededMs > 0) this.#ports.logTime();
+    if (neededMs > 0) this.requestLogTime(neededMs);
     this.reportHints();
     const { isIndexing, opsLeft } = queue.budget;
     return queue.hasConfirmed && (opsLeft <= 0 || isIndexing);
+  }
+
+  /** Has the leader, which may be this replica, log a cluster time of at least `timeMs`. */
+  requestLogTime(timeMs: number): void {
+    if (this.#servesAsFollower) this.#client.requestLogTime(timeMs);
+    else this.#ports.logTime();
   }
 
   /** Called when the role, the term or the leader has changed. */

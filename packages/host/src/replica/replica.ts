@@ -452,6 +452,7 @@ export class Replica implements ReplicaView {
     this.#rounds.pacing.tick();
     this.#catchUp.tick(isNeeded && this.#onlyRebalances, this.#store.appliedIndex, this.#context);
     this.#repairs.tick(nowMs);
+    this.#watchWallClock();
     this.#maybeClock(false);
     if (this.isSettled) this.#hintEntries.tick(nowMs);
     for (let left = ticks; left > 0; left--) this.#store.tick();
@@ -695,6 +696,13 @@ export class Replica implements ReplicaView {
   /** Proposes an entry that advances cluster time, unless one is in flight. */
   logTime(): void {
     this.#maybeClock(true);
+  }
+
+  #watchWallClock(): void {
+    const { clock } = this.#context;
+    this.#stamp.observeWallOffset(clock.wallMs() - clock.nowMs());
+    if (!this.#stamp.precedesWallStep || !this.#store.needsClock()) return;
+    this.reads.requestLogTime(this.#store.stats().clusterTimeMs + 1);
   }
 
   /** Proposes an entry that only advances cluster time, if one is due. */

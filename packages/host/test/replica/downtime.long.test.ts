@@ -18,9 +18,9 @@ async function start(ttlMs: number) {
    * Restarts all nodes with their wall clocks moved by `wallStepMs`. Returns the remaining TTLs of
    * the key and the lock, rounded to 10 s.
    */
-  const restartAll = async (wallStepMs: number) => {
+  const restartAll = async (wallStepMs: number, returning = sim.nodes) => {
     for (const node of sim.nodes) if (node.cluster) node.crash();
-    for (const node of sim.nodes) {
+    for (const node of returning) {
       node.wallOffsetMs += wallStepMs;
       await node.start();
     }
@@ -47,6 +47,18 @@ describe('downtime', () => {
     // Wait until every node has written a log entry with its shifted wall clock.
     await sim.time.run(70_000);
     expect(await restartAll(HOUR_MS)).toEqual([4 * HOUR_MS - 70_000, 5 * HOUR_MS]);
+  });
+
+  it.each([
+    ['all nodes', 9 * HOUR_MS],
+    ['all nodes', -9 * HOUR_MS],
+    ['the followers', 9 * HOUR_MS],
+  ])('excludes a recent correction of the clocks of %s by %d ms', async (nodes, stepMs) => {
+    const { sim, leader, restartAll } = await start(5 * HOUR_MS);
+    const corrected = sim.nodes.filter((node) => node !== leader || nodes === 'all nodes');
+    for (const node of corrected) node.wallOffsetMs += stepMs;
+    await sim.time.run(500);
+    expect(await restartAll(HOUR_MS, corrected)).toEqual([4 * HOUR_MS, 5 * HOUR_MS]);
   });
 
   it('is zero if the wall clocks went back', async () => {
