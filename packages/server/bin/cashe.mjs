@@ -9,10 +9,6 @@ const args = process.argv.slice(2);
 const { looksLikeServe, relaunchWithV8Options } = await import(
   '../dist/cli/commands/serve/v8-relaunch.js'
 );
-if (looksLikeServe(args)) {
-  relaunchWithV8Options();
-  const { useCompileCache } = await import('../dist/cli/commands/serve/compile-cache.js');
-  useCompileCache();
-}
+if (looksLikeServe(args)) relaunchWithV8Options();
 const { main } = await import('../dist/cli/main.js');
 await main(args);
