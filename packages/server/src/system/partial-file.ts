@@ -3,7 +3,9 @@
  * file takes that name over, so a killed writer's data is freed, and a running one cannot commit.
  */
 import { renameSync, rmSync, type Stats, statSync } from 'node:fs';
-import { type FileHandle, open, rm, stat } from 'node:fs/promises';
+import { type FileHandle, open, readlink, rm, stat } from 'node:fs/promises';
+
+const DESCRIPTOR = /^(\/dev\/|\/proc\/self\/)?fd\/\d+$/;
 
 export class PartialFile {
   readonly #file: string;
@@ -21,6 +23,10 @@ export class PartialFile {
     const existing = await stat(file).catch(() => undefined);
     // Renaming would fail on a directory, and would replace a device or a pipe.
     if (existing?.isFile() === false) throw new Error(`${file} is ${kindOf(existing)}`);
+    // If the stream goes to a file, /dev/stdout passes for one, and renaming would replace the link.
+    if (DESCRIPTOR.test(await readlink(file).catch(() => ''))) {
+      throw new Error(`${file} is a stream of this process`);
+    }
     await rm(`${file}.partial`, { force: true });
     const handle = await open(`${file}.partial`, 'wx+', 0o600);
     return new PartialFile(file, handle, (await handle.stat({ bigint: true })).ino);

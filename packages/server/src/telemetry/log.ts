@@ -63,6 +63,8 @@ function isNodeLogger(log: Logger): log is NodeLogger {
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** In place of a file's path, this means standard error. */
+const STREAM = '-';
 const flushMsMax = 1_000;
 const syslogPriorities: Readonly<Record<string, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
 
@@ -70,13 +72,13 @@ const syslogPriorities: Readonly<Record<string, number>> = { error: 3, warn: 4, 
 export function createLogger(options: LoggerOptions): NodeLogger {
   const stream = streamTransport(options);
   // With a log file, errors also go to standard error, which is synchronous and survives a crash.
-  if (options.file !== undefined) stream.level = 'error';
+  if ((options.file ?? STREAM) !== STREAM) stream.level = 'error';
   const winston = winstonOf(options, options.level);
   winston.add(stream);
   // A separate logger, so that the main log level does not filter audit lines.
   const audit = winstonOf(options, 'info');
   const lastResort = streamTransport(options);
-  if (options.auditFile === undefined && options.file === undefined) audit.add(lastResort);
+  if ((options.auditFile ?? options.file ?? STREAM) === STREAM) audit.add(lastResort);
   const logger = {
     error: lineTo(winston, 'error'),
     warn: lineTo(winston, 'warn'),
@@ -162,7 +164,7 @@ function filesOf({ file, errorFile, auditFile }: LoggerOptions): readonly NamedF
     named.push({ path: errorFile, option: 'logging.error_file', level: 'error' });
   }
   if (auditFile !== undefined) named.push({ path: auditFile, option: 'access.audit_file' });
-  return named;
+  return named.filter(({ path }) => path !== STREAM);
 }
 
 function openFile(path: string, options: LoggerOptions, logger: Logger): LogFile {

@@ -258,3 +258,14 @@ describe('a log file', () => {
 async function untilTrue(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
+
+it.each(['file', 'errorFile', 'auditFile'])('takes the %s - for standard error', async (option) => {
+  const stream = new PassThrough();
+  const log = createLogger({ format: 'json', level: 'info', nodeId: 'a', stream, [option]: '-' });
+  log.info('one');
+  log.error('two');
+  log.audit('warn', 'three', {});
+  await log.close();
+  expect(String(stream.read()).match(/one|two|three/g)).toEqual(['one', 'two', 'three']);
+  expect(readdirSync('.')).not.toContain('-');
+});

@@ -7,6 +7,7 @@ import type { Io } from '../io/io.js';
 import type { Actions } from './actions.js';
 import { addClientCommands } from './client-commands.js';
 import { CommandError, exitCodes } from './exit-codes.js';
+import { rejectUnsupportedStreams } from './file-arguments.js';
 
 /** Runs one command line (without `node cashe.mjs`); resolves to the exit code. */
 export async function runProgram(
@@ -24,6 +25,7 @@ export async function runProgram(
   const empty = (): Command =>
     new Command('cashe')
       .exitOverride()
+      .hook('preAction', (_, command) => rejectUnsupportedStreams(command))
       .configureOutput({
         writeOut: (text) => {
           out += text;

@@ -399,3 +399,24 @@ describe('--help', () => {
     expect((await run(['--version'])).io.out).toEqual(['1.2.3\n']);
   });
 });
+
+describe('- as a file', () => {
+  it.each([
+    'backup -',
+    'export -',
+    'restore -',
+    'import dump.rdb --report -',
+    'config check -',
+    'serve --config -',
+    'get k --token-file -',
+  ])('is rejected by cashe %s', async (line) => {
+    const { code, calls, io } = await run(line.split(' '));
+    expect([code, calls]).toEqual([exitCodes.usage, []]);
+    expect(io.errorLines).toEqual([expect.stringContaining('not - for a standard stream')]);
+  });
+
+  it.each(['access set -', 'import -', 'serve --log-file -', 'backup ./-'])(
+    'is accepted by cashe %s',
+    async (line) => expect((await run(line.split(' '))).calls).toHaveLength(1),
+  );
+});

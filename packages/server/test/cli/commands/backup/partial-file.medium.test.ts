@@ -1,6 +1,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,6 +33,13 @@ it('commits only the later of two overlapping writers, with only its own bytes',
   await later.commit();
   expect(readFileSync(file, 'utf8')).toBe('later');
 }, 60_000);
+
+it('does not replace a link like /dev/stdout whose stream goes to a file', async () => {
+  const [stream, link] = [openSync(file, 'w'), join(directory, 'stdout')];
+  symlinkSync(`/dev/fd/${stream}`, link);
+  const created = PartialFile.create(link).finally(() => closeSync(stream));
+  await expect(created).rejects.toThrow('is a stream of this process');
+});
 
 it.each(['SIGINT', 'SIGTERM'] as const)(
   'leaves no file if %s ends a backup',
