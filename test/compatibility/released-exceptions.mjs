@@ -24,4 +24,10 @@ export const exceptions = {
       reason: 'It expects TRYAGAIN before an INCR that may have run, which go-redis would repeat.',
     },
   ],
+  '0.9.0': [
+    {
+      title: 'is not taken in turns after a load of outdated',
+      reason: 'It expects the fault that one invalidation makes every waiter run the query.',
+    },
+  ],
 };

@@ -2,7 +2,7 @@
 // SDK loads only half of this package.
 export { hashTag } from './cluster/slot.js';
 export { Code } from './code.js';
-export { BATCH_BYTES_TARGET, CLIENT_NAME_BYTES_MAX, transferMs } from './limits.js';
+export { BATCH_BYTES_TARGET, CLIENT_NAME_BYTES_MAX, TAGS_MAX, transferMs } from './limits.js';
 export {
   type CacheRead,
   cacheGet,

@@ -1,6 +1,7 @@
 // What getOrSet promises across clients, and the options of its loaders.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
+import { gated } from './support/gated.js';
 import { stopRealTime } from './support/real-time.js';
 
 stopRealTime();
@@ -14,12 +15,6 @@ beforeEach(() => {
   [cashe, other] = [cluster.connect(), cluster.connect()];
 });
 afterEach(() => cluster.close());
-
-/** A loader whose calls wait until the test finishes them. */
-function gated() {
-  const finish = [];
-  return { finish, load: () => new Promise((resolve) => finish.push(resolve)) };
-}
 
 const invalidations = {
   delete: () => other.delete('k'),
@@ -119,7 +114,10 @@ describe('the cluster lock', () => {
     expect(await call).toBe('row');
   });
 
-  it.each([undefined, 'outdated'])('is not taken in turns after a load of %s', async (value) => {
+  it.each([
+    ['all waiters load if its holder finds nothing', undefined, 6],
+    ['one waiter load after an invalidation', 'outdated', 2],
+  ])('lets %s', async (_name, value, count) => {
     const { finish, load } = gated();
     const calls = Array.from({ length: 6 }, () => cluster.connect().getOrSet('k', load, options));
     await cluster.advance(1_000);
@@ -127,8 +125,8 @@ describe('the cluster lock', () => {
     if (value !== undefined) await other.delete('k');
     finish[0](value);
     await cluster.advance(600);
-    expect(finish).toHaveLength(6);
-    for (const one of finish) one(undefined);
+    expect(finish).toHaveLength(count);
+    for (const one of finish) one(value);
     await Promise.all(calls);
   });
 });

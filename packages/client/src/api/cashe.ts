@@ -5,6 +5,7 @@ import type { createCommands } from '../commands/commands.js';
 import type { Commands } from '../commands/types.js';
 import type { Stated } from '../compat/inference.js';
 import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
+import type { Result } from '../loading/source.js';
 import { defineNativeSource, type NativeSource } from '../near/native-source.js';
 import type { CacheStats, LoadedMany, LoadedTtl } from '../options/caching-options.js';
 import {
@@ -140,7 +141,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#core = core;
     this.#values = settings.values;
     const ownWrites = new OwnWrites((scope, name) =>
-      this.#native?.caching.readThrough.written(scope, name),
+      this.#native?.caching.loads.written(scope, name),
     );
     this.#ownWrites = ownWrites;
     // For loads in flight and near caches, a rebuild is like a clear of all keys.
@@ -273,11 +274,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options = checkedOptions(options, optionTables.getOrSet);
     requireKey(key);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
-    const value = await this.#caching.keys.getOrSet<NonNullable<Loaded>>(key, {
-      options,
-      load,
-      encode: bytesOf,
-    });
+    const loader = { options, load, ...plainValues };
+    const [value] = await this.#caching.keys.getOrSet<NonNullable<Loaded>, Bytes>([key], loader);
     const convert = converts[options.as ?? this.#values];
     // The value is undefined only if `load` returned undefined, in which case R includes it.
     return (value && convert(key, value)) as ValueOf<A> | Extract<R, undefined>;
@@ -295,12 +293,11 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options = checkedOptions(options, optionTables.getOrSetMany);
     const all = [...requireIterable(keys)];
     for (const key of all) requireKey(key);
-    const source = { options, load: this.#caching.keys.batched(load), encode: bytesOf };
+    if (typeof load !== 'function') throw invalid('getOrSetMany needs a loader function');
+    const loader = { options, loadMany: load, ...plainValues };
     const convert = converts[options.as ?? this.#values] as Convert<ValueOf<A>>;
-    return (await this.#caching.keys.getOrSetMany<R>(all, source)).map((result, at) => {
-      if (result.status === 'rejected') throw result.reason;
-      return result.value && convert(all[at]!, result.value);
-    });
+    const values = await this.#caching.keys.getOrSet<R, Bytes>(all, loader);
+    return values.map((value, at) => value && convert(all[at]!, value));
   }
 
   /**
@@ -664,10 +661,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
   /**
    * Closes the client: ends its watches and subscriptions, and rejects new calls. Calls in flight
    * and the closing of sessions get `closeTimeoutMs` to finish; the remaining calls then fail with
-   * CLOSED. If the client leads an election, it first resigns, which may take another
+   * CLOSED. It first finishes its background stores and resigns from its elections, each within
    * `closeTimeoutMs`. Resolves when all connections are closed. Calling it again is harmless.
    */
   async close(): Promise<void> {
+    const stored = this.#native?.caching.loads.finish(this.#closeTimeoutMs);
+    if (stored !== undefined) await stored;
     this.#isClosed = true;
     this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);
     this.#watches.end();
@@ -690,6 +689,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return conversions[options?.as ?? this.#values] ?? conversions.string;
   }
 }
+
+type Bytes = Uint8Array | undefined;
+const plainValues = { encode: bytesOf, decode: (_key: string, { bytes }: Result): Bytes => bytes };
 
 type Value<A extends ValueFormat> = ValueOf<A> | undefined;
 type Found<A extends ValueFormat> = Entry<ValueOf<A>> | undefined;

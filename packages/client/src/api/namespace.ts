@@ -5,6 +5,9 @@ import { LossError, strictJson } from '../codecs/json-values.js';
 import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
+import type { CachedKeys } from '../loading/cached-keys.js';
+import type { LoaderOptions } from '../loading/loader-source.js';
+import type { Result } from '../loading/source.js';
 import { defineNativeSource, type NativeSource, nativeSourceOf } from '../near/native-source.js';
 import type { CacheStats, LoadedMany, LoadedTtl } from '../options/caching-options.js';
 import { checkedOptions, hasTtl, invalid, optionTables } from '../options/known-options.js';
@@ -37,7 +40,6 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import { warnerOf } from '../platform/warnings.js';
-import type { CachedKeys, Source } from '../recipes/cached-keys.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
 import { distinctTags } from './invalidation.js';
@@ -50,7 +52,7 @@ import {
   type TransactionResult,
   transactionWithin,
 } from './transaction.js';
-import { bytesOf, NotStorableError, type ValueFormat, type ValueOf } from './values.js';
+import { bytesOf, type ValueFormat, type ValueOf } from './values.js';
 
 /** The client methods that a namespace is built on, with values as bytes. */
 interface BytesClient {
@@ -131,7 +133,7 @@ export class Namespace<T, Given = T> {
   readonly #schema: NamespaceOptions<T, Given>['schema'];
   readonly #onNotCached: (error: CasheError) => void;
   readonly #options: NamespaceOptions<T, Given>;
-  readonly #loadOptions: Source<Given>['options'];
+  readonly #loadOptions: LoaderOptions<Given>;
   readonly #cached: CachedKeys;
 
   /** @internal */
@@ -188,7 +190,7 @@ export class Namespace<T, Given = T> {
   }
 
   #readsNear({ consistency }: ReadOptions): boolean {
-    return this.#cached.isNear && consistency !== 'stale';
+    return this.#cached.reader.isNear && consistency !== 'stale';
   }
 
   async has(key: string, options?: ReadOptions): Promise<boolean> {
@@ -317,14 +319,14 @@ export class Namespace<T, Given = T> {
   ): Promise<T | Extract<R, undefined>> {
     const full = this.#fullKey(key);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
-    const source = this.#sourceOf(load, options, optionTables.getOrSet);
-    try {
-      const bytes = await this.#cached.getOrSet(full, source);
-      // The value is undefined only if `load` returned undefined, in which case R includes it.
-      return this.#decodeOrReload(full, bytes, source) as T | Promise<T>;
-    } catch (error) {
-      return this.#uncachedValueOf(error);
-    }
+    const values = this.#cached.getOrSet<Given, T | undefined>([full], {
+      options: this.#loaderOptions(options, optionTables.getOrSet),
+      load,
+      encode: this.#encodeLoaded,
+      decode: this.#decodeLoaded,
+    });
+    // The value is undefined only if `load` returned undefined, in which case R includes it.
+    return (Array.isArray(values) ? values : await values)[0] as T;
   }
 
   /** Like `Cashe.getOrSetMany`. It treats each value as `getOrSet` does, but takes no lock. */
@@ -334,15 +336,13 @@ export class Namespace<T, Given = T> {
     options: GetOrSetManyOptions & LoadedTtl<Given> = noOptions,
   ): Promise<(T | undefined)[]> {
     const full = Array.from(requireIterable(keys), (key) => this.#fullKey(key));
-    const given = this.#sourceOf(this.#cached.batched(load), options, optionTables.getOrSetMany);
-    const source = { ...given, options: { ...given.options, lock: undefined } };
-    const results = await this.#cached.getOrSetMany(full, source);
-    return Promise.all(
-      results.map(async (result, at) => {
-        if (result.status === 'rejected') return this.#uncachedValueOf(result.reason);
-        return this.#decodeOrReload(full[at]!, result.value, source);
-      }),
-    );
+    if (typeof load !== 'function') throw invalid('getOrSetMany needs a loader function');
+    return this.#cached.getOrSet(full, {
+      options: { ...this.#loaderOptions(options, optionTables.getOrSetMany), lock: undefined },
+      loadMany: load,
+      encode: this.#encodeLoaded,
+      decode: this.#decodeLoaded,
+    });
   }
 
   /** Like `Cashe.stats`, for the calls on this object. */
@@ -350,54 +350,33 @@ export class Namespace<T, Given = T> {
     return { ...this.#cached.counts };
   }
 
-  #sourceOf(load: Source<Given>['load'], given: object, table: OptionTable): Source<Given> {
-    const options =
-      given === noOptions
-        ? this.#loadOptions
-        : withDefaults(checkedOptions(given, table), this.#options);
-    return { options, load, encode: (key, value) => bytesOf(key, this.#encodeLoaded(key, value)) };
-  }
-
-  #decodeOrReload(
-    key: string,
-    bytes: Uint8Array | undefined,
-    source: Source<Given>,
-  ): T | undefined | Promise<T | undefined> {
-    try {
-      return bytes && this.#decodeCached(key, bytes);
-    } catch {
-      return this.#cashe
-        .delete(key)
-        .then(() => this.#cached.getOrSet(key, source))
-        .then(
-          (loaded) => loaded && this.#decodeCached(key, loaded),
-          (error: unknown) => this.#uncachedValueOf(error),
-        );
-    }
+  #loaderOptions(given: object, table: OptionTable): LoaderOptions<Given> {
+    if (given === noOptions) return this.#loadOptions;
+    return withDefaults(checkedOptions(given, table), this.#options);
   }
 
   /** An application's codec may return views of the bytes, which the near cache still holds. */
   #decodeCached(key: string, bytes: Uint8Array): T {
-    const isShared = this.#cached.isNear && this.#options.codec !== undefined;
+    const isShared = this.#cached.reader.isNear && this.#options.codec !== undefined;
     return this.#decode(key, isShared ? new Uint8Array(bytes) : bytes);
   }
 
-  #uncachedValueOf(error: unknown): T {
-    if (!(error instanceof NotStorableError)) throw error;
+  readonly #decodeLoaded = (key: string, { bytes, unencoded }: Result): T | undefined => {
+    if (unencoded === undefined) return bytes && this.#decodeCached(key, bytes);
     // Without a schema, the codec reads back the type that it is given.
-    const value = error.loaded();
+    const { value } = unencoded;
     return this.#schema === undefined ? (value as T) : checked(this.#schema, value);
-  }
+  };
 
-  #encodeLoaded(key: string, value: Given): string | Uint8Array {
+  readonly #encodeLoaded = (key: string, value: Given): Uint8Array | undefined => {
     try {
-      return this.#encode(key, value);
+      return bytesOf(key, this.#encode(key, value));
     } catch (error) {
       if (!(error instanceof CasheError && error.cause instanceof LossError)) throw error;
       this.#onNotCached(error);
-      throw new NotStorableError(error, value);
+      return undefined;
     }
-  }
+  };
 
   /** Like `Cashe.transaction`, with the keys and the value type of the namespace. */
   async transaction<const Request extends TransactionRequest<Given>>(
@@ -551,20 +530,24 @@ function asBytes<O extends object>(options: O, table: OptionTable): O & { readon
 }
 
 /** A call's `ttlMs` overrides both kinds of default TTL. Grace periods apply only with a TTL. */
-function withDefaults<V>(
-  own: Source<V>['options'],
-  defaults: Source<V>['options'],
-): Source<V>['options'] {
+function withDefaults<V>(own: LoaderOptions<V>, defaults: LoaderOptions<V>): LoaderOptions<V> {
   const { ttlMs = defaults.ttlMs } = own;
   const ttlMsOf = own.ttlMsOf ?? (own.ttlMs === undefined ? defaults.ttlMsOf : undefined);
+  const tagsOf = own.tagsOf ?? defaults.tagsOf;
+  const tagsOfValue = own.tagsOfValue ?? defaults.tagsOfValue;
   const grace = hasTtl({ ttlMs, ttlMsOf }) ? defaults : own;
   return {
     ...own,
     ttlMs,
     ...(ttlMsOf && { ttlMsOf }),
+    ...(tagsOf && { tagsOf }),
+    ...(tagsOfValue && { tagsOfValue }),
     staleWhileRevalidateMs: own.staleWhileRevalidateMs ?? grace.staleWhileRevalidateMs,
     staleIfErrorMs: own.staleIfErrorMs ?? grace.staleIfErrorMs,
     lock: own.lock ?? defaults.lock,
+    lockTtlMs: own.lockTtlMs ?? defaults.lockTtlMs,
+    storeInBackground: own.storeInBackground ?? defaults.storeInBackground,
+    shareInOutage: own.shareInOutage ?? defaults.shareInOutage,
     failOpen: own.failOpen ?? defaults.failOpen,
     loadTimeoutMs: own.loadTimeoutMs ?? defaults.loadTimeoutMs,
     onRefreshError: own.onRefreshError ?? defaults.onRefreshError,

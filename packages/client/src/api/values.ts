@@ -38,21 +38,3 @@ export function textOf(key: string, value: Uint8Array): string {
 function invalid(key: string, message: string): CasheError {
   return new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', key });
 }
-
-/**
- * Thrown by a loader whose value is fine but cannot be stored. It carries the value to every caller
- * that shares the load.
- */
-export class NotStorableError extends CasheError {
-  readonly #value: unknown;
-
-  constructor({ message, key, cause }: CasheError, value: unknown) {
-    super('INVALID_VALUE', message, { outcome: 'notCommitted', key, cause });
-    this.#value = value;
-  }
-
-  /** A method, so that logging the error does not print the value. */
-  loaded(): unknown {
-    return this.#value;
-  }
-}

@@ -36,11 +36,18 @@ interface NearEntry<V> {
   /** When its read was sent. */
   readonly readMs: number;
   readonly expiryMs: number;
+  readonly graceMs: number | undefined;
   /** Undefined if the source has no syncs, so that only a watch can confirm the value. */
   readonly shard: NearShard | undefined;
   /** The value includes the shard's changes before this offset. */
   readonly offset: number;
   usedMs: number;
+}
+
+/** A read from memory has no position, but only the entry's tags. */
+export interface LocalLookup<V = Uint8Array> extends Omit<Lookup<V>, 'near'> {
+  readonly near?: { readonly tags: readonly string[] } | undefined;
+  readonly isLocal?: true;
 }
 
 /** The reads of a key that are in flight. A change can overtake their responses. */
@@ -113,6 +120,14 @@ export class NearStore<V> {
     return { value, revision, version, ttlMs: Math.ceil(expiryMs - nowMs) };
   }
 
+  /** Like `get`, with what the entry's read has returned about it. */
+  lookUp(key: string, sinceMs: number): LocalLookup<V> | undefined {
+    const entry = this.get(key, sinceMs);
+    if (entry === undefined) return undefined;
+    const near = this.#entries.get(key)!;
+    return { entry, near, graceMs: near.graceMs, group: near.shard?.group, isLocal: true };
+  }
+
   /**
    * Returns a function that syncs a key's shard, if the key has an entry that is not confirmed as
    * of `sinceMs`. Its promise also resolves if the sync fails, at the deadline, and on an abort.
@@ -178,7 +193,7 @@ export class NearStore<V> {
     }
   }
 
-  #keep(key: string, { entry, near }: Lookup<V>, readMs: number, reading: Reading): void {
+  #keep(key: string, { entry, graceMs, near }: Lookup<V>, readMs: number, reading: Reading): void {
     if (this.#isClosed || (this.#entries.get(key)?.readMs ?? -Infinity) > readMs) return;
     this.#entries.remove(key);
     if (entry === undefined || entry.revision < reading.revisionMin) return;
@@ -197,7 +212,18 @@ export class NearStore<V> {
     for (const tag of near?.tags ?? []) bytes += 2 * tag.length + TAG_BYTES;
     const expiryMs = readMs + (entry.ttlMs ?? Number.POSITIVE_INFINITY);
     const usedMs = readMs;
-    const kept = { key, read: entry, tags, bytes, readMs, expiryMs, shard, offset, usedMs };
+    const kept = {
+      key,
+      read: entry,
+      tags,
+      bytes,
+      readMs,
+      expiryMs,
+      graceMs,
+      shard,
+      offset,
+      usedMs,
+    };
     kept.bytes += this.#ports.sizeOf(entry.value, (more) => this.#entries.grow(kept, more));
     this.#entries.add(kept);
   }

@@ -17,8 +17,6 @@ const SUSPENDED_MS_MIN = 10;
 
 interface Scope {
   sinceMs: number;
-  /** Reads ignore `maxStaleMs`, because something that is built from them will be stored. */
-  readonly isStrict: boolean;
   isOver: boolean;
 }
 
@@ -33,6 +31,8 @@ export class Scopes {
   /** When the client last acquired a lock, and last ran a write whose keys it does not know. */
   #lockedMs = Number.NEGATIVE_INFINITY;
   #wroteMs = Number.NEGATIVE_INFINITY;
+  /** When each running load began, oldest first. */
+  readonly #loadsMs: number[] = [];
 
   constructor(time: Time) {
     this.#time = time;
@@ -53,19 +53,15 @@ export class Scopes {
     return this.#current !== undefined;
   }
 
-  get isStrict(): boolean {
-    return this.#current?.isStrict === true;
-  }
-
   get #current(): Scope | undefined {
     const scope = this.#storage.getStore();
     return scope?.isOver ? undefined : scope;
   }
 
   /** If `run` returns a promise, the scope ends when that settles. */
-  run<T>(run: () => T, isStrict = false): T {
+  run<T>(run: () => T): T {
     if (!this.isNeeded) return run();
-    const scope = { sinceMs: this.nowMs(), isStrict: isStrict || this.isStrict, isOver: false };
+    const scope = { sinceMs: this.nowMs(), isOver: false };
     const result = this.#storage.run(scope, run);
     if (!isPromise(result)) return result;
     return result.finally(() => {
@@ -73,16 +69,37 @@ export class Scopes {
     }) as T;
   }
 
-  /** Returns the time of a read that begins now. */
-  sinceMs(maxStaleMs: number | undefined): number {
+  /**
+   * Runs a query whose result will be stored. Until it ends, no read of this client has an earlier
+   * time, because a promise queue can run the query's reads in the scope of another request.
+   */
+  async runLoad<T>(query: () => Promise<T>): Promise<T> {
+    if (!this.isNeeded) return query();
+    const beganMs = this.nowMs();
+    this.#loadsMs.push(beganMs);
+    try {
+      return await this.run(query);
+    } finally {
+      this.#loadsMs.splice(this.#loadsMs.indexOf(beganMs), 1);
+    }
+  }
+
+  /** Returns when the current scope began, or outside a scope the current time. */
+  beganMs(): number {
     const nowMs = this.nowMs();
     const scope = this.#current;
-    if (maxStaleMs !== undefined && !scope?.isStrict) {
-      return Math.max(nowMs - maxStaleMs, this.#lockedMs);
-    }
     if (scope === undefined) return nowMs;
     if (nowMs - scope.sinceMs > SCOPE_MS_MAX) scope.sinceMs = nowMs;
-    return Math.max(scope.sinceMs, this.#lockedMs, this.#wroteMs);
+    return scope.sinceMs;
+  }
+
+  /** Returns the time of a read that begins now. */
+  sinceMs(maxStaleMs: number | undefined): number {
+    const ownMs =
+      maxStaleMs === undefined
+        ? Math.max(this.beganMs(), this.#wroteMs)
+        : this.nowMs() - maxStaleMs;
+    return Math.max(ownMs, this.#lockedMs, this.#loadsMs.at(-1) ?? ownMs);
   }
 
   /** A lock's holder must see the writes of the previous one. */

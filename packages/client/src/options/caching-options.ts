@@ -9,6 +9,20 @@ export interface LoadOptions {
    */
   readonly lock?: 'cluster' | undefined;
   /**
+   * Another process takes over the cluster lock if its holder dies or blocks its event loop for
+   * this many ms. Default: a third of the timeout, but between 300 and 2,000.
+   */
+  readonly lockTtlMs?: number | undefined;
+  /** A miss returns as soon as its loader has, without waiting until the value is stored. */
+  readonly storeInBackground?: boolean | undefined;
+  /**
+   * A call that has failed open also shares a load that began before it. That saves queries, but
+   * the result can lack a change that another process made before the call.
+   */
+  readonly shareInOutage?: boolean | undefined;
+  /** Returns a key's own tags, which it gets in addition to `tags`. */
+  tagsOf?(key: string): readonly string[];
+  /**
    * While the cluster is unavailable, calls the loader and returns its result without caching it.
    * Default: as given to `connect`.
    */
@@ -26,8 +40,8 @@ export interface LoadOptions {
    */
   readonly loadTimeoutMs?: number | undefined;
   /**
-   * Called when a load fails but its callers get the stale value. Default: one process warning for
-   * the client.
+   * Called when a load fails but its callers get the stale value, or when a store in the
+   * background is invalid. Default: one process warning for the client.
    */
   readonly onRefreshError?: ((error: unknown, key: string) => void) | undefined;
 }
@@ -39,6 +53,11 @@ export interface LoadedTtl<V> {
    * for `ttlMs`.
    */
   ttlMsOf?(value: V, key: string): number | null | undefined;
+  /**
+   * Returns further tags of a loaded value, such as one for each row of a list. The value is not
+   * stored if one of them was invalidated during its load.
+   */
+  tagsOfValue?(value: V, key: string): readonly string[];
 }
 
 /** What the loader of `getOrSetMany` has found, by key. A number stands for its decimal text. */

@@ -140,10 +140,16 @@ const loading: OptionRules<Omit<LoadOptions, 'lock'> & LoadedTtl<unknown>> = {
   loadTimeoutMs: timeoutRule,
   onRefreshError: callback,
   ttlMsOf: callback,
+  tagsOf: callback,
+  tagsOfValue: callback,
+  lockTtlMs: lockTtl,
+  storeInBackground: flag,
+  shareInOutage: flag,
 };
+const newerLoadOptions = ['tagsOfValue', 'lockTtlMs', 'storeInBackground', 'shareInOutage'];
 const loadingCall = { ttlMs: ttl, ...loading, tags, ...call, as: format };
 const getOrSet: OptionRules<GetOrSetOptions> = { ...loadingCall, lock: oneOf('cluster') };
-const getOrSetMany: OptionRules<GetOrSetManyOptions> = { ...loadingCall, tagsOf: callback };
+const getOrSetMany: OptionRules<GetOrSetManyOptions> = loadingCall;
 const near: OptionRules<NearOptions> = { maxStaleMs: wholeNumber };
 const counting: OptionRules<Omit<IncrementOptions, keyof CallOptions>> = {
   initial: counter,
@@ -256,14 +262,12 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   getEntry: table('getEntry', get, waits),
   getOrSet: {
     ...table('getOrSet', getOrSet, expires, onWrite),
-    addedLater: ['loadTimeoutMs', 'onRefreshError', 'ttlMsOf'],
+    addedLater: ['loadTimeoutMs', 'onRefreshError', 'ttlMsOf', 'tagsOf', ...newerLoadOptions],
   },
-  getOrSetMany: table(
-    'getOrSetMany',
-    getOrSetMany,
-    expires,
-    new RegExp(`${onWrite.source}|^lock$`, 'i'),
-  ),
+  getOrSetMany: {
+    ...table('getOrSetMany', getOrSetMany, expires, new RegExp(`${onWrite.source}|^lock$`, 'i')),
+    addedLater: newerLoadOptions,
+  },
   near: table('near', near, '{ maxStaleMs: 1000 }', anything),
   has: table('has', read, waits),
   delete: table('delete', remove, waits, onRemoval),

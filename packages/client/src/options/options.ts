@@ -344,10 +344,7 @@ export interface GetOrSetOptions extends CallOptions, Tagged, LoadOptions {
   readonly ttlMs?: number | null | undefined;
 }
 
-export interface GetOrSetManyOptions extends Omit<GetOrSetOptions, 'lock'> {
-  /** Returns a key's own tags, which it gets in addition to `tags`. */
-  tagsOf?(key: string): readonly string[];
-}
+export interface GetOrSetManyOptions extends Omit<GetOrSetOptions, 'lock'> {}
 
 export interface LockOptions extends CallOptions {
   /**

@@ -1,6 +1,8 @@
 /** What a client's `getOrSet` calls and near caches share. */
 import type { Calls } from '../api/calls.js';
 import { TypeChanges } from '../codecs/type-changes.js';
+import { CachedKeys, type Counts, zeroCounts } from '../loading/cached-keys.js';
+import { Loads } from '../loading/loads.js';
 import { NEAR_BYTES_MAX_DEFAULT, NearStore } from '../near/near-store.js';
 import { ParsedValues } from '../near/parsed-values.js';
 import { Scopes } from '../near/scopes.js';
@@ -8,11 +10,9 @@ import type { NearOptions } from '../options/caching-options.js';
 import type { Time } from '../platform/time.js';
 import { warnerOf } from '../platform/warnings.js';
 import { CacheOps } from './cache-ops.js';
-import { CachedKeys, type Counts, zeroCounts } from './cached-keys.js';
 import type { LockClient } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { OwnWrites } from './own-writes.js';
-import { ReadThrough } from './read-through.js';
 
 interface CachingParts extends Pick<Caching, 'calls' | 'ownWrites'> {
   readonly locks: LockClient;
@@ -29,7 +29,7 @@ export class Caching {
   readonly keys: CachedKeys = new CachedKeys(this, '');
   readonly calls: Calls;
   readonly time: Time;
-  readonly readThrough: ReadThrough;
+  readonly loads: Loads;
   readonly ownWrites: OwnWrites;
   readonly ops: CacheOps;
   readonly scopes: Scopes;
@@ -37,6 +37,7 @@ export class Caching {
   readonly typeChanges: TypeChanges = new TypeChanges();
   readonly counts: Counts = zeroCounts();
   readonly warnOfRefresh: (message: string) => void = warnerOf('CASHE_REFRESH_FAILED');
+  readonly warnOfOldCluster: (message: string) => void = warnerOf('CASHE_INVALIDATION_NOT_FINAL');
   /** One for all near namespaces, so that they share their syncs and one memory limit. */
   readonly #near: NearStore<Uint8Array>;
   #hasNear = false;
@@ -46,10 +47,10 @@ export class Caching {
     const { time } = waitQueues;
     this.calls = calls;
     this.time = time;
-    this.readThrough = new ReadThrough(locks, waitQueues);
     this.ownWrites = parts.ownWrites;
     this.ops = new CacheOps(calls, time);
     this.scopes = new Scopes(time);
+    this.loads = new Loads(locks, waitQueues, this.scopes);
     const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf: this.parsed.sizeOf };
     this.#near = new NearStore(ports, { maxBytes, maxEntries: Number.POSITIVE_INFINITY });
   }

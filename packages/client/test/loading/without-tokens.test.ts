@@ -2,51 +2,51 @@
 // process at a time, even if it fails. The test uses a stub cache and fake timers. The rest of
 // getOrSet is tested against a real node.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { Calls } from '../../src/api/calls.js';
 import type { Load } from '../../src/options/options.js';
 import { sleep } from '../../src/platform/time.js';
+import { createCaching } from '../../src/recipes/caching.js';
 import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
-import { ReadThrough } from '../../src/recipes/read-through.js';
 import { globalTime } from '../support/global-time.js';
 import { SmallCache, type SmallCaller } from '../support/small-cache.js';
 
 /** Returns a getOrSet for the key `k` of a cache that has no load tokens. */
 function getOrSetOf(cache, time) {
-  const readThrough = new ReadThrough(cache, new LockWaitQueues(time));
-  return async (load, { ttlMs, ...options }) => {
-    const loader = {
-      key: 'k',
-      tags: [],
-      read: async () => ({ entry: await cache.getEntry('k', { as: 'bytes' }) }),
-      load: async () => ({ value: Buffer.from(await load('k')), ttlMs }),
-      store: (value, how) => cache.set('k', value, how),
-    };
-    const call = { graceMs: 0, whileMs: 0, onErrorMs: 0, startCount: readThrough.startCount };
-    return readThrough.load(loader, await loader.read(), { ...call, ...options });
+  const calls = new Calls(undefined, { time, timeoutMs: 5_000 });
+  const caching = createCaching({ calls, locks: cache, waitQueues: new LockWaitQueues(time) });
+  caching.warnOfOldCluster = jest.fn();
+  caching.ops = {
+    read: async () => ({ entry: await cache.getEntry('k', { as: 'bytes' }) }),
+    store: (key, value, how) => cache.set(key, value, how),
   };
+  const codec = { encode: (_key, value) => Buffer.from(value), decode: (_key, { bytes }) => bytes };
+  return async (load, options) =>
+    (await caching.keys.getOrSet(['k'], { options, load, ...codec }))[0];
 }
 
-it('callers join a hung load for one minute, then start a new one', async () => {
-  let nowMs = 0;
-  const empty = {
-    getEntry: async () => undefined,
-    set: async () => ({ revision: 1, applied: true }),
-    delete: async () => false,
-  };
+beforeEach(() => {
+  jest.useFakeTimers();
+});
+afterEach(() => {
+  jest.useRealTimers();
+});
+
+it('callers with short timeouts join a hung load for a second, then start a new one', async () => {
   const loads: string[] = [];
-  const getOrSet = getOrSetOf(empty, { ...globalTime, nowMs: () => nowMs });
-  const getOrLoad = (name: string, value: Promise<string>): Promise<Uint8Array | undefined> => {
+  const getOrSet = getOrSetOf(new SmallCache().caller(), globalTime);
+  const getOrLoad = async (name: string, value: Promise<string>) => {
     const load = (): Promise<string> => {
       loads.push(name);
       return value;
     };
-    return getOrSet(load, { deadlineMs: nowMs + 20, failsOpen: false });
+    const call = getOrSet(load, { timeoutMs: 20 }).then(String, ({ code }) => code);
+    await jest.advanceTimersByTimeAsync(900);
+    return call;
   };
   const never = new Promise<string>(() => undefined);
-  await expect(getOrLoad('first', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
-  nowMs = 59_999;
-  await expect(getOrLoad('second', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
-  nowMs = 60_000;
-  expect(await getOrLoad('third', Promise.resolve('v'))).toEqual(Buffer.from('v'));
+  expect(await getOrLoad('first', never)).toBe('DEADLINE_EXCEEDED');
+  expect(await getOrLoad('second', never)).toBe('DEADLINE_EXCEEDED');
+  expect(await getOrLoad('third', Promise.resolve('v'))).toBe('v');
   expect(loads).toEqual(['first', 'third']);
 });
 
@@ -62,7 +62,7 @@ it('a caller that aborts during the initial read does not wait for the load', as
     delete: async () => false,
   };
   const never = (): Promise<string> => new Promise(() => undefined);
-  const waiting = { deadlineMs: globalTime.nowMs() + 60_000, failsOpen: false };
+  const waiting = { timeoutMs: 60_000 };
   const left = getOrSetOf(leaving, globalTime)(never, { signal, ...waiting });
   await expect(left).rejects.toMatchObject({ code: 'ABORTED' });
 });
@@ -73,12 +73,8 @@ describe('a load under the cluster-wide lock', () => {
   let loads: string[];
 
   beforeEach(() => {
-    jest.useFakeTimers();
     cluster = new SmallCache();
     loads = [];
-  });
-  afterEach(() => {
-    jest.useRealTimers();
   });
 
   /** Calls getOrSet as a separate process would. */
@@ -93,7 +89,7 @@ describe('a load under the cluster-wide lock', () => {
       return load(key);
     };
     const options = { ttlMs: 600_000, lock: 'cluster' } as const;
-    const waiting = { deadlineMs: time.nowMs() + waitMs, failsOpen: false };
+    const waiting = { timeoutMs: waitMs };
     const value = getOrSetOf(caller, time)(loaded, { ...options, ...waiting });
     return value.then((bytes) => bytes && Buffer.from(bytes).toString());
   }

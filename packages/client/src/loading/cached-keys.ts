@@ -1,0 +1,128 @@
+/**
+ * The cached reads of a client, a namespace or a cached function. They take full keys and
+ * validated options.
+ */
+import { nearRead } from '@cashe/codec/api';
+import type { CacheStats, NearOptions } from '../options/caching-options.js';
+import { optionTables } from '../options/known-options.js';
+import type { Entry, ReadOptions } from '../options/options.js';
+import type { Caching } from '../recipes/caching.js';
+import { Caller } from './caller.js';
+import { KeyReader } from './key-reader.js';
+import { LoadCall } from './load-call.js';
+import { type Loader, LoaderSource } from './loader-source.js';
+import { type Found, type Source, usable } from './source.js';
+
+export type Counts = { -readonly [Name in keyof CacheStats]: number };
+
+export function zeroCounts(): Counts {
+  return { localHits: 0, hits: 0, misses: 0, loads: 0, loadErrors: 0 };
+}
+
+export class CachedKeys {
+  readonly counts: Counts = zeroCounts();
+  readonly prefix: string;
+  readonly reader: KeyReader;
+  readonly #caching: Caching;
+
+  constructor(caching: Caching, prefix: string, near?: NearOptions) {
+    this.#caching = caching;
+    this.prefix = prefix;
+    this.reader = new KeyReader(caching, prefix, near);
+  }
+
+  async get(
+    keys: readonly string[],
+    options: ReadOptions,
+  ): Promise<(Entry<Uint8Array> | undefined)[]> {
+    const policy = this.#caching.calls.policy(options, keys[0], optionTables.get);
+    const reading = {
+      policy,
+      options,
+      graceMs: 0,
+      queryOf: () => nearRead,
+      failsOpenOn: () => false,
+    };
+    return (await this.reader.find(keys, reading)).map((found) => {
+      this.#countRead(found, found?.entry !== undefined);
+      return found?.entry;
+    });
+  }
+
+  getOrSet<V, T>(keys: readonly string[], loader: Loader<V, T>): T[] | Promise<T[]> {
+    return this.getOrLoad(keys, new LoaderSource(this.prefix, loader));
+  }
+
+  /** Returns at once if all the values are in memory. See `KeyReader.find` for `sinceMsMin`. */
+  getOrLoad<T>(
+    keys: readonly string[],
+    source: Source<T>,
+    sinceMsMin?: number,
+  ): T[] | Promise<T[]> {
+    const call = new LoadCall(this.#caching, this, source, keys[0]);
+    const reads = this.reader.find(keys, call, sinceMsMin);
+    if (Array.isArray(reads)) return this.#answer(keys, reads, call);
+    return reads.then((found) => this.#answer(keys, found, call));
+  }
+
+  #answer<T>(keys: readonly string[], reads: Found[], call: LoadCall<T>): T[] | Promise<T[]> {
+    const values: T[] = [];
+    for (const found of reads) call.source.check?.(found);
+    for (const key of keys) {
+      const fresh = usable(reads[values.length], call.graceMs);
+      const answer = fresh && call.decoded(key, fresh);
+      if (answer?.status !== 'fulfilled') return this.#load(keys, reads, call, values);
+      this.#countRead(reads[values.length], true);
+      values.push(answer.value);
+    }
+    return values;
+  }
+
+  /** Continues after the first `values`, which were hits. */
+  async #load<T>(
+    keys: readonly string[],
+    reads: Found[],
+    call: LoadCall<T>,
+    values: T[],
+  ): Promise<T[]> {
+    const rest = keys.slice(values.length);
+    const answers = new Map<string, PromiseSettledResult<T>>();
+    const needed = new Map<string, Found>();
+    /** Returns false if the cached value cannot be decoded. */
+    const take = (key: string, found: Found): boolean => {
+      const cached = usable(found, call.graceMs, call.options.staleWhileRevalidateMs);
+      const answer = cached && call.decoded(key, cached);
+      if (answer?.status === 'rejected') return false;
+      if (answer !== undefined) answers.set(key, answer);
+      if (usable(found, call.graceMs) === undefined) needed.set(key, found);
+      this.#countRead(found, answer !== undefined);
+      return true;
+    };
+    const unreadable = rest.filter((key, at) => !take(key, reads[values.length + at]));
+    if (unreadable.length > 0) {
+      const again = await call.readAgain(unreadable, call.deadlineMs).catch((error: unknown) => {
+        if (call.failsOpenOn(error)) return [];
+        throw error;
+      });
+      for (const [at, key] of unreadable.entries()) if (!take(key, again[at])) take(key, undefined);
+    }
+    const caller = new Caller(this.#caching.loads, call, answers);
+    for (const [key, found] of needed) caller.add(key, found);
+    await caller.run();
+    for (const key of rest) {
+      const answer = answers.get(key)!;
+      if (answer.status === 'rejected') throw answer.reason;
+      values.push(answer.value);
+    }
+    return values;
+  }
+
+  #countRead(found: Found, isHit: boolean): void {
+    this.count(found?.isLocal ? 'localHits' : isHit ? 'hits' : 'misses', 1);
+  }
+
+  count(name: keyof Counts, keyCount: number): void {
+    this.counts[name] += keyCount;
+    this.#caching.counts[name] += keyCount;
+  }
+}

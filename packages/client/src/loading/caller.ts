@@ -1,0 +1,198 @@
+/**
+ * A call that has found no fresh value for some of its keys. It waits for the loads that may serve
+ * it, and otherwise starts one, at most once. See docs/internals/caching.md#sharing-loads.
+ */
+import { watchSignal } from '../api/callers.js';
+import { CasheError } from '../core/error.js';
+import { Load, type Outcome, SHARED_MS_MAX } from './load.js';
+import type { LoadCall } from './load-call.js';
+import type { Loads } from './loads.js';
+import { type Found, type Result, usable } from './source.js';
+
+/** With this many queries of a key running, the next one starts when one of them ends. */
+const QUERIES_PER_KEY_MAX = 2;
+/** It starts anyway when it has waited this much longer than the key's last query took. */
+const OVERDUE_MS_MAX = 5_000;
+
+interface Miss {
+  readonly found: Found;
+  /** The loads that it waits for. Their key and named tags were valid when the call began. */
+  readonly joined: Set<Load>;
+  /** A result that is still being stored. */
+  unstored?: Result;
+}
+
+export class Caller<T> {
+  readonly call: LoadCall<T>;
+  readonly #loads: Loads;
+  readonly #beganMs: number;
+  readonly #deadlineMs: number;
+  readonly #answers: Map<string, PromiseSettledResult<T>>;
+  readonly #misses = new Map<string, Miss>();
+  /** The keys whose stale values are returned, and which a load is to replace. */
+  readonly #refreshes = new Map<string, Found>();
+  #own: Load | undefined;
+  /** Sharing has failed, so the call runs its own query without waiting for others. */
+  #isAlone = false;
+  #wake: (() => void) | undefined;
+
+  constructor(loads: Loads, call: LoadCall<T>, answers: Map<string, PromiseSettledResult<T>>) {
+    this.call = call;
+    this.#loads = loads;
+    this.#answers = answers;
+    this.#beganMs = loads.time.nowMs();
+    const { loadTimeoutMs } = call.options;
+    this.#deadlineMs =
+      loadTimeoutMs === undefined ? call.deadlineMs : this.#beganMs + loadTimeoutMs;
+  }
+
+  add(key: string, found: Found): void {
+    const { backoff } = this.#loads;
+    if (this.#answers.has(key)) {
+      const isPaused = backoff.isPaused(key, found!.entry!.revision, this.#beganMs);
+      const isLoading = this.#loadsOf(key).some((load) => load.mayServe(key, this.call, found));
+      if (!isPaused && !isLoading && !this.#isCrowded(key)) this.#refreshes.set(key, found);
+      return;
+    }
+    this.#misses.set(key, { found, joined: new Set() });
+    this.#loads.addWaiter(key, this);
+  }
+
+  /** Resolves when each key has its answer. A load continues after that, to fill the cache. */
+  async run(): Promise<void> {
+    const { time } = this.#loads;
+    const { signal } = this.call.options;
+    const unwatch = signal && watchSignal(signal, () => this.wake());
+    for (let hasWaited = false; !signal?.aborted; hasWaited = true) {
+      const wakeMs = Math.min(this.#plan(hasWaited), this.#deadlineMs);
+      if (this.#misses.size === 0) break;
+      await new Promise<void>((resolve) => {
+        const cancel = time.after(Math.ceil(wakeMs - time.nowMs()), resolve);
+        this.#wake = () => resolve(cancel());
+      });
+      if (this.#misses.size === 0 || time.nowMs() >= this.#deadlineMs) break;
+    }
+    unwatch?.();
+    for (const [key, { unstored }] of this.#misses) {
+      const hasValue = unstored !== undefined && !signal?.aborted;
+      this.#settle(key, hasValue ? this.call.decoded(key, unstored) : this.#givenUp(key));
+    }
+  }
+
+  wake(): void {
+    this.#wake?.();
+  }
+
+  /** Starts the call's own load if it is due. Otherwise returns when it will be. */
+  #plan(hasWaited: boolean): number {
+    if (this.#own !== undefined) return Number.POSITIVE_INFINITY;
+    const nowMs = this.#loads.time.nowMs();
+    const keys = new Map(this.#refreshes);
+    let startMs = keys.size > 0 ? nowMs : Number.POSITIVE_INFINITY;
+    for (const [key, { found, joined, unstored }] of this.#misses) {
+      if (unstored !== undefined) continue;
+      const shared = this.#loadsOf(key).findLast(
+        (load) => joined.has(load) || load.mayServe(key, this.call, found),
+      );
+      if (shared !== undefined) joined.add(shared);
+      const waitedMs = shared === undefined ? this.#nextQueryMs(key) : this.#hungMs(key, shared);
+      const dueMs = this.#isAlone ? nowMs : waitedMs;
+      startMs = Math.min(startMs, dueMs);
+      // The loader runs only once, so it also gets the keys that another load might fail to bring.
+      if (dueMs <= nowMs || !shared?.isSureToServe(this.call)) keys.set(key, found);
+    }
+    if (startMs > nowMs) return startMs;
+    const limits = { deadlineMs: this.#deadlineMs, isRefresh: this.#misses.size === 0 };
+    this.#own = new Load(this.#loads, this.call, keys, limits);
+    void this.#own.run({ readsAgain: hasWaited, locks: !this.#isAlone });
+    return Number.POSITIVE_INFINITY;
+  }
+
+  #loadsOf(key: string): Load[] {
+    const sinceMs = this.#beganMs - Math.max(SHARED_MS_MAX, this.call.options.loadTimeoutMs ?? 0);
+    return this.#loads.of(key)?.loads.filter(({ queryBeganMs }) => queryBeganMs > sinceMs) ?? [];
+  }
+
+  #queryCountOf(key: string): number {
+    return this.#loadsOf(key).filter((load) => load.isQuerying).length;
+  }
+
+  #isCrowded(key: string): boolean {
+    return this.#queryCountOf(key) >= QUERIES_PER_KEY_MAX;
+  }
+
+  /** A call waits for half of the time that its query will not need, or a tenth if that is unknown. */
+  #nextQueryMs(key: string): number {
+    if (!this.#isCrowded(key)) return this.#beganMs;
+    const timeoutMs = this.#deadlineMs - this.#beganMs;
+    const queryMs = this.#loads.of(key)?.queryMs;
+    const fits = queryMs !== undefined && queryMs < timeoutMs;
+    const waitMs = fits ? (timeoutMs - queryMs) / 2 : timeoutMs / 10;
+    return this.#beganMs + Math.min(waitMs, (queryMs ?? 0) + OVERDUE_MS_MAX);
+  }
+
+  /**
+   * When the call gives up on a shared load, if it then has a quarter of its time left. The limit
+   * doubles with each running query, because the database may only be slow.
+   */
+  #hungMs(key: string, load: Load): number {
+    const timeoutMs = this.#deadlineMs - this.#beganMs;
+    const limitMs = Math.max(load.limitMs, Math.min(timeoutMs, SHARED_MS_MAX));
+    const hungMs = load.queryBeganMs + limitMs * 2 ** (this.#queryCountOf(key) - 1);
+    const hasTime = hungMs < this.#deadlineMs - timeoutMs / 4;
+    return load.isQuerying && hasTime ? hungMs : Number.POSITIVE_INFINITY;
+  }
+
+  /** Takes the outcome if it is current for this call. */
+  offer(key: string, load: Load, outcome: Outcome): void {
+    const miss = this.#misses.get(key)!;
+    const isOwn = load === this.#own;
+    // A call that runs its loader waits for it, because that may use the request's resources.
+    if (!isOwn && this.#own !== undefined && !miss.joined.has(load)) return;
+    if (!isOwn && load.isPrivate) return this.#goAlone();
+    const isCurrent =
+      this.call.tick < outcome.tick || (outcome.servesJoined && miss.joined.has(load));
+    if (!isOwn && !isCurrent) return;
+    if ('error' in outcome) return this.#settle(key, this.#failed(key, outcome.error));
+    if (outcome.waitsForStore?.(this.call)) {
+      miss.unstored = outcome.result;
+      miss.joined.add(load);
+      return;
+    }
+    const answer = this.call.decoded(key, outcome.result);
+    // Another caller's codec may differ from this one's.
+    if (answer.status === 'rejected' && this.#own === undefined) this.#goAlone();
+    else this.#settle(key, answer);
+  }
+
+  #goAlone(): void {
+    this.#isAlone = true;
+    for (const miss of this.#misses.values()) delete miss.unstored;
+    this.wake();
+  }
+
+  #settle(key: string, answer: PromiseSettledResult<T>): void {
+    this.#answers.set(key, answer);
+    this.#misses.delete(key);
+    this.#loads.removeWaiter(key, this);
+    if (this.#misses.size === 0) this.wake();
+  }
+
+  #failed(key: string, reason: unknown): PromiseSettledResult<T> {
+    const { graceMs, options } = this.call;
+    const stale = usable(this.#misses.get(key)!.found, graceMs, options.staleIfErrorMs);
+    return stale === undefined ? { status: 'rejected', reason } : this.call.decoded(key, stale);
+  }
+
+  #givenUp(key: string): PromiseSettledResult<T> {
+    const { loadTimeoutMs, signal } = this.call.options;
+    const details = { outcome: 'notCommitted', key, cause: signal?.reason } as const;
+    if (signal?.aborted) {
+      return this.#failed(key, new CasheError('ABORTED', 'the call was aborted', details));
+    }
+    const blockedBy = (this.#own ?? this.#loadsOf(key).at(-1))?.blockedBy;
+    const advice = `${loadTimeoutMs ? 'raise' : 'set'} loadTimeoutMs to wait longer`;
+    const message = `the value was not loaded in time${blockedBy ? `: ${blockedBy}` : ''}; ${advice}`;
+    return this.#failed(key, new CasheError('DEADLINE_EXCEEDED', message, details));
+  }
+}

@@ -1,0 +1,99 @@
+/** Reads keys from the memory of this process if they are near, and otherwise from the cluster. */
+import type { CacheRead } from '@cashe/codec/api';
+import type { CallPolicy } from '../api/callers.js';
+import type { NearStore } from '../near/near-store.js';
+import type { NearOptions } from '../options/caching-options.js';
+import type { Lookup } from '../recipes/cache-ops.js';
+import type { Caching } from '../recipes/caching.js';
+import { withSharedSignal } from './shared-signal.js';
+import { type Found, usable } from './source.js';
+
+/** A call reads this many keys from the cluster at a time, so that it fits the client's queue. */
+const KEYS_AT_ONCE = 4096;
+
+export interface Reading {
+  readonly policy: CallPolicy;
+  readonly options: { readonly signal?: AbortSignal | undefined };
+  readonly graceMs: number;
+  queryOf(key: string): CacheRead;
+  failsOpenOn(error: unknown): boolean;
+}
+
+export class KeyReader {
+  readonly #caching: Caching;
+  readonly #near: NearStore<Uint8Array> | undefined;
+  readonly #maxStaleMs: number | undefined;
+
+  constructor(caching: Caching, prefix: string, near: NearOptions | undefined) {
+    this.#caching = caching;
+    this.#near = near && caching.nearStoreFor(prefix);
+    this.#maxStaleMs = near?.maxStaleMs;
+  }
+
+  /** If so, the bytes that the reads return are shared with later reads. */
+  get isNear(): boolean {
+    return this.#near !== undefined;
+  }
+
+  /**
+   * Returns at once if all the values are in memory, and need no sync. The reads see all writes
+   * before `sinceMsMin`, even if their scope is older.
+   */
+  find(
+    keys: readonly string[],
+    reading: Reading,
+    sinceMsMin: number = Number.NEGATIVE_INFINITY,
+  ): Found[] | Promise<Found[]> {
+    const near = this.#near;
+    if (near === undefined) {
+      return withSharedSignal(reading.options.signal, (signal) =>
+        readAll(keys, (key) => this.#read(key, reading, signal)),
+      );
+    }
+    const { scopes } = this.#caching;
+    const sinceMs = Math.max(scopes.sinceMs(this.#maxStaleMs), sinceMsMin);
+    if (this.#maxStaleMs !== undefined) near.keepWithin(this.#maxStaleMs);
+    const local = (key: string): Found => {
+      const kept = near.lookUp(key, sinceMs);
+      return usable(kept, reading.graceMs) && kept;
+    };
+    const found = keys.map(local);
+    if (!found.includes(undefined)) return found;
+    // The scope's later reads will need the other shards.
+    if (scopes.isInside) near.syncAll(sinceMs);
+    return withSharedSignal(reading.options.signal, (signal) => {
+      const confirm = near.confirmer(sinceMs, { deadlineMs: reading.policy.deadlineMs, signal });
+      return readAll(keys, (key, at) => {
+        const afterSync = (): Found | Promise<Found> =>
+          local(key) ?? this.#read(key, reading, signal);
+        return found[at] ?? confirm(key)?.then(afterSync) ?? afterSync();
+      });
+    });
+  }
+
+  #read(key: string, reading: Reading, signal: AbortSignal | undefined): Promise<Found> {
+    return this.fetch(key, reading.queryOf(key), reading.policy, signal).catch((error: unknown) => {
+      if (reading.failsOpenOn(error)) return undefined;
+      throw error;
+    });
+  }
+
+  /** Reads from the cluster, and keeps the value if it is near. */
+  fetch(key: string, query: CacheRead, policy: CallPolicy, signal?: AbortSignal): Promise<Lookup> {
+    const read = (): Promise<Lookup> => this.#caching.ops.read(key, query, policy, signal);
+    return this.#near?.fetch(key, read) ?? read();
+  }
+}
+
+export async function readAll(
+  keys: readonly string[],
+  read: (key: string, at: number) => Found | Promise<Found>,
+): Promise<Found[]> {
+  if (keys.length === 1) return [await read(keys[0]!, 0)];
+  const found: Found[] = [];
+  while (found.length < keys.length) {
+    const part = keys.slice(found.length, found.length + KEYS_AT_ONCE);
+    found.push(...(await Promise.all(part.map(async (key, at) => read(key, found.length + at)))));
+  }
+  return found;
+}

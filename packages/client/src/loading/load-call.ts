@@ -1,0 +1,187 @@
+/** The limits of one `getOrSet` call, and the requests to the cluster that are made for it. */
+import {
+  type CacheRead,
+  coarsenTags,
+  nearRead,
+  printable,
+  quoted,
+  TAGS_MAX,
+} from '@cashe/codec/api';
+import { type CallPolicy, isUnavailable } from '../api/callers.js';
+import { CasheError } from '../core/error.js';
+import { hasTtl, invalid, optionTables } from '../options/known-options.js';
+import type { GetOrSetOptions, SetResult } from '../options/options.js';
+import type { Caching } from '../recipes/caching.js';
+import type { CachedKeys } from './cached-keys.js';
+import { type Reading, readAll } from './key-reader.js';
+import { type Found, graceMsOf, type Read, type Result, type Source, usable } from './source.js';
+
+export class LoadCall<T> implements Reading {
+  readonly source: Source<T>;
+  readonly options: GetOrSetOptions;
+  /** When the call began, on the clock of `Loads.tick`. */
+  readonly tick: number;
+  readonly deadlineMs: number;
+  readonly timeoutMs: number;
+  readonly graceMs: number;
+  /** That of the first read. */
+  readonly policy: CallPolicy;
+  readonly #failsOpen: boolean;
+  readonly #caching: Caching;
+  readonly #keys: CachedKeys;
+  #tags: Map<string, readonly string[]> | undefined;
+
+  constructor(caching: Caching, keys: CachedKeys, source: Source<T>, key: string | undefined) {
+    const { options } = source;
+    this.source = source;
+    this.options = options;
+    this.graceMs = graceMsOf(options);
+    if (this.graceMs > 0 && !hasTtl(options)) {
+      throw invalid('getOrSet needs ttlMs to know when a value is stale');
+    }
+    const { deadlineMs, failsOpen } = caching.calls.policy(options, key, optionTables.getOrSet);
+    this.tick = caching.loads.tick();
+    this.deadlineMs = deadlineMs;
+    this.timeoutMs = Math.max(1, deadlineMs - caching.time.nowMs());
+    // A read that fails open leaves half of the time to a loader that has none of its own.
+    const keptMs = failsOpen && options.loadTimeoutMs === undefined ? this.timeoutMs / 2 : 0;
+    this.policy = { deadlineMs: deadlineMs - keptMs, isStale: false, failsOpen: false };
+    this.#failsOpen = failsOpen;
+    this.#caching = caching;
+    this.#keys = keys;
+  }
+
+  /** The tags that the key's first read has named. */
+  tagsOf(key: string): readonly string[] {
+    this.#tags ??= new Map();
+    const tags = this.#tags.get(key) ?? this.source.tagsOf(key);
+    this.#tags.set(key, tags);
+    return tags;
+  }
+
+  queryOf(key: string): CacheRead {
+    // Only the response to a near read has the shard and the tags, which a check needs.
+    const near = this.#keys.reader.isNear || this.source.check !== undefined;
+    return { load: true, tags: this.tagsOf(key), staleWithinMs: this.graceMs, near };
+  }
+
+  failsOpenOn(error: unknown): boolean {
+    return this.#failsOpen && error instanceof CasheError && isUnavailable(error);
+  }
+
+  decoded(key: string, result: Result): PromiseSettledResult<T> {
+    try {
+      return { status: 'fulfilled', value: this.source.decode(key, result) };
+    } catch (reason) {
+      return { status: 'rejected', reason };
+    }
+  }
+
+  /** The limit on each later request. The default is the client's. */
+  get #requestMs(): number | undefined {
+    return this.options.loadTimeoutMs === undefined ? undefined : this.timeoutMs;
+  }
+
+  get #requestPolicy(): CallPolicy {
+    const limits = { timeoutMs: this.#requestMs, failOpen: false };
+    return this.#caching.calls.policy(limits, undefined, optionTables.get);
+  }
+
+  /** For a request before the query. A call that fails open keeps half of its time for the query. */
+  requestDeadlineMs(loadDeadlineMs: number): number {
+    const nowMs = this.#caching.time.nowMs();
+    const leftMs = (loadDeadlineMs - nowMs) / (this.#failsOpen ? 2 : 1);
+    return nowMs + Math.min(this.#requestMs ?? leftMs, leftMs);
+  }
+
+  /** Reads from the cluster. A value that the call cannot decode is deleted. */
+  readAgain(keys: readonly string[], loadDeadlineMs?: number): Promise<Found[]> {
+    const policy =
+      this.#failsOpen && loadDeadlineMs !== undefined
+        ? { ...this.policy, deadlineMs: this.requestDeadlineMs(loadDeadlineMs) }
+        : this.#requestPolicy;
+    const read = async (key: string): Promise<[Read, isReadable: boolean]> => {
+      const found = await this.#keys.reader.fetch(key, this.queryOf(key), policy);
+      this.source.check?.(found);
+      const result = usable(found, 0, Number.POSITIVE_INFINITY);
+      return [found, result === undefined || this.decoded(key, result).status === 'fulfilled'];
+    };
+    return readAll(keys, async (key) => {
+      const [found, isReadable] = await read(key);
+      if (isReadable) return found;
+      await this.remove(key, found.entry!.revision);
+      const [next, isNextReadable] = await read(key);
+      // If another version of the application has written the key again, nothing is stored.
+      return isNextReadable ? next : undefined;
+    });
+  }
+
+  async query(
+    keys: readonly string[],
+    group: number | undefined,
+  ): Promise<(key: string) => Result> {
+    this.#keys.count('loads', keys.length);
+    try {
+      return await this.source.query(keys, group);
+    } catch (error) {
+      this.#keys.count('loadErrors', keys.length);
+      throw error;
+    }
+  }
+
+  async store(key: string, found: Read, result: Result): Promise<SetResult> {
+    const { loads, ops } = this.#caching;
+    const { reader } = this.#keys;
+    const options = {
+      ttlMs: result.ttlMs,
+      ifRevision: found.entry?.revision ?? 0,
+      tags: coarsenTags(result.tags, TAGS_MAX),
+      timeoutMs: this.#requestMs,
+    };
+    const graceMs = found.coversLateTags && this.graceMs > 0 ? result.graceMs : undefined;
+    const stored = loads.quietly(() =>
+      ops.store(key, result.bytes!, options, found.token, graceMs),
+    );
+    if (!reader.isNear || found.token === undefined) return stored;
+    // Only a read returns the value's position. If it fails, the next call reads again.
+    await Promise.allSettled([stored, reader.fetch(key, nearRead, this.#requestPolicy)]);
+    return stored;
+  }
+
+  /** Whether the cluster confirms that nothing has invalidated a result that it has not stored. */
+  async confirm(key: string, { coversLateTags, token }: Read, result: Result): Promise<boolean> {
+    if (!coversLateTags || token === undefined || this.source.sharing !== undefined) return false;
+    const tags = coarsenTags(result.tags, TAGS_MAX);
+    return this.#caching.ops.confirm(key, token, tags, this.#requestPolicy).catch(() => false);
+  }
+
+  async tokenFor(key: string, tags: readonly string[]): Promise<string | undefined> {
+    const query = { ...this.queryOf(key), tags };
+    return (await this.#caching.ops.read(key, query, this.#requestPolicy)).token;
+  }
+
+  remove(key: string, ifRevision: number): Promise<boolean> {
+    const { loads } = this.#caching;
+    return loads.quietly(() => loads.locks.delete(key, { ifRevision, timeoutMs: this.#requestMs }));
+  }
+
+  warnOfOldCluster(message: string): void {
+    this.#caching.warnOfOldCluster(message);
+  }
+
+  /** Reports a failure that no caller sees. */
+  report(error: unknown, key: string): void {
+    if (error instanceof CasheError && error.code === 'CLOSED') return;
+    const { onRefreshError } = this.options;
+    const warn = (cause: unknown): void => {
+      const reason = cause instanceof Error ? `: ${printable(cause.message)}` : '';
+      const advice = 'handle such errors with onRefreshError';
+      this.#caching.warnOfRefresh(`getOrSet could not refresh ${quoted(key)}${reason}; ${advice}`);
+    };
+    if (onRefreshError === undefined) warn(error);
+    else
+      Promise.resolve(key.slice(this.#keys.prefix.length))
+        .then((own) => onRefreshError(error, own))
+        .catch(warn);
+  }
+}

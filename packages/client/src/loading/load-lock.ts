@@ -1,0 +1,144 @@
+/** The lock of `getOrSet` with `lock: 'cluster'`, as one process uses it for one load. */
+import { hashTag } from '@cashe/codec/api';
+import type { Lock } from '../options/options.js';
+import { RetryDelays, type Time } from '../platform/time.js';
+import { randomId } from '../platform/unpatched.js';
+import {
+  isLockQuotaError,
+  LOCK_TTL_MS_DEFAULT,
+  type LockClient,
+  tryToAcquire,
+} from '../recipes/lock.js';
+import type { LockWaiter } from '../recipes/lock-wait-queue.js';
+import type { LoadCall } from './load-call.js';
+import type { Loads } from './loads.js';
+import type { Found, Read } from './source.js';
+
+/**
+ * The lock of a holder that has died must expire while its waiters still have time to load. So its
+ * default TTL is a third of the call's time, within these limits.
+ */
+const TTL_MS_MIN = 300;
+const TTL_MS_MAX = 2_000;
+/** The waiters poll more often than this, so they all see that a load has stored nothing. */
+const NO_VALUE_TTL_MS = 2_000;
+/** A shorter load that met no other process probably has no waiters. */
+const CONTENDED_MS_MIN = 100;
+/** A waiter reads the key at least this often within its timeout, to notice invalidations. */
+const READS_MIN = 8;
+
+const LOCK_HELD = 'another process holds the lock and is still loading the value';
+
+export class LoadLock {
+  readonly #client: LockClient;
+  readonly #time: Time;
+  readonly #signal: AbortSignal | undefined;
+  /** It has the slot of the key, so that a tag's invalidation removes both atomically. */
+  readonly #lockKey: string;
+  readonly #claim: Parameters<typeof tryToAcquire>[2];
+  readonly #hasToken: boolean;
+  readonly #beganMs: number;
+  readonly #timeoutMs: number;
+  readonly #waiter: LockWaiter;
+  readonly #delays: RetryDelays;
+  /** Each invalidation that the waiter has seen adds one. */
+  readonly #generations: Set<string | undefined>;
+  #lock: Lock | undefined;
+  #blockedBy: string | undefined;
+  #hasWaited = false;
+
+  constructor(
+    { locks, time, waitQueues }: Loads,
+    call: LoadCall<unknown>,
+    { key, found }: { readonly key: string; readonly found: Read },
+    deadlineMs: number,
+  ) {
+    const { lockTtlMs, signal } = call.options;
+    this.#client = locks;
+    this.#time = time;
+    this.#signal = signal;
+    this.#lockKey = `loading:${hashTag(key) === key ? `{${key}}` : key}`;
+    this.#hasToken = found.token !== undefined;
+    this.#beganMs = time.nowMs();
+    this.#timeoutMs = deadlineMs - this.#beganMs;
+    const shortMs = Math.min(Math.max(Math.round(this.#timeoutMs / 3), TTL_MS_MIN), TTL_MS_MAX);
+    // Without a token, a value with tags is kept only if its lock outlasts the load.
+    const ttlMs = lockTtlMs ?? (this.#hasToken ? shortMs : LOCK_TTL_MS_DEFAULT);
+    this.#claim = { owner: randomId(), ttlMs, time, tags: call.tagsOf(key) };
+    this.#waiter = waitQueues.createWaiter(this.#lockKey, signal);
+    this.#delays = new RetryDelays(time, signal);
+    this.#generations = new Set([found.generation]);
+  }
+
+  /** Why the last attempt did not get the lock. */
+  get blockedBy(): string | undefined {
+    return this.#blockedBy;
+  }
+
+  get #leftMs(): number {
+    return this.#beganMs + this.#timeoutMs - this.#time.nowMs();
+  }
+
+  /**
+   * Returns whether this process should load: it has the lock, or a holder had nothing to store, in
+   * which case the waiters would only repeat that load in turn.
+   */
+  async mayLoad(deadlineMs: number): Promise<boolean> {
+    const limits = { deadlineMs, signal: undefined, wasHeld: this.#hasWaited };
+    try {
+      this.#lock = await tryToAcquire(this.#client, this.#lockKey, this.#claim, limits);
+    } catch (error) {
+      if (isLockQuotaError(error)) this.#blockedBy = error.message;
+      throw error;
+    }
+    const mayLoad = this.#lock !== undefined || (await this.#hasNoValue());
+    this.#blockedBy = mayLoad ? undefined : LOCK_HELD;
+    // Leave the queue before loading, so that the next local waiter is woken when the lock is free.
+    if (mayLoad) this.#waiter.end();
+    return mayLoad;
+  }
+
+  async #hasNoValue(): Promise<boolean> {
+    const options = { as: 'string', failOpen: true } as const;
+    // The mark is only a hint, which a role may not be allowed to read.
+    const read = this.#client.getEntry(`${this.#lockKey}:no-value`, options);
+    return read.then(Boolean, () => false);
+  }
+
+  /**
+   * While a key is invalidated again and again, no holder can store it. A waiter that has seen two
+   * invalidations therefore keeps half of its time for its own query.
+   */
+  isFutile(found: Found): boolean {
+    if (this.#generations.size < 3) this.#generations.add(found?.generation);
+    const isLate = this.#leftMs - this.#timeoutMs / READS_MIN < this.#timeoutMs / 2;
+    if (this.#generations.size < 3 || !isLate) return false;
+    this.#waiter.end();
+    return true;
+  }
+
+  /** Waits until another attempt is worthwhile. Returns false if the call has ended. */
+  async wait(): Promise<boolean> {
+    this.#hasWaited = true;
+    // No event reports that the lock quota has room again.
+    const delays = this.#blockedBy === LOCK_HELD ? this.#waiter : this.#delays;
+    await delays.next(Math.ceil(Math.min(this.#leftMs, this.#timeoutMs / READS_MIN)));
+    return this.#leftMs > 0 && !this.#signal?.aborted;
+  }
+
+  /** Notifies the waiters that the load has found nothing that the cluster could store. */
+  markNoValue(): void {
+    const isBrief = this.#time.nowMs() - this.#beganMs < CONTENDED_MS_MIN;
+    if (this.#lock === undefined || !this.#hasToken || (isBrief && !this.#hasWaited)) return;
+    // Without the mark, the next holder loads and tries to write it.
+    this.#client
+      .set(`${this.#lockKey}:no-value`, '', { ttlMs: NO_VALUE_TTL_MS })
+      .catch(() => false);
+  }
+
+  /** Returns whether the lock was held until now. If the release fails, the lock expires. */
+  async release(): Promise<boolean> {
+    this.#waiter.end();
+    return (await this.#lock?.release().catch(() => false)) === true;
+  }
+}

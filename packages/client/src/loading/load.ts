@@ -1,0 +1,318 @@
+/**
+ * One load, from its start to its end. It waits for the cluster lock, runs one query for its keys,
+ * stores the results, and offers them to the callers that wait for those keys. See
+ * docs/internals/caching.md#sharing-loads.
+ */
+import { CasheError, type CasheErrorCode } from '../core/error.js';
+import { isLockQuotaError } from '../recipes/lock.js';
+import type { LoadCall } from './load-call.js';
+import { LoadLock } from './load-lock.js';
+import type { Loads } from './loads.js';
+import { type Found, type Read, type Result, usable } from './source.js';
+import { storeInOldCluster } from './without-tokens.js';
+
+/** A query counts as hung after this long, unless `loadTimeoutMs` allows more. */
+export const SHARED_MS_MAX = 60_000;
+/** It never counts as hung before this, however short its caller's timeout is. */
+const SHARED_MS_MIN = 1_000;
+/** The approximate memory of a pending store, in addition to its value, and of each of its tags. */
+const STORE_BYTES = 2_048;
+const TAG_BYTES = 64;
+
+/** After any other error of its store, a loaded value is simply not cached. */
+const REPORTED_ERRORS: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
+  'INVALID_ARGUMENT',
+  'TOO_LARGE',
+  'PERMISSION_DENIED',
+  'UNAUTHENTICATED',
+  'CLOSED',
+]);
+
+type Call = LoadCall<unknown>;
+
+export type Outcome = {
+  /** It is current for the calls that began before this tick. With 0, only the owner gets it. */
+  readonly tick: number;
+  /** It is also current for later calls whose reads have confirmed the key and its named tags. */
+  readonly servesJoined?: boolean;
+} & (
+  | { readonly error: unknown }
+  | { readonly result: Result; waitsForStore?(call: Call): boolean }
+);
+
+export class Load {
+  /** How long the query may take before another replaces it. */
+  readonly limitMs: number;
+  readonly #loads: Loads;
+  /** The call whose loader runs, and whose options apply. */
+  readonly #owner: Call;
+  /** The latest read of each key, which has its token. */
+  readonly #keys: Map<string, Found>;
+  readonly #deadlineMs: number;
+  /** The keys that the client itself has written during the query. */
+  readonly #outdated = new Set<string>();
+  #phase: 'waiting' | 'querying' | 'storing' = 'waiting';
+  #began = { tick: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY };
+  #lock: LoadLock | undefined;
+
+  constructor(
+    loads: Loads,
+    owner: Call,
+    keys: Map<string, Found>,
+    { deadlineMs, isRefresh }: { readonly deadlineMs: number; readonly isRefresh: boolean },
+  ) {
+    this.#loads = loads;
+    this.#owner = owner;
+    this.#keys = keys;
+    this.#deadlineMs = deadlineMs;
+    const { loadTimeoutMs, lock } = owner.options;
+    const defaultMs = lock ? SHARED_MS_MAX : Math.min(owner.timeoutMs, SHARED_MS_MAX);
+    this.limitMs = Math.max(loadTimeoutMs ?? defaultMs, isRefresh ? SHARED_MS_MAX : SHARED_MS_MIN);
+  }
+
+  get queryBeganMs(): number {
+    return this.#began.ms;
+  }
+
+  get isQuerying(): boolean {
+    return this.#phase === 'querying';
+  }
+
+  get isPrivate(): boolean {
+    return this.#owner.source.sharing === 'none';
+  }
+
+  /** Why the load is still waiting, for the error of a call that times out. */
+  get blockedBy(): string | undefined {
+    return this.#phase === 'waiting' ? this.#lock?.blockedBy : undefined;
+  }
+
+  /** Whether the query began after the call, or nothing is known to have invalidated it before. */
+  mayServe(key: string, call: Call, found: Found): boolean {
+    // A call that has failed open does not wait for the cluster again.
+    if (this.#phase === 'waiting') return found !== undefined;
+    if (call.tick < this.#began.tick) return true;
+    const read = this.#keys.get(key);
+    if (this.#isOutdated(key, this.#owner.tagsOf(key))) return false;
+    if (found?.token !== undefined) {
+      return found.generation === read?.generation && isSameEntry(found, read);
+    }
+    if (found === undefined ? !call.options.shareInOutage : read?.token !== undefined) return false;
+    // Only the client's own writes are known. A tag may have removed the entry that is refreshed.
+    if (this.#isOutdated(key, call.tagsOf(key))) return false;
+    return isSameEntry(found, read) || !this.#loads.ownTags.hasAnySince(this.#began.tick);
+  }
+
+  /** False if the load can still be cancelled, or can find a tag that was invalidated. */
+  isSureToServe(call: Call): boolean {
+    const { options, source } = this.#owner;
+    if (this.#phase === 'waiting') return false;
+    if (options.signal !== undefined && options.signal !== call.options.signal) return false;
+    return call.tick < this.#began.tick || !source.findsTags;
+  }
+
+  /** Notes a write of this client. A query that has not begun will see its effect. */
+  outdate(key: string): void {
+    if (this.#phase !== 'waiting') this.#outdated.add(key);
+  }
+
+  #isOutdated(key: string, tags: readonly string[]): boolean {
+    if (this.#outdated.has(key)) return true;
+    return this.#loads.ownTags.hasOneSince(this.#began.tick, tags, this.#keys.get(key)?.token);
+  }
+
+  /** Calls the loader synchronously, unless there is something to wait for. It never rejects. */
+  async run(how: { readonly readsAgain: boolean; readonly locks: boolean }): Promise<void> {
+    const [key, found] = this.#keys.entries().next().value!;
+    if (how.locks && this.#owner.options.lock && found !== undefined) {
+      // An earlier query is outdated or hung, or else the owner would have shared it.
+      for (const earlier of this.#loads.of(key)?.loads ?? []) {
+        if (earlier.isQuerying) void earlier.#lock?.release();
+      }
+      this.#lock = new LoadLock(this.#loads, this.#owner, { key, found }, this.#deadlineMs);
+    }
+    for (const one of this.#keys.keys()) this.#loads.addLoad(one, this);
+    let ends: Outcomes = [];
+    try {
+      const waits = how.readsAgain || this.#lock !== undefined;
+      if (!waits || (await this.#prepare())) return await this.#finish(await this.#query());
+    } catch (error) {
+      ends = Array.from(this.#keys.keys(), (one) => [one, this.#failure(one, error)]);
+    }
+    await this.#end(ends);
+  }
+
+  /** Waits for the lock, and renews the tokens. Returns whether a query is still needed. */
+  async #prepare(): Promise<boolean> {
+    const [lock, owner] = [this.#lock, this.#owner];
+    do {
+      try {
+        const mayLoad = (await lock?.mayLoad(owner.requestDeadlineMs(this.#deadlineMs))) ?? true;
+        await this.#readAgain();
+        if (this.#keys.size === 0 || owner.options.signal?.aborted) return false;
+        if (mayLoad || lock?.isFutile(this.#keys.values().next().value)) return true;
+      } catch (error) {
+        if (owner.failsOpenOn(error)) {
+          for (const key of this.#keys.keys()) this.#keys.set(key, undefined);
+          return true;
+        }
+        // Other loads free the quota as they finish.
+        if (!isLockQuotaError(error)) throw error;
+      }
+    } while (await lock?.wait());
+    return false;
+  }
+
+  async #readAgain(): Promise<void> {
+    const keys = [...this.#keys.keys()].filter((key) => this.#keys.get(key) !== undefined);
+    const tick = this.#loads.tick();
+    const reads = await this.#owner.readAgain(keys, this.#deadlineMs);
+    for (const [at, key] of keys.entries()) {
+      const result = this.#newValueIn(key, reads[at]);
+      this.#keys.set(key, reads[at]);
+      if (result === undefined) continue;
+      this.#offer(key, { tick, result });
+      this.#keys.delete(key);
+      this.#loads.removeLoad(key, this);
+    }
+  }
+
+  /** A value that was written since the miss is fresh, unless its own stale period has begun. */
+  #newValueIn(key: string, found: Found): Result | undefined {
+    return usable(found, isSameEntry(found, this.#keys.get(key)) ? this.#owner.graceMs : 0);
+  }
+
+  async #query(): Promise<(key: string) => Result> {
+    const { scopes, time } = this.#loads;
+    const [keys, lock] = [[...this.#keys.keys()], this.#lock];
+    const storable = [...this.#keys.values()].find((found) => found?.token !== undefined);
+    this.#phase = 'querying';
+    this.#began = { tick: this.#loads.tick(), ms: time.nowMs() };
+    for (const key of keys) this.#loads.wakeWaiters(key);
+    const cancel = lock && time.after(this.limitMs, () => void lock.release());
+    try {
+      const query = (): ReturnType<Call['query']> => this.#owner.query(keys, storable?.group);
+      return await (storable === undefined ? scopes.run(query) : scopes.runLoad(query));
+    } finally {
+      cancel?.();
+      this.#phase = 'storing';
+      const queryMs = time.nowMs() - this.#began.ms;
+      for (const key of keys) Object.assign(this.#loads.of(key) ?? {}, { queryMs });
+    }
+  }
+
+  /** Others share only an error of the query, and not one that the owner's signal has caused. */
+  #failure(key: string, error: unknown): Outcome {
+    const { graceMs, options, source } = this.#owner;
+    if (options.signal?.aborted) return { tick: 0, error };
+    const isClosed = error instanceof CasheError && error.code === 'CLOSED';
+    if (!isClosed && usable(this.#keys.get(key), graceMs, graceMs)) {
+      this.#pauseRefreshes(key);
+      this.#owner.report(error, key);
+    }
+    if (this.#phase === 'waiting') return { tick: 0, error };
+    return { tick: this.#began.tick, servesJoined: source.sharing === undefined, error };
+  }
+
+  #pauseRefreshes(key: string): void {
+    const stale = this.#keys.get(key)?.entry;
+    if (stale) this.#loads.backoff.failed(key, stale.revision, this.#loads.time.nowMs());
+  }
+
+  #finish(resultOf: (key: string) => Result): Promise<void> {
+    const loaded: [key: string, outcome: Loaded][] = [];
+    let bytes = 0;
+    const stores = Array.from(this.#keys.keys(), async (key): Promise<Outcomes> => {
+      try {
+        const outcome = this.#outcomeOf(key, resultOf(key));
+        const { result } = outcome;
+        loaded.push([key, outcome]);
+        bytes += STORE_BYTES + (result.bytes?.length ?? 0) + TAG_BYTES * result.tags.length;
+        return [...(await this.#store(key, result)), outcome].map((one) => [key, one]);
+      } catch (error) {
+        return [[key, this.#failure(key, error)]];
+      }
+    });
+    const ended = Promise.all(stores).then((ends) => this.#end(ends.flat()));
+    const isBehind =
+      this.#owner.options.storeInBackground && this.#loads.inBackground(ended, bytes);
+    const waitsForStore = ({ options }: Call): boolean => !(isBehind && options.storeInBackground);
+    for (const [key, outcome] of loaded) this.#offer(key, { ...outcome, waitsForStore });
+    return ended;
+  }
+
+  #outcomeOf(key: string, result: Result): Loaded {
+    const named = this.#owner.tagsOf(key);
+    // A caller's read cannot confirm a tag that only the query has found.
+    const isConfirmed =
+      result.tags.every((tag) => named.includes(tag)) ||
+      !(this.#keys.get(key)?.coversLateTags || this.#isOutdated(key, result.tags));
+    const servesJoined = isConfirmed && this.#owner.source.sharing === undefined;
+    return { tick: this.#began.tick, servesJoined, result };
+  }
+
+  /** Returns the outcomes that take precedence over that of the query. */
+  async #store(key: string, result: Result): Promise<Outcome[]> {
+    const found = this.#keys.get(key);
+    if (found === undefined) return [];
+    const ends: Outcome[] = [];
+    try {
+      const isStorable = result.bytes !== undefined && result.ttlMs !== 0;
+      if (isStorable && this.#owner.source.sharing === undefined)
+        return await this.#set(key, found, result);
+      // The source has no such row any more, so its stale value must go.
+      const isGone = result.bytes === undefined && result.unencoded === undefined;
+      if (isGone && found.entry) await this.#owner.remove(key, found.entry.revision);
+    } catch (error) {
+      const isReported = error instanceof CasheError && REPORTED_ERRORS.has(error.code);
+      if (isReported && this.#owner.options.storeInBackground) this.#owner.report(error, key);
+      else if (isReported) ends.push({ tick: 0, error });
+    }
+    this.#pauseRefreshes(key);
+    this.#lock?.markNoValue();
+    const hasLaterCalls = this.#waitingCalls(key).some(({ tick }) => tick > this.#began.tick);
+    if (!hasLaterCalls || this.#outcomeOf(key, result).servesJoined) return ends;
+    const tick = this.#loads.tick();
+    return (await this.#owner.confirm(key, found, result)) ? [...ends, { tick, result }] : ends;
+  }
+
+  async #set(key: string, found: Read, result: Result): Promise<Outcome[]> {
+    const owner = this.#owner;
+    const tick = this.#loads.tick();
+    if (!this.#isOutdated(key, result.tags)) {
+      const tags = [result.tags, ...this.#waitingCalls(key).map((call) => call.tagsOf(key))].flat();
+      const { applied } = found.coversLateTags
+        ? await owner.store(key, found, { ...result, tags })
+        : await storeInOldCluster(owner, { key, found, result }, this.#lock);
+      if (applied) this.#loads.backoff.succeeded(key);
+      // The store has confirmed the result for all calls that began before it was sent.
+      if (applied) return found.coversLateTags ? [{ tick, result }] : [];
+    }
+    if (this.#waitingCalls(key).length === 0) return [];
+    // A value that was written during the load is newer.
+    const [read] = await owner.readAgain([key]).catch(() => []);
+    const newer = this.#newValueIn(key, read);
+    return newer === undefined ? [] : [{ tick, result: newer }];
+  }
+
+  #waitingCalls(key: string): Call[] {
+    return Array.from(this.#loads.of(key)?.waiters ?? [], ({ call }) => call);
+  }
+
+  #offer(key: string, outcome: Outcome): void {
+    for (const waiter of this.#loads.of(key)?.waiters ?? []) waiter.offer(key, this, outcome);
+  }
+
+  async #end(ends: Outcomes): Promise<void> {
+    if (this.#lock !== undefined) await this.#lock.release();
+    for (const [key, outcome] of ends) this.#offer(key, outcome);
+    for (const key of this.#keys.keys()) this.#loads.removeLoad(key, this);
+  }
+}
+
+type Loaded = Outcome & { readonly result: Result };
+type Outcomes = (readonly [key: string, outcome: Outcome])[];
+
+function isSameEntry(one: Found, other: Found): boolean {
+  return one?.entry?.revision === other?.entry?.revision;
+}

@@ -1,0 +1,131 @@
+/** A client's loads and their waiting callers, by key, and what they all share. */
+import type { Scopes } from '../near/scopes.js';
+import { sleep, type Time } from '../platform/time.js';
+import type { LockClient } from '../recipes/lock.js';
+import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
+import type { WriteScope } from '../recipes/own-writes.js';
+import type { Caller } from './caller.js';
+import type { Load } from './load.js';
+import { RefreshBackoff } from './refresh-backoff.js';
+import { OwnTags } from './without-tokens.js';
+
+/** With more loads of a key, the oldest is forgotten, and its result is not stored. */
+const LOADS_PER_KEY_MAX = 16;
+/** While this much is being stored in the background, further calls wait for their stores. */
+const BACKGROUND_BYTES_MAX: number = 16 * 1024 * 1024;
+
+interface KeyLoads {
+  /** Oldest first. */
+  readonly loads: Load[];
+  readonly waiters: Set<Caller<unknown>>;
+  /** How long the key's last query took. */
+  queryMs: number | undefined;
+}
+
+export class Loads {
+  readonly time: Time;
+  readonly locks: LockClient;
+  readonly waitQueues: LockWaitQueues;
+  readonly scopes: Scopes;
+  readonly backoff: RefreshBackoff = new RefreshBackoff();
+  readonly ownTags: OwnTags = new OwnTags();
+  readonly #byKey = new Map<string, KeyLoads>();
+  readonly #background = new Set<Promise<unknown>>();
+  #backgroundBytes = 0;
+  #ticks = 0;
+  #isQuiet = false;
+
+  constructor(locks: LockClient, waitQueues: LockWaitQueues, scopes: Scopes) {
+    this.time = waitQueues.time;
+    this.locks = locks;
+    this.waitQueues = waitQueues;
+    this.scopes = scopes;
+  }
+
+  /** A logical clock, which shows whether a query or a request began after a call. */
+  tick(): number {
+    return ++this.#ticks;
+  }
+
+  of(key: string): KeyLoads | undefined {
+    return this.#byKey.get(key);
+  }
+
+  addLoad(key: string, load: Load): void {
+    const { loads } = this.#open(key);
+    if (loads.push(load) > LOADS_PER_KEY_MAX) loads.shift()!.outdate(key);
+  }
+
+  removeLoad(key: string, load: Load): void {
+    const { loads } = this.#open(key);
+    if (loads.includes(load)) loads.splice(loads.indexOf(load), 1);
+    this.wakeWaiters(key);
+    this.#closeIfUnused(key);
+  }
+
+  wakeWaiters(key: string): void {
+    for (const waiter of this.of(key)?.waiters ?? []) waiter.wake();
+  }
+
+  addWaiter(key: string, caller: Caller<unknown>): void {
+    this.#open(key).waiters.add(caller);
+  }
+
+  removeWaiter(key: string, caller: Caller<unknown>): void {
+    this.#open(key).waiters.delete(caller);
+    this.#closeIfUnused(key);
+  }
+
+  #open(key: string): KeyLoads {
+    const known = this.#byKey.get(key) ?? { loads: [], waiters: new Set(), queryMs: undefined };
+    this.#byKey.set(key, known);
+    return known;
+  }
+
+  #closeIfUnused(key: string): void {
+    const { loads, waiters } = this.#byKey.get(key)!;
+    if (loads.length + waiters.size === 0) this.#byKey.delete(key);
+    if (this.#byKey.size === 0) this.ownTags.clear();
+  }
+
+  /** Called for each write of this client, before it is submitted. */
+  written(scope: WriteScope, name: string): void {
+    if (this.#byKey.size === 0 || this.#isQuiet) return;
+    if (scope === 'tag') {
+      this.ownTags.add(name, this.tick());
+      return;
+    }
+    for (const key of scope === 'key' ? [name] : this.#byKey.keys()) {
+      if (key.startsWith(name)) for (const load of this.of(key)?.loads ?? []) load.outdate(key);
+    }
+  }
+
+  /** Submits a write that does not mean that the source data has changed. */
+  quietly<T>(submit: () => T): T {
+    this.#isQuiet = true;
+    try {
+      return submit();
+    } finally {
+      this.#isQuiet = false;
+    }
+  }
+
+  /** Takes on work that no caller waits for, unless there is too much. It must not reject. */
+  inBackground(work: Promise<unknown>, bytes: number): boolean {
+    if (this.#backgroundBytes >= BACKGROUND_BYTES_MAX) return false;
+    this.#backgroundBytes += bytes;
+    this.#background.add(work);
+    void work.then(() => {
+      this.#backgroundBytes -= bytes;
+      this.#background.delete(work);
+    });
+    return true;
+  }
+
+  /** Waits for the work in the background. Returns undefined if there is none. */
+  finish(timeoutMs: number): Promise<void> | undefined {
+    if (this.#background.size === 0) return undefined;
+    const all = Promise.all(this.#background);
+    return sleep(this.time, timeoutMs, undefined, (end) => void all.then(end));
+  }
+}

@@ -1,0 +1,63 @@
+/** What the loader needs to know about a call's keys, and the results that it passes around. */
+
+import type { LocalLookup } from '../near/near-store.js';
+import type { GetOrSetOptions } from '../options/options.js';
+
+/** A key's value, from the cache or from a query. */
+export interface Result {
+  /** Undefined if there is no value, or if it is `unencoded`. */
+  readonly bytes: Uint8Array | undefined;
+  /** A loaded value that its codec cannot keep. */
+  readonly unencoded?: { readonly value: unknown } | undefined;
+  /** Includes the stale period. 0 means that a loaded value is not stored. */
+  readonly ttlMs: number | null | undefined;
+  /** The stale period, at the end of the TTL. */
+  readonly graceMs: number;
+  /** Of a cached value, they are known only if its read has asked for them. */
+  readonly tags: readonly string[];
+  /** The shard of the key, if it is known. */
+  readonly group: number | undefined;
+}
+
+/** The response to a read. Undefined if the read has failed open, in which case nothing is stored. */
+export type Found = Read | undefined;
+export type Read = LocalLookup;
+
+/** Keys and tags are complete here, including a namespace's prefix. */
+export interface Source<T> {
+  readonly options: GetOrSetOptions;
+  /** Whether a result may have tags in addition to those of `tagsOf`. */
+  readonly findsTags: boolean;
+  /**
+   * Set by a query whose outcome is not stored, and suits only the callers that began before it,
+   * or only the one that ran it.
+   */
+  readonly sharing?: 'earlier' | 'none' | undefined;
+  /** The tags that are known before the query. */
+  tagsOf(key: string): readonly string[];
+  /** Runs the application's loader. Returns a function that encodes each key's value. */
+  query(keys: readonly string[], group: number | undefined): Promise<(key: string) => Result>;
+  /** A cached value for which this throws is deleted and loaded again. */
+  decode(key: string, result: Result): T;
+  /** Sees each response before it is used, and can end the call by throwing. */
+  check?(found: Found): void;
+}
+
+/** The stale period that a call gives to the values that it stores. */
+export function graceMsOf(options: GetOrSetOptions): number {
+  return Math.max(options.staleWhileRevalidateMs ?? 0, options.staleIfErrorMs ?? 0);
+}
+
+/**
+ * Returns the cached value if it is fresh, or has been stale for less than `staleMs`. It is stale
+ * once its remaining TTL is within its stale period, so no clocks are compared. The reader's period
+ * applies only to a value that was stored without one.
+ */
+export function usable(found: Found, readerGraceMs: number, staleMs = 0): Result | undefined {
+  if (found?.entry === undefined) return undefined;
+  const { entry, graceMs = readerGraceMs, group, near } = found;
+  if ((entry.ttlMs ?? Number.POSITIVE_INFINITY) <= graceMs - staleMs) return undefined;
+  return { bytes: entry.value, ttlMs: entry.ttlMs, graceMs, tags: near?.tags ?? noTags, group };
+}
+
+export const noTags: readonly string[] = [];
