@@ -110,7 +110,7 @@ export class SoakRun {
     const resources = new ResourceCheck({ nodes: lasting.map((node) => cluster.process(node)) });
     for (let step = 0; step < events.length || performance.now() < endMs; step += 1) {
       await this.#runEvent(stage, events[step % events.length] as SoakEvent);
-      await resources.measure();
+      await this.#measure(stage, resources);
     }
     this.#checkResources(resources);
 
@@ -146,6 +146,22 @@ export class SoakRun {
       const { lastFailureMs, settledUntilMs } = await application.call('progress');
       return settledUntilMs - Math.max(startMs, lastFailureMs) >= this.#times.quietMs || undefined;
     });
+  }
+
+  /**
+   * The forced GC stops a majority of the nodes at once, on a busy machine for an election timeout.
+   * No calls arrive meanwhile, so that the next event does not begin with their backlog.
+   */
+  async #measure({ application, cluster, rate }: Stage, resources: ResourceCheck): Promise<void> {
+    await application.call('setRate', 0);
+    const stoppedMs = Date.now();
+    await waitUntil('all calls end', recoveryWaitMsMax, async () => {
+      const { settledUntilMs } = await application.call('progress');
+      return settledUntilMs > stoppedMs || undefined;
+    });
+    await resources.measure();
+    for (const node of initialNodes) await cluster.waitUntilReady(node);
+    await application.call('setRate', rate);
   }
 
   #checkResources(resources: ResourceCheck): void {
