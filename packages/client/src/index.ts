@@ -79,10 +79,20 @@ export {
   nearCache,
 } from './near/near-cache.js';
 export type {
+  CachedExplanation,
+  CachedFunction,
+  CachedOptions,
+  CachedStats,
+  DataSource,
+  DataSourceOptions,
+  TrackedLoad,
+} from './options/cached-options.js';
+export type {
   CacheStats,
   LoadedMany,
   LoadedTtl,
   LoadOptions,
+  Mismatch,
   NearOptions,
 } from './options/caching-options.js';
 export type {

@@ -7,6 +7,12 @@ import type { Stated } from '../compat/inference.js';
 import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
 import type { Result } from '../loading/source.js';
 import { defineNativeSource, type NativeSource } from '../near/native-source.js';
+import type {
+  CachedFunction,
+  CachedOptions,
+  DataSource,
+  DataSourceOptions,
+} from '../options/cached-options.js';
 import type { CacheStats, LoadedMany, LoadedTtl } from '../options/caching-options.js';
 import {
   checkedOptions,
@@ -145,7 +151,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     );
     this.#ownWrites = ownWrites;
     // For loads in flight and near caches, a rebuild is like a clear of all keys.
-    core.onRebuilt(() => ownWrites.started(opFor.clear('', undefined)));
+    core.onRebuilt(() => {
+      ownWrites.started(opFor.clear('', undefined));
+      this.#native?.caching.functions.rebuilt();
+    });
     this.#calls = new Calls(core, { ...settings, ownWrites });
     this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
     // The lock monitor's background reads are not application calls, so they create no trace spans.
@@ -170,7 +179,14 @@ export class Cashe<F extends ValueFormat = 'string'> {
         );
       }),
     };
-    const parts = { calls: this.#calls, ownWrites, locks: this, waitQueues: this.#waitQueues };
+    const parts = {
+      calls: this.#calls,
+      ownWrites,
+      locks: this,
+      waitQueues: this.#waitQueues,
+      failOpen: settings.failOpen,
+      invalidateTag: (tag: string) => this.invalidateTag(tag),
+    };
     const caching = settings.createCaching?.(parts, settings.nearMaxBytes);
     this.#native = caching && {
       caching,
@@ -253,6 +269,34 @@ export class Cashe<F extends ValueFormat = 'string'> {
       conversion,
       options,
     );
+  }
+
+  /**
+   * Returns a function that caches the results of `run` by its arguments. `name` identifies it in
+   * all processes. A result is removed by `invalidate`, by a tag that `run` has passed to
+   * `dependOn`, and with any result of another cached function that `run` has called.
+   */
+  cached<Args extends unknown[], Returned>(
+    name: string,
+    run: (...args: Args) => Returned,
+    options: CachedOptions<Stated<Args>, Stated<Awaited<Returned>>> = noOptions,
+  ): CachedFunction<Args, Awaited<Returned>> {
+    type Value = Awaited<Returned>;
+    const load = run as (...args: Args) => PromiseLike<Value>;
+    return this.#caching.functions.define(name, load, options as CachedOptions<Args, Value>);
+  }
+
+  /**
+   * Makes the result of the running cached function depend on tags, so that `invalidateTag` removes
+   * it. It may be called before or after the query.
+   */
+  dependOn(...tags: readonly (string | readonly string[])[]): void {
+    this.#caching.functions.dependOn(tags.flat());
+  }
+
+  /** Lets an integration, such as `@cashe/postgres`, report what cached functions read. */
+  addSource(options: DataSourceOptions): DataSource {
+    return this.#caching.functions.addSource(options);
   }
 
   /**
@@ -665,7 +709,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * `closeTimeoutMs`. Resolves when all connections are closed. Calling it again is harmless.
    */
   async close(): Promise<void> {
-    const stored = this.#native?.caching.loads.finish(this.#closeTimeoutMs);
+    const stored = this.#native?.caching.finish(this.#closeTimeoutMs);
     if (stored !== undefined) await stored;
     this.#isClosed = true;
     this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);

@@ -548,6 +548,8 @@ function withDefaults<V>(own: LoaderOptions<V>, defaults: LoaderOptions<V>): Loa
     lockTtlMs: own.lockTtlMs ?? defaults.lockTtlMs,
     storeInBackground: own.storeInBackground ?? defaults.storeInBackground,
     shareInOutage: own.shareInOutage ?? defaults.shareInOutage,
+    verify: own.verify ?? defaults.verify,
+    onMismatch: own.onMismatch ?? defaults.onMismatch,
     failOpen: own.failOpen ?? defaults.failOpen,
     loadTimeoutMs: own.loadTimeoutMs ?? defaults.loadTimeoutMs,
     onRefreshError: own.onRefreshError ?? defaults.onRefreshError,

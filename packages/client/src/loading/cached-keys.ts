@@ -75,6 +75,8 @@ export class CachedKeys {
       this.#countRead(reads[values.length], true);
       values.push(answer.value);
     }
+    if (call.options.verify)
+      this.#caching.verifier.sample(this.prefix.slice(0, -1), keys, reads, call);
     return values;
   }
 
@@ -119,6 +121,16 @@ export class CachedKeys {
 
   #countRead(found: Found, isHit: boolean): void {
     this.count(found?.isLocal ? 'localHits' : isHit ? 'hits' : 'misses', 1);
+  }
+
+  async counted<T>(keyCount: number, query: () => Promise<T>): Promise<T> {
+    this.count('loads', keyCount);
+    try {
+      return await query();
+    } catch (error) {
+      this.count('loadErrors', keyCount);
+      throw error;
+    }
   }
 
   count(name: keyof Counts, keyCount: number): void {

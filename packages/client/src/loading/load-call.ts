@@ -116,17 +116,8 @@ export class LoadCall<T> implements Reading {
     });
   }
 
-  async query(
-    keys: readonly string[],
-    group: number | undefined,
-  ): Promise<(key: string) => Result> {
-    this.#keys.count('loads', keys.length);
-    try {
-      return await this.source.query(keys, group);
-    } catch (error) {
-      this.#keys.count('loadErrors', keys.length);
-      throw error;
-    }
+  query(keys: readonly string[], group: number | undefined): Promise<(key: string) => Result> {
+    return this.#keys.counted(keys.length, () => this.source.query(keys, group));
   }
 
   async store(key: string, found: Read, result: Result): Promise<SetResult> {

@@ -3,7 +3,7 @@ import { checkedTags } from '../api/set-entries.js';
 import type { LoadedMany, LoadedTtl } from '../options/caching-options.js';
 import { invalid } from '../options/known-options.js';
 import type { GetOrSetOptions } from '../options/options.js';
-import { graceMsOf, noTags, type Result, type Source } from './source.js';
+import { graceMsOf, noTags, type Result, type Source, type Verification } from './source.js';
 
 /** Keys and tags are relative to the prefix, except in `encode` and `decode`. */
 export type Loader<V, T> = {
@@ -57,6 +57,15 @@ export class LoaderSource<V, T> implements Source<T> {
     }
     const values = byKey(await this.#loader.loadMany.call(undefined, keys));
     return (key) => this.#resultOf(key, values.get(key.slice(this.#prefix.length)));
+  }
+
+  verification(): Verification {
+    const { ttlMs, ttlMsOf } = this.options;
+    return {
+      query: (keys) => this.query(keys),
+      decode: (key, result) => this.decode(key, result),
+      firstTtlMsOf: ({ graceMs }) => (ttlMs && !ttlMsOf ? ttlMs + graceMs : undefined),
+    };
   }
 
   #resultOf(fullKey: string, value: V | undefined): Result {

@@ -41,6 +41,17 @@ export interface Source<T> {
   decode(key: string, result: Result): T;
   /** Sees each response before it is used, and can end the call by throwing. */
   check?(found: Found): void;
+  verification(): Verification;
+}
+
+/** How the option `verify` loads cached values again. */
+export interface Verification {
+  query(keys: readonly string[]): Promise<(key: string) => Result>;
+  decode(key: string, result: Result): unknown;
+  /** The TTL that the value was stored with, if that is known. */
+  firstTtlMsOf(result: Result): number | undefined;
+  /** Resolves once the invalidations that a data source still owes have been sent. */
+  catchUp?(): Promise<unknown>;
 }
 
 /** The stale period that a call gives to the values that it stores. */

@@ -44,6 +44,24 @@ export interface LoadOptions {
    * background is invalid. Default: one process warning for the client.
    */
   readonly onRefreshError?: ((error: unknown, key: string) => void) | undefined;
+  /**
+   * The share of the hits, from 0 to 1, that are loaded again in the background to find forgotten
+   * invalidations.
+   */
+  readonly verify?: number | undefined;
+  /** Gets the findings of `verify`. Default: a process warning for each name and field. */
+  readonly onMismatch?: ((mismatch: Mismatch) => void) | undefined;
+}
+
+/** A cached value that differs from a new load, although nothing has invalidated it. */
+export interface Mismatch {
+  /** The name of the cached function or the namespace. */
+  readonly name: string;
+  readonly key: string;
+  /** How long the value had been cached. Undefined if its TTL does not show that. */
+  readonly ageMs: number | undefined;
+  /** The path of the first field that differs, or '' for the value as a whole. */
+  readonly field: string;
 }
 
 // Pass `Stated<V>` where V is inferred, or options of a wider type would widen the call's result.

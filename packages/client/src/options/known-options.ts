@@ -15,6 +15,7 @@ import {
   timeoutRule,
 } from '../core/option-check.js';
 import type { SubscribeOptions } from '../subscribe/types.js';
+import type { CachedOptions, DataSourceOptions } from './cached-options.js';
 import type { LoadedTtl, LoadOptions, NearOptions } from './caching-options.js';
 import { ofRange, ofSet, ofTouch, ofWrite } from './foreign-options.js';
 import type {
@@ -145,8 +146,20 @@ const loading: OptionRules<Omit<LoadOptions, 'lock'> & LoadedTtl<unknown>> = {
   lockTtlMs: lockTtl,
   storeInBackground: flag,
   shareInOutage: flag,
+  verify: numberRule(
+    'a number from 0 to 1',
+    (value) => typeof value === 'number' && value >= 0 && value <= 1,
+  ),
+  onMismatch: callback,
 };
-const newerLoadOptions = ['tagsOfValue', 'lockTtlMs', 'storeInBackground', 'shareInOutage'];
+const newerLoadOptions = [
+  'tagsOfValue',
+  'lockTtlMs',
+  'storeInBackground',
+  'shareInOutage',
+  'verify',
+  'onMismatch',
+];
 const loadingCall = { ttlMs: ttl, ...loading, tags, ...call, as: format };
 const getOrSet: OptionRules<GetOrSetOptions> = { ...loadingCall, lock: oneOf('cluster') };
 const getOrSetMany: OptionRules<GetOrSetManyOptions> = loadingCall;
@@ -176,6 +189,28 @@ const namespace: OptionRules<NamespaceOptions<unknown>> = {
     'true, false or an object such as { maxStaleMs: 1000 }',
     (value) => typeof value === 'boolean' || typeof value === 'object',
   ),
+};
+const { tagsOf: _, ...loadingOfFunctions } = loading;
+const cached: OptionRules<CachedOptions<unknown[], unknown>> = {
+  ...loadingOfFunctions,
+  ttlMs: ttl,
+  timeoutMs: timeoutRule,
+  tags,
+  lock: namespace.lock,
+  near: namespace.near,
+  version: rule(
+    'a string or a number',
+    (value) => typeof value === 'string' || Number.isFinite(value),
+  ),
+  key: callback,
+  classes: rule('an array', Array.isArray),
+  codec: namespace.codec,
+};
+const addSource: OptionRules<DataSourceOptions> = {
+  name: text,
+  maxLagMs: wholeNumber,
+  waitMs: timeoutRule,
+  catchUp: callback,
 };
 const entry: OptionRules<SetEntry> = {
   key: payload,
@@ -229,6 +264,8 @@ type TableName =
   | 'getEntry'
   | 'getOrSet'
   | 'getOrSetMany'
+  | 'cached'
+  | 'addSource'
   | 'near'
   | 'has'
   | 'increment'
@@ -268,6 +305,8 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
     ...table('getOrSetMany', getOrSetMany, expires, new RegExp(`${onWrite.source}|^lock$`, 'i')),
     addedLater: newerLoadOptions,
   },
+  cached: table('cached', cached, expires, anything),
+  addSource: table('addSource', addSource, "{ name: 'shop', maxLagMs: 1000, catchUp }", anything),
   near: table('near', near, '{ maxStaleMs: 1000 }', anything),
   has: table('has', read, waits),
   delete: table('delete', remove, waits, onRemoval),

@@ -1,8 +1,10 @@
-/** What a client's `getOrSet` calls and near caches share. */
+/** What a client's cached functions, `getOrSet` calls and near caches share. */
 import type { Calls } from '../api/calls.js';
+import { CachedFunctions, type FunctionPorts } from '../cached/cached-functions.js';
 import { TypeChanges } from '../codecs/type-changes.js';
 import { CachedKeys, type Counts, zeroCounts } from '../loading/cached-keys.js';
 import { Loads } from '../loading/loads.js';
+import { Verifier } from '../loading/verifier.js';
 import { NEAR_BYTES_MAX_DEFAULT, NearStore } from '../near/near-store.js';
 import { ParsedValues } from '../near/parsed-values.js';
 import { Scopes } from '../near/scopes.js';
@@ -14,7 +16,7 @@ import type { LockClient } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { OwnWrites } from './own-writes.js';
 
-interface CachingParts extends Pick<Caching, 'calls' | 'ownWrites'> {
+interface CachingParts extends Pick<Caching, 'calls' | 'ownWrites'>, FunctionPorts {
   readonly locks: LockClient;
   readonly waitQueues: LockWaitQueues;
 }
@@ -30,6 +32,8 @@ export class Caching {
   readonly calls: Calls;
   readonly time: Time;
   readonly loads: Loads;
+  readonly functions: CachedFunctions;
+  readonly verifier: Verifier = new Verifier(this);
   readonly ownWrites: OwnWrites;
   readonly ops: CacheOps;
   readonly scopes: Scopes;
@@ -38,6 +42,7 @@ export class Caching {
   readonly counts: Counts = zeroCounts();
   readonly warnOfRefresh: (message: string) => void = warnerOf('CASHE_REFRESH_FAILED');
   readonly warnOfOldCluster: (message: string) => void = warnerOf('CASHE_INVALIDATION_NOT_FINAL');
+  readonly warnOfUncached: (message: string) => void = warnerOf('CASHE_NOT_CACHED');
   /** One for all near namespaces, so that they share their syncs and one memory limit. */
   readonly #near: NearStore<Uint8Array>;
   #hasNear = false;
@@ -51,6 +56,7 @@ export class Caching {
     this.ops = new CacheOps(calls, time);
     this.scopes = new Scopes(time);
     this.loads = new Loads(locks, waitQueues, this.scopes);
+    this.functions = new CachedFunctions(this, parts);
     const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf: this.parsed.sizeOf };
     this.#near = new NearStore(ports, { maxBytes, maxEntries: Number.POSITIVE_INFINITY });
   }
@@ -70,7 +76,14 @@ export class Caching {
     return this.#near;
   }
 
+  /** Waits for the work in the background. Returns undefined if there is none. */
+  finish(timeoutMs: number): Promise<void> | undefined {
+    this.verifier.close();
+    return this.loads.finish(timeoutMs);
+  }
+
   close(): void {
+    this.functions.close();
     this.#near.close();
     this.ops.close();
     this.scopes.close();

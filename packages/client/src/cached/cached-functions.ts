@@ -1,0 +1,158 @@
+/** What a client's cached functions share: their runs in flight, and their data sources. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { printable, quoted } from '@cashe/codec/api';
+import { fullTags } from '../loading/loader-source.js';
+import type {
+  CachedFunction,
+  CachedOptions,
+  DataSource,
+  DataSourceOptions,
+  TrackedLoad,
+} from '../options/cached-options.js';
+import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import { warnerOf } from '../platform/warnings.js';
+import type { Caching } from '../recipes/caching.js';
+import { CatchUps } from './catch-ups.js';
+import { Definition } from './definition.js';
+import type { Dependencies } from './dependencies.js';
+import { invoke } from './invocation.js';
+
+/** After this many different warnings, a client gives no more. `explain` still has the reasons. */
+const WARNINGS_MAX = 1_024;
+
+export interface FunctionPorts {
+  invalidateTag(tag: string): Promise<void>;
+  /** The option of `connect`. */
+  readonly failOpen: boolean | undefined;
+}
+
+export class CachedFunctions {
+  readonly sources: Map<string, CatchUps> = new Map();
+  readonly #caching: Caching;
+  readonly #ports: FunctionPorts;
+  readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
+  readonly #running = new Set<Dependencies>();
+  readonly #warnings = new Set<string>();
+  readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
+
+  constructor(caching: Caching, ports: FunctionPorts) {
+    this.#caching = caching;
+    this.#ports = ports;
+  }
+
+  define<Args extends unknown[], Value>(
+    name: string,
+    run: (...args: Args) => Value | PromiseLike<Value>,
+    given: CachedOptions<Args, Value>,
+  ): CachedFunction<Args, Value> {
+    if (typeof name !== 'string' || name === '' || typeof run !== 'function') {
+      throw invalid("cached needs a name and a function, as in cached('product', selectProduct)");
+    }
+    const { failOpen = true, invalidateTag } = this.#ports;
+    const options = checkedOptions(given, optionTables.cached);
+    const definition = new Definition(this.#caching, name, run, {
+      ...options,
+      failOpen: options.failOpen ?? failOpen,
+    });
+    const tagOf = (...args: Args): string => definition.identify(args).tag;
+    return Object.assign((...args: Args) => invoke(this.#caching, definition, args), {
+      invalidate: async (...args: Args) => invalidateTag(tagOf(...args)),
+      invalidateAll: () => invalidateTag(definition.allTag),
+      tagOf,
+      explain: (...args: Args) => definition.explain(args),
+      stats: () => ({ ...definition.keys.counts, loadMs: definition.loadMs }),
+    });
+  }
+
+  /** What a finished run has left running belongs to the run around it. */
+  get current(): Dependencies | undefined {
+    let run = this.#context.getStore();
+    while (run?.isRunning === false) run = run.outer;
+    return run;
+  }
+
+  async track<T>(dependencies: Dependencies, run: () => T | PromiseLike<T>): Promise<T> {
+    this.#running.add(dependencies);
+    try {
+      // The query builders of ORMs start only when they are awaited, which must be in the context.
+      return await this.#context.run(dependencies, async () => await run());
+    } finally {
+      dependencies.isRunning = false;
+      this.#running.delete(dependencies);
+    }
+  }
+
+  dependOn(tags: readonly string[]): void {
+    const checked = fullTags('', tags);
+    this.current?.addTags(checked);
+    if (this.current !== undefined || checked.length === 0) return;
+    this.#warnOfStrayTag(
+      `dependOn(${quoted(checked[0]!)}) has no effect outside a cached function; ` +
+        'in getOrSet, use the option tags or tagsOfValue',
+    );
+  }
+
+  warn(name: string, reason: string): void {
+    const message = `the cached function ${quoted(name)} ran uncached: ${printable(reason)}`;
+    if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
+    this.#warnings.add(message);
+    process.emitWarning(message, { code: 'CASHE_NOT_CACHED' });
+  }
+
+  addSource(given: DataSourceOptions): DataSource {
+    const options = checkedOptions(given, optionTables.addSource);
+    const { maxLagMs, name, waitMs } = options;
+    if (!name || maxLagMs === undefined || given.catchUp === undefined) {
+      throw invalid('addSource needs the options name, maxLagMs and catchUp');
+    }
+    const catchUp = (): Promise<unknown> =>
+      this.#context.run(undefined, async () => given.catchUp());
+    const provider = { name, maxLagMs, waitMs, catchUp };
+    const catchUps =
+      this.sources.get(name) ?? new CatchUps(this.#caching.time, this.#caching.scopes);
+    this.sources.set(name, catchUps);
+    catchUps.providers.add(provider);
+    this.#caching.scopes.isNeeded = true;
+    const views = new WeakMap<Dependencies, TrackedLoad>();
+    const viewOf = (run: Dependencies): TrackedLoad =>
+      views.get(run) ?? views.set(run, this.#viewOf(run, name)).get(run)!;
+    return {
+      currentLoad: () => {
+        const run = this.current ?? this.#context.getStore();
+        return run && viewOf(run);
+      },
+      runningLoads: () => Array.from(this.#running, viewOf),
+      remove: () => {
+        if (catchUps.providers.delete(provider) && catchUps.providers.size === 0)
+          this.sources.delete(name);
+      },
+    };
+  }
+
+  #viewOf(run: Dependencies, source: string): TrackedLoad {
+    return {
+      name: run.name,
+      get isRunning() {
+        return run.isRunning;
+      },
+      dependOn: (tags) => {
+        if (!run.isRunning) return;
+        run.sources.add(source);
+        run.addTags(fullTags('', [...tags]));
+      },
+      doNotCache: (reason) => {
+        if (!run.isRunning) return;
+        run.doNotCache(reason, 'none');
+        this.warn(run.name, reason);
+      },
+    };
+  }
+
+  rebuilt(): void {
+    for (const catchUps of this.sources.values()) catchUps.forget();
+  }
+
+  close(): void {
+    this.#context.disable();
+  }
+}

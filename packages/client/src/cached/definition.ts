@@ -1,0 +1,137 @@
+/** One cached function: its options, the names of its keys and tags, and its stored form. */
+import { nearRead } from '@cashe/codec/api';
+import { checkedTags } from '../api/set-entries.js';
+import { bytesOf } from '../api/values.js';
+import { exactJsonCodec } from '../codecs/exact-json.js';
+import type { CachedKeys } from '../loading/cached-keys.js';
+import type { LoaderOptions } from '../loading/loader-source.js';
+import type { CachedExplanation, CachedOptions } from '../options/cached-options.js';
+import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import type { ValueCodec } from '../options/options.js';
+import type { Caching } from '../recipes/caching.js';
+import { argumentKey } from './argument-key.js';
+import { sourceIn } from './dependencies.js';
+
+const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
+/** `explain` has the reasons for this many of a function's latest keys. */
+const REASONS_MAX = 1_024;
+const SPACE = 0x20;
+
+export interface Identity<Args> {
+  readonly args: Args;
+  readonly key: string;
+  /** The result's own tag, which all its versions and all outer results have. */
+  readonly tag: string;
+}
+
+export class Definition<Args extends unknown[], Value> {
+  readonly name: string;
+  readonly run: (...args: Args) => Value | PromiseLike<Value>;
+  readonly options: LoaderOptions<Value>;
+  readonly keys: CachedKeys;
+  readonly allTag: string;
+  /** The data sources that its results were seen to depend on. */
+  readonly sources: Set<string> = new Set();
+  loadMs = 0;
+  readonly #caching: Caching;
+  readonly #keyOf: CachedOptions<Args, Value>['key'];
+  readonly #version: string;
+  readonly #codec: ValueCodec<Value>;
+  readonly #reasons = new Map<string, string>();
+  #hasWarned = false;
+
+  constructor(
+    caching: Caching,
+    name: string,
+    run: Definition<Args, Value>['run'],
+    { classes, codec, key, near = true, version, ...options }: CachedOptions<Args, Value>,
+  ) {
+    if (codec && classes) throw invalid('the option classes applies only to the default codec');
+    this.name = name;
+    this.run = run;
+    this.allTag = `${name}:<all>`;
+    const { loadTimeoutMs = LOAD_TIMEOUT_MS_DEFAULT, storeInBackground = true } = options;
+    const tags = checkedTags([this.allTag, ...(options.tags ?? [])]);
+    this.options = { ...options, loadTimeoutMs, storeInBackground, tags };
+    const nearOptions = near && checkedOptions(near === true ? {} : near, optionTables.near);
+    this.keys = caching.keysWith(`${name}:`, nearOptions || undefined);
+    this.#caching = caching;
+    this.#keyOf = key;
+    this.#version = version === undefined ? '' : `@${argumentKey([version])}`;
+    // An application's codec may return views of the bytes, which the near cache still holds.
+    this.#codec = codec
+      ? {
+          encode: (value) => codec.encode(value),
+          decode: (bytes) => codec.decode(new Uint8Array(bytes)),
+        }
+      : exactJsonCodec({ classes });
+  }
+
+  identify(given: Args): Identity<Args> {
+    // `ids.map(getProduct)` adds an index and the array, with which `invalidate(id)` would miss.
+    const [item, index, list] = given;
+    const isMapped =
+      given.length === 3 &&
+      this.run.length === 1 &&
+      typeof index === 'number' &&
+      Array.isArray(list) &&
+      list[index] === item;
+    const args = isMapped ? ([item] as Args) : given;
+    const parts = this.#keyOf === undefined ? args : [this.#keyOf(...args)];
+    if (this.#keyOf !== undefined && parts[0] === undefined)
+      throw invalid('the key function must return a value');
+    const name = `${this.name}:(${argumentKey(parts)})`;
+    // An omitted argument and `undefined` usually mean the same, so they are invalidated together.
+    const count = parts.findLastIndex((part) => part !== undefined) + 1;
+    const tag =
+      count === parts.length ? name : `${this.name}:(${argumentKey(parts.slice(0, count))})`;
+    return { args, key: name + this.#version, tag };
+  }
+
+  /** The value follows its first TTL and a space, so that `verify` can report its age. */
+  encode(key: string, value: Value, ttlMs: number): Uint8Array {
+    const encoded = this.#codec.encode(value);
+    if (typeof encoded === 'string') return bytesOf(key, `${ttlMs} ${encoded}`);
+    return Buffer.concat([Buffer.from(`${ttlMs} `), bytesOf(key, encoded)]);
+  }
+
+  decode(bytes: Uint8Array): Value {
+    return this.#codec.decode(bytes.subarray(bytes.indexOf(SPACE) + 1));
+  }
+
+  firstTtlMsOf(bytes: Uint8Array): number {
+    return Number(Buffer.from(bytes.subarray(0, bytes.indexOf(SPACE))).toString());
+  }
+
+  noteReason(key: string, reason: string | undefined): void {
+    this.#reasons.delete(key);
+    if (reason !== undefined) this.#reasons.set(key, reason);
+    if (this.#reasons.size > REASONS_MAX) this.#reasons.delete(this.#reasons.keys().next().value!);
+  }
+
+  /** Warns only once, because the field's path can differ from one result to the next. */
+  notEncoded(key: string, reason: string): void {
+    this.noteReason(key, reason);
+    if (!this.#hasWarned) this.#caching.functions.warn(this.name, reason);
+    this.#hasWarned = true;
+  }
+
+  async explain(args: Args): Promise<CachedExplanation> {
+    const { key } = this.identify(args);
+    const { calls, ops } = this.#caching;
+    const policy = calls.policy(
+      { timeoutMs: this.options.timeoutMs, failOpen: false },
+      key,
+      optionTables.get,
+    );
+    const { entry, near } = await ops.read(key, nearRead, policy);
+    const tags = (near?.tags ?? []).filter((tag) => tag !== '' && sourceIn(tag) === undefined);
+    return {
+      key,
+      isCached: entry !== undefined,
+      tags,
+      ttlMs: entry?.ttlMs,
+      reason: this.#reasons.get(key),
+    };
+  }
+}

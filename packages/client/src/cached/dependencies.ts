@@ -1,0 +1,83 @@
+/**
+ * What one run of a cached function has used: tags, data sources, and the results of inner
+ * functions. See docs/internals/caching.md#cached-functions.
+ */
+import { coarsenTags, TAGS_MAX, tagsError } from '@cashe/codec/api';
+import type { Result } from '../loading/source.js';
+
+/** A run that has collected this many tags replaces them with coarser ones before it goes on. */
+const COLLECTED_TAGS_MAX = 16_384;
+/** In a tag, this follows the function's name and precedes that of a data source. */
+const SOURCE_MARK = ':<source>';
+
+type Lifetime = Pick<Result, 'ttlMs' | 'graceMs'>;
+
+export class Dependencies {
+  readonly name: string;
+  /** The shard that will store the result, if any. Only its own entries may be used. */
+  readonly group: number | undefined;
+  readonly outer: Dependencies | undefined;
+  isRunning = true;
+  /** Why the result is not stored, and who besides its own caller may still get it. */
+  obstacle: { readonly reason: string; readonly sharing: 'earlier' | 'none' } | undefined;
+  readonly sources: Set<string> = new Set();
+  #tags = new Set<string>();
+  #staleAtMs = Number.POSITIVE_INFINITY;
+  #expiryMs = Number.POSITIVE_INFINITY;
+
+  constructor(name: string, group: number | undefined, outer: Dependencies | undefined) {
+    this.name = name;
+    this.group = group;
+    this.outer = outer;
+  }
+
+  addTags(tags: Iterable<string>): void {
+    for (const tag of tags) {
+      const source = sourceIn(tag);
+      if (source !== undefined) this.sources.add(source);
+      else if (this.#tags.add(tag).size > COLLECTED_TAGS_MAX) {
+        this.#tags = new Set(coarsenTags(this.#tags, TAGS_MAX));
+      }
+    }
+  }
+
+  addLifetime({ graceMs, ttlMs }: Lifetime, nowMs: number): void {
+    const expiryMs = nowMs + (ttlMs ?? Number.POSITIVE_INFINITY);
+    this.#expiryMs = Math.min(this.#expiryMs, expiryMs);
+    this.#staleAtMs = Math.min(this.#staleAtMs, expiryMs - graceMs);
+  }
+
+  doNotCache(reason: string, sharing: 'earlier' | 'none'): void {
+    if (this.obstacle?.sharing !== 'none') this.obstacle = { reason, sharing };
+  }
+
+  /** The names of the sources must survive, so the load must not have to coarsen these again. */
+  tags(named: readonly string[]): string[] {
+    const sources = Array.from(this.sources, (source) => this.name + SOURCE_MARK + source);
+    const kept = [...named, ...sources];
+    for (let countMax = TAGS_MAX - kept.length; ; countMax = Math.floor(countMax / 2)) {
+      const all = [...new Set([...kept, ...coarsenTags(this.#tags, countMax)])];
+      if (tagsError(all) === undefined) return all;
+      if (countMax > 1) continue;
+      this.doNotCache('its option tags leaves no room for its dependencies', 'earlier');
+      return all;
+    }
+  }
+
+  /** Shortens the function's own lifetime to that of its inner results. */
+  lifetime(own: Lifetime, nowMs: number): Lifetime {
+    if (this.#expiryMs === Number.POSITIVE_INFINITY) return own;
+    const ownMs = own.ttlMs ?? Number.POSITIVE_INFINITY;
+    const ttlMs = Math.min(ownMs, Math.floor(this.#expiryMs - nowMs));
+    const freshMs = Math.min(ownMs - own.graceMs, Math.floor(this.#staleAtMs - nowMs));
+    if (freshMs <= 0) return { ttlMs: 0, graceMs: 0 };
+    const graceMs = Math.min(own.graceMs, ttlMs - freshMs);
+    return { ttlMs: freshMs + graceMs, graceMs };
+  }
+}
+
+/** Returns the name of the data source that the tag stands for, if it stands for one. */
+export function sourceIn(tag: string): string | undefined {
+  const at = tag.indexOf(SOURCE_MARK);
+  return at < 0 ? undefined : tag.slice(at + SOURCE_MARK.length);
+}

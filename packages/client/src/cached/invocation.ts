@@ -1,0 +1,265 @@
+/**
+ * One call of a cached function. It is a source for the loader, and passes what its result depends
+ * on to the outer function. See docs/internals/caching.md#cached-functions.
+ */
+import { HIDDEN_TAG, quoted } from '@cashe/codec/api';
+import { freshMsOf, fullTags } from '../loading/loader-source.js';
+import {
+  type Found,
+  graceMsOf,
+  type Result,
+  type Source,
+  type Verification,
+} from '../loading/source.js';
+import type { GetOrSetOptions } from '../options/options.js';
+import type { Caching } from '../recipes/caching.js';
+import type { Definition, Identity } from './definition.js';
+import { Dependencies, sourceIn } from './dependencies.js';
+
+const OLD_CLUSTER =
+  'cached functions run uncached, because the cluster cannot track their dependencies; ' +
+  'upgrade all nodes to 0.10.0 or later, and remove any --max-log-format';
+/** No entry is on this shard, so all inner functions run again. */
+const NO_GROUP = -1;
+
+/** Thrown to leave the cache: to run the function without it, or to read again. */
+class Bypass {
+  readonly reason: string | undefined;
+
+  constructor(reason?: string) {
+    this.reason = reason;
+  }
+}
+
+const otherShard = new Bypass();
+const newSource = new Bypass();
+
+interface Answer<Value> {
+  readonly value: Value;
+  readonly result: Result;
+}
+
+export async function invoke<Args extends unknown[], Value>(
+  caching: Caching,
+  definition: Definition<Args, Value>,
+  args: Args,
+): Promise<Value> {
+  const outer = caching.functions.current;
+  const invocation = new Invocation(caching, definition, definition.identify(args), outer);
+  try {
+    const { result, value } = await invocation.answer();
+    if (outer === undefined) return value;
+    if (result.tags.includes(HIDDEN_TAG)) {
+      outer.doNotCache(`the client may not read all tags of ${quoted(definition.name)}`, 'earlier');
+    } else outer.addTags(result.tags);
+    outer.addLifetime(result, caching.time.nowMs());
+    // A shared result that was not stored may not list all that it depends on.
+    if (result.ttlMs === 0)
+      outer.doNotCache(`${quoted(definition.name)} was not cached`, 'earlier');
+    return value;
+  } catch (error) {
+    outer?.doNotCache(`its call of ${quoted(definition.name)} failed`, 'earlier');
+    throw error;
+  } finally {
+    const { obstacle } = invocation;
+    if (obstacle?.sharing === 'none') outer?.doNotCache(obstacle.reason, 'none');
+  }
+}
+
+class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>> {
+  readonly findsTags = true;
+  readonly options: GetOrSetOptions;
+  readonly #caching: Caching;
+  readonly #definition: Definition<Args, Value>;
+  readonly #identity: Identity<Args>;
+  readonly #outer: Dependencies | undefined;
+  /** The data sources that have caught up for this call. */
+  #sources: readonly string[] = [];
+  /** Set once this call runs the function. */
+  #run: Dependencies | undefined;
+
+  constructor(
+    caching: Caching,
+    definition: Definition<Args, Value>,
+    identity: Identity<Args>,
+    outer: Dependencies | undefined,
+  ) {
+    this.options = definition.options;
+    this.#caching = caching;
+    this.#definition = definition;
+    this.#identity = identity;
+    this.#outer = outer;
+  }
+
+  get obstacle(): Dependencies['obstacle'] {
+    return this.#run?.obstacle;
+  }
+
+  get sharing(): Source<unknown>['sharing'] {
+    return this.obstacle?.sharing;
+  }
+
+  /** It reads again at most once for each data source of the client. */
+  async answer(): Promise<Answer<Value>> {
+    const { keys, sources } = this.#definition;
+    const { key } = this.#identity;
+    try {
+      if (this.#outer?.group === NO_GROUP) throw otherShard;
+      const sinceMs =
+        sources.size === 0 ? undefined : await this.#catchUp(this.#caching.scopes.beganMs());
+      const answers = keys.getOrLoad([key], this, sinceMs);
+      if (Array.isArray(answers)) return answers[0]!;
+      const answer = (await answers)[0]!;
+      if (this.#run === undefined) this.#requireUsable(answer.result);
+      else if (this.#isElsewhere(answer.result.group))
+        this.#outer?.doNotCache('a shard was unavailable', 'earlier');
+      return answer;
+    } catch (error) {
+      if (error === newSource) return this.answer();
+      if (!(error instanceof Bypass)) throw error;
+      return this.#runUncached(error.reason);
+    }
+  }
+
+  async #runUncached(reason: string | undefined): Promise<Answer<Value>> {
+    const { keys } = this.#definition;
+    const { key } = this.#identity;
+    keys.count('misses', 1);
+    const resultOf = await keys.counted(1, () => this.query([key], this.#outer?.group));
+    if (reason !== undefined) this.#definition.noteReason(key, reason);
+    return this.decode(key, resultOf());
+  }
+
+  /** Returns the time from which the call must see all writes. */
+  async #catchUp(callMs: number): Promise<number> {
+    const { functions } = this.#caching;
+    let sinceMs = Number.NEGATIVE_INFINITY;
+    const caughtUp: string[] = [];
+    for (const name of this.#definition.sources) {
+      const catchUps = functions.sources.get(name);
+      if (catchUps === undefined) continue;
+      try {
+        sinceMs = Math.max(sinceMs, await catchUps.endMsFor(callMs));
+        caughtUp.push(name);
+      } catch (error) {
+        const reason = `the changes of ${quoted(name)} could not be applied: ${messageOf(error)}`;
+        functions.warn(this.#definition.name, reason);
+        throw new Bypass(reason);
+      }
+    }
+    this.#sources = caughtUp;
+    return sinceMs;
+  }
+
+  check(found: Found): void {
+    const isMiss = found?.entry === undefined || found.token !== undefined;
+    if (found !== undefined && (isMiss ? !found.coversLateTags : found.near === undefined)) {
+      this.#caching.warnOfUncached(OLD_CLUSTER);
+      throw new Bypass(OLD_CLUSTER);
+    }
+    this.#requireUsable({ group: found?.group, tags: found?.near?.tags ?? [] });
+  }
+
+  #requireUsable({ group, tags }: Pick<Result, 'group' | 'tags'>): void {
+    if (this.#isElsewhere(group)) throw otherShard;
+    for (const name of sourcesIn(tags)) {
+      if (this.#sources.includes(name) || !this.#caching.functions.sources.has(name)) continue;
+      this.#definition.sources.add(name);
+      throw newSource;
+    }
+  }
+
+  /** An invalidation may have passed the outer result's shard, and not yet reached this one. */
+  #isElsewhere(group: number | undefined): boolean {
+    return this.#outer?.group !== undefined && this.#outer.group !== group;
+  }
+
+  tagsOf(): readonly string[] {
+    return [this.#identity.tag, ...this.options.tags!];
+  }
+
+  decode(_key: string, result: Result): Answer<Value> {
+    if (result.unencoded !== undefined) return { value: result.unencoded.value as Value, result };
+    for (const name of sourcesIn(result.tags)) {
+      const isKnown = this.#caching.functions.sources.has(name) || this.#run?.sources.has(name);
+      if (!isKnown) throw new Error(`the result depends on ${quoted(name)}, which is not tracked`);
+    }
+    return { value: this.#definition.decode(result.bytes!), result };
+  }
+
+  async query(_keys: readonly string[], group: number | undefined): Promise<() => Result> {
+    const definition = this.#definition;
+    const { functions, time } = this.#caching;
+    const { args, key } = this.#identity;
+    const run = new Dependencies(definition.name, group, this.#outer);
+    this.#run = run;
+    const beganMs = time.nowMs();
+    try {
+      if (definition.identify(args).key !== key)
+        run.doNotCache('its arguments changed after the call', 'none');
+      const value = await functions.track(run, () => definition.run.call(undefined, ...args));
+      const result = this.#resultOf(run, value);
+      return () => result;
+    } catch (error) {
+      // An error such as "no such row" can be outdated too, and has no store to confirm it.
+      run.doNotCache('it failed', 'earlier');
+      definition.noteReason(key, 'it failed');
+      throw error;
+    } finally {
+      definition.loadMs += time.nowMs() - beganMs;
+      for (const name of run.sources) definition.sources.add(name);
+    }
+  }
+
+  #resultOf(run: Dependencies, value: Value): Result {
+    const definition = this.#definition;
+    const { keys, options } = definition;
+    const { key } = this.#identity;
+    const ownKey = key.slice(keys.prefix.length);
+    run.addTags(fullTags('', options.tagsOfValue?.(value, ownKey)));
+    const freshMs = freshMsOf(options, value, ownKey);
+    const graceMs = freshMs ? graceMsOf(options) : 0;
+    const lifetime = run.lifetime(
+      { ttlMs: freshMs && freshMs + graceMs, graceMs },
+      this.#caching.time.nowMs(),
+    );
+    const tags = run.tags(this.tagsOf());
+    const result = { ...lifetime, ...(run.obstacle && { ttlMs: 0 }), tags, group: run.group };
+    const noTtl = 'its TTL is 0, or an inner result is no longer fresh';
+    definition.noteReason(key, run.obstacle?.reason ?? (result.ttlMs === 0 ? noTtl : undefined));
+    try {
+      if (this.sharing !== 'none')
+        return { ...result, bytes: definition.encode(key, value, result.ttlMs ?? 0) };
+    } catch (error) {
+      definition.notEncoded(key, messageOf(error));
+    }
+    return { ...result, bytes: undefined, unencoded: { value } };
+  }
+
+  verification(): Verification {
+    const [caching, definition] = [this.#caching, this.#definition];
+    const copy = new Invocation(caching, definition, this.#identity, undefined);
+    return {
+      query: (keys) => copy.query(keys, NO_GROUP),
+      decode: (_key, { bytes }) => definition.decode(bytes!),
+      firstTtlMsOf: ({ bytes }) => definition.firstTtlMsOf(bytes!),
+      catchUp: () =>
+        Promise.all(
+          Array.from(definition.sources, (name) => caching.functions.sources.get(name)?.now()),
+        ),
+    };
+  }
+}
+
+function sourcesIn(tags: readonly string[]): string[] {
+  const names: string[] = [];
+  for (const tag of tags) {
+    const name = sourceIn(tag);
+    if (name !== undefined) names.push(name);
+  }
+  return names;
+}
+
+function messageOf(error: unknown): string {
+  return String(Reflect.get(Object(error), 'message') ?? error);
+}

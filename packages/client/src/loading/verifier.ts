@@ -1,0 +1,122 @@
+/** The option `verify`: loads a share of the hits again, to find forgotten invalidations. */
+import { setMaxListeners } from 'node:events';
+import { nearRead, printable, quoted } from '@cashe/codec/api';
+import { firstDifference } from '../cached/first-difference.js';
+import type { Mismatch } from '../options/caching-options.js';
+import { optionTables } from '../options/known-options.js';
+import { sleep } from '../platform/time.js';
+import type { Caching } from '../recipes/caching.js';
+import type { LoadCall } from './load-call.js';
+import { type Found, type Result, usable, type Verification } from './source.js';
+
+/** An update's invalidation has this long to arrive before a difference is reported. */
+const SETTLE_MS = 1_000;
+/** With this many queries running, or differences waiting, further hits are not verified. */
+const QUERIES_MAX = 64;
+const SUSPECTS_MAX = 1_024;
+/** The default report is given once for each name and field, for this many of them. */
+const WARNINGS_MAX = 1_024;
+
+export class Verifier {
+  readonly #caching: Caching;
+  readonly #closing = new AbortController();
+  readonly #suspects = new Set<string>();
+  readonly #warned = new Set<string>();
+  #queryCount = 0;
+
+  constructor(caching: Caching) {
+    this.#caching = caching;
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  /** Takes a call whose keys were all hits, so that its loader has not run. */
+  sample(
+    name: string,
+    keys: readonly string[],
+    hits: readonly Found[],
+    call: LoadCall<unknown>,
+  ): void {
+    if (
+      keys.length === 0 ||
+      (this.#caching.time.fraction ?? Math.random)() >= call.options.verify! ||
+      this.#queryCount >= QUERIES_MAX
+    )
+      return;
+    // A failed query or read says nothing about the cached values.
+    const verified = this.#verify(
+      name,
+      new Map(keys.map((key, at) => [key, hits[at]])),
+      call,
+    ).catch(() => false);
+    this.#caching.loads.inBackground(verified, 0);
+  }
+
+  async #verify(name: string, hits: Map<string, Found>, call: LoadCall<unknown>): Promise<void> {
+    const verification = call.source.verification();
+    this.#queryCount += 1;
+    const resultOf = await this.#caching.scopes
+      .run(() => verification.query([...hits.keys()]))
+      .finally(() => {
+        this.#queryCount -= 1;
+      });
+    const checks = Array.from(hits, async ([key, hit]) => {
+      const cached = usable(hit, call.graceMs)!;
+      const field = differenceOf(key, cached, resultOf(key), verification);
+      if (field === undefined || !(await this.#staysCached(key, hit, verification))) return;
+      const ageMs =
+        (verification.firstTtlMsOf(cached) ?? Number.NaN) - (cached.ttlMs ?? Number.NaN);
+      await this.#report({ name, key, ageMs: ageMs >= 0 ? ageMs : undefined, field }, call);
+    });
+    await Promise.allSettled(checks);
+  }
+
+  async #staysCached(key: string, hit: Found, verification: Verification): Promise<boolean> {
+    if (this.#suspects.has(key) || this.#suspects.size >= SUSPECTS_MAX) return false;
+    const { calls, ops, time } = this.#caching;
+    this.#suspects.add(key);
+    try {
+      await sleep(time, SETTLE_MS, this.#closing.signal);
+      await verification.catchUp?.();
+      const policy = calls.policy({ failOpen: false }, key, optionTables.get);
+      return (await ops.read(key, nearRead, policy)).entry?.revision === hit?.entry?.revision;
+    } finally {
+      this.#suspects.delete(key);
+    }
+  }
+
+  async #report(mismatch: Mismatch, { options }: LoadCall<unknown>): Promise<void> {
+    try {
+      if (options.onMismatch === undefined) this.#warn(mismatch);
+      else await options.onMismatch(mismatch);
+    } catch {
+      this.#warn(mismatch);
+    }
+  }
+
+  #warn({ ageMs, field, key, name }: Mismatch): void {
+    const kind = `${name} ${field.replace(/\d+/g, '')}`;
+    if (this.#warned.has(kind) || this.#warned.size >= WARNINGS_MAX) return;
+    this.#warned.add(kind);
+    const age = ageMs === undefined ? '' : `, which is ${ageMs} ms old,`;
+    const where = field === '' ? '' : ` in ${printable(field)}`;
+    const message = `the cached value of ${quoted(key)}${age} differs from a new load${where}, but nothing has invalidated it`;
+    process.emitWarning(message, { code: 'CASHE_STALE_VALUE' });
+  }
+
+  /** Reports the waiting differences at once, so that a short test does not miss them. */
+  close(): void {
+    this.#closing.abort();
+  }
+}
+
+function differenceOf(
+  key: string,
+  cached: Result,
+  loaded: Result,
+  { decode }: Verification,
+): string | undefined {
+  if (loaded.unencoded !== undefined) return undefined;
+  if (loaded.bytes === undefined) return '';
+  if (Buffer.compare(cached.bytes!, loaded.bytes) === 0) return undefined;
+  return firstDifference(decode(key, cached), decode(key, loaded));
+}

@@ -1,0 +1,88 @@
+/** The public types of cached functions and of their data sources. */
+import type { CachedClass } from '../codecs/exact-json.js';
+import type { CacheStats, LoadedTtl, LoadOptions, NearOptions } from './caching-options.js';
+import type { ValueCodec } from './options.js';
+
+/**
+ * Unlike in `getOrSet`, `near`, `storeInBackground` and `failOpen` are on by default, and
+ * `loadTimeoutMs` is 60,000. Tags are those of the client, without a prefix.
+ */
+export interface CachedOptions<Args extends unknown[], Value>
+  extends Omit<LoadOptions, 'tagsOf'>,
+    LoadedTtl<Value> {
+  /** How long a result is fresh, in ms. It never outlives a result that it was built from. */
+  readonly ttlMs?: number | null | undefined;
+  /** The limit on each request to the cluster, in ms. Default: as given to `connect`. */
+  readonly timeoutMs?: number | undefined;
+  /** Tags that all of the function's results depend on. */
+  readonly tags?: readonly string[] | undefined;
+  /** Also keeps results in the memory of this process. */
+  readonly near?: boolean | NearOptions | undefined;
+  /** Change it with the result's type. Versions share their invalidations, but no results. */
+  readonly version?: string | number | undefined;
+  /** Returns what identifies a result, such as an id or an array. Default: all the arguments. */
+  readonly key?: ((...args: Args) => unknown) | undefined;
+  /** The classes that results may contain, such as `Decimal`. */
+  readonly classes?: readonly CachedClass[] | undefined;
+  /** Replaces the default codec, which either keeps a value exactly or does not cache it. */
+  readonly codec?: ValueCodec<Value> | undefined;
+}
+
+export interface CachedFunction<Args extends unknown[], Value> {
+  (...args: Args): Promise<Value>;
+  /** Removes the result for these arguments, and all results that were built from it. */
+  invalidate(...args: Args): Promise<void>;
+  /** Removes all of the function's results, and all that were built from them. */
+  invalidateAll(): Promise<void>;
+  /** Returns the tag that `invalidate` invalidates, for `invalidateTags` or another client. */
+  tagOf(...args: Args): string;
+  /** Says what the result depends on, or why it is not cached. It does not run the function. */
+  explain(...args: Args): Promise<CachedExplanation>;
+  stats(): CachedStats;
+}
+
+export interface CachedStats extends CacheStats {
+  /** The time spent in the function, including that of its inner functions. */
+  readonly loadMs: number;
+}
+
+export interface CachedExplanation {
+  readonly key: string;
+  readonly isCached: boolean;
+  /** Invalidating any of these removes the result. Empty if it is not cached. */
+  readonly tags: readonly string[];
+  /** The remaining TTL, if the result is cached and expires. */
+  readonly ttlMs: number | undefined;
+  /** Why the last run for these arguments in this process bypassed the cache, if it did. */
+  readonly reason: string | undefined;
+}
+
+/** A database whose changes an integration, such as `@cashe/postgres`, turns into invalidations. */
+export interface DataSourceOptions {
+  /** Identifies the database in all processes. */
+  readonly name: string;
+  /** A result is served only after a `catchUp` that began at most this long before the call. */
+  readonly maxLagMs: number;
+  /** A call waits this long for `catchUp`, and then runs uncached. Default: 1,000. */
+  readonly waitMs?: number | undefined;
+  /** Resolves once all changes that were committed before this call have been invalidated. */
+  catchUp(): Promise<unknown>;
+}
+
+export interface DataSource {
+  /** The run of a cached function that the calling code belongs to. It may have ended. */
+  currentLoad(): TrackedLoad | undefined;
+  /** All of the client's runs in flight, for a query that could belong to any of them. */
+  runningLoads(): TrackedLoad[];
+  remove(): void;
+}
+
+/** One run of a cached function. */
+export interface TrackedLoad {
+  readonly name: string;
+  readonly isRunning: boolean;
+  /** Makes the result depend on these tags, and on the data source. */
+  dependOn(tags: Iterable<string>): void;
+  /** Keeps the result and all outer ones from being stored or shared, and warns once. */
+  doNotCache(reason: string): void;
+}
