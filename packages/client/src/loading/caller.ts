@@ -149,17 +149,19 @@ export class Caller<T> {
     const isOwn = load === this.#own;
     // A call that runs its loader waits for it, because that may use the request's resources.
     if (!isOwn && this.#own !== undefined && !miss.joined.has(load)) return;
-    if (!isOwn && load.isPrivate) return this.#goAlone();
     const isCurrent =
       this.call.tick < outcome.tick || (outcome.servesJoined && miss.joined.has(load));
-    if (!isOwn && !isCurrent) return;
-    if ('error' in outcome) return this.#settle(key, this.#failed(key, outcome.error));
-    if (outcome.waitsForStore?.(this.call)) {
+    if (!isOwn && load.isPrivate) this.#goAlone();
+    else if (!isOwn && !isCurrent) return;
+    else if ('error' in outcome) this.#settle(key, this.#failed(key, outcome.error));
+    else if (outcome.waitsForStore?.(this.call)) {
       miss.unstored = outcome.result;
       miss.joined.add(load);
-      return;
-    }
-    const answer = this.call.decoded(key, outcome.result);
+    } else this.#take(key, outcome.result);
+  }
+
+  #take(key: string, result: Result): void {
+    const answer = this.call.decoded(key, result);
     // Another caller's codec may differ from this one's.
     if (answer.status === 'rejected' && this.#own === undefined) this.#goAlone();
     else this.#settle(key, answer);
