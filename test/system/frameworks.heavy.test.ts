@@ -18,7 +18,9 @@ const project = new Project();
 const stops: (() => Promise<unknown>)[] = [];
 /** Supplies the text of every article. Without a text, the article is not found. */
 let article: () => string | Promise<string> = () => '';
+const requested = new Set<string>();
 const origin = createServer(async ({ url }, response) => {
+  requested.add(url);
   response.end(url.startsWith('/articles/') ? await article() : `${Math.random()}`);
 });
 let cluster: ClusterProcess;
@@ -182,6 +184,26 @@ describe('Next.js', () => {
       for (const url of [b, a]) expect((await get(url + path)).numbers).toEqual(['new']);
     },
   );
+
+  it('keeps no page that has joined a call from before a revalidation', async () => {
+    let finish: ((text: string) => void) | undefined;
+    article = () => new Promise((resolve) => (finish = resolve));
+    const slow = get(`${b}/shared/list`);
+    await waitUntil('the call has begun', timeoutMs, async () => finish);
+    article = () => 'new';
+    await revalidate({ tag: 'shared' });
+    const mark = async () =>
+      (await cashe.commands.hget('next:tags', 'expired:shared')) ?? undefined;
+    await waitUntil('the revalidation is stored', timeoutMs, mark);
+    const joining = get(`${b}/shared/detail`);
+    const hasJoined = async () => requested.has('/rendering/detail') || undefined;
+    await waitUntil('the second page has joined', timeoutMs, hasJoined);
+    finish('old');
+    await Promise.all([slow, joining]);
+    for (const url of [a, b]) {
+      expect((await when('HIT', `${url}/shared/detail`)).numbers).toEqual(['new']);
+    }
+  });
 
   it("shares and revalidates 'use cache: remote'", async () => {
     const value = async (url) => (await get(`${url}/remote`)).numbers[0];

@@ -91,6 +91,44 @@ describe('the Next.js cache handler', () => {
     expect([await b.has('/x'), await b.has('/y'), errors]).toEqual([true, true, []]);
   });
 
+  /** Begins a call of a `'use cache'` function, and returns the function that ends it. */
+  async function call({ Handler }, key, tags) {
+    await Handler.get(key, []);
+    const result = { tags, timestamp: now(), stale: 300, revalidate: 900, expire: 3_600 };
+    return () => Handler.set(key, Promise.resolve({ ...result, value: new Response(key).body }));
+  }
+
+  it.each([1, 2, 3])(
+    'drops a page that may have old data through %i joined calls',
+    async (depth) => {
+      const [a, b] = [instance(), instance()];
+      let finish = await call(a, 'inner', ['x']);
+      await b.revalidate(['x', 'y']);
+      for (let level = 1; level < depth; level++) {
+        const finishOuter = await call(a, `outer ${level}`, ['x']);
+        await finish();
+        finish = finishOuter;
+      }
+      await a.render('/y', pageWith('y'), () => a.render('/x', pageWith('x,z'), finish));
+      expect([await b.has('/x'), await b.has('/y')]).toEqual([false, true]);
+      expect(await b.Handler.get('outer 1', [])).toBeUndefined();
+      await a.render('/x', pageWith('x,z'));
+      expect([await b.has('/x'), errors]).toEqual([true, []]);
+    },
+  );
+
+  it('caches again although the calls of a revalidated tag keep overlapping', async () => {
+    const a = instance();
+    let finish = await call(a, '0', ['x']);
+    await a.revalidate('x');
+    for (const key of '12345') {
+      const finishNext = await call(a, key, ['x']);
+      await finish();
+      finish = finishNext;
+    }
+    expect(await a.Handler.get('4', [])).toBeDefined();
+  });
+
   it.each(['012', '021', '102', '120', '201', '210'])(
     'keeps the latest of three renders that end in the order %s',
     async (order) => {

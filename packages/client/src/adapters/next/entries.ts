@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { deserialize, serialize } from 'node:v8';
 import type { Cashe } from '../../api/cashe.js';
 import { hasCode, nowMs, Revalidations, type Version } from './revalidations.js';
+import { SharedCalls } from './shared-calls.js';
 
 /** Orders the renders of one key by their start: first by revalidations, and then by the time. */
 export type Order = readonly [clock: number, startedMs: number];
@@ -17,6 +18,9 @@ interface NewEntry {
   /** Set if the data comes from an earlier render. */
   readonly order?: Order | undefined;
 }
+
+/** A `'use cache'` function, or another render that can call one. See shared-calls.ts. */
+type Sharing = 'function' | 'caller';
 
 interface FoundEntry {
   readonly data: unknown;
@@ -34,7 +38,7 @@ export interface Entries {
   /** `tags` apply in addition to those that the entry was stored with. */
   get(key: string, tags: readonly string[]): Promise<FoundEntry | undefined>;
   /** Keeps the entry of a later render. If the write fails, an earlier one is outdated instead. */
-  set(key: string, entry: NewEntry): Promise<void>;
+  set(key: string, entry: NewEntry, sharing?: Sharing): Promise<void>;
   /**
    * Announces a render on demand. Once this process has stored a new entry, all renders that began
    * before now are outdated. Until then nothing is, because the render may fail.
@@ -64,9 +68,12 @@ export function sharedEntries(
   { keyPrefix, ttlMs, onError, failRevalidations }: SharedOptions,
 ): Entries {
   const revalidations = new Revalidations(client, `${keyPrefix}tags`, ttlMs);
+  const sharedCalls = new SharedCalls(
+    (timeMs) => revalidations.versionAt(timeMs) !== revalidations.versionAt(Infinity),
+  );
   const demands = new Map<string, Version | undefined>();
-  // Inside a render, Next.js would notice the client's use of time and random numbers, and the
-  // client's sockets would keep that request in memory.
+  // Inside a render, Next.js would notice the use of random numbers, and the client's
+  // sockets would keep that request in memory.
   const outsideRender = AsyncLocalStorage.snapshot();
   const attempt = <T>(call: () => Promise<T>, rejects = false): Promise<T | undefined> =>
     outsideRender(() =>
@@ -134,6 +141,21 @@ export function sharedEntries(
     });
   }
 
+  async function store(key: string, entry: NewEntry, version: Version | undefined): Promise<void> {
+    const lifeMs = Math.min(ttlMs, Math.ceil((entry.expireSeconds ?? Infinity) * 1000));
+    if (lifeMs <= 0) return;
+    if (version === undefined) return revalidations.recordLater([key]);
+    // Putting a page back after a failed render replaces nothing.
+    if (entry.order !== undefined) return write(key, { ...entry, version }, lifeMs);
+    try {
+      await write(key, { ...entry, version }, lifeMs);
+      await settleDemands(key);
+    } catch (error) {
+      await discard(key, error);
+      throw error;
+    }
+  }
+
   return {
     get: (given, tags) =>
       attempt(async () => {
@@ -147,21 +169,15 @@ export function sharedEntries(
         if (entry === undefined || found === 'expired') return undefined;
         return { data: entry.data, isStale: found === 'stale', order: orderOf(entry) };
       }),
-    set: (given, entry) =>
+    set: (given, entry, sharing) =>
       attempt(async () => {
         const key = storedKey(given);
-        const version = revalidations.versionAt(entry.startedMs);
-        const lifeMs = Math.min(ttlMs, Math.ceil((entry.expireSeconds ?? Infinity) * 1000));
-        if (lifeMs <= 0) return;
-        if (version === undefined) return revalidations.recordLater([key]);
-        // Putting a page back after a failed render replaces nothing.
-        if (entry.order !== undefined) return write(key, { ...entry, version }, lifeMs);
+        const render = sharing && sharedCalls.date(key, entry.tags, entry.startedMs);
         try {
-          await write(key, { ...entry, version }, lifeMs);
-          await settleDemands(key);
-        } catch (error) {
-          await discard(key, error);
-          throw error;
+          await store(key, entry, revalidations.versionAt(render?.sinceMs ?? entry.startedMs));
+        } finally {
+          // Next.js lets renders join a call until its write has settled, and then resumes them.
+          if (sharing === 'function') render?.share();
         }
       }),
     demand: (given) =>

@@ -28,7 +28,7 @@ export function functionCache(entries: Entries): FunctionCache {
     const result = await pending;
     const data = { ...result, value: await buffer(result.value) };
     const { tags, timestamp: startedMs, expire: expireSeconds } = result;
-    await entries.set(`function ${key}`, { data, tags, startedMs, expireSeconds });
+    await entries.set(`function ${key}`, { data, tags, startedMs, expireSeconds }, 'function');
   }
 
   return {

@@ -46,6 +46,8 @@ const RENDER_AGAIN: Cached = {
 };
 /** After a failed render, Next.js stores the page that it had read again, for at most this long. */
 const RETAINED_SECONDS_MAX = 30;
+/** The entries whose code can call a `'use cache'` function. FETCH includes `unstable_cache`. */
+const CALLER_KINDS: readonly unknown[] = ['APP_PAGE', 'APP_ROUTE', 'FETCH'];
 
 export function pageCache(entries: Entries): PageCache {
   let build: BuildInfo | undefined;
@@ -94,14 +96,16 @@ export function pageCache(entries: Entries): PageCache {
         ? { ...given, pageData: JSON.parse(JSON.stringify(given.pageData)) }
         : given;
       const header = value?.headers?.['x-next-cache-tags'];
-      await entries.set(this.#scoped(key, value?.kind), {
+      const entry = {
         data: { value, cacheControl, lastModified: Math.floor(nowMs()) } satisfies Cached,
         tags: typeof header === 'string' ? header.split(',') : tags,
         // One instance serves all requests for images.
         startedMs: value?.kind === 'IMAGE' ? nowMs() : (this.#firstReadMs ?? this.#createdMs),
         order: isRetained ? read.order : undefined,
         expireSeconds: cacheControl?.expire,
-      });
+      };
+      const canCall = CALLER_KINDS.includes(value?.kind);
+      await entries.set(this.#scoped(key, value?.kind), entry, canCall ? 'caller' : undefined);
     }
 
     revalidateTag(tags: string | readonly string[], durations?: Durations): Promise<void> {
