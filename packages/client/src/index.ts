@@ -135,6 +135,11 @@ export type {
   WatchOptions,
 } from './options/options.js';
 export type {
+  GetForLoadOptions,
+  GetForLoadResult,
+  SetLoadedOptions,
+} from './recipes/load-tokens.js';
+export type {
   ChannelNames,
   SubscribeOptions,
   SubscribeTarget,

@@ -56,6 +56,11 @@ import type {
 import type { Time } from '../platform/time.js';
 import type { Caching, createCaching } from '../recipes/caching.js';
 import { Elections } from '../recipes/election.js';
+import type {
+  GetForLoadOptions,
+  GetForLoadResult,
+  SetLoadedOptions,
+} from '../recipes/load-tokens.js';
 import { acquire, type LockClient } from '../recipes/lock.js';
 import { LockMonitor } from '../recipes/lock-monitor.js';
 import { LockWaitQueues } from '../recipes/lock-wait-queue.js';
@@ -369,6 +374,30 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): Namespace<T, Given> {
     const checked = checkedOptions(options, optionTables.namespace);
     return new Namespace(this, name, checked, this.#native);
+  }
+
+  /**
+   * Like `getEntry`, but a miss returns a load token for `setLoaded`. Call it before you query the
+   * source. It is meant for adapters that cannot use `getOrSet`.
+   */
+  getForLoad<A extends ValueFormat = F>(
+    key: string,
+    options: GetForLoadOptions<A> = noOptions,
+  ): Promise<GetForLoadResult<ValueOf<A>>> {
+    return this.#caching.loadTokens.get(key, options, this.#values);
+  }
+
+  /**
+   * Stores a loaded value, unless its key has been written or one of its tags invalidated since
+   * `getForLoad` returned the token. Returns whether it did. Without a token, it stores nothing.
+   */
+  setLoaded(
+    key: string,
+    value: string | Uint8Array,
+    loadToken: string | undefined,
+    options: SetLoadedOptions = noOptions,
+  ): Promise<boolean> {
+    return this.#caching.loadTokens.set(key, value, loadToken, options);
   }
 
   /** Returns whether the key exists. Unlike `get`, it does not mark the key as recently used. */

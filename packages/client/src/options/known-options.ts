@@ -260,6 +260,8 @@ const ranges = "{ prefix: 'user:' }";
 
 type TableName =
   | 'set'
+  | 'setLoaded'
+  | 'getForLoad'
   | 'get'
   | 'getEntry'
   | 'getOrSet'
@@ -295,6 +297,8 @@ type TableName =
 
 export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   set: table('set', set, expires, undefined, ofSet),
+  setLoaded: table('setLoaded', { ttlMs: ttl, tags, ...call }, expires, anything),
+  getForLoad: table('getForLoad', { tags, failOpen: flag, as: format, ...call }, waits, anything),
   get: table('get', get, waits),
   getEntry: table('getEntry', get, waits),
   getOrSet: {

@@ -12,6 +12,7 @@ import type { NearOptions } from '../options/caching-options.js';
 import type { Time } from '../platform/time.js';
 import { warnerOf } from '../platform/warnings.js';
 import { CacheOps } from './cache-ops.js';
+import { LoadTokens } from './load-tokens.js';
 import type { LockClient } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { OwnWrites } from './own-writes.js';
@@ -36,6 +37,7 @@ export class Caching {
   readonly verifier: Verifier = new Verifier(this);
   readonly ownWrites: OwnWrites;
   readonly ops: CacheOps;
+  readonly loadTokens: LoadTokens;
   readonly scopes: Scopes;
   readonly parsed: ParsedValues = new ParsedValues();
   readonly typeChanges: TypeChanges = new TypeChanges();
@@ -54,6 +56,7 @@ export class Caching {
     this.time = time;
     this.ownWrites = parts.ownWrites;
     this.ops = new CacheOps(calls, time);
+    this.loadTokens = new LoadTokens(calls, this.ops);
     this.scopes = new Scopes(time);
     this.loads = new Loads(locks, waitQueues, this.scopes);
     this.functions = new CachedFunctions(this, parts);

@@ -43,6 +43,9 @@ const methods: Calls = {
   getOrSet: (cashe, key) => cashe.getOrSet(key, () => '1'),
   getOrSetMany: (cashe, key) => cashe.getOrSetMany([key], () => new Map([[key, '1']])),
   invalidateTags: (cashe, key) => cashe.invalidateTags([`a${key}`, `b${key}`]),
+  getForLoad: (cashe, key) => cashe.getForLoad(key),
+  setLoaded: async (cashe, key) =>
+    cashe.setLoaded(`l${key}`, '1', (await cashe.getForLoad(`l${key}`)).loadToken),
   has: (cashe, key) => cashe.has(key),
   ttl: (cashe, key) => cashe.ttl(key),
   getAndTouch: (cashe, key) => cashe.getAndTouch(key, { ttlMs: 1e7 }),

@@ -134,6 +134,9 @@ const lastReads: Methods = {
   getMany: (cashe, { key, far }) => cashe.getMany([key, far]),
   getOrSet: (cashe, { key }) => cashe.getOrSet(key, () => undefined),
   getOrSetMany: (cashe, { key, far }) => cashe.getOrSetMany([key, far], () => new Map()),
+  getForLoad: (cashe, { key }) => cashe.getForLoad(key).then(({ entry }) => entry),
+  // A failover voids a real token at any time, so only a rejected one has a definite result.
+  setLoaded: (cashe, { key, value }) => cashe.setLoaded(key, value, 'void'),
   count: (cashe, { family }) => cashe.count({ prefix: family }),
   scan: (cashe, { family }) => allOf(cashe.scan({ prefix: family })),
   'commands.mget': ({ commands }) => commands.execute(['mget', ...KEYS]),

@@ -1,0 +1,70 @@
+/** The two halves of a load, for adapters whose framework reads and writes in separate calls. */
+import type { Calls } from '../api/calls.js';
+import { type Convert, converts } from '../api/conversions.js';
+import { checkedTags } from '../api/set-entries.js';
+import { bytesOf, type ValueFormat, type ValueOf } from '../api/values.js';
+import { checkedOptions, invalid, optionTables, requireKey } from '../options/known-options.js';
+import type { CallOptions, Entry, Expiry, GetOptions, Tagged } from '../options/options.js';
+import type { CacheOps } from './cache-ops.js';
+
+export interface GetForLoadOptions<F extends ValueFormat = ValueFormat>
+  extends Omit<GetOptions<F>, 'consistency'> {
+  /** The tags that the value will get. Before log format 23, the token covers no others. */
+  readonly tags?: readonly string[] | undefined;
+}
+
+export interface SetLoadedOptions extends CallOptions, Tagged, Pick<Expiry, 'ttlMs'> {}
+
+export interface GetForLoadResult<V> {
+  readonly entry: Entry<V> | undefined;
+  /** Undefined on a hit, in an outage with `failOpen`, and before log format 22. */
+  readonly loadToken: string | undefined;
+}
+
+export class LoadTokens {
+  readonly #calls: Calls;
+  readonly #ops: CacheOps;
+
+  constructor(calls: Calls, ops: CacheOps) {
+    this.#calls = calls;
+    this.#ops = ops;
+  }
+
+  async get<F extends ValueFormat>(
+    key: string,
+    given: GetForLoadOptions<F>,
+    defaultFormat: ValueFormat,
+  ): Promise<GetForLoadResult<ValueOf<F>>> {
+    requireKey(key);
+    const options = checkedOptions(given, optionTables.getForLoad, key);
+    const policy = this.#calls.policy(options, key, optionTables.getForLoad);
+    const query = {
+      load: true,
+      tags: checkedTags(options.tags ?? []),
+      staleWithinMs: 0,
+      near: false,
+    };
+    // A read that fails open has no result.
+    const { entry, token } = (await this.#ops.read(key, query, policy, options.signal)) ?? {};
+    // An entry in its stale period comes with a token, and counts as a miss.
+    if (entry === undefined || token !== undefined) return { entry: undefined, loadToken: token };
+    const convert = converts[options.as ?? defaultFormat] as Convert<ValueOf<F>>;
+    return { entry: { ...entry, value: convert(key, entry.value) }, loadToken: undefined };
+  }
+
+  async set(
+    key: string,
+    value: string | Uint8Array,
+    token: string | undefined,
+    given: SetLoadedOptions,
+  ): Promise<boolean> {
+    requireKey(key);
+    const options = checkedOptions(given, optionTables.setLoaded, key);
+    const bytes = bytesOf(key, value);
+    if (token === undefined) return false;
+    if (typeof token !== 'string' || token === '') {
+      throw invalid('the third argument of setLoaded must be the loadToken from getForLoad', key);
+    }
+    return (await this.#ops.store(key, bytes, options, token)).applied;
+  }
+}
