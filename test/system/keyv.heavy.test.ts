@@ -1,5 +1,5 @@
-// Runs Keyv's conformance suite on the packed store against three real nodes. The suite and Keyv 6
-// are installed from keyv/package.json, which keeps them out of the root's `npm ci`.
+// Runs Keyv's conformance suite on the packed store against three real nodes. The suite, Keyv 6
+// and NestJS are installed from keyv/package.json, which keeps them out of the root's `npm ci`.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterProcess } from '@cashe/bench';
@@ -28,6 +28,12 @@ beforeAll(async () => {
 afterAll(async () => {
   project.remove();
   await cluster?.stop('kill');
+});
+
+it('keeps invalidations final under NestJS and cache-manager', async () => {
+  project.env.CASHE_ENDPOINTS = cluster.endpoints.join(',');
+  const report = await project.run('node', '--test', '--test-reporter=tap', 'frameworks.js');
+  expect(report).toContain('# pass 9\n# fail 0\n');
 });
 
 it.each([

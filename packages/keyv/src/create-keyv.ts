@@ -9,7 +9,7 @@ export function createKeyv<Value = unknown>(
   connection: Connection = {},
   options: KeyvCasheOptions & Omit<KeyvOptions, 'store'> = {},
 ): Keyv<Value> {
-  const { keyPrefix, ...keyvOptions } = options;
+  const { keyPrefix, loadTokens, loadMsMax, fillsOnly, ...keyvOptions } = options;
   // `throwOnErrors` and `useKeyPrefix` make Keyv 5 behave like Keyv 6, which ignores them. The
   // explicit namespace makes both versions use the same keys.
   return new Keyv<Value>({
@@ -17,6 +17,6 @@ export function createKeyv<Value = unknown>(
     useKeyPrefix: false,
     ...keyvOptions,
     namespace: keyvOptions.namespace ?? 'keyv',
-    store: new KeyvCashe(connection, { keyPrefix }),
+    store: new KeyvCashe(connection, { keyPrefix, loadTokens, loadMsMax, fillsOnly }),
   });
 }

@@ -1,5 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { type Cashe, CasheError, type ConnectOptions, connect } from '@cashe/client';
+import { unexpired } from './entries.js';
+import { GuardedEntries } from './guarded-entries.js';
 
 type Client = Cashe<'string'> | Cashe<'bytes'>;
 
@@ -9,6 +11,18 @@ export type Connection = string | URL | ConnectOptions | Client;
 export interface KeyvCasheOptions {
   /** Precedes every key, and so limits what `clear` can delete; default `keyv:`. */
   readonly keyPrefix?: string | undefined;
+  /**
+   * Stores no value whose load overlaps an invalidation of its key. A `set` that may be such a
+   * value deletes the key instead, so use this only for data that can be loaded again.
+   */
+  readonly loadTokens?: boolean | undefined;
+  /** With `loadTokens`, the longest time from a miss to its `set`; default 60,000. */
+  readonly loadMsMax?: number | undefined;
+  /**
+   * With `loadTokens`, declares that the application never updates a key with `set`. A rejected
+   * load then leaves the key alone.
+   */
+  readonly fillsOnly?: boolean | undefined;
 }
 
 interface KeyvEntry {
@@ -33,6 +47,7 @@ export class KeyvCashe extends EventEmitter {
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
   readonly #connection: Exclude<Connection, URL>;
   readonly #keyPrefix: string;
+  readonly #guarded: GuardedEntries | undefined;
   #client: Promise<Cashe<'string'>> | undefined;
   #isDisconnected = false;
   #isKeyv6 = false;
@@ -52,6 +67,7 @@ export class KeyvCashe extends EventEmitter {
     }
     this.#connection = connection instanceof URL ? connection.href : connection;
     this.#keyPrefix = keyPrefix;
+    this.#guarded = guardedEntriesOf(options);
   }
 
   /**
@@ -66,7 +82,9 @@ export class KeyvCashe extends EventEmitter {
   async get<Value = string>(key: string): Promise<Value | undefined> {
     const stored = this.#prefix() + key;
     try {
-      return unexpired(await (await this.#connect()).get(stored, readText)) as Value | undefined;
+      const client = await this.#connect();
+      if (this.#guarded) return (await this.#guarded.get(client, stored)) as Value | undefined;
+      return unexpired(await client.get(stored, readText)) as Value | undefined;
     } catch (error) {
       // Keyv 5 emits `error` for failed writes but not for failed reads, so emit it here.
       if (!this.#isKeyv6) this.emit('error', error);
@@ -76,8 +94,11 @@ export class KeyvCashe extends EventEmitter {
 
   async getMany<Value = string>(keys: readonly string[]): Promise<(Value | undefined)[]> {
     const stored = this.#storedKeys(keys);
-    const values = await (await this.#connect()).getMany(stored, readText);
-    return values.map(unexpired) as (Value | undefined)[];
+    const client = await this.#connect();
+    const values = this.#guarded
+      ? await this.#guarded.getMany(client, stored)
+      : (await client.getMany(stored, readText)).map(unexpired);
+    return values as (Value | undefined)[];
   }
 
   async has(key: string): Promise<boolean> {
@@ -98,6 +119,8 @@ export class KeyvCashe extends EventEmitter {
     const client = await this.#connect();
     // A negative TTL means that the entry has expired already.
     if (ttl !== undefined && ttl < 0) await client.delete(stored);
+    else if (this.#guarded)
+      await this.#guarded.set(client, { key: stored, value, ttlMs: toTtlMs(ttl) });
     else await client.set(stored, value, { ttlMs: toTtlMs(ttl) });
     return true;
   }
@@ -178,13 +201,15 @@ export class KeyvCashe extends EventEmitter {
   }
 }
 
-/**
- * Keyv's own expiry comes just before the cluster's, which counts from the commit. If Keyv saw an
- * expired entry, it would delete the key, and with it any value that has been set since the read.
- */
-function unexpired(entry: string | undefined): string | undefined {
-  const expiry = entry?.startsWith('{"value":') && /,"expires":([\d.]+)}$/.exec(entry.slice(-40));
-  return expiry && Number(expiry[1]) <= Date.now() ? undefined : entry;
+function guardedEntriesOf(options: KeyvCasheOptions): GuardedEntries | undefined {
+  const { loadTokens = false, fillsOnly = false, loadMsMax = 60_000 } = options;
+  if (typeof loadTokens !== 'boolean' || typeof fillsOnly !== 'boolean') {
+    throw invalid('loadTokens and fillsOnly must be true or false');
+  }
+  if (!Number.isSafeInteger(loadMsMax) || loadMsMax <= 0) {
+    throw invalid('loadMsMax must be a positive whole number of milliseconds');
+  }
+  return loadTokens ? new GuardedEntries(loadMsMax, fillsOnly) : undefined;
 }
 
 /** Keyv allows fractions, and uses 0 and Infinity for "no TTL". */

@@ -88,6 +88,19 @@ it('reports an outage on every call, and emits each failure once', async (t) => 
   expect(errors).toEqual(['CasheError']);
 });
 
+it('with loadTokens, drops an outdated load and keeps two that agree', async () => {
+  const options = { namespace: 'tokens', loadTokens: true, loadMsMax: 600_000 };
+  const keyv = createKeyv(client, options);
+  await keyv.clear();
+  await keyv.get('k');
+  await keyv.delete('k');
+  await keyv.set('k', 'old');
+  expect(await keyv.getMany(['k'])).toEqual([undefined]);
+  await keyv.get('k');
+  for (const ttl of [600_000, 700_000]) await keyv.set('k', 'new', ttl);
+  expect(await keyv.get('k')).toBe('new');
+});
+
 // These libraries depend on Keyv 5 and call methods that Keyv 6 changed.
 if (!isKeyv6) {
   it('serves cache-manager', async () => {
