@@ -32,7 +32,8 @@ async function read(endpoint, timeoutMs) {
   const cashe = await connect({ endpoints: [endpoint], lazy: true, failOpen: true, timeoutMs });
   const flags = cashe.namespace('prerender', { near: true, ttlMs: 600_000 });
   const local = nearCache(flags);
-  for (const _ of ['miss', 'hit']) {
+  const cached = cashe.cached('prerendered', (at) => ({ at }), { ttlMs: 600_000, verify: 1 });
+  for (const _ of ['miss', 'hit', 'local hit']) {
     await Promise.all([
       cashe.get('prerender', { consistency: 'stale' }),
       cashe.commands.hgetall('prerender').catch(() => {}),
@@ -40,6 +41,7 @@ async function read(endpoint, timeoutMs) {
       local.get('a'),
       ...[
         flags.getOrSet('a', () => 1, { lock: 'cluster' }),
+        cached(new Date(0)),
         flags.getOrSetMany(['b'], () => ({ b: 1 })),
       ].map((load) => load.catch(unlessLate)),
     ]);
