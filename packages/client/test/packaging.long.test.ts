@@ -42,6 +42,7 @@ const published = [
   'server',
   'testing',
   'keyv',
+  'postgres',
 ];
 const installedBytesMax = 12_000_000;
 const run = promisify(execFile);

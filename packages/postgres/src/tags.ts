@@ -16,6 +16,8 @@ export type Dependency =
 /** The types in which equal values have one spelling. */
 export type ColumnKind = 'integer' | 'text' | 'uuid';
 
+/** In the outbox, a column's name follows this many characters of its value's digest. */
+export const DIGEST_CHARACTERS = 16;
 const NAME_CHARACTERS_MAX = 80;
 /** A collision only invalidates too much. */
 const HASH_CHARACTERS = 12;
@@ -65,7 +67,7 @@ export class Tags {
 
 /** What the triggers write to the outbox in place of a value. */
 function digest(value: string): string {
-  return createHash('sha256').update(value).digest('hex').slice(0, 16);
+  return createHash('sha256').update(value).digest('hex').slice(0, DIGEST_CHARACTERS);
 }
 
 function escaped(name: string): string {

@@ -115,7 +115,7 @@ function transactionKind({ kind, chain }: TransactionStmt): StatementKind {
       return 'savepoint';
     case 'TRANS_STMT_COMMIT_PREPARED':
       return 'write';
-    case 'TRANS_STMT_ROLLBACK_PREPARED':
+    default:
       return 'other';
   }
 }

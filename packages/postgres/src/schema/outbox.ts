@@ -59,6 +59,7 @@ DECLARE
   known cashe.state;
   latest text;
 BEGIN
+  IF pg_is_in_recovery() THEN RETURN 'null'; END IF;
   SELECT * INTO STRICT installed FROM cashe.installation;
   IF installed.cluster IS NULL THEN
     UPDATE cashe.installation SET cluster = coalesce(cluster, cluster_id) WHERE is_only

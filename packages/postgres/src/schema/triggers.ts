@@ -1,4 +1,5 @@
 /** The SQL that runs in writers' transactions, and the functions that put it on tables. */
+import { DIGEST_CHARACTERS } from '../tags.js';
 
 /** A transaction that changes more rows of a table invalidates the whole table instead. */
 export const ROWS_PER_TABLE_MAX = 500;
@@ -41,7 +42,7 @@ BEGIN
 END`;
 
 const digestOf = (row: string): string =>
-  `left(encode(sha256(convert_to(${row}.%1$I::text, 'UTF8')), 'hex'), 16) || %1$L`;
+  `left(encode(sha256(convert_to(${row}.%1$I::text, 'UTF8')), 'hex'), ${DIGEST_CHARACTERS}) || %1$L`;
 
 export const triggersSql: string = `
 CREATE OR REPLACE VIEW cashe.triggers AS

@@ -1,8 +1,8 @@
 /** Temporary database servers, each on a Unix socket in its own directory. */
 import { execFile } from 'node:child_process';
-import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { Subprocess, waitUntil } from '@cashe/bench';
 import { Client } from 'pg';
@@ -73,7 +73,8 @@ async function binOf(major: number): Promise<string> {
   const folders = [...(process.env.PATH ?? '').split(':'), `/usr/lib/postgresql/${major}/bin`];
   for (const folder of folders) {
     const found = await run(join(folder, 'postgres'), ['--version']).catch(() => undefined);
-    if (found?.stdout.includes(`) ${major}.`)) return folder;
+    if (found?.stdout.includes(`) ${major}.`))
+      return dirname(realpathSync(join(folder, 'postgres')));
   }
   throw new Error(`PostgreSQL ${major} is not installed: add its bin folder to the PATH`);
 }

@@ -1,0 +1,90 @@
+/**
+ * Decides which loads a query belongs to. Usually that is the load in whose context it runs.
+ *
+ * Prisma, however, holds back `findUnique` calls and the queries of transactions until the next
+ * tick, merges some, and sends all of them in the context of the first caller. So its queries count
+ * for every running load, unless `followPrisma` has seen who asked for them.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { randomUUID } from 'node:crypto';
+import type { DataSource, TrackedLoad } from '@cashe/client';
+import type { StatementKind } from '../analysis/statements.js';
+
+interface PrismaRequest {
+  readonly transaction?: unknown;
+}
+
+/** The part of Prisma's client that holds requests back. It is not a public API. */
+interface PrismaBatcher {
+  batchBy(request: PrismaRequest): string | undefined;
+  singleLoader(request: PrismaRequest): unknown;
+  batchLoader(requests: PrismaRequest[]): unknown;
+}
+
+export class Attribution {
+  readonly #source: () => DataSource;
+  readonly #requesters = new AsyncLocalStorage<readonly TrackedLoad[] | undefined>();
+  #hasWarned = false;
+
+  constructor(source: () => DataSource) {
+    this.#source = source;
+  }
+
+  currentLoad(): TrackedLoad | undefined {
+    const load = this.#source().currentLoad();
+    return load?.isRunning ? load : undefined;
+  }
+
+  loadsOf(
+    config: object,
+    kinds: readonly StatementKind[],
+    isInTransaction: boolean,
+  ): readonly TrackedLoad[] {
+    const own = this.currentLoad();
+    // This is how @prisma/adapter-pg calls pg. Drizzle passes the values separately.
+    const isPrisma = 'rowMode' in config && 'types' in config && 'values' in config;
+    const requesters = isPrisma ? this.#requesters.getStore() : undefined;
+    if (requesters !== undefined) return requesters;
+    if (!isPrisma || (!isInTransaction && kinds[0] === 'write')) return own ? [own] : [];
+    const running = this.#source().runningLoads();
+    if (kinds[0] === 'read' && running.some((load) => load !== own)) this.#warn();
+    return running;
+  }
+
+  /** Returns false if this version of Prisma is built differently. */
+  followPrisma(prisma: object): boolean {
+    const { _requestHandler } = prisma as {
+      _requestHandler?: { dataloader?: { options?: Partial<PrismaBatcher> } };
+    };
+    const batcher = _requestHandler?.dataloader?.options ?? {};
+    const { batchBy, singleLoader, batchLoader } = batcher;
+    if (!batchBy || !singleLoader || !batchLoader) return false;
+    const loadOf = new WeakMap<PrismaRequest, TrackedLoad | undefined>();
+    const names = new WeakMap<TrackedLoad, string>();
+    const loadsOf = (requests: PrismaRequest[]): TrackedLoad[] | undefined =>
+      requests.every((one) => loadOf.has(one))
+        ? [...new Set(requests.flatMap((one) => loadOf.get(one) ?? []))]
+        : undefined;
+    batcher.batchBy = (request) => {
+      const [load, batch] = [this.currentLoad(), batchBy(request)];
+      loadOf.set(request, load);
+      if (!load || !batch || request.transaction) return batch;
+      // A query that is merged across loads would make each depend on the others' rows.
+      if (!names.has(load)) names.set(load, randomUUID());
+      return `${batch} ${names.get(load)}`;
+    };
+    batcher.singleLoader = (one) => this.#requesters.run(loadsOf([one]), singleLoader, one);
+    batcher.batchLoader = (all) => this.#requesters.run(loadsOf(all), batchLoader, all);
+    return true;
+  }
+
+  #warn(): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    process.emitWarning(
+      "Prisma's queries count for all cached functions that run at the same time. That is safe, " +
+        'but it costs hits: call trackPrisma(pool, prisma) from @cashe/postgres.',
+      { code: 'CASHE_POSTGRES_PRISMA' },
+    );
+  }
+}

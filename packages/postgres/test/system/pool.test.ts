@@ -1,0 +1,232 @@
+// What a tracked pool promises, with plain pg.
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { Pool, Query } from 'pg';
+import { trackPool } from '../../src/index.js';
+import { Application, eventually, PRICE } from '../support/application.js';
+import { type Server, startPgBouncer, startPostgres } from '../support/servers.js';
+
+const UPDATE = 'UPDATE products SET price = 11 WHERE id = 1';
+type Instance = Awaited<ReturnType<Application['instance']>>;
+let server: Server;
+let app: Application;
+let a: Instance;
+let b: Instance;
+
+beforeAll(async () => {
+  server = await startPostgres(18);
+});
+afterAll(() => server?.stop());
+beforeEach(async () => {
+  app = await Application.create(await server.createDatabase());
+  await app.sql(`CREATE FUNCTION reprice() RETURNS void LANGUAGE sql AS '${UPDATE}'`);
+  // With one connection, anything that needs a second would hang.
+  a = await app.instance({}, { max: 1 });
+  b = await app.instance();
+});
+afterEach(() => app.close());
+
+describe('a commit', () => {
+  it.each([
+    [[UPDATE]],
+    [['BEGIN', UPDATE, 'COMMIT']],
+    [['BEGIN', UPDATE, 'COMMIT AND CHAIN']],
+    [[`BEGIN; ${UPDATE}; COMMIT; BEGIN`]],
+    [[`BEGIN; ${UPDATE}; COMMIT; SELECT 1 / 0`]],
+    [['BEGIN', UPDATE, 'SAVEPOINT s', 'SELECT 1 / 0', 'ROLLBACK TO s', 'END']],
+    [[`DO $$ BEGIN ${UPDATE}; COMMIT; PERFORM 1 / 0; END $$`]],
+    [['SELECT reprice()']],
+    [[`WITH changed AS (${UPDATE}) SELECT 1`]],
+  ])('of %j invalidates its rows, and no others, before it returns', async (statements) => {
+    await Promise.all([b.price.warm(1), b.price.warm(2)]);
+    await a.withClient(async (client) => {
+      for (const text of statements) {
+        await client.query(text).catch(({ message }) => expect(message).toBe('division by zero'));
+      }
+      expect(await b.price(1)).toBe(11);
+    });
+    expect(await b.price.isHit(2)).toBe(true);
+  });
+
+  it('of DDL invalidates before it returns', async () => {
+    await b.price.warm(1);
+    await a.pool.query('ALTER TABLE products ALTER price TYPE int USING price + 1');
+    expect(await b.price(1)).toBe(11);
+  });
+
+  it('is awaited with callbacks, Query objects and statement names', async () => {
+    const text = 'UPDATE products SET price = price + $1 WHERE id = 1';
+    const forms = [
+      (client, done) => client.query(text, [1], done),
+      (client, callback) => client.query({ name: 'raise', text, values: [1], callback }),
+      (client, done) => client.query({ name: 'raise' }, [1], done),
+      (client, done) => client.query(new Query(text, [1])).on('end', done),
+    ];
+    for (const form of forms) {
+      const before = await b.price.warm(1);
+      await a.withClient((client) => new Promise((resolve) => form(client, resolve)));
+      expect(await b.price(1)).toBe(before + 1);
+    }
+  });
+
+  it('that changes nothing invalidates nothing', async () => {
+    await b.price.warm(1);
+    await a.pool.query(`BEGIN; ${UPDATE}; ROLLBACK; UPDATE products SET price = price`);
+    expect(await b.price.isHit(1)).toBe(true);
+  });
+
+  it('during a load keeps its result out of the cache', async () => {
+    const slow = b.cached('slow', async () => {
+      const { rows } = await b.pool.query(PRICE, [1]);
+      await a.pool.query(UPDATE);
+      return rows[0].price;
+    });
+    await slow();
+    expect(await slow()).toBe(11);
+  });
+
+  it('succeeds while Cashe is down, and is invalidated afterwards', async () => {
+    const writer = await app.instance({ waitMs: 50 });
+    await b.price.warm(1);
+    app.cluster.stop();
+    await writer.pool.query(UPDATE);
+    expect(writer.errors).not.toEqual([]);
+    app.cluster.start();
+    await eventually(async () => expect(await b.price(1)).toBe(11));
+  });
+
+  it('from outside counts after maxLagMs', async () => {
+    const { price } = await app.instance({ maxLagMs: 60_000 });
+    await price.warm(1);
+    await app.sql(UPDATE);
+    await app.cluster.advance(60_001);
+    expect(await price(1)).toBe(11);
+  });
+});
+
+describe('a load', () => {
+  const running = (statements: string[]) =>
+    a.cached('statements', () =>
+      a.withClient(async (client) => {
+        for (const text of statements) await client.query(text).catch(() => {});
+        return 'done';
+      }),
+    );
+  const READ = 'SELECT price FROM products WHERE id = 1';
+
+  it('keeps its own dependencies while it waits for a connection, and in callbacks', async () => {
+    const nested = a.cached(
+      'nested',
+      (id) =>
+        new Promise((resolve) => {
+          a.pool.query('SELECT 1', () => a.pool.query(PRICE, [id], (_, { rows }) => resolve(rows)));
+        }),
+    );
+    await Promise.all([3, 2, 1].map((id) => nested.warm(id)));
+    await b.pool.query(UPDATE);
+    expect(await nested(1)).toEqual([{ price: 11 }]);
+    expect([await nested.isHit(2), await nested.isHit(3)]).toEqual([true, true]);
+  });
+
+  it('may read in a transaction of its own', async () => {
+    const load = running(['BEGIN', 'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', READ, 'COMMIT']);
+    await load.warm();
+    await b.pool.query(UPDATE);
+    expect(await load.isHit()).toBe(false);
+  });
+
+  it.each([
+    [[UPDATE], /writes/],
+    [['SELECT price / 0 FROM products'], /failed/],
+    [[`${READ}; ${READ}`], /several statements/],
+    [['BEGIN', 'SET LOCAL search_path = public', READ, 'COMMIT'], /transaction/],
+  ])('of %j is not cached', async (statements, reason) => {
+    expect(await running(statements).whyNotCached()).toMatch(reason);
+  });
+
+  it('is not cached in a transaction that began earlier', async () => {
+    await a.price.warm(2);
+    await a.withClient(async (client) => {
+      await client.query(`BEGIN ISOLATION LEVEL REPEATABLE READ; ${READ}`);
+      await b.pool.query(UPDATE);
+      const old = a.cached('old', async () => (await client.query(READ)).rows);
+      expect(await old.whyNotCached()).toMatch(/began earlier/);
+    });
+  });
+
+  it.each([
+    ['SET search_path = public', 'RESET ALL', /search_path/],
+    ["DO $$ BEGIN SET TimeZone = 'Pacific/Chatham'; END $$", 'DISCARD ALL', /TimeZone/],
+    ['CREATE TEMP TABLE products (id int, price int)', 'DROP TABLE products', /temporary/],
+    ['SET ROLE pg_read_all_data', 'RESET ROLE', /role/],
+  ])('is not cached between %s and %s', async (change, undo, reason) => {
+    await server.query(`GRANT pg_read_all_data TO ${new URL(app.url).pathname.slice(1)}`);
+    await a.price.warm(2);
+    await a.pool.query(change);
+    expect(await a.price.whyNotCached(1)).toMatch(reason);
+    await a.pool.query(undo);
+    await a.price.warm(1);
+  });
+
+  it('uses the new definition of a view that another instance has replaced', async () => {
+    const view = (id) => `CREATE OR REPLACE VIEW offer AS ${PRICE.replace('$1', id)}`;
+    await a.pool.query(view(2));
+    await b.rows.warm('SELECT * FROM offer');
+    await a.pool.query(view(1));
+    await b.rows.warm('SELECT * FROM offer');
+    await a.pool.query(UPDATE);
+    expect(await b.rows('SELECT * FROM offer')).toEqual([{ price: 11 }]);
+  });
+
+  it('is not cached on a replica', async () => {
+    const replica = await startPostgres(18, server);
+    try {
+      const connectionString = app.url.replace(server.directory, replica.directory);
+      const { price, errors } = await app.instance({}, { connectionString });
+      expect(await price.whyNotCached(1)).toMatch(/replica/);
+      expect(errors).toEqual([]);
+    } finally {
+      await replica.stop();
+    }
+  });
+
+  it('has tags that name the column, but not its value', async () => {
+    const text = "SELECT id FROM products WHERE code = 'secret1'";
+    const load = a.cached('byCode', async () => (await a.pool.query(text)).rows);
+    await load.warm();
+    const tags = (await load.explain()).tags.join();
+    expect(tags).toContain(':public.products:code:');
+    expect(tags).not.toContain('secret');
+  });
+});
+
+it('works behind PgBouncer in transaction mode', async () => {
+  const bouncer = await startPgBouncer(server, new URL(app.url).pathname.slice(1));
+  try {
+    const connectionString = app.url.replace(server.directory, bouncer.directory);
+    const { price, withClient, errors } = await app.instance({}, { connectionString });
+    const raise = async (id) => {
+      const before = await price.warm(id);
+      await withClient(async (client) => {
+        await client.query('BEGIN');
+        await client.query('UPDATE products SET price = price + 1 WHERE id = $1', [id]);
+        await client.query('COMMIT');
+      });
+      expect(await price(id)).toBe(before + 1);
+    };
+    for (let round = 0; round < 3; round++) await Promise.all([1, 2, 3, 4].map(raise));
+    expect(errors).toEqual([]);
+  } finally {
+    await bouncer.stop();
+  }
+});
+
+it('can be called again for a pool, and explains wrong calls', async () => {
+  expect(await trackPool(a.cashe, a.pool)).toBe(a.pool);
+  await expect(trackPool(b.cashe, a.pool)).rejects.toThrow('already tracks');
+  await expect(trackPool(a.pool, a.cashe)).rejects.toThrow('must be a Cashe client');
+  await expect(trackPool(a.cashe, await app.outsider())).rejects.toThrow('must be a Pool');
+  await expect(trackPool(a.cashe, a.pool, { maxLag: 1 })).rejects.toThrow('no option "maxLag"');
+  await expect(trackPool(a.cashe, a.pool, { maxLagMs: -1 })).rejects.toThrow('maxLagMs must be');
+  const bare = new Pool({ connectionString: server.url });
+  await expect(trackPool(a.cashe, bare)).rejects.toThrow('npx cashe-postgres install');
+});
