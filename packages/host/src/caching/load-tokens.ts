@@ -31,8 +31,8 @@ export class LoadTokens {
   }
 
   /**
-   * Registers the key and returns its generation: the same token until the key or one of its tags is
-   * voided. Those include the tags of earlier misses, because callers with equal tokens share a load.
+   * Registers the key and returns its generation: the same token until the key or one of its tags
+   * is voided. Those include the tags of earlier misses, because equal tokens share a load.
    */
   issue(key: Bytes, tags: readonly string[], client: string, nowMs: number): number {
     const memory = this.#memory;

@@ -1,5 +1,5 @@
 /**
- * The number of each tag's last invalidation, in a hash table of a fixed size. A full bucket forgets
+ * The number of each tag's last invalidation, in a hash table of fixed size. A full bucket forgets
  * its oldest tag, so a tag that is not found was last invalidated before all those that remain. The
  * result can therefore be too high, which costs a load, but never too low.
  */

@@ -362,9 +362,14 @@ export class Cluster {
       hits: replica.lookups.hits,
       misses: replica.lookups.misses,
       crossSlots: replica.lookups.crossSlots,
+      rejectedLoads: replica.commands.caching.loads.rejectedCount,
       watchedBytes: replica.changes.bytes,
       slots: replica.store.slots.count,
     }));
+  }
+
+  loadTokenBytes(): number {
+    return this.host.context.loadMemory.bytes;
   }
 
   steps(): StepProgress[] {

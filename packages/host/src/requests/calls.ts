@@ -59,6 +59,8 @@ export interface GroupView {
   readonly misses: number;
   /** The commands and scripts that were handed back because they need other shards. */
   readonly crossSlots: number;
+  /** The loaded values that were not stored, because their tokens were void. */
+  readonly rejectedLoads?: number;
   /** Size of the change history kept for watches. */
   readonly watchedBytes: number;
   /** The number of slots that the group owns, as applied by this replica. */
@@ -98,6 +100,8 @@ export interface NodeView {
   /** What the node is doing to start or to catch up. */
   readonly steps?: readonly StepProgress[];
   readonly groups: readonly GroupView[];
+  /** The memory of the load tokens of all shards. */
+  readonly loadTokenBytes?: number;
   readonly members: readonly MemberView[];
   /** The replicas of all groups on all nodes. */
   readonly replicas: readonly ReplicaPlace[];

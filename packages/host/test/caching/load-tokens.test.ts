@@ -28,7 +28,7 @@ it('shares one limit among the shards', () => {
   expect(memory.bytes).toBe(0);
 });
 
-it('keeps a load with 256 late tags until a third of the history is newer, and never revives one', () => {
+it('keeps a load while a third of the tag history is newer, and revives no void one', () => {
   const tokens = new LoadTokens(memoryOf(48 * 30_000));
   const rows = (first: number, length: number) =>
     Array.from({ length }, (_, at) => `row:${first + at}`);

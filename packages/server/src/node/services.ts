@@ -344,6 +344,7 @@ export class NodeServices {
         this.state.waitingFor,
       steps: this.state.cluster?.steps() ?? [this.startProgress.current ?? []].flat(),
       groups: this.state.cluster?.groups() ?? [],
+      loadTokenBytes: this.state.cluster?.loadTokenBytes() ?? 0,
       members,
       replicas,
       settings: this.state.cluster?.settings(),

@@ -386,6 +386,7 @@ function storageOf(random: SeededRandom, valueBytes: number): Pick<Swarm, Storag
     blockBytesMax,
     walBytesMax: segmentBytes * segmentsMax,
     hostConfig: hostConfig({
+      loadTokenBytesMax: 16 * 1024 * 1024,
       // With a small WAL, keep no log for slow followers, so that they often need a snapshot.
       followerLogBytesMax: segmentsMax > 4 ? Number.MAX_SAFE_INTEGER : 0,
       tailBytesMax:

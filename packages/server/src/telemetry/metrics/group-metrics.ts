@@ -107,6 +107,11 @@ const counters: readonly GroupSeries[] = [
     read: ({ crossSlots }) => crossSlots,
   },
   {
+    name: 'cashe_load_stores_rejected_total',
+    help: 'Loaded values that this node did not store, because their tokens were void',
+    read: ({ rejectedLoads = 0 }) => rejectedLoads,
+  },
+  {
     name: 'cashe_evictions_total',
     help: 'Keys removed to keep within the capacity; equal on all replicas',
     read: ({ stats }) => stats.evictions,

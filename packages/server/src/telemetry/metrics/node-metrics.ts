@@ -27,6 +27,7 @@ export class NodeMetrics {
       disk(instruments),
       peers(instruments),
       load(instruments),
+      loadTokens(instruments),
       capacity(instruments),
       certificate(instruments),
     ];
@@ -168,6 +169,14 @@ function peers(instruments: Instruments): Refresh {
       Object.entries(sources.drops()).map(([reason, value]) => ({ labels: { reason }, value })),
     );
   };
+}
+
+function loadTokens(instruments: Instruments): Refresh {
+  const bytes = instruments.gauge(
+    'cashe_load_token_bytes',
+    'Memory for the load tokens of all shards',
+  );
+  return (sources) => bytes.set(sources.view().loadTokenBytes ?? 0);
 }
 
 function load(instruments: Instruments): Refresh {

@@ -128,6 +128,21 @@ describe('the metrics of a cluster', () => {
     expect(plain.type).toContain('text/plain; version=0.0.4');
     expect(plain.body).toMatch(/^# TYPE cashe_hits_total counter$/m);
   });
+
+  it('show the memory of load tokens, and the stores that they reject', async () => {
+    const writer = await connect({
+      endpoints: [cluster.nodes[0]!.clientAddress],
+      timeoutMs: caseMs,
+    });
+    await cashe.getOrSet('raced', () => writer.delete('raced').then(() => 'old'));
+    await writer.close();
+    await cashe.getOrSet('absent', () => undefined);
+    const rejected = 'cashe_load_stores_rejected_total{group="0"}';
+    const series = await leaderSeries(
+      (all) => all.get(rejected)! > 0 && all.get('cashe_load_token_bytes')! > 0,
+    );
+    expect(series.get(rejected)).toBe(1);
+  });
 });
 
 it('counts spans, their transactions and the time for which they hold each shard', async () => {

@@ -12,6 +12,7 @@ import {
   type StatusResponse,
 } from '@cashe/proto';
 import { cacheLimitText } from '../../compat/cache-limit-text.js';
+import { cachingLines } from '../../compat/caching-text.js';
 import { table } from '../../io/table.js';
 import { type Tolerance, toleranceText } from './failure-tolerance.js';
 import type { Layout } from './outages.js';
@@ -157,7 +158,7 @@ function summary(reports: readonly NodeReport[]): string {
       `cluster ${best.clusterId || '(none yet)'}, ${who}, ${quantity(reports.length, 'node')}`,
     );
     lines.push(settingsText(best));
-    lines.push(...keptFormatLines(responses));
+    lines.push(...keptFormatLines(responses), ...cachingLines(responses));
     const raise = cacheLimitText(responses);
     if (raise !== '') lines.push(raise);
     const held = heldSplits(best, hasSeveralShards(reports));
