@@ -84,12 +84,12 @@ const describeCommand: Command = {
 const describeManyCommand: Command = {
   ...describeCommand,
   name: 'cashe.mdescribe',
-  summary: 'Describes several keys.',
+  summary: 'Describes several keys, with the tags that the caller may read.',
   syntax: 'key [key ...]',
   arity: -2,
   keys: ALL_KEYS,
   fansOut: true,
-  run: (context, args) => args.slice(1).map((key) => context.describe(key)),
+  run: (context, args) => args.slice(1).map((key) => context.describe(key, true)),
 };
 
 /** Internal, and not listed: it shows whether pipelined reads of several shards are in order. */

@@ -476,12 +476,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   #voidLoads(command: Command, args: CommandArgs): void {
-    const { authorizer, isReadOnly } = this.#caller;
-    if (isReadOnly || !isWrite(command, args)) return;
-    for (const key of invalidatedBy(command, args, this.keyspace.index)) {
-      // The keys that a script lists have not been checked.
-      if (authorizer?.allows('write', key) ?? true) this.environment.loads?.written(key);
-    }
+    if (this.#caller.isReadOnly || !isWrite(command, args)) return;
+    for (const key of invalidatedBy(command, args, this)) this.environment.loads?.written(key);
   }
 
   #exists(key: Bytes): boolean {
@@ -566,18 +562,16 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.keyspace = this.database(index);
   }
 
-  describe(key: Bytes): Reply {
+  describe(key: Bytes, hidesTags = false): Reply {
     if (this.keyspace.type(key) === undefined) return null;
     const value = this.overlay.lookup(storedKeyOf(this.keyspace.index, key), false)!;
     const { revision, tags } = value.metadata?.() ?? { revision: 0, tags: [] };
     const ttlMs = value.expireAtMs === 0 ? -1 : value.expireAtMs - this.environment.view.nowMs;
-    return [
-      value.type,
-      revision,
-      value.dataBytes,
-      ttlMs,
-      ...withoutStalePeriod(tags).map(binaryOfText),
-    ];
+    const reader = hidesTags ? this.#caller.authorizer : undefined;
+    const shown = withoutStalePeriod(tags)
+      .map(binaryOfText)
+      .filter((tag) => reader?.allows('read', tag) ?? true);
+    return [value.type, revision, value.dataBytes, ttlMs, ...shown];
   }
 
   version(key: Bytes): Bytes {

@@ -1,6 +1,6 @@
 /** Which loads a command makes outdated. See docs/internals/caching.md#load-tokens. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
-import { type Command, keysOf } from '../command.js';
+import { type Command, type CommandContext, keysOf } from '../command.js';
 
 export interface LoadObserver {
   readonly hasLoads: boolean;
@@ -8,13 +8,50 @@ export interface LoadObserver {
   written(key: Bytes): void;
 }
 
-/** Returns the keys to report for a command that writes. */
-export function invalidatedBy(command: Command, args: CommandArgs, database: number): Bytes[] {
-  const { name } = command;
+type Moment = Pick<CommandContext, 'keyspace' | 'nowMs'>;
+
+/** The GETEX option that takes its time in the same way. */
+const EXPIRY_UNITS: ReadonlyMap<string, string> = new Map([
+  ['expire', 'ex'],
+  ['pexpire', 'px'],
+  ['expireat', 'exat'],
+  ['pexpireat', 'pxat'],
+]);
+/** These write their first key, and only read the others. */
+const WRITES_FIRST = /^(bitop|pfmerge|([sz](union|inter|diff)|zrange|geosearch)store)$/;
+/** These only read their first key. */
+const READS_FIRST = /^(copy|sort|georadius|georadiusbymember)$/;
+
+/** Returns the keys whose value a writing command may change or delete. */
+export function invalidatedBy(
+  command: Command,
+  args: CommandArgs,
+  { keyspace, nowMs }: Moment,
+): Bytes[] {
+  const { group, name } = command;
+  const database = keyspace.index;
   if (name === 'flushall' || (name === 'flushdb' && database === 0)) return [''];
   if (name === 'swapdb') return args.includes('0') ? [''] : [];
   if (database !== 0 && name !== 'move' && name !== 'copy') return [];
-  const setsTtl = (name === 'expire' || name === 'pexpire') && Number(args[2]) > 0;
-  if (setsTtl || name === 'persist' || name === 'getex') return [];
-  return keysOf(command, args).filter((key) => key !== '');
+  // The commands that a script calls are reported one by one.
+  if (group === 'scripting' || group === 'pubsub') return [];
+  if (onlySetsTtl(name, args, nowMs)) return [];
+  return keysOf(command, args)
+    .slice(READS_FIRST.test(name) ? 1 : 0, WRITES_FIRST.test(name) ? 1 : undefined)
+    .filter((key) => key !== '');
+}
+
+/** A time that has passed deletes the key. */
+function onlySetsTtl(name: string, args: CommandArgs, nowMs: number): boolean {
+  const unit = EXPIRY_UNITS.get(name);
+  if (unit !== undefined) return !hasPassed(unit, args[2], nowMs);
+  // If the option of GETEX is repeated, the last one counts.
+  if (name === 'getex') return !hasPassed(args[2]?.toLowerCase(), args.at(-1), nowMs);
+  return name === 'persist';
+}
+
+function hasPassed(unit: string | undefined, time: Bytes | undefined, nowMs: number): boolean {
+  if (unit === 'exat') return Number(time) * 1000 <= nowMs;
+  if (unit === 'pxat') return Number(time) <= nowMs;
+  return (unit === 'ex' || unit === 'px') && Number(time) <= 0;
 }

@@ -83,8 +83,8 @@ export const cachingMutants: readonly Mutant[] = [
     name: 'new-ttl-voids',
     breaks: 'PEXPIRE voids a token',
     test: 'outlasts a new TTL, an expiry and an eviction',
-    find: 'if (setsTtl || name',
-    put: 'if (name',
+    find: 'if (onlySetsTtl(name, args, nowMs))',
+    put: 'if (false)',
   },
   {
     name: 'registration-outlives-store',
