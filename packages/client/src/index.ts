@@ -128,6 +128,7 @@ export type {
   SetOptions,
   SetResult,
   Tagged,
+  TagsOption,
   TouchOptions,
   ValueCodec,
   WatchEvent,

@@ -102,17 +102,31 @@ describe('a near cache', () => {
     roles: [
       { name: 'owner', grants },
       { name: 'guest', grants: [{ verb: 'read', prefix: 'rows:open' }] },
+      { name: 'editor', grants: ['read', 'write'].map((verb) => ({ verb, prefix: 'rows:open' })) },
     ],
-    bindings: ['owner', 'guest'].map((role) => ({ principal: `token/${role}`, role })),
-    tokens: ['owner', 'guest'].map((name) => ({
+    bindings: ['owner', 'guest', 'editor'].map((role) => ({ principal: `token/${role}`, role })),
+    tokens: ['owner', 'guest', 'editor'].map((name) => ({
       name,
       sha256: createHash('sha256').update(name).digest('hex'),
     })),
   };
-  let [owner, guest] = [];
+  let [owner, guest, editor] = [];
   beforeAll(async () => {
     const node = await places.one({ access });
     [owner, guest] = [await clientOf(node, 'owner'), await clientOf(node, 'guest')];
+    editor = await clientOf(node, 'editor');
+  });
+
+  it('is passed by a read of the tags, which returns those that the caller may read', async () => {
+    const tags = ['rows:open\u001b[2J', 'secret'];
+    await owner.set('rows:open9', '9', { tags });
+    const rows = guest.namespace('rows', { near: true });
+    expect(await rows.getEntry('open9')).not.toHaveProperty('tags');
+    expect((await rows.getEntry('open9', { withTags: true })).tags).toEqual(['open\u001b[2J']);
+    expect((await guest.getEntry('rows:open9', { withTags: true })).tags).toEqual([tags[0]]);
+    expect((await owner.getEntry('rows:open9', { withTags: true })).tags).toEqual(tags);
+    const [described] = await editor.commands.execute(['cashe.mdescribe', 'rows:open9']);
+    expect(described.slice(4)).toEqual([tags[0]]);
   });
 
   it('follows a tag that it may not read, without learning such keys or tags', async () => {

@@ -26,7 +26,7 @@ export {
   decodeTransactionResult,
 } from './ops/gen/values.js';
 export { type IncrementInput, stepError } from './ops/increment.js';
-export { tagsError } from './ops/key.js';
+export { exceedsOldTagLimits, needsRoomForStalePeriod, tagsError } from './ops/key.js';
 export {
   asLock,
   type LockFlagged,

@@ -49,6 +49,7 @@ import type {
   SetEntries,
   SetOptions,
   SetResult,
+  TagsOption,
   TouchOptions,
   Watching,
   WatchOptions,
@@ -86,6 +87,7 @@ import {
   revisionIfFound,
   timeLeft,
 } from './conversions.js';
+import { addingTags, getWithTags } from './entry-tags.js';
 import { incrementOp } from './increment.js';
 import { invalidateInBatches } from './invalidation.js';
 import { Namespace } from './namespace.js';
@@ -264,14 +266,14 @@ export class Cashe<F extends ValueFormat = 'string'> {
    */
   getEntry<A extends ValueFormat = F>(
     key: string,
-    options: GetOptions<A> = noOptions,
+    options: GetOptions<A> & TagsOption = noOptions,
   ): Promise<Entry<ValueOf<A>> | undefined> {
     const conversion = this.#conversions(options).entry as Conversion<Found<A>>;
     return this.#calls.single(
       optionTables.getEntry,
       key,
-      () => opFor.get(key),
-      conversion,
+      (checked) => (checked.withTags ? getWithTags(key, checked) : opFor.get(key)),
+      options?.withTags ? addingTags(conversion) : conversion,
       options,
     );
   }

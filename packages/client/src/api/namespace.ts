@@ -33,6 +33,7 @@ import type {
   SetEntry,
   SetOptions,
   SetResult,
+  TagsOption,
   TouchOptions,
   ValueCodec,
   WatchEvent,
@@ -42,6 +43,7 @@ import type {
 import { warnerOf } from '../platform/warnings.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
+import { tagsWithin } from './entry-tags.js';
 import { distinctTags } from './invalidation.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import { checkedTags, requireEntries, requireIterable } from './set-entries.js';
@@ -180,13 +182,19 @@ export class Namespace<T, Given = T> {
   }
 
   /** Returns the value with its revision, version and remaining TTL. */
-  async getEntry(key: string, options: ReadOptions = {}): Promise<Entry<T> | undefined> {
+  async getEntry(
+    key: string,
+    options: ReadOptions & TagsOption = {},
+  ): Promise<Entry<T> | undefined> {
     const full = this.#fullKey(key);
     const read = asBytes(options, optionTables.getEntry);
-    const entry = this.#readsNear(read)
-      ? (await this.#cached.get([full], read))[0]
-      : await this.#cashe.getEntry(full, read);
-    return entry && { ...entry, value: this.#decodeCached(full, entry.value) };
+    const entry =
+      this.#readsNear(read) && !read.withTags
+        ? (await this.#cached.get([full], read))[0]
+        : await this.#cashe.getEntry(full, read);
+    if (entry === undefined) return undefined;
+    const decoded = { ...entry, value: this.#decodeCached(full, entry.value) };
+    return entry.tags ? { ...decoded, tags: tagsWithin(this.prefix, entry.tags) } : decoded;
   }
 
   #readsNear({ consistency }: ReadOptions): boolean {
@@ -266,7 +274,7 @@ export class Namespace<T, Given = T> {
   ): Promise<SetResult<T>[]> {
     const encoded = entriesOf(entries).map((entry) => {
       const full = this.#fullKey(entry.key);
-      const tags = entry.tags && this.#tags(entry.tags);
+      const tags = entry.tags && this.#writtenTags(entry.tags);
       return { ...entry, key: full, value: this.#encode(full, entry.value), tags };
     });
     const results = await this.#cashe.setMany(
@@ -387,6 +395,7 @@ export class Namespace<T, Given = T> {
       request,
       (key) => this.#fullKey(key),
       (key, value) => this.#encode(key, value as Given),
+      (tags) => this.#writtenTags(tags),
     );
     const done = await this.#cashe.transaction(full, asBytes(options, optionTables.transaction));
     const steps = (done.succeeded ? full.then : full.else) ?? [];
@@ -474,11 +483,15 @@ export class Namespace<T, Given = T> {
     const options = checkedOptions(given, table);
     const hasOwnExpiry = options.ttlMs !== undefined || options.keepTtl === true;
     const { ttlMs = hasOwnExpiry ? undefined : this.#ttlMs } = options;
-    return { ...options, ttlMs, tags: options.tags && this.#tags(options.tags), as: 'bytes' };
+    return { ...options, ttlMs, tags: this.#writtenTags(options.tags), as: 'bytes' };
   }
 
-  #tags(tags: readonly string[]): readonly string[] {
-    return checkedTags(tags).map((tag) => this.#fullKey(tag));
+  /** A written value is fresh for its whole TTL, whatever the stale periods of loaded ones. */
+  #writtenTags(tags: readonly string[] | undefined): readonly string[] | undefined {
+    const full = tags && checkedTags(tags).map((tag) => this.#fullKey(tag));
+    const { staleIfErrorMs, staleWhileRevalidateMs } = this.#options;
+    if (!staleIfErrorMs && !staleWhileRevalidateMs) return full;
+    return nativeSourceOf(this)!.caching.ops.freshTags(full ?? []);
   }
 
   #decodeSetResult(key: string, result: SetResult<Uint8Array>): SetResult<T> {

@@ -300,7 +300,7 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   setLoaded: table('setLoaded', { ttlMs: ttl, tags, ...call }, expires, anything),
   getForLoad: table('getForLoad', { tags, failOpen: flag, as: format, ...call }, waits, anything),
   get: table('get', get, waits),
-  getEntry: table('getEntry', get, waits),
+  getEntry: table('getEntry', { ...get, withTags: flag }, waits),
   getOrSet: {
     ...table('getOrSet', getOrSet, expires, onWrite),
     addedLater: ['loadTimeoutMs', 'onRefreshError', 'ttlMsOf', 'tagsOf', ...newerLoadOptions],

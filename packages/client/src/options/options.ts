@@ -450,8 +450,15 @@ export interface SetResult<V = unknown> {
 }
 
 /** A value with its metadata. */
+export interface TagsOption {
+  /** Also returns the entry's tags. It needs servers of 0.9.0 or later, and no stale read. */
+  readonly withTags?: boolean | undefined;
+}
+
 export interface Entry<V> {
   readonly value: V;
+  /** With `withTags`: the tags that the caller may read. A namespace returns only its own. */
+  readonly tags?: readonly string[];
   /**
    * The revision of the write that stored the value. Pass it as `ifRevision` for compare-and-swap.
    */

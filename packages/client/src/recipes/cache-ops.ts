@@ -4,10 +4,12 @@ import {
   type CacheRead,
   cacheGet,
   decodeNearState,
+  exceedsOldTagLimits,
   groupOfToken,
   type NearState,
   type NearSync,
   nearSync,
+  needsRoomForStalePeriod,
   type Op,
   opFor,
   tagged,
@@ -69,6 +71,15 @@ export class CacheOps {
   readonly #time: Time;
   readonly #closed = new AbortController();
   #oldUntilMs = Number.NEGATIVE_INFINITY;
+  /** Whether the latest read with a token came from a cluster with log format 23. */
+  #hasLateTags = false;
+  readonly #lookup: Conversion<Lookup> = {
+    ...lookup,
+    read: (key, result) => {
+      if (result.loadToken !== undefined) this.#hasLateTags = result.exactToken !== undefined;
+      return lookup.read(key, result);
+    },
+  };
 
   constructor(calls: Calls, time: Time) {
     this.#calls = calls;
@@ -78,7 +89,7 @@ export class CacheOps {
 
   read(key: string, query: CacheRead, policy: CallPolicy, signal?: AbortSignal): Promise<Lookup> {
     const send = (op: Op): Promise<Lookup> =>
-      this.#calls.read(op, lookup, policy, signal, optionTables.getEntry.name);
+      this.#calls.read(op, this.#lookup, policy, signal, optionTables.getEntry.name);
     if (this.#time.nowMs() < this.#oldUntilMs) return send(opFor.get(key));
     const { confirm, load, near, staleWithinMs, tags } = query;
     const op = cacheGet(key, { load, tags, staleWithinMs, near, confirm, exact: true });
@@ -134,6 +145,17 @@ export class CacheOps {
     // Unlike a single call, this waits for room in the queue, which one `getOrSetMany` can fill.
     const makeOps = (checked: SetOptions): Op[] => [makeOp(checked)];
     return this.#calls.many(optionTables.set, makeOps, set, options).then(([result]) => result!);
+  }
+
+  /**
+   * Adds a stale period of 0 to the tags of a write. An older cluster takes that for an ordinary
+   * tag, so it is left out where one more tag could exceed that cluster's limits.
+   */
+  freshTags(tags: readonly string[]): readonly string[] {
+    const fresh = withStalePeriod(tags, 0);
+    if (this.#hasLateTags) return fresh;
+    const needsManyTags = exceedsOldTagLimits(fresh) && !exceedsOldTagLimits(tags);
+    return needsManyTags || needsRoomForStalePeriod(fresh) ? tags : fresh;
   }
 
   /** Cancels the syncs, which would keep a closing client waiting for a shard that is down. */

@@ -1,13 +1,12 @@
 // What the cluster offers a loader: late tags, confirmations, and the stale period of an entry.
 import { wildcardTag } from '@cashe/codec/api';
 import { describe, expect, it } from '@jest/globals';
-import { nativeSourceOf } from '../../../../packages/client/src/near/native-source.js';
 import { scripted } from './support/deployment.js';
 import type { Instance } from './support/instance.js';
 import { invalidations } from './support/invalidations.js';
 
-function opsOf({ cashe }: Instance) {
-  const { ops, time } = nativeSourceOf(cashe)!.caching;
+function opsOf({ caching }: Instance) {
+  const { ops, time } = caching!;
   const policy = () => ({ deadlineMs: time.nowMs() + 20_000, isStale: false, failsOpen: false });
   return {
     read: (key: string, query = {}) =>
@@ -79,6 +78,31 @@ describe('a token', () => {
   );
 });
 
+it(
+  'a command voids the loads only of the keys that it may change or delete',
+  scripted({ ...single, shardCount: 2 }, async (reader, { cashe }) => {
+    const { confirm, read } = opsOf(reader);
+    const later = 10 ** 11;
+    const keeping = [
+      ...[`expireat k ${later}`, `pexpireat k ${later}000`, `getex k EXAT ${later}`, 'getex k'],
+      ...['getex k px 5', 'copy k a', 'sunionstore a k', 'bitop or a k', 'sort k store a'],
+    ];
+    const voiding = [
+      ...['expireat k 1', 'pexpireat k 1', 'getex k EXAT 1', 'getex k pxat 1'],
+      ...['copy a k', 'sunionstore k a', 'zunionstore k 1 a', 'bitop or k a', 'sort a store k'],
+    ];
+    for (const line of [...keeping, 'get k', ...voiding]) {
+      const args = line.split(' ') as [string, ...string[]];
+      const inScript = () => cashe.commands.defineScript('s')(['k', 'a'], [JSON.stringify([args])]);
+      for (const run of [() => cashe.commands.execute(args), inScript]) {
+        const { token } = await read('k');
+        await run();
+        expect([line, await confirm('k', token, [])]).toEqual([line, !voiding.includes(line)]);
+      }
+    }
+  }),
+);
+
 describe("an entry's stale period", () => {
   it(
     "replaces the reader's, also on a follower, until a shorter TTL cancels it",
@@ -94,6 +118,32 @@ describe("an entry's stale period", () => {
       expect(await read('k', { near: true })).toMatchObject({ ...stale, near: { tags: ['tag'] } });
       await cashe.touch('k', { ttlMs: 15_000 });
       expect(await read('k')).toMatchObject({ graceMs: undefined, token: undefined });
+    }),
+  );
+
+  it(
+    'is 0 after every write through a namespace that has stale periods',
+    scripted(single, async (reader) => {
+      const { read } = opsOf(reader);
+      const rows = reader.cashe.namespace('rows', { ttlMs: 60_000, staleIfErrorMs: 600_000 });
+      const tags = Array.from({ length: 256 }, (_, at) => `${at}`);
+      await rows.set('a', 1);
+      await rows.setMany([['b', 1], { key: 'c', value: 1, tags: ['own'] }], { tags: ['all'] });
+      await rows.transaction({
+        if: [{ key: 'd', exists: true }],
+        else: [{ set: 'd', value: 1, ttlMs: 60_000 }],
+      });
+      // For all that the client knows so far, the cluster would reject a further tag.
+      await rows.set('e', 1, { tags });
+      expect(await read('rows:e')).toMatchObject({ graceMs: undefined });
+      await read('missing');
+      await rows.set('e', 1, { tags });
+      for (const [key, own] of Object.entries({ a: [], b: ['all'], c: ['own'], d: [], e: tags })) {
+        expect(await read(`rows:${key}`)).toMatchObject({ graceMs: 0 });
+        const entry = await rows.getEntry(key, { withTags: true });
+        expect(entry?.tags).toEqual(own);
+        expect(entry?.ttlMs).toBeLessThanOrEqual(60_000);
+      }
     }),
   );
 

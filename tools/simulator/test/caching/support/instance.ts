@@ -19,6 +19,7 @@ const TIMEOUT_MS = 20_000;
 export class Instance {
   readonly name: string;
   readonly cashe: Cashe;
+  caching: ReturnType<typeof createCaching> | undefined;
   /** The outcomes of its sets with a load token. */
   readonly stores = { stored: 0, rejected: 0 };
   readonly #simulation: Simulation;
@@ -65,7 +66,10 @@ export class Instance {
       time,
       watches,
       createCommands,
-      createCaching,
+      createCaching: (...args) => {
+        this.caching = createCaching(...args);
+        return this.caching;
+      },
     });
   }
 

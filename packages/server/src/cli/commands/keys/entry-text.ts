@@ -57,7 +57,7 @@ export function entryJson(
   key: string,
   entry: Entry<Uint8Array> & { readonly type?: string },
 ): string {
-  const { revision, ttlMs, type, value, version } = entry;
-  const shown = { key, value: base64Of(value), revision, version, ttl_ms: ttlMs, type };
+  const { revision, tags, ttlMs, type, value, version } = entry;
+  const shown = { key, value: base64Of(value), revision, version, ttl_ms: ttlMs, type, tags };
   return `${JSON.stringify(shown)}\n`;
 }

@@ -2,8 +2,9 @@
  * `cashe get`, `has`, `set` and `delete`, and helpers for all key commands. Only types are imported
  * from the SDK, which is loaded when a command runs.
  */
+
 import type { Cashe } from '@cashe/client';
-import { VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import { printable, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import { type Command, Option } from 'commander';
 import {
   type CallOptions,
@@ -36,6 +37,7 @@ export type KeyActions = ReturnType<typeof keyActions>;
 interface GetFlags {
   readonly stale: boolean;
   readonly json?: boolean;
+  readonly tags?: boolean;
 }
 
 interface SetFlags {
@@ -65,10 +67,14 @@ export function keyActions(open: OpenKv, io: Io) {
       withKv(open, options, async (kv) => {
         const consistency = options.stale ? 'stale' : 'linearizable';
         const entry = await kv
-          .call((cashe, left) => cashe.getEntry(key, { ...left, consistency }))
+          .call((cashe, left) =>
+            cashe.getEntry(key, { ...left, consistency, ...(options.tags && { withTags: true }) }),
+          )
           .catch((error: unknown) => explainWrongType(error, kv, key));
         if (entry === undefined) return notFound(key, io);
         if (options.json) await io.write(entryJson(key, entry));
+        else if (options.tags)
+          for (const tag of entry.tags ?? []) await io.write(`${printable(tag)}\n`);
         else await printValue(entry.value, io);
         return exitCodes.ok;
       }),
@@ -128,6 +134,12 @@ export function addKeyCommands(
     .argument('<key>')
     .option('--stale', stale, false)
     .option('--json', 'print JSON with the revision and the base64-encoded value', false)
+    .addOption(
+      new Option(
+        '--tags',
+        'print the tags that you may read instead of the value, or add them to the JSON',
+      ).conflicts('stale'),
+    )
     .action((key: string, options: Call & GetFlags) =>
       finish(actions.get(key, callOptions(options))),
     );
