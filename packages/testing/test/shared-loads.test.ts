@@ -90,6 +90,19 @@ it.each([
   expect([await first, await second]).toEqual(['old', expected]);
 });
 
+it('keeps up with steady calls in an outage, although its queries queue in the database', async () => {
+  cluster.stop();
+  const options = { failOpen: true, timeoutMs: 1, loadTimeoutMs: 5_000 };
+  const { finish, load } = gated();
+  const calls = [];
+  for (let step = 0, busySteps = 0; step < 130; step++) {
+    if (step < 100) calls.push(cashe.getOrSet('k', load, options).catch(String));
+    await cluster.advance(200);
+    if (finish.length > 0 && ++busySteps % 9 === 0) finish.shift()('row');
+  }
+  expect(new Set(await Promise.all(calls))).toEqual(new Set(['row']));
+});
+
 describe('the cluster lock', () => {
   it('outlasts a silent holder for lockTtlMs', async () => {
     const options = { lock: 'cluster', lockTtlMs: 9_000, timeoutMs: 30_000 };

@@ -9,9 +9,12 @@ import type { LoadCall } from './load-call.js';
 import type { Loads } from './loads.js';
 import { type Found, type Result, usable } from './source.js';
 
-/** With this many queries of a key running, the next one starts when one of them ends. */
+/**
+ * With this many queries of a key running, the next one starts when one of them ends. In an outage,
+ * when every call needs a query, the limit is one.
+ */
 const QUERIES_PER_KEY_MAX = 2;
-/** It starts anyway when it has waited this much longer than the key's last query took. */
+/** Calls stop waiting for a query that has taken this much longer than the key's last one. */
 const OVERDUE_MS_MAX = 5_000;
 
 interface Miss {
@@ -51,7 +54,7 @@ export class Caller<T> {
     if (this.#answers.has(key)) {
       const isPaused = backoff.isPaused(key, found!.entry!.revision, this.#beganMs);
       const isLoading = this.#loadsOf(key).some((load) => load.mayServe(key, this.call, found));
-      if (!isPaused && !isLoading && !this.#isCrowded(key)) this.#refreshes.set(key, found);
+      if (!isPaused && !isLoading && !this.#isCrowded(key, found)) this.#refreshes.set(key, found);
       return;
     }
     this.#misses.set(key, { found, joined: new Set() });
@@ -95,7 +98,8 @@ export class Caller<T> {
         (load) => joined.has(load) || load.mayServe(key, this.call, found),
       );
       if (shared !== undefined) joined.add(shared);
-      const waitedMs = shared === undefined ? this.#nextQueryMs(key) : this.#hungMs(key, shared);
+      const waitedMs =
+        shared === undefined ? this.#nextQueryMs(key, found) : this.#hungMs(key, shared);
       const dueMs = this.#isAlone ? nowMs : waitedMs;
       startMs = Math.min(startMs, dueMs);
       // The loader runs only once, so it also gets the keys that another load might fail to bring.
@@ -113,22 +117,25 @@ export class Caller<T> {
     return this.#loads.of(key)?.loads.filter(({ queryBeganMs }) => queryBeganMs > sinceMs) ?? [];
   }
 
-  #queryCountOf(key: string): number {
-    return this.#loadsOf(key).filter((load) => load.isQuerying).length;
+  #queriesOf(key: string): Load[] {
+    return this.#loadsOf(key).filter((load) => load.isQuerying);
   }
 
-  #isCrowded(key: string): boolean {
-    return this.#queryCountOf(key) >= QUERIES_PER_KEY_MAX;
+  #isCrowded(key: string, found: Found): boolean {
+    return this.#queriesOf(key).length >= (found === undefined ? 1 : QUERIES_PER_KEY_MAX);
   }
 
-  /** A call waits for half of the time that its query will not need, or a tenth if that is unknown. */
-  #nextQueryMs(key: string): number {
-    if (!this.#isCrowded(key)) return this.#beganMs;
+  /**
+   * A call waits for three quarters of the time that its query will not need. An unknown query is
+   * assumed to need three quarters of the timeout. One that cannot fit gains nothing by haste.
+   */
+  #nextQueryMs(key: string, found: Found): number {
+    if (!this.#isCrowded(key, found)) return this.#beganMs;
     const timeoutMs = this.#deadlineMs - this.#beganMs;
     const queryMs = this.#loads.of(key)?.queryMs;
-    const fits = queryMs !== undefined && queryMs < timeoutMs;
-    const waitMs = fits ? (timeoutMs - queryMs) / 2 : timeoutMs / 10;
-    return this.#beganMs + Math.min(waitMs, (queryMs ?? 0) + OVERDUE_MS_MAX);
+    const spareMs = timeoutMs - (queryMs ?? 0.75 * timeoutMs);
+    const overdueMs = this.#queriesOf(key).at(-1)!.queryBeganMs + (queryMs ?? 0) + OVERDUE_MS_MAX;
+    return spareMs > 0 ? Math.min(this.#beganMs + 0.75 * spareMs, overdueMs) : overdueMs;
   }
 
   /**
@@ -138,7 +145,7 @@ export class Caller<T> {
   #hungMs(key: string, load: Load): number {
     const timeoutMs = this.#deadlineMs - this.#beganMs;
     const limitMs = Math.max(load.limitMs, Math.min(timeoutMs, SHARED_MS_MAX));
-    const hungMs = load.queryBeganMs + limitMs * 2 ** (this.#queryCountOf(key) - 1);
+    const hungMs = load.queryBeganMs + limitMs * 2 ** (this.#queriesOf(key).length - 1);
     const hasTime = hungMs < this.#deadlineMs - timeoutMs / 4;
     return load.isQuerying && hasTime ? hungMs : Number.POSITIVE_INFINITY;
   }

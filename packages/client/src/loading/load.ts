@@ -89,8 +89,8 @@ export class Load {
 
   /** Whether the query began after the call, or nothing is known to have invalidated it before. */
   mayServe(key: string, call: Call, found: Found): boolean {
-    // A call that has failed open does not wait for the cluster again.
-    if (this.#phase === 'waiting') return found !== undefined;
+    // A call that has failed open does not wait for another read of its key.
+    if (this.#phase === 'waiting') return found !== undefined || this.#keys.get(key) === undefined;
     if (call.tick < this.#began.tick) return true;
     const read = this.#keys.get(key);
     if (this.#isOutdated(key, this.#owner.tagsOf(key))) return false;
@@ -186,6 +186,7 @@ export class Load {
     const { scopes, time } = this.#loads;
     const [keys, lock] = [[...this.#keys.keys()], this.#lock];
     const storable = [...this.#keys.values()].find((found) => found?.token !== undefined);
+    const overlapping = new Set(keys.filter((key) => this.#loads.isQuerying(key)));
     this.#phase = 'querying';
     this.#began = { tick: this.#loads.tick(), ms: time.nowMs() };
     for (const key of keys) this.#loads.wakeWaiters(key);
@@ -197,7 +198,10 @@ export class Load {
       cancel?.();
       this.#phase = 'storing';
       const queryMs = time.nowMs() - this.#began.ms;
-      for (const key of keys) Object.assign(this.#loads.of(key) ?? {}, { queryMs });
+      // A cancelled query shows nothing about the next one.
+      for (const key of this.#owner.options.signal?.aborted ? [] : keys) {
+        this.#loads.noteQuery(key, queryMs, overlapping.has(key) && queryMs < this.limitMs);
+      }
     }
   }
 

@@ -51,6 +51,20 @@ export class Loads {
     return this.#byKey.get(key);
   }
 
+  isQuerying(key: string): boolean {
+    return this.of(key)?.loads.some((load) => load.isQuerying) === true;
+  }
+
+  /**
+   * A query that may have queued behind another never raises the estimate. The next would start
+   * earlier, and so queue for even longer.
+   */
+  noteQuery(key: string, queryMs: number, mayHaveQueued: boolean): void {
+    const known = this.of(key);
+    if (known)
+      known.queryMs = mayHaveQueued ? Math.min(known.queryMs ?? queryMs, queryMs) : queryMs;
+  }
+
   addLoad(key: string, load: Load): void {
     const { loads } = this.#open(key);
     if (loads.push(load) > LOADS_PER_KEY_MAX) loads.shift()!.outdate(key);
