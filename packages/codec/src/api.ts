@@ -42,7 +42,7 @@ export {
   tagged,
 } from './ops/ops.js';
 export type { RangeInput } from './ops/scan.js';
-export { withStalePeriod } from './ops/stale-period.js';
+export { withoutStalePeriod, withStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,
   type KeyCondition,

@@ -1,5 +1,12 @@
 /** `getEntry` with `withTags`. It is the read of a near cache, which returns the readable tags. */
-import { cacheGet, decodeNearState, HIDDEN_TAG, nearRead, type Op } from '@cashe/codec/api';
+import {
+  cacheGet,
+  decodeNearState,
+  HIDDEN_TAG,
+  nearRead,
+  type Op,
+  withoutStalePeriod,
+} from '@cashe/codec/api';
 import { invalid } from '../options/known-options.js';
 import type { Entry, ReadOptions } from '../options/options.js';
 import type { Conversion } from './callers.js';
@@ -17,7 +24,8 @@ export function addingTags<V>(
     read: (key, result) => {
       const entry = plain.read(key, result);
       if (entry === undefined || result.near === undefined) return entry;
-      const { tags } = decodeNearState(result.near);
+      // Release 0.9.0 returns the stale period as a tag.
+      const tags = withoutStalePeriod(decodeNearState(result.near).tags);
       return { ...entry, tags: tags.filter((tag) => tag !== HIDDEN_TAG) };
     },
   };
