@@ -17,13 +17,21 @@ export const repeatableFunctions: ReadonlySet<string> = words(`
 export const readOnlyFunctions: ReadonlySet<string> = new Set([
   ...repeatableFunctions,
   ...words(`
-    abs age array_agg array_length array_position array_remove avg bool_and bool_or btrim
-    cardinality ceil char_length clock_timestamp count current_database current_setting decode
-    dense_rank encode every first_value floor gen_random_uuid json_array_elements json_array_length
-    jsonb_array_elements jsonb_array_elements_text jsonb_array_length jsonb_each jsonb_typeof lag
-    last_value lead left like_escape lower ltrim max md5 min now position power random rank
-    regexp_replace replace right round row_number rtrim split_part sqrt starts_with string_agg
-    string_to_array strpos substr substring sum trunc ts_rank ts_rank_cd unnest upper version`),
+    abs age any_value array_agg array_append array_cat array_length array_position array_remove
+    avg bool_and bool_or btrim cardinality ceil ceiling char_length clock_timestamp cos count
+    current_database current_schema current_setting date_bin daterange decode dense_rank encode
+    every exp first_value floor gen_random_uuid initcap json_array_elements
+    json_array_elements_text json_array_length json_each json_extract_path json_extract_path_text
+    json_strip_nulls json_to_recordset jsonb_array_elements jsonb_array_elements_text
+    jsonb_array_length jsonb_each jsonb_each_text jsonb_extract_path jsonb_extract_path_text
+    jsonb_object_keys jsonb_path_exists jsonb_path_query jsonb_set jsonb_strip_nulls
+    jsonb_to_recordset jsonb_typeof lag last_value lead left like_escape ln lower lpad ltrim
+    make_date make_interval max md5 min mod now ntile octet_length percentile_cont
+    percentile_disc position power random rank regexp_match regexp_replace replace right round
+    row_number rpad rtrim setweight similar_to_escape similarity sin split_part sqrt st_asgeojson
+    st_distance st_dwithin st_makepoint st_setsrid starts_with stddev string_agg string_to_array
+    strpos substr substring sum trunc ts_rank ts_rank_cd tsrange tstzrange unnest upper version
+    word_similarity`),
 ]);
 
 /** These return a date or a time whatever their arguments are. */

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 
 const textsMax = 5_000;
-const charactersMax = 8_000_000;
+const charactersMax = 4_000_000;
 
 /** A cache whose keys are the texts of queries. */
 export function textCache<Value extends object>(): LRUCache<string, Value> {

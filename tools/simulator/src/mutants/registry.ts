@@ -24,6 +24,7 @@ import { readMutants } from './read-mutants.js';
 import { regressionMutants } from './regression-mutants.js';
 import { rollbackMutants } from './rollback-mutants.js';
 import { spanMutants } from './span-mutants.js';
+import { sqlMutants } from './sql-mutants.js';
 import { storeMutants } from './store-mutants.js';
 import { transactionMutants } from './transaction-mutants.js';
 import { watchMutants } from './watch-mutants.js';
@@ -43,6 +44,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...transactionMutants,
   ...spanMutants,
+  ...sqlMutants,
   ...gatheringMutants,
   ...commandMutants,
   ...fieldTtlMutants,

@@ -1,0 +1,125 @@
+// Plays one seed: two instances cache generated queries, and after each write, every result that
+// comes from the cache is compared with the database's.
+import { AsyncResource } from 'node:async_hooks';
+import { once } from 'node:events';
+import { SeededRandom } from '@cashe/simulator';
+import { TestCluster } from '@cashe/testing';
+import { Client, type ClientBase, Pool, Query } from 'pg';
+import { trackPool } from '../../src/index.js';
+import { install, rowsOf } from './database.js';
+import { generateQuery, generateView, views } from './queries.js';
+import { Schema, type Write } from './schema.js';
+
+const hourMs = 3_600_000;
+const queryCount = 40;
+
+/** `POSTGRES_SEEDS=100` searches further. */
+export function seeds(first: number): number[] {
+  const length = Number(process.env['POSTGRES_SEEDS'] ?? 1);
+  return Array.from({ length }, (_, n) => Number(process.env['TEST_SEED']) * 10_000 + first + n);
+}
+
+export async function play(url: string, seed: number, { canCopy = true } = {}): Promise<void> {
+  const random = new SeededRandom(seed);
+  const schema = new Schema(random);
+  const view = (name = random.pick(views)) => generateView(random, schema.targets, name);
+  const queries = Array.from({ length: queryCount }, () => generateQuery(random, schema.targets));
+  const history = [...schema.create(), ...views.map((name) => view(name))];
+  const cluster = new TestCluster();
+  const outside = new Client(url);
+  const pools: Pool[] = [];
+  let loads = 0;
+  let duringLoad: (() => Promise<void>) | undefined;
+
+  async function instance(maxLagMs: number) {
+    const cashe = cluster.connect();
+    const pool = new Pool({ connectionString: url });
+    pools.push(pool);
+    await trackPool(cashe, pool, { maxLagMs, waitMs: hourMs });
+    const load = async (n: number) => {
+      loads++;
+      const [rows, overlap] = [await rowsOf(pool, queries[n]!), duringLoad];
+      duringLoad = undefined;
+      await overlap?.();
+      return rows;
+    };
+    const options = { ttlMs: hourMs, loadTimeoutMs: hourMs, storeInBackground: false };
+    return { cashe, pool, read: cashe.cached('query', load, options) };
+  }
+
+  function fail(problem: string, n: number): never {
+    const { text, values } = queries[n]!;
+    const query = `${text}\nwith ${JSON.stringify(values)}`;
+    throw new Error(`seed ${seed}: ${problem}\n${query}\nafter\n${history.join(';\n')}`);
+  }
+
+  try {
+    await outside.connect();
+    await install(outside, history);
+    // Only the writer's drain protects the lagging instance.
+    const [strict, lagging] = [await instance(0), await instance(hourMs)];
+    const uses = (n: number, table?: string) => queries[n]?.text.includes(`${table} r`);
+
+    async function commit(write: Write, isTracked: boolean): Promise<void> {
+      history.push(...write.statements);
+      if (!isTracked) return run(outside, write);
+      const client = await strict.pool.connect();
+      await run(client, write).finally(() => client.release());
+    }
+
+    // Counts the hits after an update of one row of a table that the query uses.
+    let narrowHits = 0;
+    async function compare({ read }: typeof strict, updated?: string): Promise<void> {
+      for (const [n, query] of queries.entries()) {
+        const before = loads;
+        const cached = await read(n);
+        const isHit = loads === before;
+        if (isHit && uses(n, updated)) narrowHits++;
+        const actual = isHit ? await rowsOf(outside, query) : cached;
+        if (cached !== actual) fail(`the cache has ${cached}, and the database ${actual}`, n);
+      }
+    }
+
+    await compare(lagging);
+    for (const write of schema.writes(view)) {
+      if (write.input !== undefined && !canCopy) continue;
+      const isTracked = random.chance(0.7);
+      const table = write.kind === 'update' ? write.statements[0]?.split(' ')[1] : undefined;
+      const reader = queries.findIndex((_, n) => uses(n, table) && random.chance(0.1));
+      if (reader < 0) await commit(write, isTracked);
+      else {
+        // The write commits after a load's query, but before its store.
+        duringLoad = AsyncResource.bind(() => commit(write, isTracked));
+        await lagging.read.invalidate(reader);
+        await lagging.read(reader);
+      }
+      const next = isTracked ? lagging : strict;
+      await next.cashe.scope(() => compare(next, table));
+    }
+    expect(narrowHits).toBeGreaterThan(10);
+  } finally {
+    await Promise.all([outside, ...pools].map((one) => one.end()));
+    await cluster.close();
+  }
+}
+
+async function run(client: ClientBase, { statements, input }: Write): Promise<void> {
+  for (const text of statements) {
+    try {
+      await (input === undefined ? client.query(text) : copy(client, text, input));
+    } catch (error) {
+      // A violated constraint, and the rest of its transaction.
+      if (!/^(23|25P02|3B001)/.test(Object(error).code)) throw error;
+    }
+  }
+}
+
+function copy(client: ClientBase, text: string, input: string): Promise<unknown> {
+  const query = Object.assign(new Query(text), {
+    handleCopyInResponse(to: { sendCopyFromChunk(chunk: Buffer): void; endCopyFrom(): void }) {
+      to.sendCopyFromChunk(Buffer.from(input));
+      to.endCopyFrom();
+    },
+  });
+  return once(client.query(query), 'end');
+}
