@@ -62,6 +62,26 @@ it('invalidations and calls on other keys do not wait for the whole clear', asyn
   await cleared;
 });
 
+it('only scripts that may use its keys wait for a clear', async () => {
+  await cashe.setMany(entries.map(([key, value]) => [`{q}${key}`, value] as const));
+  const script = cashe.commands.defineScript("return redis.call('EXISTS', '{q}k:z')");
+  const cleared = cashe.clear({ prefix: '{q}k:' });
+  const declared = [['other'], ['{q}meta'], ['a', '{q}k:1'], []];
+  expect(await Promise.all(declared.map((keys) => script(keys, [])))).toEqual([1, 0, 0, 0]);
+  await cleared;
+});
+
+it('concurrent clears of more than one page each finish only when all keys are gone', async () => {
+  await cashe.setMany(entries);
+  const first = new AbortController();
+  const results = await Promise.all([
+    cashe.set('k:x', '1'),
+    cashe.clear({ prefix, signal: first.signal, onProgress: () => first.abort() }).catch(() => 0),
+    ...[1, 2].map(() => cashe.clear({ prefix }).then(() => cashe.count())),
+  ]);
+  expect(results.slice(2)).toEqual([0, 0]);
+});
+
 it('a clear that is aborted lets the later calls run', async () => {
   await cashe.setMany(entries);
   const caller = new AbortController();

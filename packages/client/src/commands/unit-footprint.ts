@@ -44,7 +44,13 @@ export function footprintOf(
   const tags = commands.some(setsTags)
     ? commands.filter(setsTags).flatMap((args) => args.slice(2).map(nameOf))
     : undefined;
-  return { access, scope, keys: scope === 'keys' ? keys.map(nameOf) : [], slots, tags };
+  const hasKeys = scope === 'keys' || (scope === 'shards' && commands.every(declaresKeys));
+  return { access, scope, keys: hasKeys ? keys.map(nameOf) : [], slots, tags };
+}
+
+function declaresKeys(args: CommandArgs): boolean {
+  if (!infoOf(args).usesOtherKeys(args)) return true;
+  return /^(eval|fcall)/i.test(args[0] ?? '') && Number(args[2]) > 0;
 }
 
 function setsTags(args: CommandArgs): boolean {

@@ -87,6 +87,7 @@ const returning: Calls = {
 const heavyCalls: Calls = {
   ...returning,
   count: (cashe, prefix) => cashe.count({ prefix }),
+  'set and clear': (cashe, key) => Promise.all([cashe.set(key, '1'), cashe.clear({ prefix: key })]),
 };
 const append: Call = ({ commands }, key) => commands.append(key, '1');
 const rateLimit: Call = (cashe) =>
@@ -106,7 +107,8 @@ const sessionOf = (key: string, bytes = 10_000): string =>
 const exemptMethods = ['clear', 'lock', 'withLock', 'elect'];
 const isExempt = (flags: string): boolean => /t/i.test(flags);
 const withoutBatches =
-  'constructor commands watch subscribe followElected scope stats status onStatus close';
+  'constructor commands watch subscribe followElected scope stats status onStatus close ' +
+  'cached dependOn addSource';
 
 /** Only the keys are valid arguments, but an error reply takes the same way as any other. */
 const tableCommands: Calls = Object.fromEntries(

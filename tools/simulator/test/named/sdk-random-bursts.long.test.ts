@@ -5,7 +5,14 @@ import { Cashe } from '@cashe/client';
 import { commandTable } from '@cashe/client/commands';
 import { expect, it } from '@jest/globals';
 import { SeededRandom } from '../../src/environment/random.js';
-import { burstOf, type Call, DAY_MS, drawnMethods, KEYS } from '../support/sdk-calls.js';
+import {
+  burstOf,
+  burstOfClears,
+  type Call,
+  DAY_MS,
+  drawnMethods,
+  KEYS,
+} from '../support/sdk-calls.js';
 import { crashLeader, reshard } from '../support/sdk-faults.js';
 import { connectSdk, links, type SdkScenario, startSdk } from '../support/sdk-scenario.js';
 
@@ -17,7 +24,8 @@ const SEED_MS = 120_000;
 /** These wait for other clients, so they have no place in the order. */
 const waiting = 'lock withLock elect followElected watch subscribe commands.consume commands.work';
 const withoutData =
-  'constructor commands stats status onStatus close commands.constructor commands.with';
+  'constructor commands stats status onStatus close commands.constructor commands.with ' +
+  'cached dependOn addSource';
 /** The CLI's form of `execute`. */
 const internal = 'commands.runUnit';
 
@@ -60,7 +68,12 @@ async function contentsOf({ cashe, settle }: SdkScenario): Promise<string[]> {
   return (await settle(reads)).map(comparable);
 }
 
-async function compare(seed: number, shardCount: number, faults: readonly (typeof reshard)[]) {
+async function compare(
+  seed: number,
+  shardCount: number,
+  faults: readonly (typeof reshard)[],
+  draw = burstOf,
+) {
   const random = new SeededRandom(seed);
   const calm = await startCalm();
   const network = { ...links(0.3), latencyMaxMs: 2 };
@@ -68,7 +81,7 @@ async function compare(seed: number, shardCount: number, faults: readonly (typeo
   const { cashe, scenario, settle } = tested;
   const peer = connectSdk(scenario, 'c1');
   for (let burst = 0; burst < BURSTS; burst++) {
-    const calls = burstOf(random);
+    const calls = draw(random);
     const allowed = await allowedResults(calm, calls);
     for (const fault of faults.filter(() => random.chance(0.3))) {
       scenario.simulation.time.after(random.between(0, 20), () => fault(scenario, random));
@@ -120,3 +133,9 @@ for (const [number, [name, shardCount, faults]] of clusters.entries()) {
     SEED_MS,
   );
 }
+
+it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+  'a burst with many clears keeps its order, seed %i',
+  (seed) => compare(seed, seed % 2 ? 1 : 3, [reshard, crashLeader], burstOfClears),
+  SEED_MS,
+);

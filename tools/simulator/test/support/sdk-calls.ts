@@ -101,9 +101,12 @@ function sorted({ commands }: Cashe, name: string): Promise<unknown> {
   ]);
 }
 
-const wideWrites: Methods = {
+const clears: Methods = {
   clear: (cashe, { family }) => cashe.clear({ prefix: family }),
   'clear of all keys': (cashe) => cashe.clear({ all: true }),
+};
+const wideWrites: Methods = {
+  ...clears,
   'commands.flushdb': ({ commands }) => commands.flushdb(),
   'commands.flushall': ({ commands }) => commands.flushall(),
   'commands.swapdb': ({ commands }) => commands.execute(['swapdb', 0, 1]),
@@ -163,7 +166,11 @@ export const drawnMethods: readonly string[] = [
   lastReads,
 ].flatMap((methods) => Object.keys(methods).map((name) => name.split(' ')[0]!));
 
-export function burstOf(random: SeededRandom): Call[] {
+export function burstOfClears(random: SeededRandom): Call[] {
+  return burstOf(random, [clears, clears, clears, clears]);
+}
+
+export function burstOf(random: SeededRandom, more: readonly Methods[] = []): Call[] {
   const draw = (methods: Methods): Call => {
     const [name, method] = random.pick(Object.entries(methods));
     const given = argumentsOf(random);
@@ -173,7 +180,7 @@ export function burstOf(random: SeededRandom): Call[] {
       run: (cashe, peer) => method(cashe, given, peer),
     };
   };
-  const kinds = [invalidations, keyReads, ...Array<Methods>(5).fill(keyWrites)];
+  const kinds = [invalidations, keyReads, ...Array<Methods>(5).fill(keyWrites), ...more];
   if (random.chance(0.4)) kinds.push(wideWrites);
   const calls = Array.from({ length: random.pick([2, 4, 8, 24]) }, () => draw(random.pick(kinds)));
   if (random.chance(0.2)) calls.push(draw(sortedRead));

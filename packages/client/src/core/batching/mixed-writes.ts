@@ -54,7 +54,10 @@ export function nextBatch(
   if (!acceptsMixed || !isMixable(calls[0]!)) return sorted;
   // Unlike those of a mixed batch, the results of an ordinary one are not logged.
   if (sorted[0].some(returnsValues) || sortsWell(calls)) return sorted;
-  return partition(calls, (call) => isMixable(call) && !mustWait(call));
+  const mixed = partition(calls, (call) => isMixable(call) && !mustWait(call));
+  for (const call of mixed[0])
+    if (call.op.clearing) call.replaceOp({ ...call.op, clearing: false });
+  return mixed;
 }
 
 function returnsValues({ op }: OpCall): boolean {
@@ -64,7 +67,7 @@ function returnsValues({ op }: OpCall): boolean {
 /** The core must be able to resend a command that is skipped, at its place. */
 function isMixable({ caller, isCoordinated, isEvaluated, needsPlainBatch, op }: OpCall): boolean {
   if (isEvaluated) return caller.resendAfter !== undefined && !isCoordinated;
-  return !needsPlainBatch && mayMix(op);
+  return !needsPlainBatch && (mayMix(op) || caller.mayDeletePlainly === true);
 }
 
 function sortsWell(calls: readonly OpCall[]): boolean {

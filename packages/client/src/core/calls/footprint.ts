@@ -1,4 +1,5 @@
 /** What a call uses, and which calls conflict. See docs/internals/requests.md#order-of-calls. */
+import { hashTag } from '@cashe/codec';
 
 /**
  * Every call follows the earlier writes that it overlaps. A read also follows a `fence`, such as
@@ -15,7 +16,7 @@ export type Scope = 'nothing' | 'keys' | 'slots' | 'shards' | 'prefix' | 'everyt
 export interface Footprint {
   readonly access: Access;
   readonly scope: Scope;
-  /** The keys or the one prefix, if they are all known. Otherwise it is empty. */
+  /** The keys or the one prefix, or the keys that a script declares. Empty if they are unknown. */
   readonly keys: readonly string[];
   /** The tags that the call gives to keys. */
   readonly tags?: readonly string[] | undefined;
@@ -32,7 +33,7 @@ export function conflicts(earlier: Footprint, later: Footprint, shardOf: ShardOf
   if (one === 'nothing' || other === 'nothing') return false;
   if (one === 'everything' || other === 'everything') return true;
   if (one === 'prefix') return mayUsePrefix(later, earlier.keys[0]!);
-  if (other === 'prefix') return mayUsePrefix(earlier, later.keys[0]!);
+  if (other === 'prefix') return one === 'shards' || mayUsePrefix(earlier, later.keys[0]!);
   if (one === 'keys' && other === 'keys') return intersect(earlier.keys, later.keys);
   if (later.access !== 'write' && (one === 'shards' || other === 'shards')) {
     return intersect(earlier.slots.map(shardOf), later.slots.map(shardOf));
@@ -46,9 +47,11 @@ export function precedes(earlier: Access, later: Access): boolean {
   return earlier === 'write' || (earlier === 'message' && later === 'message');
 }
 
-function mayUsePrefix({ keys, scope }: Footprint, prefix: string): boolean {
+export function mayUsePrefix({ keys, scope }: Footprint, prefix: string): boolean {
   if (keys.length === 0) return true;
   if (scope === 'prefix' && prefix.startsWith(keys[0]!)) return true;
+  // Scripts derive further keys from the hash tag of those that they declare.
+  if (scope === 'shards' && keys.some((key) => hashTag(key) === hashTag(prefix))) return true;
   return keys.some((key) => key.startsWith(prefix));
 }
 

@@ -63,6 +63,8 @@ export interface Caller {
   readonly exceedsQueue?: boolean | undefined;
   /** The parts of a call that fans out count against `waitingBytesMax`, not `waitingOpsMax`. */
   readonly countsOnlyBytes?: boolean | undefined;
+  /** The deletes of a clear may become plain ones, so that they can join a mixed batch. */
+  readonly mayDeletePlainly?: boolean | undefined;
   /** Submits the op ahead of the calls that this result of `Core.keepPlace` holds back. */
   readonly place?: OpCall | undefined;
   /**
@@ -108,7 +110,7 @@ export class OpCall implements Footprint {
   position: number;
   readonly isWrite: boolean;
   readonly access: Access;
-  readonly scope: Scope;
+  scope: Scope;
   /** Whether the op belongs to a call that fans out, which holds back later calls in its stead. */
   readonly isPart: boolean;
   /** Whether later calls may have to wait for it. */
@@ -212,6 +214,11 @@ export class OpCall implements Footprint {
   /** The tags of an invalidation. */
   get invalidated(): readonly string[] {
     return this.op.invalidated ?? [this.op.key];
+  }
+
+  /** Whether this is the first page of a clear that has a position in the call order. */
+  get beginsClear(): boolean {
+    return this.scope === 'prefix' && this.access === 'write' && !this.isPlace;
   }
 
   get isInvalidation(): boolean {

@@ -390,6 +390,7 @@ class ClientCore implements Core {
         const place = call.isWrite && op.kind === call.op.kind ? call : undefined;
         lanes.push(this.#accept(caller, op, group, place, true));
       },
+      sendInOrder: (caller, op) => lanes.push(this.#accept(caller, op, 0)),
       afterEarlierWrites: (then) => {
         const caller: Caller = {
           ...idleCaller,

@@ -4,7 +4,6 @@ import {
   compareBytes,
   decodeClearRange,
   decodeScanPage,
-  encodeClearPage,
   encodeClearRange,
   type KeyGroups,
   type Op,
@@ -20,10 +19,12 @@ import {
 import type { CallLedger } from '../calls/call-ledger.js';
 import type { Caller, OpCall } from '../calls/op-call.js';
 import type { CasheError } from '../error.js';
+import { failClear, listingLimit, settleClear } from './clear-pages.js';
 import { FanOutCall, type Groups } from './fan-out-call.js';
 import { InvalidationCall } from './invalidation-call.js';
 import { ScanCall } from './scan-call.js';
 import { textOf } from './scan-pages.js';
+import { shareListings } from './shared-clears.js';
 
 /** A page of one group's keys. Keys written at or after `revision` are newer than the listing. */
 interface Named extends ScanPage {
@@ -32,14 +33,11 @@ interface Named extends ScanPage {
 
 type GroupPage = Named & { readonly group: number };
 
-/** Approximate number of keys, over all groups, that a clear lists and deletes at a time. */
-const chunkKeys = 4096;
-const groupKeysMin = 64;
-
 /** Starts a call that fans out to all groups: a scan, count, clear or tag invalidation. */
 export function queryGroups(call: OpCall, ledger: CallLedger, groups: Groups): void {
   const Reading = opRule(call.op.kind).isRemoval ? ClearCall : ScanCall;
   new (call.isWrite ? InvalidationCall : Reading)(call, ledger, groups).send();
+  if (call.beginsClear) shareListings(ledger, groups);
 }
 
 /**
@@ -69,7 +67,7 @@ class ClearCall extends FanOutCall implements Caller {
   send(): void {
     const { before, limit: specified, start } = this.#range;
     const groups = this.groups.routes.withKeys;
-    const limit = specified || Math.max(groupKeysMin, Math.floor(chunkKeys / groups.length));
+    const limit = specified || listingLimit(groups.length);
     // After the first page, ask the server to list keys of any revision. The client itself skips
     // keys that are newer than the clear, because only it knows which group owned each slot when
     // the clear started.
@@ -125,11 +123,8 @@ class ClearCall extends FanOutCall implements Caller {
     this.#settleOne(() => this.#settle());
   }
 
-  /** Fails the clear. If any deletes were already submitted, the outcome is unknown. */
-  onFailed(_index: number, { code, message, outcome }: CasheError): void {
-    const known = this.#hasRemovals ? 'unknown' : outcome;
-    const note = known === outcome ? '' : '; the clear may have removed some keys before that';
-    this.ledger.failed(this.call, { code, message: message + note, outcome: known });
+  onFailed(_index: number, error: CasheError): void {
+    failClear(this.ledger, this.call, error, this.#hasRemovals);
   }
 
   #submit(op: Op, index: number): void {
@@ -143,8 +138,7 @@ class ClearCall extends FanOutCall implements Caller {
   }
 
   #settle(): void {
-    const value = encodeClearPage({ removed: this.#removed, next: this.#next });
-    this.ledger.read(this.call, { ...response, value }, 0);
+    settleClear(this.ledger, this.call, { removed: this.#removed, next: this.#next });
   }
 }
 
@@ -167,12 +161,3 @@ function begun(
 function groupsOf(layout: string): KeyGroups | undefined {
   return unlessMalformed(() => ChangingGroups.ofLayout(layout));
 }
-
-const response = {
-  found: true,
-  revision: 0,
-  version: 0,
-  ttlMs: undefined,
-  code: 0,
-  message: '',
-} as const;

@@ -17,9 +17,14 @@ export interface Groups {
    * Submits the op to one group. The caller's callbacks receive the group number as their index.
    */
   send(caller: Caller, op: Op, group: number): void;
+  /** Submits an op that has its own footprint, at the position of `caller.place`. */
+  sendInOrder(caller: Caller, op: Op): void;
   /** Calls `then` once the client's earlier writes have settled, or at the deadline. */
   afterEarlierWrites(then: (error?: CasheError) => void): void;
-  readonly order: Pick<CallOrder, 'progressed' | 'recall'>;
+  readonly order: Pick<
+    CallOrder,
+    'progressed' | 'recall' | 'unfinishedWrites' | 'waitingClears' | 'withdraw'
+  >;
 }
 
 /** A call that sends one op to every shard, and is the caller of those ops. */

@@ -104,6 +104,28 @@ export class CallOrder {
     return this.#waiting.filter(isLate).length > 0;
   }
 
+  /** The clears that have not begun, in call order. */
+  waitingClears(): Wait[] {
+    return this.#waiting.filter(({ call }) => call.beginsClear);
+  }
+
+  /** In call order. */
+  unfinishedWrites(): OpCall[] {
+    return inOrder(this.#unfinished.trim().filter(({ access }) => access === 'write'));
+  }
+
+  /**
+   * Takes a waiting call out of the order, so that other ops can have its position
+   * (`Caller.place`). Returns false if it no longer waits.
+   */
+  withdraw(call: OpCall): boolean {
+    if (this.#waiting.get(call) === undefined) return false;
+    this.#waiting.delete(call);
+    call.scope = 'nothing';
+    this.progressed(call);
+    return true;
+  }
+
   /** Takes back calls that have not run. Their session must still have the later batches. */
   returned(calls: readonly OpCall[]): void {
     const open = calls.filter(({ isSettled }) => !isSettled);

@@ -11,6 +11,8 @@ export class Wait {
   /** When a write stops waiting for the invalidations of its tags, once only those hold it. */
   tagsEndMs: number = Infinity;
   ignoresTags = false;
+  /** Whether the keys of this clear are being listed ahead of its turn. */
+  isListing = false;
 
   constructor(call: OpCall, sinceMs: number) {
     this.call = call;
