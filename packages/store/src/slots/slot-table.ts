@@ -43,6 +43,8 @@ export class SlotTable implements SlotsView {
   /** Whether the cluster was created with several groups. */
   readonly #hasPeers: boolean;
   #state: SlotState;
+  /** The map that `coverage` has last packed. Every invalidated tag reports it. */
+  #packed: { readonly map: SlotState['map']; readonly slots: number[] } | undefined;
   #count: number;
   #hashed: { readonly state: SlotState; readonly hash: Hash64 } | undefined;
 
@@ -110,7 +112,8 @@ export class SlotTable implements SlotsView {
       const slot = change!.firstSlotOf(source === this.#own ? target : source);
       map = this.#with(slot, slot + 1, this.#own);
     }
-    return { slots: packSlots(map), keyEpoch: this.keys.epochOf(this.#own) };
+    if (this.#packed?.map !== map) this.#packed = { map, slots: packSlots(map) };
+    return { slots: this.#packed.slots, keyEpoch: this.keys.epochOf(this.#own) };
   }
 
   has(key: KeySpan): boolean {

@@ -39,6 +39,8 @@ export class SlotRoutes {
   #only: number | undefined;
   /** The slots whose new owner has not executed a write of this client yet. */
   readonly #unconfirmed = new Set<number>();
+  /** The latest result of `#combine`, which is the same for every call until slots move. */
+  #combined: { readonly claims: string; readonly owners: readonly number[] } | undefined;
   readonly #onChange: () => void;
 
   /**
@@ -99,6 +101,18 @@ export class SlotRoutes {
     const hasInitialSlots = [...ownedSlots.values()].every((slots) => slots.length === 0);
     if (hasInitialSlots)
       return this.withKeys.every((group) => ownedSlots.has(group)) ? [] : undefined;
+    const claims = [...ownedSlots].sort(([one], [other]) => one - other).join(' ');
+    const owners =
+      claims === this.#combined?.claims ? this.#combined.owners : this.#combine(ownedSlots);
+    if (owners === undefined) return undefined;
+    this.#combined = { claims, owners };
+    const groups = new Set(slotRanges(owners).map(({ group }) => group));
+    const epochs = Array.from(groups, (group) => covered.get(group)?.keyEpoch ?? 0);
+    return epochsAgree(epochs) ? owners : undefined;
+  }
+
+  /** Returns the packed map in which each slot has the one group that claims it, if there is one. */
+  #combine(ownedSlots: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined {
     const maps = [...ownedSlots].map(([group, slots]): { group: number; map: SlotMap } => {
       return { group, map: slots.length === 0 ? this.initialOwners : unpackSlots(slots) };
     });
@@ -112,8 +126,7 @@ export class SlotRoutes {
       const requested = maps.find(({ group }) => group === this.map[slot]);
       if (owners.length === 0 && requested !== undefined) this.learn(slot, requested.map[slot]!);
     }
-    const epochs = Array.from(new Set(found), (group) => covered.get(group)?.keyEpoch ?? 0);
-    return areWhole && epochsAgree(epochs) ? packSlots(found) : undefined;
+    return areWhole ? packSlots(found) : undefined;
   }
 
   /** Records a group that is said to own the slot. */
