@@ -61,7 +61,5 @@ export { coarsenTags, isWildcardTag, wildcardsOf, wildcardTag } from './ops/wild
 export { misspelledOption } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';
-export { decodeText, lineAt, TextInputError } from './text/text-input.js';
-export { checkJson, checkYamlDepth, decodeYaml, yamlError } from './text/text-syntax.js';
 export type { OpPayload } from './types.js';
 export { ownedBytes } from './wire/memory.js';

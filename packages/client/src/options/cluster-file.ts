@@ -7,7 +7,7 @@ import {
   lineAt,
   TextInputError,
   yamlError,
-} from '@cashe/codec/api';
+} from '@cashe/codec';
 import { CasheError } from '../core/error.js';
 
 /**
