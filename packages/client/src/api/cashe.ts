@@ -74,9 +74,9 @@ import type {
   Subscription,
 } from '../subscribe/types.js';
 import { Watches, type WatchPorts } from '../watch/watch.js';
+import { clearPages, invalidateInBatches } from './bulk-removal.js';
 import type { Conversion } from './callers.js';
 import { type CallSettings, Calls, lockTtlOf, noOptions } from './calls.js';
-import { clearPages } from './clear.js';
 import {
   type Convert,
   conversions,
@@ -89,7 +89,6 @@ import {
 } from './conversions.js';
 import { addingTags, getWithTags } from './entry-tags.js';
 import { incrementOp } from './increment.js';
-import { invalidateInBatches } from './invalidation.js';
 import { Namespace } from './namespace.js';
 import { entriesOf, type Page, rangeOf } from './scan.js';
 import {

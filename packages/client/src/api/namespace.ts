@@ -1,6 +1,5 @@
 import { quoted } from '@cashe/codec/api';
-import { checked, checkedCodec } from '../codecs/checked-codec.js';
-import { jsonCodec } from '../codecs/codecs.js';
+import { checked, checkedCodec, jsonCodec } from '../codecs/codecs.js';
 import { LossError, strictJson } from '../codecs/json-values.js';
 import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
@@ -41,10 +40,10 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import { warnerOf } from '../platform/warnings.js';
+import { distinctTags } from './bulk-removal.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
 import { tagsWithin } from './entry-tags.js';
-import { distinctTags } from './invalidation.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import { checkedTags, requireEntries, requireIterable } from './set-entries.js';
 import {

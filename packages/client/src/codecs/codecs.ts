@@ -1,6 +1,7 @@
 import { bytesOf, textOf } from '../api/values.js';
 import type { ValueCodec } from '../options/options.js';
-import { strictJson } from './json-values.js';
+import { LossError, strictJson } from './json-values.js';
+import type { StandardIssue, StandardSchema } from './standard-schema.js';
 
 /** Values as JSON, the default. Rejects values that JSON would lose, such as a Map or NaN. */
 export function jsonCodec<T>(): ValueCodec<T> {
@@ -43,4 +44,66 @@ export function messagePackCodec<T>(library: PackingLibrary): ValueCodec<T> {
     encode: (value) => library.encode(value),
     decode: (bytes) => library.decode(bytes) as T,
   };
+}
+
+/** Maximum validation issues listed in an error message. The error's `cause` has all of them. */
+const NAMED_MAX = 3;
+
+/**
+ * Wraps a codec with schema validation on writes and reads. The input value is stored as given, and
+ * the schema's defaults and transforms are applied on each read.
+ */
+export function checkedCodec<T, Given>(
+  schema: StandardSchema<Given, T>,
+  codec: ValueCodec<unknown>,
+): ValueCodec<T, Given> {
+  return {
+    encode: (value) => {
+      checked(schema, value);
+      const encoded = codec.encode(value);
+      requireReadable(schema, codec, encoded);
+      return encoded;
+    },
+    decode: (bytes) => checked(schema, codec.decode(bytes)),
+  };
+}
+
+/**
+ * Throws unless the encoded value still passes the schema when decoded. Encoding can change a
+ * value, as JSON turns a Date into a string, and then every read would fail.
+ */
+function requireReadable(
+  schema: StandardSchema<unknown, unknown>,
+  codec: ValueCodec<unknown>,
+  encoded: string | Uint8Array,
+): void {
+  try {
+    checked(schema, codec.decode(typeof encoded === 'string' ? Buffer.from(encoded) : encoded));
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    const advice = 'use a codec that keeps its types, such as richJsonCodec()';
+    throw new LossError(`it could not be read back after encoding (${reason}): ${advice}`, {
+      cause,
+    });
+  }
+}
+
+/** Returns the schema's output for the value. Throws a TypeError if the value is invalid. */
+export function checked<T>(schema: StandardSchema<unknown, T>, value: unknown): T {
+  const result = schema['~standard'].validate(value);
+  if ('then' in result) {
+    // Awaiting the validator would break the guarantee that calls take effect in call order.
+    result.catch(() => undefined);
+    throw new TypeError('async schemas are not supported: use a synchronous validator');
+  }
+  if (result.issues === undefined) return result.value;
+  const named = result.issues.slice(0, NAMED_MAX).map(described);
+  const more = result.issues.length - named.length;
+  const message = named.join('; ') + (more > 0 ? `; and ${more} more` : '');
+  throw new TypeError(message, { cause: result.issues });
+}
+
+function described({ path = [], message }: StandardIssue): string {
+  const names = path.map((step) => String(typeof step === 'object' ? step.key : step));
+  return names.length === 0 ? message : `${names.join('.')}: ${message}`;
 }

@@ -79,6 +79,9 @@ export async function together(cashe: Cashe): Promise<readonly (string | undefin
   const taken: DeleteResult<string> = await cashe.delete('k', { returnPrevious: true });
   const [first] = await cashe.setMany({ k: 'v' }, { returnPrevious: true, ifPresent: true });
   await cashe.invalidateTag('t');
+  await cashe.invalidateTags(new Set(['t']));
+  await cashe.cached('page', async (id: number) => cashe.dependOn(`t${id}`), { ttlMs: 1 })(1);
+  cashe.addSource({ name: 'db', maxLagMs: 1, catchUp: async () => undefined }).remove();
   (await cashe.commands.hset('h', 'field', 1)) satisfies number | bigint;
   const removed: number = await cashe.clear({ prefix: 'k', onProgress: (all) => void all });
   const present: boolean = await cashe.has('k', { consistency: 'stale' });
@@ -110,6 +113,7 @@ export async function spaced(cashe: Cashe): Promise<readonly (User | undefined)[
   await users.setMany({ 3: ada });
   await users.deleteMany(['3']);
   await users.invalidateTag('t');
+  await users.invalidateTags(['t']);
   for await (const id of users.keys({ prefix: 'a' })) counts.push(id.length);
   for await (const event of users.watch({ key: '1' }))
     if (event.kind === 'set') return [event.value];

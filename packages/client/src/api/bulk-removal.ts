@@ -1,10 +1,63 @@
-import { opFor, tagsError } from '@cashe/codec/api';
+/** The removals that take several requests in a row: `clear` and `invalidateTags`. */
+import { type Op, opFor, tagsError } from '@cashe/codec/api';
 import type { SubmittedOp } from '../core/calls/op-call.js';
 import { CasheError } from '../core/error.js';
+import type { Core, OpCall } from '../core/index.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
-import type { CallOptions } from '../options/options.js';
+import type { CallOptions, ClearOptions } from '../options/options.js';
 import type { Calls } from './calls.js';
-import { existence } from './conversions.js';
+import { clearPage, existence } from './conversions.js';
+
+/**
+ * Clears a prefix page by page. The clear keeps its place in the call order until the last page,
+ * because it would spare a key that a later call has edited, and so that key's old contents.
+ * It leaves the place earlier rather than let later calls time out.
+ */
+export async function clearPages(
+  core: Core,
+  calls: Calls,
+  prefix: string,
+  options: ClearOptions,
+): Promise<number> {
+  const exceedsQueue = calls.submitWritesUnder(prefix);
+  let call: OpCall;
+  let place: OpCall | undefined;
+  let keepsPlace = true;
+  const inPlace: Pick<Core, 'submit'> = {
+    submit: (caller, op, index) => {
+      call = core.submit(Object.assign(caller, { exceedsQueue, place }), op, index);
+      return call;
+    },
+  };
+  const conversion: typeof clearPage = {
+    ...clearPage,
+    read: (key, result) => {
+      const page = clearPage.read(key, result);
+      if (keepsPlace && page.next !== undefined) place ??= core.keepPlace(call);
+      return page;
+    },
+  };
+  const { onProgress } = options;
+  let [total, next]: [number, Uint8Array | undefined] = [0, undefined];
+  const makeOp = (): Op => opFor.clear(prefix, next);
+  try {
+    do {
+      const table = optionTables.clear;
+      const page = await calls.single(table, prefix, makeOp, conversion, options, inPlace);
+      total += page.removed;
+      next = page.next;
+      onProgress?.(total);
+      if (place !== undefined && core.isPlaceOverdue(place)) {
+        core.leavePlace(place);
+        place = undefined;
+        keepsPlace = false;
+      }
+    } while (next !== undefined);
+    return total;
+  } finally {
+    if (place !== undefined) core.leavePlace(place);
+  }
+}
 
 /** So many tags, with so many characters in all, fit one write batch. */
 const BATCH_TAGS_MAX = 1_000;
