@@ -2,7 +2,7 @@ import { decodeReply } from '@cashe/codec';
 import { ModelServer } from '../../commands/test/support/model-server.js';
 import { KeyWriter } from '../src/destination/key-writer.js';
 
-/** Restores a list with `ifAbsent`. An application creates the key before the `raceAt`th request. */
+/** Restores a list with `ifAbsent`. An application creates the key before request `raceAt`. */
 async function restore(raceAt) {
   const server = new ModelServer();
   let requests = 0;
