@@ -10,6 +10,7 @@ import { NodeRandom, nodeClock, nodeScheduler } from './platform/node-ports.js';
 import { spanStarter } from './platform/tracing.js';
 import { randomFraction, wallMs } from './platform/unpatched.js';
 import { createCaching } from './recipes/caching.js';
+import { AddressOrder } from './transport/address-order.js';
 import { GrpcConnector } from './transport/session-connector.js';
 import { StreamConnector, watchMethod } from './transport/stream-connector.js';
 import { TlsSource } from './transport/tls-source.js';
@@ -21,13 +22,14 @@ export async function openClient(
   const tls = options.tls ? new TlsSource(options.tls) : undefined;
   // Fails early if the TLS files are unreadable or invalid.
   await tls?.frame();
+  const order = new AddressOrder();
   const coreOptions = coreOptionsOf(options, endpoints);
   const core = createCore(
     {
       clock: nodeClock,
       scheduler: nodeScheduler(),
       random: new NodeRandom(),
-      connector: new GrpcConnector(tls, options.token),
+      connector: new GrpcConnector(tls, options.token, order),
     },
     coreOptions,
   );
@@ -48,12 +50,12 @@ export async function openClient(
     time: { ...realTimers, wallMs, fraction: randomFraction },
     startSpan: spanStarter(),
     watches: {
-      connector: new StreamConnector(watchMethod, tls, options.token),
+      connector: new StreamConnector(watchMethod, tls, options.token, order),
       fraction: randomFraction,
     },
     loadSubscriptions: async () => {
       const { grpcSubscriptions } = await import('./subscribe/grpc-subscriptions.js');
-      return grpcSubscriptions(core, tls, options.token);
+      return grpcSubscriptions(core, tls, options.token, order);
     },
     createCommands,
     createCaching,
@@ -61,7 +63,7 @@ export async function openClient(
       const { AdminClient } = await import('./admin/admin-client.js');
       const { token, clusterId, timeoutMs = timeoutMsDefault } = options;
       const status = () => core.status();
-      return new AdminClient({ endpoints, tls, token, timeoutMs, clusterId, status });
+      return new AdminClient({ endpoints, tls, order, token, timeoutMs, clusterId, status });
     },
   });
 }

@@ -8,6 +8,7 @@ import { type OptionTable, rule } from '../core/option-check.js';
 import type { ClientStatus } from '../core/status.js';
 import { checkedOptions, flag, optionTables } from '../options/known-options.js';
 import { randomFraction } from '../platform/unpatched.js';
+import type { AddressOrder } from '../transport/address-order.js';
 import { endpointOf } from '../transport/endpoint.js';
 import type { TlsSource } from '../transport/tls-source.js';
 import { type Authorization, authorizationOf, type TokenSource } from '../transport/token.js';
@@ -40,6 +41,7 @@ const optionTable: OptionTable = {
 interface AdminSettings {
   readonly endpoints: readonly string[];
   readonly tls: TlsSource | undefined;
+  readonly order: AddressOrder;
   readonly token: TokenSource | undefined;
   readonly timeoutMs: number;
   readonly clusterId: string | undefined;
@@ -237,7 +239,7 @@ export class AdminClient implements AdminInvoker {
     if (channels.length < CHANNELS_PER_ADDRESS_MAX && channels.every((one) => one.isSuspect)) {
       const endpoint = endpointOf(address);
       if (endpoint === undefined) throw new RpcError(address, 'UNAVAILABLE', 'invalid address');
-      channels.push(new NodeChannel(address, endpoint, tls));
+      channels.push(new NodeChannel(address, endpoint, tls, this.#settings.order));
     }
     this.#channels.set(address, channels);
     const first = await Promise.race(channels.map((one) => one.responsive().then(() => one)));

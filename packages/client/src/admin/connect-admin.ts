@@ -1,6 +1,7 @@
 import { endpointsOf } from '../connect.js';
 import { connectOptionsOf, timeoutMsDefault } from '../options/connect-options.js';
 import type { ConnectOptions } from '../options/options.js';
+import { AddressOrder } from '../transport/address-order.js';
 import { TlsSource } from '../transport/tls-source.js';
 import { AdminClient } from './admin-client.js';
 import { type Admin, createAdmin } from './gen/admin.js';
@@ -32,6 +33,7 @@ export async function connectAdmin(
   const client = new AdminClient({
     endpoints: await endpointsOf(options),
     tls,
+    order: new AddressOrder(),
     token: options.token,
     timeoutMs: options.timeoutMs ?? timeoutMsDefault,
     clusterId: options.clusterId,

@@ -1,5 +1,6 @@
 /** The HTTP/2 connection that carries admin calls to one node. */
 import type { CasheOutcome } from '../core/error.js';
+import type { AddressOrder } from '../transport/address-order.js';
 import { type CallEnd, type CallTarget, GrpcCall } from '../transport/call.js';
 import { Connection } from '../transport/connection.js';
 import type { Endpoint } from '../transport/endpoint.js';
@@ -32,10 +33,15 @@ export class NodeChannel {
   readonly #calls = new Set<GrpcCall<Uint8Array>>();
   #isAbandoned = false;
 
-  constructor(address: string, endpoint: Endpoint, tls: TlsSettings | undefined) {
+  constructor(
+    address: string,
+    endpoint: Endpoint,
+    tls: TlsSettings | undefined,
+    order: AddressOrder,
+  ) {
     this.#address = address;
     this.#isTls = tls !== undefined;
-    this.#connection = new Connection(endpoint, tls);
+    this.#connection = new Connection(endpoint, tls, order);
     void this.#startProbe((done) => this.#connection.session.once('remoteSettings', done));
   }
 

@@ -1,6 +1,7 @@
 /** Runs a client's subscriptions over KV.Subscribe. */
 import type { Core } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
+import type { AddressOrder } from '../transport/address-order.js';
 import { StreamConnector } from '../transport/stream-connector.js';
 import type { TlsSource } from '../transport/tls-source.js';
 import type { TokenSource } from '../transport/token.js';
@@ -14,9 +15,10 @@ export function grpcSubscriptions(
   core: Core,
   tls: TlsSource | undefined,
   token: TokenSource | undefined,
+  order: AddressOrder,
 ): Subscriptions {
   const method = { path: '/cashe.v1.KV/Subscribe', encode: encodeQuery, decode: decodePart };
-  const connector = new StreamConnector(method, tls, token, (address) => ({
+  const connector = new StreamConnector(method, tls, token, order, (address) => ({
     intervalMs: KEEPALIVE_MS,
     isExcused: () => realTimers.nowMs() < core.pausedUntilMs(address) + KEEPALIVE_MS,
   }));

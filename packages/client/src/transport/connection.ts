@@ -4,7 +4,7 @@ import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import { realTimers } from '../core/real-timers.js';
 import type { Time } from '../platform/time.js';
-import { noteResponse, silentLast } from './address-order.js';
+import type { AddressOrder } from './address-order.js';
 import type { Endpoint } from './endpoint.js';
 import type { TlsSettings } from './tls-source.js';
 
@@ -39,12 +39,13 @@ export class Connection {
   constructor(
     endpoint: Endpoint,
     tls: TlsSettings | undefined,
+    order: AddressOrder,
     time: Pick<Time, 'after'> = realTimers,
     keepalive: Keepalive = { intervalMs: 5_000 },
   ) {
     this.#keepalive = keepalive;
     this.#time = time;
-    const target = { ...endpoint, lookup: silentLast(endpoint.port) };
+    const target = { ...endpoint, lookup: order.silentLast(endpoint.port) };
     const socket = tls === undefined ? connectTcp(target) : openTls(target, tls);
     this.#socket = socket;
     this.session = connectHttp2(tls === undefined ? 'http://node' : 'https://node', {
@@ -58,7 +59,9 @@ export class Connection {
       // The event fires a tick late, so the session may have been closed by now.
       if (!this.session.destroyed) this.session.setLocalWindowSize(windowBytes);
     });
-    this.session.once('remoteSettings', () => noteResponse(socket.remoteAddress, endpoint.port));
+    this.session.once('remoteSettings', () =>
+      order.noteResponse(socket.remoteAddress, endpoint.port),
+    );
     // These errors can be ignored, because the session's streams fail with the same error.
     this.session.on('error', () => {});
     socket.on('error', () => {});

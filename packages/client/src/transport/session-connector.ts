@@ -8,6 +8,7 @@ import { CasheError, type CasheErrorCode } from '../core/error.js';
 import type { Connector, Link, LinkFailure, LinkHandler, Topology } from '../core/ports.js';
 import { realTimers } from '../core/real-timers.js';
 import { randomFraction } from '../platform/unpatched.js';
+import type { AddressOrder } from './address-order.js';
 import { type CallEnd, type CallTarget, GrpcCall } from './call.js';
 import { Connection } from './connection.js';
 import { endpointOf } from './endpoint.js';
@@ -32,22 +33,24 @@ const failedPrecondition = 9;
 /** Opens Session streams over HTTP/2. Each stream has its own connection, which closes with it. */
 export class GrpcConnector implements Connector {
   readonly #tls: TlsSource | undefined;
+  readonly #order: AddressOrder;
   readonly #authorization: Authorization;
 
-  constructor(tls: TlsSource | undefined, token: TokenSource | undefined) {
+  constructor(tls: TlsSource | undefined, token: TokenSource | undefined, order: AddressOrder) {
     this.#tls = tls;
+    this.#order = order;
     this.#authorization = authorizationOf(token);
   }
 
   connect(address: string, handler: LinkHandler): Link {
     const authorization = this.#authorization;
     if (typeof authorization !== 'function' && this.#tls === undefined) {
-      return open(address, handler, authorization, undefined);
+      return open(address, handler, authorization, undefined, this.#order);
     }
     const late =
       typeof authorization === 'function' ? authorization().catch(noToken) : authorization;
     const opened = Promise.all([late, this.#tls?.frame()]).then(([header, frame]) =>
-      open(address, handler, header, frame),
+      open(address, handler, header, frame, this.#order),
     );
     return new LateLink(opened, handler, failureBefore);
   }
@@ -58,6 +61,7 @@ function open(
   handler: LinkHandler,
   authorization: string | undefined,
   tls: TlsSettings | undefined,
+  order: AddressOrder,
 ): Link {
   const endpoint = endpointOf(address);
   if (endpoint === undefined) {
@@ -67,7 +71,7 @@ function open(
   }
   const peer = { address, authorization, isTls: tls !== undefined };
   try {
-    return new GrpcLink(new Connection(endpoint, tls), handler, peer);
+    return new GrpcLink(new Connection(endpoint, tls, order), handler, peer);
   } catch (error) {
     // Report the error instead of throwing: reconnects run in timers, where it would crash the
     // process.

@@ -7,6 +7,7 @@ import { decodeWatchPart, encodeWatchQuery, type WatchPart, type WatchQuery } fr
 import type { CasheErrorCode } from '../core/error.js';
 import type { LinkFailure, WatchStream } from '../core/ports.js';
 import { realTimers } from '../core/real-timers.js';
+import type { AddressOrder } from './address-order.js';
 import { type CallEnd, GrpcCall } from './call.js';
 import { Connection, type Keepalive } from './connection.js';
 import { endpointOf } from './endpoint.js';
@@ -51,6 +52,7 @@ export class StreamConnector<Query, Part> {
   readonly #method: StreamMethod<Query, Part>;
   readonly #keepaliveOf: ((address: string) => Keepalive) | undefined;
   readonly #tls: TlsSource | undefined;
+  readonly #order: AddressOrder;
   readonly #authorization: Authorization;
   /** The connection that new streams use, and the number of its open streams. */
   #current: { readonly dialled: Promise<Dialled>; streams: number } | undefined;
@@ -59,11 +61,13 @@ export class StreamConnector<Query, Part> {
     method: StreamMethod<Query, Part>,
     tls: TlsSource | undefined,
     token: TokenSource | undefined,
+    order: AddressOrder,
     keepaliveOf?: (address: string) => Keepalive,
   ) {
     this.#method = method;
     this.#keepaliveOf = keepaliveOf;
     this.#tls = tls;
+    this.#order = order;
     this.#authorization = authorizationOf(token);
   }
 
@@ -92,7 +96,10 @@ export class StreamConnector<Query, Part> {
       throw new Error(`${JSON.stringify(address)} is not a valid host:port address`);
     const peer = { address, authorization: header, isTls: frame !== undefined };
     const keepalive = this.#keepaliveOf?.(address);
-    return { peer, connection: new Connection(endpoint, frame, realTimers, keepalive) };
+    return {
+      peer,
+      connection: new Connection(endpoint, frame, this.#order, realTimers, keepalive),
+    };
   }
 }
 

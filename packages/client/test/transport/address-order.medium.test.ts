@@ -4,6 +4,7 @@ import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { realTimers } from '../../src/core/real-timers.js';
+import { AddressOrder } from '../../src/transport/address-order.js';
 import { Connection } from '../../src/transport/connection.js';
 
 afterEach(() => void jest.restoreAllMocks());
@@ -19,10 +20,11 @@ it("dials a name's addresses in their order, except those that were silent recen
   jest.spyOn(dns, 'lookup').mockImplementation((_, __, done) => setImmediate(done, null, records));
   const clock = jest.spyOn(realTimers, 'nowMs');
 
+  const order = new AddressOrder();
   const reached = [];
   for (const nowMs of [0, 10, 1000, 2000, 100_000, 101_000]) {
     clock.mockReturnValue(nowMs);
-    const connection = new Connection({ host: 'cashe.test', port }, undefined);
+    const connection = new Connection({ host: 'cashe.test', port }, undefined, order);
     const greeted = new Promise((resolve) => connection.session.once('remoteSettings', resolve));
     const [, { remoteAddress }] = await once(connection.session, 'connect');
     if (remoteAddress === working) await greeted;

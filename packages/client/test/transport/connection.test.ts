@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { AddressOrder } from '../../src/transport/address-order.js';
 import { GrpcCall } from '../../src/transport/call.js';
 import { Connection } from '../../src/transport/connection.js';
 import { ManualTime } from '../support/virtual-time.js';
@@ -27,7 +28,7 @@ async function dial(other: Server): Promise<void> {
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
-  connection = new Connection({ host: '127.0.0.1', port }, undefined, time);
+  connection = new Connection({ host: '127.0.0.1', port }, undefined, new AddressOrder(), time);
 }
 
 async function connectTo(other: Server): Promise<void> {

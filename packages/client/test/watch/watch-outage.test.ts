@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { AddressOrder } from '../../src/transport/address-order.js';
 import { StreamConnector, watchMethod } from '../../src/transport/stream-connector.js';
 import { Watches } from '../../src/watch/watch.js';
 import { ManualTime } from '../support/virtual-time.js';
@@ -127,7 +128,7 @@ it('dials again after a failure, although another watch still uses the connectio
     dials += 1;
     return `127.0.0.1:${node.address().port}`;
   };
-  const connector = new StreamConnector(watchMethod, undefined, undefined);
+  const connector = new StreamConnector(watchMethod, undefined, undefined, new AddressOrder());
   const open = () => connector.open(address, { prefix: '', positions: [] }, { onEnded() {} });
   const [failed, other] = [open(), open()];
   expect(dials).toBe(1);

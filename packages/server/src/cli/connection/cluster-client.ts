@@ -1,5 +1,6 @@
 /** Adapts the SDK's admin client to the commands: one node per client, errors with exit codes. */
 
+import { isIP } from 'node:net';
 import { CasheError } from '@cashe/client';
 import { type AdminConnection, connectAdmin, RpcError } from '@cashe/client/admin';
 import { ignoredVariableHint } from '@cashe/client/url';
@@ -83,6 +84,8 @@ export type OpenCluster = (endpoint: string, options: ConnectionOptions) => Clus
  * Disables SDK retries, because the commands fail over between nodes themselves; see `withNode`.
  */
 const once = { retry: false } as const;
+/** How long a name's first address has to respond before its others are tried too. */
+const FIRST_ADDRESS_MS = 1_000;
 const emptyPolicy = { roles: [], bindings: [], tokens: [] };
 
 export function openCluster(endpoint: string, options: ConnectionOptions): ClusterApi {
@@ -163,8 +166,10 @@ async function waitForConnection(
   timeoutMs: number,
 ): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
+  const isName = isIP(endpoint.replace(/^\[|\]?:\d+$/g, '')) === 0;
+  const firstMs = isName ? Math.min(FIRST_ADDRESS_MS, Math.ceil(timeoutMs / 2)) : timeoutMs;
   try {
-    await admin.ready(once).catch((error: Error) => {
+    await admin.ready({ ...once, timeoutMs: firstMs }).catch((error: Error) => {
       const remainingMs = deadlineMs - performance.now();
       if (remainingMs < 1 || tlsHint(error.message) !== undefined) throw error;
       return admin.ready({ timeoutMs: remainingMs });
