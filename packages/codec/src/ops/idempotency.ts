@@ -10,6 +10,7 @@ import { EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE, murmur3 } from '../cluster/slo
 import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
 import { FINGERPRINT_BYTES, RecordPool, resultOfRecord, withPool } from './idempotency-pools.js';
+import { MUST_BIND, mustBind } from './ops.js';
 
 export interface IdempotencyToken {
   /** 12 bytes of a hash of the idempotency key. */
@@ -28,8 +29,6 @@ export interface IdempotencyToken {
 }
 
 const recordings = ['all', 'notNull', 'none'] as const;
-/** A flag in the byte of `records`. */
-const MUST_BIND = 4;
 const HEAD_BYTES = 27;
 const RECORD_MARK = String.fromCharCode(EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE);
 /** Keys of this database exist only as anchors, so no key group can name it. */
@@ -72,10 +71,6 @@ export function decodeIdempotencyToken(bytes: Bytes): IdempotencyToken | undefin
   const step = numberAt(bytes, 20, 22);
   const [id, fingerprint] = [bytes.slice(0, 12), bytes.slice(12, 20)];
   return { id, fingerprint, step, ttlMs, records, anchor, mustBind: mustBind(bytes) };
-}
-
-export function mustBind(encodedToken: Bytes): boolean {
-  return (encodedToken.charCodeAt(26) & MUST_BIND) !== 0;
 }
 
 /** One of 32,768 anchors for records without a key. No text has its bytes, so it joins no group. */
