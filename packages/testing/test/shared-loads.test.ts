@@ -90,7 +90,7 @@ it.each([
   expect([await first, await second]).toEqual(['old', expected]);
 });
 
-it('keeps up with steady calls in an outage, although its queries queue in the database', async () => {
+it('keeps up with steady calls in an outage, although its queries queue', async () => {
   cluster.stop();
   const options = { failOpen: true, timeoutMs: 1, loadTimeoutMs: 5_000 };
   const { finish, load } = gated();

@@ -190,8 +190,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
       ownWrites,
       locks: this,
       waitQueues: this.#waitQueues,
-      failOpen: settings.failOpen,
-      invalidateTag: (tag: string) => this.invalidateTag(tag),
+      client: {
+        failOpen: settings.failOpen,
+        invalidateTag: (tag: string) => this.invalidateTag(tag),
+      },
     };
     const caching = settings.createCaching?.(parts, settings.nearMaxBytes);
     this.#native = caching && {
@@ -289,7 +291,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): CachedFunction<Args, Awaited<Returned>> {
     type Value = Awaited<Returned>;
     const load = run as (...args: Args) => PromiseLike<Value>;
-    return this.#caching.functions.define(name, load, options as CachedOptions<Args, Value>);
+    return this.#caching.define(this.#caching, name, load, options as CachedOptions<Args, Value>);
   }
 
   /**

@@ -2,66 +2,26 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { printable, quoted } from '@cashe/codec/api';
 import { fullTags } from '../loading/loader-source.js';
-import type {
-  CachedFunction,
-  CachedOptions,
-  DataSource,
-  DataSourceOptions,
-  TrackedLoad,
-} from '../options/cached-options.js';
+import type { LoadPorts } from '../loading/ports.js';
+import type { DataSource, DataSourceOptions, TrackedLoad } from '../options/cached-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import { warnerOf } from '../platform/warnings.js';
-import type { Caching } from '../recipes/caching.js';
 import { CatchUps } from './catch-ups.js';
-import { Definition } from './definition.js';
 import type { Dependencies } from './dependencies.js';
-import { invoke } from './invocation.js';
 
 /** After this many different warnings, a client gives no more. `explain` still has the reasons. */
 const WARNINGS_MAX = 1_024;
 
-export interface FunctionPorts {
-  invalidateTag(tag: string): Promise<void>;
-  /** The option of `connect`. */
-  readonly failOpen: boolean | undefined;
-}
-
 export class CachedFunctions {
   readonly sources: Map<string, CatchUps> = new Map();
-  readonly #caching: Caching;
-  readonly #ports: FunctionPorts;
+  readonly #caching: LoadPorts;
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
   readonly #warnings = new Set<string>();
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
 
-  constructor(caching: Caching, ports: FunctionPorts) {
+  constructor(caching: LoadPorts) {
     this.#caching = caching;
-    this.#ports = ports;
-  }
-
-  define<Args extends unknown[], Value>(
-    name: string,
-    run: (...args: Args) => Value | PromiseLike<Value>,
-    given: CachedOptions<Args, Value>,
-  ): CachedFunction<Args, Value> {
-    if (typeof name !== 'string' || name === '' || typeof run !== 'function') {
-      throw invalid("cached needs a name and a function, as in cached('product', selectProduct)");
-    }
-    const { failOpen = true, invalidateTag } = this.#ports;
-    const options = checkedOptions(given, optionTables.cached);
-    const definition = new Definition(this.#caching, name, run, {
-      ...options,
-      failOpen: options.failOpen ?? failOpen,
-    });
-    const tagOf = (...args: Args): string => definition.identify(args).tag;
-    return Object.assign((...args: Args) => invoke(this.#caching, definition, args), {
-      invalidate: async (...args: Args) => invalidateTag(tagOf(...args)),
-      invalidateAll: () => invalidateTag(definition.allTag),
-      tagOf,
-      explain: (...args: Args) => definition.explain(args),
-      stats: () => ({ ...definition.keys.counts, loadMs: definition.loadMs }),
-    });
   }
 
   /** What a finished run has left running belongs to the run around it. */

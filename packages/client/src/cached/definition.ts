@@ -5,17 +5,30 @@ import { bytesOf } from '../api/values.js';
 import { exactJsonCodec } from '../codecs/exact-json.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
 import type { LoaderOptions } from '../loading/loader-source.js';
+import type { LoadPorts } from '../loading/ports.js';
 import type { CachedExplanation, CachedOptions } from '../options/cached-options.js';
+import type { NearOptions } from '../options/caching-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type { ValueCodec } from '../options/options.js';
-import type { Caching } from '../recipes/caching.js';
 import { argumentKey } from './argument-key.js';
+import type { CachedFunctions } from './cached-functions.js';
 import { sourceIn } from './dependencies.js';
 
 const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
 /** `explain` has the reasons for this many of a function's latest keys. */
 const REASONS_MAX = 1_024;
 const SPACE = 0x20;
+
+export interface FunctionPorts extends LoadPorts {
+  readonly functions: CachedFunctions;
+  readonly client: {
+    invalidateTag(tag: string): Promise<void>;
+    /** The option of `connect`. */
+    readonly failOpen: boolean | undefined;
+  };
+  keysWith(prefix: string, near: NearOptions | undefined): CachedKeys;
+  warnOfUncached(message: string): void;
+}
 
 export interface Identity<Args> {
   readonly args: Args;
@@ -33,7 +46,7 @@ export class Definition<Args extends unknown[], Value> {
   /** The data sources that its results were seen to depend on. */
   readonly sources: Set<string> = new Set();
   loadMs = 0;
-  readonly #caching: Caching;
+  readonly #caching: FunctionPorts;
   readonly #keyOf: CachedOptions<Args, Value>['key'];
   readonly #version: string;
   readonly #codec: ValueCodec<Value>;
@@ -41,7 +54,7 @@ export class Definition<Args extends unknown[], Value> {
   #hasWarned = false;
 
   constructor(
-    caching: Caching,
+    caching: FunctionPorts,
     name: string,
     run: Definition<Args, Value>['run'],
     { classes, codec, key, near = true, version, ...options }: CachedOptions<Args, Value>,

@@ -12,8 +12,7 @@ import {
   type Verification,
 } from '../loading/source.js';
 import type { GetOrSetOptions } from '../options/options.js';
-import type { Caching } from '../recipes/caching.js';
-import type { Definition, Identity } from './definition.js';
+import type { Definition, FunctionPorts, Identity } from './definition.js';
 import { Dependencies, sourceIn } from './dependencies.js';
 
 const OLD_CLUSTER =
@@ -40,7 +39,7 @@ interface Answer<Value> {
 }
 
 export async function invoke<Args extends unknown[], Value>(
-  caching: Caching,
+  caching: FunctionPorts,
   definition: Definition<Args, Value>,
   args: Args,
 ): Promise<Value> {
@@ -69,7 +68,7 @@ export async function invoke<Args extends unknown[], Value>(
 class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>> {
   readonly findsTags = true;
   readonly options: GetOrSetOptions;
-  readonly #caching: Caching;
+  readonly #caching: FunctionPorts;
   readonly #definition: Definition<Args, Value>;
   readonly #identity: Identity<Args>;
   readonly #outer: Dependencies | undefined;
@@ -79,7 +78,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   #run: Dependencies | undefined;
 
   constructor(
-    caching: Caching,
+    caching: FunctionPorts,
     definition: Definition<Args, Value>,
     identity: Identity<Args>,
     outer: Dependencies | undefined,

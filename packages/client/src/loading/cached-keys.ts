@@ -6,12 +6,14 @@ import { nearRead } from '@cashe/codec/api';
 import type { CacheStats, NearOptions } from '../options/caching-options.js';
 import { optionTables } from '../options/known-options.js';
 import type { Entry, ReadOptions } from '../options/options.js';
-import type { Caching } from '../recipes/caching.js';
 import { Caller } from './caller.js';
 import { KeyReader } from './key-reader.js';
+import type { ClientLoads } from './load.js';
 import { LoadCall } from './load-call.js';
 import { type Loader, LoaderSource } from './loader-source.js';
+import type { LoadPorts } from './ports.js';
 import { type Found, type Source, usable } from './source.js';
+import type { Verifier } from './verifier.js';
 
 export type Counts = { -readonly [Name in keyof CacheStats]: number };
 
@@ -19,13 +21,19 @@ export function zeroCounts(): Counts {
   return { localHits: 0, hits: 0, misses: 0, loads: 0, loadErrors: 0 };
 }
 
+interface SharedCaching extends LoadPorts {
+  readonly loads: ClientLoads;
+  readonly verifier: Verifier;
+  readonly counts: Counts;
+}
+
 export class CachedKeys {
   readonly counts: Counts = zeroCounts();
   readonly prefix: string;
   readonly reader: KeyReader;
-  readonly #caching: Caching;
+  readonly #caching: SharedCaching;
 
-  constructor(caching: Caching, prefix: string, near?: NearOptions) {
+  constructor(caching: SharedCaching, prefix: string, near?: NearOptions) {
     this.#caching = caching;
     this.prefix = prefix;
     this.reader = new KeyReader(caching, prefix, near);

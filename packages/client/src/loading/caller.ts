@@ -4,9 +4,8 @@
  */
 import { watchSignal } from '../api/callers.js';
 import { CasheError } from '../core/error.js';
-import { Load, type Outcome, SHARED_MS_MAX } from './load.js';
+import { type ClientLoads, Load, type Outcome, SHARED_MS_MAX } from './load.js';
 import type { LoadCall } from './load-call.js';
-import type { Loads } from './loads.js';
 import { type Found, type Result, usable } from './source.js';
 
 /**
@@ -27,7 +26,7 @@ interface Miss {
 
 export class Caller<T> {
   readonly call: LoadCall<T>;
-  readonly #loads: Loads;
+  readonly #loads: ClientLoads;
   readonly #beganMs: number;
   readonly #deadlineMs: number;
   readonly #answers: Map<string, PromiseSettledResult<T>>;
@@ -39,7 +38,11 @@ export class Caller<T> {
   #isAlone = false;
   #wake: (() => void) | undefined;
 
-  constructor(loads: Loads, call: LoadCall<T>, answers: Map<string, PromiseSettledResult<T>>) {
+  constructor(
+    loads: ClientLoads,
+    call: LoadCall<T>,
+    answers: Map<string, PromiseSettledResult<T>>,
+  ) {
     this.call = call;
     this.#loads = loads;
     this.#answers = answers;
@@ -200,8 +203,9 @@ export class Caller<T> {
       return this.#failed(key, new CasheError('ABORTED', 'the call was aborted', details));
     }
     const blockedBy = (this.#own ?? this.#loadsOf(key).at(-1))?.blockedBy;
+    const reason = blockedBy === undefined ? '' : `: ${blockedBy}`;
     const advice = `${loadTimeoutMs ? 'raise' : 'set'} loadTimeoutMs to wait longer`;
-    const message = `the value was not loaded in time${blockedBy ? `: ${blockedBy}` : ''}; ${advice}`;
+    const message = `the value was not loaded in time${reason}; ${advice}`;
     return this.#failed(key, new CasheError('DEADLINE_EXCEEDED', message, details));
   }
 }

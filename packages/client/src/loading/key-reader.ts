@@ -4,7 +4,7 @@ import type { CallPolicy } from '../api/callers.js';
 import type { NearStore } from '../near/near-store.js';
 import type { NearOptions } from '../options/caching-options.js';
 import type { Lookup } from '../recipes/cache-ops.js';
-import type { Caching } from '../recipes/caching.js';
+import type { LoadPorts } from './ports.js';
 import { withSharedSignal } from './shared-signal.js';
 import { type Found, usable } from './source.js';
 
@@ -20,11 +20,11 @@ export interface Reading {
 }
 
 export class KeyReader {
-  readonly #caching: Caching;
+  readonly #caching: LoadPorts;
   readonly #near: NearStore<Uint8Array> | undefined;
   readonly #maxStaleMs: number | undefined;
 
-  constructor(caching: Caching, prefix: string, near: NearOptions | undefined) {
+  constructor(caching: LoadPorts, prefix: string, near: NearOptions | undefined) {
     this.#caching = caching;
     this.#near = near && caching.nearStoreFor(prefix);
     this.#maxStaleMs = near?.maxStaleMs;

@@ -11,10 +11,16 @@ import { type CallPolicy, isUnavailable } from '../api/callers.js';
 import { CasheError } from '../core/error.js';
 import { hasTtl, invalid, optionTables } from '../options/known-options.js';
 import type { GetOrSetOptions, SetResult } from '../options/options.js';
-import type { Caching } from '../recipes/caching.js';
-import type { CachedKeys } from './cached-keys.js';
-import { type Reading, readAll } from './key-reader.js';
+import { type KeyReader, type Reading, readAll } from './key-reader.js';
+import type { LoadPorts } from './ports.js';
 import { type Found, graceMsOf, type Read, type Result, type Source, usable } from './source.js';
+
+/** The client, namespace or cached function that the call belongs to. */
+interface Keys {
+  readonly prefix: string;
+  readonly reader: KeyReader;
+  counted<T>(keyCount: number, query: () => Promise<T>): Promise<T>;
+}
 
 export class LoadCall<T> implements Reading {
   readonly source: Source<T>;
@@ -27,11 +33,11 @@ export class LoadCall<T> implements Reading {
   /** That of the first read. */
   readonly policy: CallPolicy;
   readonly #failsOpen: boolean;
-  readonly #caching: Caching;
-  readonly #keys: CachedKeys;
+  readonly #caching: LoadPorts;
+  readonly #keys: Keys;
   #tags: Map<string, readonly string[]> | undefined;
 
-  constructor(caching: Caching, keys: CachedKeys, source: Source<T>, key: string | undefined) {
+  constructor(caching: LoadPorts, keys: Keys, source: Source<T>, key: string | undefined) {
     const { options } = source;
     this.source = source;
     this.options = options;
@@ -87,7 +93,7 @@ export class LoadCall<T> implements Reading {
     return this.#caching.calls.policy(limits, undefined, optionTables.get);
   }
 
-  /** For a request before the query. A call that fails open keeps half of its time for the query. */
+  /** For a request before the query. A call that fails open keeps half of its time. */
   requestDeadlineMs(loadDeadlineMs: number): number {
     const nowMs = this.#caching.time.nowMs();
     const leftMs = (loadDeadlineMs - nowMs) / (this.#failsOpen ? 2 : 1);

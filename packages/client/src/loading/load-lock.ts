@@ -11,7 +11,7 @@ import {
 } from '../recipes/lock.js';
 import type { LockWaiter } from '../recipes/lock-wait-queue.js';
 import type { LoadCall } from './load-call.js';
-import type { Loads } from './loads.js';
+import type { LoadPorts } from './ports.js';
 import type { Found, Read } from './source.js';
 
 /**
@@ -48,7 +48,7 @@ export class LoadLock {
   #hasWaited = false;
 
   constructor(
-    { locks, time, waitQueues }: Loads,
+    { locks, time, waitQueues }: LoadPorts['loads'],
     call: LoadCall<unknown>,
     { key, found }: { readonly key: string; readonly found: Read },
     deadlineMs: number,

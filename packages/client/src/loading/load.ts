@@ -40,10 +40,18 @@ export type Outcome = {
   | { readonly result: Result; waitsForStore?(call: Call): boolean }
 );
 
+interface Waiter {
+  readonly call: Call;
+  offer(key: string, load: Load, outcome: Outcome): void;
+  wake(): void;
+}
+
+export type ClientLoads = Loads<Load, Waiter>;
+
 export class Load {
   /** How long the query may take before another replaces it. */
   readonly limitMs: number;
-  readonly #loads: Loads;
+  readonly #loads: ClientLoads;
   /** The call whose loader runs, and whose options apply. */
   readonly #owner: Call;
   /** The latest read of each key, which has its token. */
@@ -56,7 +64,7 @@ export class Load {
   #lock: LoadLock | undefined;
 
   constructor(
-    loads: Loads,
+    loads: ClientLoads,
     owner: Call,
     keys: Map<string, Found>,
     { deadlineMs, isRefresh }: { readonly deadlineMs: number; readonly isRefresh: boolean },

@@ -4,8 +4,6 @@ import { sleep, type Time } from '../platform/time.js';
 import type { LockClient } from '../recipes/lock.js';
 import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import type { WriteScope } from '../recipes/own-writes.js';
-import type { Caller } from './caller.js';
-import type { Load } from './load.js';
 import { RefreshBackoff } from './refresh-backoff.js';
 import { OwnTags } from './without-tokens.js';
 
@@ -14,22 +12,25 @@ const LOADS_PER_KEY_MAX = 16;
 /** While this much is being stored in the background, further calls wait for their stores. */
 const BACKGROUND_BYTES_MAX: number = 16 * 1024 * 1024;
 
-interface KeyLoads {
+interface KeyLoads<Load, Waiter> {
   /** Oldest first. */
   readonly loads: Load[];
-  readonly waiters: Set<Caller<unknown>>;
+  readonly waiters: Set<Waiter>;
   /** How long the key's last query took. */
   queryMs: number | undefined;
 }
 
-export class Loads {
+export class Loads<
+  Load extends { readonly isQuerying: boolean; outdate(key: string): void },
+  Waiter extends { wake(): void },
+> {
   readonly time: Time;
   readonly locks: LockClient;
   readonly waitQueues: LockWaitQueues;
   readonly scopes: Scopes;
   readonly backoff: RefreshBackoff = new RefreshBackoff();
   readonly ownTags: OwnTags = new OwnTags();
-  readonly #byKey = new Map<string, KeyLoads>();
+  readonly #byKey = new Map<string, KeyLoads<Load, Waiter>>();
   readonly #background = new Set<Promise<unknown>>();
   #backgroundBytes = 0;
   #ticks = 0;
@@ -47,7 +48,7 @@ export class Loads {
     return ++this.#ticks;
   }
 
-  of(key: string): KeyLoads | undefined {
+  of(key: string): KeyLoads<Load, Waiter> | undefined {
     return this.#byKey.get(key);
   }
 
@@ -81,16 +82,16 @@ export class Loads {
     for (const waiter of this.of(key)?.waiters ?? []) waiter.wake();
   }
 
-  addWaiter(key: string, caller: Caller<unknown>): void {
+  addWaiter(key: string, caller: Waiter): void {
     this.#open(key).waiters.add(caller);
   }
 
-  removeWaiter(key: string, caller: Caller<unknown>): void {
+  removeWaiter(key: string, caller: Waiter): void {
     this.#open(key).waiters.delete(caller);
     this.#closeIfUnused(key);
   }
 
-  #open(key: string): KeyLoads {
+  #open(key: string): KeyLoads<Load, Waiter> {
     const known = this.#byKey.get(key) ?? { loads: [], waiters: new Set(), queryMs: undefined };
     this.#byKey.set(key, known);
     return known;

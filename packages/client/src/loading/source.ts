@@ -19,7 +19,7 @@ export interface Result {
   readonly group: number | undefined;
 }
 
-/** The response to a read. Undefined if the read has failed open, in which case nothing is stored. */
+/** The response to a read. Undefined if it has failed open, in which case nothing is stored. */
 export type Found = Read | undefined;
 export type Read = LocalLookup;
 

@@ -5,8 +5,8 @@ import { firstDifference } from '../cached/first-difference.js';
 import type { Mismatch } from '../options/caching-options.js';
 import { optionTables } from '../options/known-options.js';
 import { sleep } from '../platform/time.js';
-import type { Caching } from '../recipes/caching.js';
 import type { LoadCall } from './load-call.js';
+import type { LoadPorts } from './ports.js';
 import { type Found, type Result, usable, type Verification } from './source.js';
 
 /** An update's invalidation has this long to arrive before a difference is reported. */
@@ -18,13 +18,13 @@ const SUSPECTS_MAX = 1_024;
 const WARNINGS_MAX = 1_024;
 
 export class Verifier {
-  readonly #caching: Caching;
+  readonly #caching: LoadPorts;
   readonly #closing = new AbortController();
   readonly #suspects = new Set<string>();
   readonly #warned = new Set<string>();
   #queryCount = 0;
 
-  constructor(caching: Caching) {
+  constructor(caching: LoadPorts) {
     this.#caching = caching;
     setMaxListeners(0, this.#closing.signal);
   }
@@ -99,7 +99,9 @@ export class Verifier {
     this.#warned.add(kind);
     const age = ageMs === undefined ? '' : `, which is ${ageMs} ms old,`;
     const where = field === '' ? '' : ` in ${printable(field)}`;
-    const message = `the cached value of ${quoted(key)}${age} differs from a new load${where}, but nothing has invalidated it`;
+    const message =
+      `the cached value of ${quoted(key)}${age} differs from a new load${where}, ` +
+      'but nothing has invalidated it';
     process.emitWarning(message, { code: 'CASHE_STALE_VALUE' });
   }
 

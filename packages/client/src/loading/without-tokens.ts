@@ -52,8 +52,8 @@ export async function storeInOldCluster(
   let { token } = found;
   if (token === undefined) {
     call.warnOfOldCluster(
-      'invalidations are not final: the cluster has no load tokens, so getOrSet can store a value ' +
-        `that another client has invalidated during its load; ${upgrade}`,
+      'invalidations are not final: the cluster has no load tokens, so getOrSet can store a ' +
+        `value that another client has invalidated during its load; ${upgrade}`,
     );
   } else if (hasLateTags) {
     call.warnOfOldCluster(

@@ -1,8 +1,11 @@
 /** What a client's cached functions, `getOrSet` calls and near caches share. */
 import type { Calls } from '../api/calls.js';
-import { CachedFunctions, type FunctionPorts } from '../cached/cached-functions.js';
+import { CachedFunctions } from '../cached/cached-functions.js';
+import { define } from '../cached/define.js';
+import type { FunctionPorts } from '../cached/definition.js';
 import { TypeChanges } from '../codecs/type-changes.js';
 import { CachedKeys, type Counts, zeroCounts } from '../loading/cached-keys.js';
+import type { ClientLoads } from '../loading/load.js';
 import { Loads } from '../loading/loads.js';
 import { Verifier } from '../loading/verifier.js';
 import { NEAR_BYTES_MAX_DEFAULT, NearStore } from '../near/near-store.js';
@@ -17,7 +20,7 @@ import type { LockClient } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { OwnWrites } from './own-writes.js';
 
-interface CachingParts extends Pick<Caching, 'calls' | 'ownWrites'>, FunctionPorts {
+interface CachingParts extends Pick<Caching, 'calls' | 'client' | 'ownWrites'> {
   readonly locks: LockClient;
   readonly waitQueues: LockWaitQueues;
 }
@@ -32,7 +35,9 @@ export class Caching {
   readonly keys: CachedKeys = new CachedKeys(this, '');
   readonly calls: Calls;
   readonly time: Time;
-  readonly loads: Loads;
+  readonly loads: ClientLoads;
+  readonly client: FunctionPorts['client'];
+  readonly define: typeof define = define;
   readonly functions: CachedFunctions;
   readonly verifier: Verifier = new Verifier(this);
   readonly ownWrites: OwnWrites;
@@ -59,7 +64,8 @@ export class Caching {
     this.loadTokens = new LoadTokens(calls, this.ops);
     this.scopes = new Scopes(time);
     this.loads = new Loads(locks, waitQueues, this.scopes);
-    this.functions = new CachedFunctions(this, parts);
+    this.functions = new CachedFunctions(this);
+    this.client = parts.client;
     const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf: this.parsed.sizeOf };
     this.#near = new NearStore(ports, { maxBytes, maxEntries: Number.POSITIVE_INFINITY });
   }

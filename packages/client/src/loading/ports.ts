@@ -1,0 +1,27 @@
+/** What the loads and near reads of all of a client's keys share. */
+import type { Calls } from '../api/calls.js';
+import type { NearStore } from '../near/near-store.js';
+import type { Scopes } from '../near/scopes.js';
+import type { Time } from '../platform/time.js';
+import type { CacheOps } from '../recipes/cache-ops.js';
+import type { LockClient } from '../recipes/lock.js';
+import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
+
+export interface LoadPorts {
+  readonly calls: Calls;
+  readonly time: Time;
+  readonly ops: CacheOps;
+  readonly scopes: Scopes;
+  /** See `Loads`. */
+  readonly loads: {
+    readonly time: Time;
+    readonly locks: LockClient;
+    readonly waitQueues: LockWaitQueues;
+    tick(): number;
+    quietly<T>(submit: () => T): T;
+    inBackground(work: Promise<unknown>, bytes: number): boolean;
+  };
+  nearStoreFor(prefix: string): NearStore<Uint8Array>;
+  warnOfRefresh(message: string): void;
+  warnOfOldCluster(message: string): void;
+}
