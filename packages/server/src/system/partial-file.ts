@@ -23,7 +23,7 @@ export class PartialFile {
     const existing = await stat(file).catch(() => undefined);
     // Renaming would fail on a directory, and would replace a device or a pipe.
     if (existing?.isFile() === false) throw new Error(`${file} is ${kindOf(existing)}`);
-    // If the stream goes to a file, /dev/stdout passes for one, and renaming would replace the link.
+    // If the stream goes to a file, /dev/stdout passes for one, and would be replaced.
     if (DESCRIPTOR.test(await readlink(file).catch(() => ''))) {
       throw new Error(`${file} is a stream of this process`);
     }
