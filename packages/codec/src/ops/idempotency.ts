@@ -9,8 +9,8 @@
 import { EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE, murmur3 } from '../cluster/slot.js';
 import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
+import { MUST_BIND, mustBind } from './idempotency-flags.js';
 import { FINGERPRINT_BYTES, RecordPool, resultOfRecord, withPool } from './idempotency-pools.js';
-import { MUST_BIND, mustBind } from './ops.js';
 
 export interface IdempotencyToken {
   /** 12 bytes of a hash of the idempotency key. */

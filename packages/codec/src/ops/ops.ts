@@ -9,6 +9,7 @@ import type { Bytes } from '../commands/binary.js';
 import type { CommandRequest, QueryResult } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
+import { mustBind } from './idempotency-flags.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { exceedsOldTagLimits, needsRoomForStalePeriod } from './key.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
@@ -465,10 +466,3 @@ export const missedRead: ReadResult = Object.freeze({
   code: Code.UNSPECIFIED,
   message: '',
 });
-
-/** A flag of an encoded `IdempotencyToken`, in the byte of `records`. It raises its op's format. */
-export const MUST_BIND = 4;
-
-export function mustBind(encodedToken: string): boolean {
-  return (encodedToken.charCodeAt(26) & MUST_BIND) !== 0;
-}

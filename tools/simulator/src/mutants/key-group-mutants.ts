@@ -85,8 +85,8 @@ export const keyGroupMutants: readonly Mutant[] = [
     name: 'regroup-mixes-pages',
     breaks: 'a scan or invalidation misses keys that move between its responses',
     test: 'pages from before and after a move',
-    find: 'areWhole && epochsAgree(epochs)',
-    put: 'areWhole',
+    find: 'epochsAgree(epochs) ? owners : undefined',
+    put: 'owners',
   },
   {
     name: 'regroup-mixes-replies',
