@@ -12,7 +12,7 @@ const warnings = {
   CASHE_KEYV_NO_TOKENS:
     'the Keyv store caches no loads, because the cluster issues no load tokens: upgrade all nodes',
   CASHE_KEYV_LOADS_DIFFER:
-    'a key of the Keyv store stays uncached, because its loads overlap and return different values: ' +
+    'a Keyv entry stays uncached, because its loads overlap and return different values: ' +
     'leave timestamps out of cached values, or pass fillsOnly if you never update a key with set',
 } as const;
 

@@ -118,7 +118,7 @@ it('never serves a deleted version, however loads overlap or fail', async () => 
   expect(hits).toBeGreaterThan(0);
 });
 
-/** Requests arrive every second, and a load lasts for several. Returns the time of the last miss. */
+/** Requests arrive every second, and a load lasts for several. Returns when the last missed. */
 async function lastMissSecond(instances: Keyv[], loadSeconds: number, query: () => unknown) {
   const loads: (() => Promise<unknown>)[] = [];
   let last = 0;
