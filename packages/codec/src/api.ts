@@ -42,6 +42,7 @@ export {
   tagged,
 } from './ops/ops.js';
 export type { RangeInput } from './ops/scan.js';
+export { sourceIn, sourceTag } from './ops/source-tags.js';
 export { withoutStalePeriod, withStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,

@@ -506,6 +506,7 @@ export {
   type ScanRange,
 } from './ops/scan.js';
 export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
+export { sourceIn, sourceTag } from './ops/source-tags.js';
 export { stalePeriodOf, withoutStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,

@@ -1,5 +1,5 @@
 /** One cached function: its options, the names of its keys and tags, and its stored form. */
-import { nearRead } from '@cashe/codec/api';
+import { nearRead, sourceIn } from '@cashe/codec/api';
 import { checkedTags } from '../api/set-entries.js';
 import { bytesOf } from '../api/values.js';
 import { exactJsonCodec } from '../codecs/exact-json.js';
@@ -12,7 +12,6 @@ import { checkedOptions, invalid, optionTables } from '../options/known-options.
 import type { ValueCodec } from '../options/options.js';
 import { argumentKey } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
-import { sourceIn } from './dependencies.js';
 
 const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
 /** `explain` has the reasons for this many of a function's latest keys. */

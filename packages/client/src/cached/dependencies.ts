@@ -2,13 +2,11 @@
  * What one run of a cached function has used: tags, data sources, and the results of inner
  * functions. See docs/internals/caching.md#cached-functions.
  */
-import { coarsenTags, TAGS_MAX, tagsError } from '@cashe/codec/api';
+import { coarsenTags, sourceIn, sourceTag, TAGS_MAX, tagsError } from '@cashe/codec/api';
 import type { Result } from '../loading/source.js';
 
 /** A run that has collected this many tags replaces them with coarser ones before it goes on. */
 const COLLECTED_TAGS_MAX = 16_384;
-/** In a tag, this follows the function's name and precedes that of a data source. */
-const SOURCE_MARK = ':<source>';
 
 type Lifetime = Pick<Result, 'ttlMs' | 'graceMs'>;
 
@@ -53,7 +51,7 @@ export class Dependencies {
 
   /** The names of the sources must survive, so the load must not have to coarsen these again. */
   tags(named: readonly string[]): string[] {
-    const sources = Array.from(this.sources, (source) => this.name + SOURCE_MARK + source);
+    const sources = Array.from(this.sources, (source) => sourceTag(this.name, source));
     const kept = [...named, ...sources];
     for (let countMax = TAGS_MAX - kept.length; ; countMax = Math.floor(countMax / 2)) {
       const all = [...new Set([...kept, ...coarsenTags(this.#tags, countMax)])];
@@ -74,10 +72,4 @@ export class Dependencies {
     const graceMs = Math.min(own.graceMs, ttlMs - freshMs);
     return { ttlMs: freshMs + graceMs, graceMs };
   }
-}
-
-/** Returns the name of the data source that the tag stands for, if it stands for one. */
-export function sourceIn(tag: string): string | undefined {
-  const at = tag.indexOf(SOURCE_MARK);
-  return at < 0 ? undefined : tag.slice(at + SOURCE_MARK.length);
 }

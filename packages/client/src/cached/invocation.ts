@@ -2,7 +2,7 @@
  * One call of a cached function. It is a source for the loader, and passes what its result depends
  * on to the outer function. See docs/internals/caching.md#cached-functions.
  */
-import { HIDDEN_TAG, quoted } from '@cashe/codec/api';
+import { HIDDEN_TAG, quoted, sourceIn } from '@cashe/codec/api';
 import { freshMsOf, fullTags } from '../loading/loader-source.js';
 import {
   type Found,
@@ -13,7 +13,7 @@ import {
 } from '../loading/source.js';
 import type { GetOrSetOptions } from '../options/options.js';
 import type { Definition, FunctionPorts, Identity } from './definition.js';
-import { Dependencies, sourceIn } from './dependencies.js';
+import { Dependencies } from './dependencies.js';
 
 const OLD_CLUSTER =
   'cached functions run uncached, because the cluster cannot track their dependencies; ' +

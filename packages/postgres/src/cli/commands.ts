@@ -39,6 +39,10 @@ export class Commands {
     const tables = chosen ?? (await this.#tablesIn('cashe.triggers WHERE NOT is_clone'));
     if (!(await this.#forEach(tables, 'untrack'))) return false;
     if (chosen !== undefined) return true;
+    const [foreign] = await this.#tablesIn(`(SELECT oid AS relid FROM pg_class
+      WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'p')
+        AND relname NOT IN ('installation', 'state', 'outbox')) others`);
+    if (foreign !== undefined) throw new Error(`move ${foreign} to another schema, and try again`);
     await this.#withLocks('DROP SCHEMA cashe CASCADE');
     this.#print('Removed the schema "cashe".');
     return true;

@@ -15,6 +15,8 @@ export interface Changes {
   readonly id: string;
   readonly epoch: string;
   readonly snapshot: string;
+  /** The snapshot in which this process last checked the schema. */
+  readonly checked: string | null;
   readonly mustFlush: boolean;
   /** An array literal of transaction ids. */
   readonly transactions: string;
@@ -36,8 +38,8 @@ export class Outbox {
       connectionTimeoutMillis: TIMEOUT_MS,
       query_timeout: TIMEOUT_MS,
     });
-    // The pool replaces an idle connection that breaks.
-    this.#pool.on('error', () => {});
+    // A connection that breaks fails its query, if any, and is replaced.
+    this.#pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}));
   }
 
   async identity(): Promise<Identity> {
@@ -55,7 +57,13 @@ export class Outbox {
 
   /** Returns null on a replica. */
   async poll(clusterId: string, checksSchema: boolean, last?: Changes): Promise<Changes | null> {
-    const args = [clusterId, String(checksSchema), last?.epoch, last?.snapshot];
+    const args = [
+      clusterId,
+      String(checksSchema),
+      last?.epoch,
+      last?.snapshot,
+      last?.checked ?? undefined,
+    ];
     return JSON.parse(await this.#call('poll', ...args).catch(explain));
   }
 
@@ -72,12 +80,22 @@ export class Outbox {
    * a serializable drain could make writers fail.
    */
   async #call(name: string, ...args: (string | undefined)[]): Promise<string> {
-    const results = await this.#pool.query<{ result: string | null }>(
-      'SET TRANSACTION ISOLATION LEVEL READ COMMITTED;' +
-        `SET LOCAL statement_timeout = ${TIMEOUT_MS};` +
-        `SELECT cashe.${name}(${args.map(literal).join(', ')})::text AS result`,
-    );
-    return [results].flat().at(-1)?.rows[0]?.result ?? 'null';
+    const client = await this.#pool.connect();
+    let isBroken = false;
+    try {
+      const results = await client.query<{ result: string | null }>(
+        'SET TRANSACTION ISOLATION LEVEL READ COMMITTED;' +
+          `SET LOCAL statement_timeout = ${TIMEOUT_MS};` +
+          `SELECT cashe.${name}(${args.map(literal).join(', ')})::text AS result`,
+      );
+      return [results].flat().at(-1)?.rows[0]?.result ?? 'null';
+    } catch (error) {
+      // Reconnecting after each rejected call would burden the database.
+      isBroken = !/^(P0|3F|42)/.test(String((error as { code?: string }).code));
+      throw error;
+    } finally {
+      client.release(isBroken);
+    }
   }
 }
 

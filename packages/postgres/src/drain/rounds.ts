@@ -9,8 +9,10 @@ export class Rounds {
   #running: Promise<unknown> = Promise.resolve();
   #next: Promise<void> | undefined;
   #checksSchema = false;
-  /** Set from a failure until its retry. */
-  #pause: { readonly error: Error; readonly timer: NodeJS.Timeout } | undefined;
+  /** Rounds fail at once with this error, from a failure until its retry. */
+  #pause: Error | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #hasRetriedEarly = false;
   /** Whether a commit has waited in vain since the last drain that succeeded. */
   #isStalled = false;
   #isFailing = false;
@@ -33,6 +35,11 @@ export class Rounds {
 
   /** Never rejects. During an outage, only the first commits wait. */
   wait(checksSchema: boolean, waitMs: number): Promise<void> {
+    // A commit shows that the database is back, so one may end each pause.
+    if (this.#pause !== undefined && !this.#hasRetriedEarly) {
+      this.#pause = undefined;
+      this.#hasRetriedEarly = true;
+    }
     const round = this.next(checksSchema);
     if (this.#isStalled) return Promise.resolve();
     return new Promise((resolve) => {
@@ -48,13 +55,13 @@ export class Rounds {
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#pause?.timer);
+    clearTimeout(this.#retry);
   }
 
   async #run(): Promise<void> {
     this.#next = undefined;
     if (this.#isClosed) throw new Error('the tracked pool has ended');
-    if (this.#pause !== undefined) throw this.#pause.error;
+    if (this.#pause !== undefined) throw this.#pause;
     const checksSchema = this.#checksSchema;
     this.#checksSchema = false;
     try {
@@ -68,11 +75,12 @@ export class Rounds {
   }
 
   #retryLater(error: Error): void {
-    const timer = setTimeout(() => {
-      this.#pause = undefined;
+    this.#retry ??= setTimeout(() => {
+      this.#pause = this.#retry = undefined;
+      this.#hasRetriedEarly = false;
       void this.next(true);
-    }, RETRY_MS);
-    this.#pause = { error, timer: timer.unref() };
+    }, RETRY_MS).unref();
+    this.#pause = error;
     this.#report(error);
   }
 

@@ -4,7 +4,7 @@ import type { StatementKind } from '../analysis/statements.js';
 import type { Drain } from '../drain/drain.js';
 import type { Epoch, Query, Sessions } from './sessions.js';
 
-export interface Statement {
+interface Statement {
   readonly text: string;
   readonly values: unknown[];
   readonly kinds: readonly StatementKind[];

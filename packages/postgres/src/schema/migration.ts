@@ -18,6 +18,10 @@ export interface MigrationOptions {
 
 const forPools = 'cashe.identity, cashe.assign, cashe.poll, cashe.acknowledge';
 
+/** By default, a schema comes first on the search path of the role that has its name. */
+const ON_SEARCH_PATH =
+  'the schema "cashe" must not be on the search path: run ALTER ROLE % SET search_path = public';
+
 const schemaSql = `
 DO $$ BEGIN
   IF current_setting('server_version_num')::integer < 150000 THEN
@@ -29,6 +33,9 @@ DO $$ BEGIN
   ELSIF EXISTS (SELECT FROM pg_depend WHERE refclassid = 'pg_namespace'::regclass
       AND refobjid = to_regnamespace('cashe') AND deptype = 'n') THEN
     RAISE 'the schema "cashe" already holds other objects: rename it first';
+  END IF;
+  IF 'cashe' = ANY (current_schemas(false)) THEN
+    RAISE '${ON_SEARCH_PATH}', quote_ident(current_user);
   END IF;
   CREATE TABLE cashe.installation (
     is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only),
@@ -60,6 +67,10 @@ REVOKE ALL ON FUNCTION ${forPools} FROM PUBLIC;
 
 CREATE OR REPLACE FUNCTION cashe.allow(role_name text) RETURNS void
 LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
+  IF role_name = 'cashe' AND NOT EXISTS (
+    SELECT FROM pg_roles WHERE rolname = role_name AND rolconfig::text ~ 'search_path=') THEN
+    RAISE '${ON_SEARCH_PATH}', role_name;
+  END IF;
   EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$I;
     GRANT SELECT ON cashe.state, cashe.tables TO %1$I;
     GRANT EXECUTE ON FUNCTION ${forPools},

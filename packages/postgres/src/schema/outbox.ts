@@ -50,7 +50,7 @@ END $$;
 
 -- Returns the committed changes that were not visible in the snapshot of the caller's last drain.
 CREATE OR REPLACE FUNCTION cashe.poll(
-  cluster_id text, checks_schema boolean, last_epoch uuid, last_snapshot pg_snapshot
+  cluster_id text, checks_schema boolean, last_epoch uuid, last_snapshot pg_snapshot, checked text
 ) RETURNS json ${AS_OWNER} ${BY_INDEX} AS $$
 DECLARE
   -- Read before this transaction gets its id, which is then above those of all who have skipped.
@@ -58,6 +58,7 @@ DECLARE
   installed cashe.installation;
   known cashe.state;
   latest text;
+  began text := pg_current_snapshot();
 BEGIN
   IF pg_is_in_recovery() THEN RETURN 'null'; END IF;
   SELECT * INTO STRICT installed FROM cashe.installation;
@@ -71,14 +72,20 @@ BEGIN
   END IF;
   SELECT * INTO known FROM cashe.state;
   IF NOT FOUND THEN
-    INSERT INTO cashe.state (id) VALUES (installed.id) ON CONFLICT DO NOTHING;
+    -- A prepared transaction survives a crash, but its rows in the outbox do not.
+    INSERT INTO cashe.state (id, horizon)
+    VALUES (installed.id, (SELECT pg_current_xact_id() FROM pg_prepared_xacts LIMIT 1))
+    ON CONFLICT DO NOTHING;
     SELECT * INTO known FROM cashe.state;
   END IF;
-  IF checks_schema OR known.fingerprint IS NULL
+  -- The schema cannot have changed if no transaction has ended since the caller's last check.
+  IF (checks_schema AND began IS DISTINCT FROM checked) OR known.fingerprint IS NULL
     OR pg_snapshot_xmax(last_snapshot) > pg_snapshot_xmax(pg_current_snapshot())
   THEN
+    checked := began;
     latest := cashe.fingerprint();
-    UPDATE cashe.state SET fingerprint = latest, epoch = DEFAULT, is_flushed = false
+    UPDATE cashe.state SET id = installed.id, fingerprint = latest,
+      epoch = DEFAULT, is_flushed = false
     WHERE fingerprint IS DISTINCT FROM latest;
   END IF;
   IF skips <> known.skipped THEN
@@ -99,7 +106,7 @@ BEGIN
       SELECT * FROM cashe.outbox WHERE xid = ANY (ARRAY(SELECT pg_snapshot_xip(last_snapshot))))
     SELECT json_build_object(
       'id', installed.id, 'epoch', known.epoch, 'snapshot', pg_current_snapshot()::text,
-      'mustFlush', NOT known.is_flushed OR known.horizon IS NOT NULL,
+      'checked', checked, 'mustFlush', NOT known.is_flushed OR known.horizon IS NOT NULL,
       'transactions', ARRAY(SELECT DISTINCT xid FROM changes)::text,
       'tables', ARRAY(
         SELECT json_build_object('name', cashe.tag_name(relid), 'digests', CASE

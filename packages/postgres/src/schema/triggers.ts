@@ -42,7 +42,8 @@ BEGIN
 END`;
 
 const digestOf = (row: string): string =>
-  `left(encode(sha256(convert_to(${row}.%1$I::text, 'UTF8')), 'hex'), ${DIGEST_CHARACTERS}) || %1$L`;
+  `left(encode(sha256(convert_to(${row}.%1$I::text, 'UTF8')), 'hex'), ` +
+  `${DIGEST_CHARACTERS}) || %1$L`;
 
 export const triggersSql: string = `
 CREATE OR REPLACE VIEW cashe.triggers AS

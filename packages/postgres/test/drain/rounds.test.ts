@@ -43,10 +43,13 @@ it('holds up no more commits after one has waited in vain, until a drain succeed
   expect(ended).toEqual(['a', 'b']);
 });
 
-it('retries a failing drain after a pause, and reports it once', async () => {
+it('retries a failing drain for a commit or after a pause, and reports it once', async () => {
   const { drains, errors, commit, finish } = setUp();
   await commit('a');
-  for (const attempts of [2, 4]) {
+  for (const attempts of [4, 8]) {
+    await finish(new Error('down'));
+    await finish(new Error('down'));
+    await commit('early');
     await finish(new Error('down'));
     await finish(new Error('down'));
     await commit('b');

@@ -63,7 +63,8 @@ export class Application {
         /** Returns the result, and checks that it is in the cache. */
         async warm(...args) {
           const value = await call(...args);
-          expect(await this.isHit(...args)).toBe(true);
+          // Two instances may both invalidate one change, and so cause another miss.
+          await eventually(async () => expect(await this.isHit(...args)).toBe(true));
           return value;
         },
         async whyNotCached(...args) {

@@ -89,7 +89,12 @@ export async function startPostgres(major: 15 | 18, primary?: Server): Promise<S
     : [join(bin, 'initdb'), '--auth=trust', '-E', 'UTF8', '-U', 'postgres'];
   await run('env', [...unprivileged, ...create, '--no-sync', '-D', 'data'], { cwd });
   const flags = ['-D', 'data', '-p', '5432', '--fsync=off', '--listen_addresses=', '-k', cwd];
-  return server.start([...unprivileged, join(bin, 'postgres'), ...flags]);
+  return server.start([
+    ...unprivileged,
+    join(bin, 'postgres'),
+    ...flags,
+    '--max_prepared_transactions=1',
+  ]);
 }
 
 /** All connections share one session, and a transaction holds up the others. */

@@ -72,3 +72,13 @@ it('names the cause of a mistake', async () => {
   await app.sql('CREATE SCHEMA cashe; CREATE TABLE cashe.mine ()');
   expect(await cli(1, 'install')).toContain('already holds other objects');
 });
+
+it("neither attracts nor drops the application's tables", async () => {
+  await server.query('CREATE ROLE cashe LOGIN SUPERUSER');
+  const url = app.url.replace(/user=\w+/, 'user=cashe');
+  expect(await cli(1, 'install', '--url', url)).toContain('ALTER ROLE cashe SET search_path');
+  expect(await cli(1, 'install', '--role', 'cashe')).toContain('ALTER ROLE cashe SET search_path');
+  await cli(0, 'install');
+  await app.sql('CREATE TABLE cashe.mine ()');
+  expect(await cli(1, 'uninstall')).toContain('move cashe.mine');
+});

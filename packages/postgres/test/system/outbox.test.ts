@@ -167,9 +167,13 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
 
   it('notices changes that a crash has taken from the outbox', async () => {
     await app.sql(update());
+    await app.sql(`BEGIN; ${update(2)} PREPARE TRANSACTION 'survivor'`);
     await server.crash();
     await server.start();
     expect(await outboxRows()).toBe(0);
-    expect(await reader.price.warm(1)).toBe(11);
+    expect([await reader.price(1), await reader.price(2)]).toEqual([11, 20]);
+    await app.sql("COMMIT PREPARED 'survivor'");
+    expect(await reader.price(2)).toBe(21);
+    await eventually(() => reader.price.warm(1));
   });
 });

@@ -4,7 +4,7 @@
  * as fencing tokens and ETags) that this one never saw. The group therefore continues from a much
  * higher index and revision. See docs/internals/membership.md#recovery.
  */
-import { encodeKeyMoves, isTransitSlot, type SlotMap } from '@cashe/codec';
+import { encodeKeyMoves, isTransitSlot, type SlotMap, sourceIn } from '@cashe/codec';
 import { changeSettings } from '../control.js';
 import { StateMachineError } from '../error.js';
 import { noUsage } from '../slots/slot-table.js';
@@ -91,6 +91,10 @@ export function beginHistory(machine: StateMachine, start: HistoryStart): void {
     throw new StateMachineError('recovery must not lower the index or revision');
   }
   machine.engine.revision = revision;
+  // The lost writes may include invalidations that a database will not send again.
+  const { tags } = machine.engine;
+  for (const [name] of tags.lists())
+    if (sourceIn(name) !== undefined) tags.invalidate(name, revision);
   if (cluster !== undefined) beginCluster(machine, cluster);
   if (slots !== undefined) {
     const room = slots.filter((group) => group === machine.genesis.groupId).length;

@@ -8,11 +8,12 @@ import {
   FeatureFormat,
   keySpanOf,
   opFor,
+  sourceTag,
   tagged,
   wildcardTag,
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { checkInvariants, SavedEntries } from '../../src/index.js';
+import { beginHistory, checkInvariants, SavedEntries } from '../../src/index.js';
 import { Driver, restore, setOp, snapshotOf, text } from '../support/driver.js';
 import { commit, contentsOf, effectFor, largeHash } from '../support/effects.js';
 import { Migration } from '../support/migration.js';
@@ -23,6 +24,15 @@ const set = (driver: Driver, key: string, ...tags: string[]): void => {
 const invalidate = (driver: Driver, tag: string) => driver.write([opFor.invalidateTag(tag)]);
 const found = (driver: Driver, ...keys: string[]): string[] =>
   keys.filter((key) => driver.read(key).found);
+
+it('drops the results of data sources in a recovery, which may have lost invalidations', () => {
+  const driver = new Driver();
+  set(driver, 'result', sourceTag('price', 'shop'));
+  set(driver, 'other', 'price');
+  beginHistory(driver.machine, { index: 1_000, revision: 1_000 });
+  checkInvariants(driver.machine);
+  expect(found(driver, 'result', 'other')).toEqual(['other']);
+});
 
 describe('an invalidated tag', () => {
   it('reaches the wildcard tags of its prefixes, but not in an entry of an older format', () => {

@@ -1,5 +1,5 @@
 /** Validates a backup file, and divides the selected keys into batches. */
-import { type Bytes, binaryOf, binaryOfText } from '@cashe/codec';
+import { type Bytes, binaryOf, binaryOfText, sourceIn } from '@cashe/codec';
 import { isStagingName } from '@cashe/migration/writing';
 import type { BackupEntries, BackupEntry, BackupPart, BackupStart } from '@cashe/proto';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
@@ -28,6 +28,9 @@ export function selectionOf(
   const [wanted, unwanted] = [prefixes.map(binaryOfText), excluded.map(binaryOfText)];
   const includes = (saved: Saved): boolean => {
     if ('type' in saved && saved.type === 'function') return wanted.length === 0;
+    // Its database may have changed since the backup, and will not say so again.
+    const tags = Array.isArray(saved.tags) ? saved.tags : saved.tags?.names;
+    if (tags?.some((tag) => sourceIn(tag) !== undefined)) return false;
     const name = nameOf(saved);
     const matches = (prefix: Bytes): boolean => name.startsWith(prefix);
     if (unwanted.some(matches) || isStagingName(name)) return false;
