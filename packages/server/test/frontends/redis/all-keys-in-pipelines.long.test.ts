@@ -41,11 +41,14 @@ async function inFewCommits(client: RespClient, commands) {
 }
 
 async function migrated(start: () => Promise<unknown>): Promise<void> {
-  await waitUntil('the start', WAIT_MS, start);
+  const revision = async () => (await admin.listMembers({})).slotsRevision ?? 0;
+  const before = await waitUntil('the slots', WAIT_MS, revision);
+  // A call that fails in a leader change may have started the migration, and must not be repeated.
+  await waitUntil('the start', WAIT_MS, async () => (await revision()) > before || start());
   await waitUntil(
     'the migration',
     3 * WAIT_MS,
-    async () => !(await admin.listMembers({})).splitting || undefined,
+    async () => (await admin.listMembers({})).splitting === undefined || undefined,
   );
 }
 
