@@ -106,12 +106,24 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
     getAndTouch: [1, () => keys.getAndTouch('key', { ttlMs })],
     transaction: [1, () => keys.transaction({ then: [{ get: 'key' }, { set: 'key', value }] })],
     invalidateTag: [1, () => keys.invalidateTag('tag')],
+    invalidateTags: [1, () => keys.invalidateTags(['tag', 'other'])],
     clear: [1, () => keys.clear({ prefix: 'key' })],
   });
 
   it("counts the entries of the client's methods", async () => {
+    const cached = cashe.cached('cached', () => value, { ttlMs, storeInBackground: false });
+    await cached();
+    let missCount = size;
     const calls: Calls = {
       ...keyCalls(cashe),
+      'cached that hits': [0, () => cached()],
+      'cached that misses': [1, () => cached(++missCount)],
+      getForLoad: [0, () => cashe.getForLoad('missing')],
+      setLoaded: [
+        1,
+        async () =>
+          cashe.setLoaded('missing', value, (await cashe.getForLoad('missing')).loadToken),
+      ],
       scan: [0, () => drain(cashe.scan({ prefix: 'key' }))],
       subscribe: [0, () => begin(cashe.subscribe('news'))],
       elected: [0, () => cashe.elected('chair')],
@@ -124,7 +136,9 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
       withLock: [2, () => cashe.withLock('lock', () => undefined, { ttlMs })],
       elect: [2, () => cashe.elect('chair', () => undefined, { ttlMs })],
     };
-    expect(uncounted(cashe, calls, 'namespace scope stats status onStatus close')).toEqual([]);
+    expect(
+      uncounted(cashe, calls, 'namespace scope dependOn addSource stats status onStatus close'),
+    ).toEqual([]);
     await expectEntries(calls, fill(cashe));
   });
 
