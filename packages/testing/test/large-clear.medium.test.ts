@@ -82,6 +82,17 @@ it('concurrent clears of more than one page each finish only when all keys are g
   expect(results.slice(2)).toEqual([0, 0]);
 });
 
+it('concurrent clears remove a key that an earlier script has not declared', async () => {
+  const script = ['EVAL', "redis.call('SET', 'k:hidden', '1')", '1', 'other'];
+  await Promise.all([
+    cashe.set('other', '1'),
+    cashe.clear({ prefix: 'other' }),
+    cashe.commands.execute(script),
+    ...[1, 2].map(() => cashe.clear({ prefix })),
+  ]);
+  expect(await cashe.has('k:hidden')).toBe(false);
+});
+
 it('a clear that is aborted lets the later calls run', async () => {
   await cashe.setMany(entries);
   const caller = new AbortController();

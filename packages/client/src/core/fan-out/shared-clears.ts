@@ -24,7 +24,7 @@ import { textOf } from './scan-pages.js';
 
 /** A single waiting clear simply takes its turn. */
 const WAITING_MIN = 2;
-/** Each listing examines all unfinished writes. Further prefixes wait for the next clear to start. */
+/** Each listing examines all unfinished writes. Further prefixes wait for the next clear. */
 const LISTINGS_MAX = 128;
 
 /** Lists the keys of the clears that are waiting. */
@@ -71,7 +71,7 @@ class SharedListing implements Caller {
     this.#groups = groups;
   }
 
-  /** A member waits for the earlier ones and fails with them, so their deadlines must be similar. */
+  /** A member waits for the earlier ones and fails with them, so it needs a similar deadline. */
   suits({ call }: Wait): boolean {
     if (call.op.key !== this.#prefix) return false;
     const { deadlineMs } = call.caller;
@@ -84,9 +84,10 @@ class SharedListing implements Caller {
     for (; this.#examinedWrites < writes.length; this.#examinedWrites++) {
       const write = writes[this.#examinedWrites]!;
       if (write.position >= wait.call.position) break;
+      if (write.scope === 'shards') return;
       if (write.isForAll || write.op.kind === 'delete' || !mayUsePrefix(write, this.#prefix))
         continue;
-      if (write.scope === 'shards' || write.keys.length === 0) return;
+      if (write.keys.length === 0) return;
       for (const key of write.keys) {
         if (key.startsWith(this.#prefix) && validateKey(key) === undefined) written.push(key);
       }
