@@ -7,6 +7,7 @@
  *     pg:ID:TABLE:<cashe-any>     any row of the table
  */
 import { createHash, createHmac } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 
 /** What a query read: the rows whose `column` has one of `values`, or else the whole table. */
 export type Dependency =
@@ -18,6 +19,9 @@ export type ColumnKind = 'integer' | 'text' | 'uuid';
 
 /** In the outbox, a column's name follows this many characters of its value's digest. */
 export const DIGEST_CHARACTERS = 16;
+/** Hashing is the main cost of a query's analysis, so the tags of short values are kept. */
+const RECENT_TAGS_MAX = 10_000;
+const RECENT_VALUE_CHARACTERS_MAX = 64;
 const NAME_CHARACTERS_MAX = 80;
 /** A collision only invalidates too much. */
 const HASH_CHARACTERS = 12;
@@ -38,6 +42,7 @@ export class Tags {
   readonly everything: string;
   readonly #prefix: string;
   readonly #secret: string;
+  readonly #recent = new LRUCache<string, string>({ max: RECENT_TAGS_MAX });
 
   constructor(installationId: string, secret: string) {
     this.#prefix = `pg:${installationId}:`;
@@ -50,7 +55,14 @@ export class Tags {
     const { table } = dependency;
     if (dependency.column === undefined) return [`${this.#prefix}${escaped(table)}:<cashe-any>`];
     const { column, values } = dependency;
-    return [this.ofTable(table), ...values.map((one) => this.ofRows(table, column, digest(one)))];
+    return [this.ofTable(table), ...values.map((one) => this.#ofValue(table, column, one))];
+  }
+
+  #ofValue(table: string, column: string, value: string): string {
+    const key = `${table}\0${column}\0${value}`;
+    const tag = this.#recent.get(key) ?? this.ofRows(table, column, digest(value));
+    if (value.length <= RECENT_VALUE_CHARACTERS_MAX) this.#recent.set(key, tag);
+    return tag;
   }
 
   ofTable(table: string): string {

@@ -2,7 +2,7 @@
 import { loadModule } from 'libpg-query';
 import type { Tags } from '../tags.js';
 import { bind } from './bind.js';
-import { Catalog, type Query } from './catalog.js';
+import { Catalog, type Query, type Relation } from './catalog.js';
 import { describe } from './describe.js';
 import { type Plan, planOf } from './plan.js';
 import { parseStatements, quoted, Uncacheable } from './syntax.js';
@@ -18,6 +18,7 @@ export class Analyzer {
   readonly #tags: Tags;
   #catalog = new Catalog();
   readonly #plans = textCache<Plan | Uncacheable>();
+  readonly #readWhole = new WeakMap<object, Set<Relation>>();
   #resetAt = performance.now();
 
   constructor(tags: Tags) {
@@ -26,9 +27,15 @@ export class Analyzer {
 
   /**
    * Never rejects. It must start after the load has, and **end before the query is sent**: join
-   * keys that are read later may no longer lead to the rows that the query has seen.
+   * keys that are read later may no longer lead to the rows that the query has seen. It fetches
+   * no keys for a table on which an earlier query of the same `load` depends as a whole.
    */
-  async dependencies(text: string, values: readonly unknown[], query: Query): Promise<Analysis> {
+  async dependencies(
+    text: string,
+    values: readonly unknown[],
+    query: Query,
+    load: object = {},
+  ): Promise<Analysis> {
     if (performance.now() - this.#resetAt > planAgeMsMax) {
       this.#catalog = new Catalog();
       this.#plans.clear();
@@ -37,7 +44,9 @@ export class Analyzer {
     try {
       const plan = this.#plans.get(text) ?? (await this.#plan(text, query));
       if (plan instanceof Uncacheable) return { reason: plan.message };
-      const dependencies = await bind(plan, values, query);
+      const readWhole = this.#readWhole.get(load) ?? new Set();
+      this.#readWhole.set(load, readWhole);
+      const dependencies = await bind(plan, values, query, readWhole);
       return { tags: [...new Set(dependencies.flatMap((one) => this.#tags.ofDependency(one)))] };
     } catch (error) {
       if (error instanceof Uncacheable) return { reason: error.message };

@@ -11,10 +11,12 @@ const joinedRowsMax = 100;
 const valuesMax = 1_000;
 const sqlTypes = { integer: 'int8', text: 'text', uuid: 'uuid' } as const;
 
+/** `readWhole` has the tables on which the caller already depends as a whole. This adds to it. */
 export async function bind(
   plan: Plan,
   parameters: readonly unknown[],
   query: Query,
+  readWhole: Set<Relation>,
 ): Promise<Dependency[]> {
   for (const index of plan.untypedParameters) {
     if (!mayHoldNow(parameters[index])) continue;
@@ -23,9 +25,15 @@ export async function bind(
     );
   }
   const binding = new Binding(parameters);
-  await binding.fetchKeys(plan.steps, query);
+  await binding.fetchKeys(
+    plan.steps.filter(({ table }) => !readWhole.has(table)),
+    query,
+  );
   const wholeTables = new Set(plan.wholeTables);
-  for (const step of plan.steps) if (!binding.valuesOf(step)) wholeTables.add(step.table);
+  for (const step of plan.steps) {
+    if (readWhole.has(step.table) || !binding.valuesOf(step)) wholeTables.add(step.table);
+  }
+  for (const table of wholeTables) readWhole.add(table);
   const dependencies: Dependency[] = [...wholeTables].flatMap(({ taggedAs }) =>
     taggedAs.map((table) => ({ table })),
   );

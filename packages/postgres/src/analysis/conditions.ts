@@ -30,7 +30,12 @@ export function equalityFacts(left: Origin | undefined, right: Origin | undefine
 
 /** Turns facts into filters, for the scans whose other rows the condition discards. */
 export function pushDown(facts: readonly Fact[], scans: readonly Scan[]): void {
-  for (const { scan, filter } of facts) if (scans.includes(scan)) scan.filters.push(filter);
+  for (const { scan, filter } of facts) {
+    if (!scans.includes(scan) || scan.filters.includes(filter)) continue;
+    scan.filters.push(filter);
+    // The filter also discards the nulls of the outer joins below it, which makes them inner joins.
+    for (const join of scan.outerJoins.splice(0)) pushDown(join.facts, join.preserved);
+  }
 }
 
 function factOf({ scan, column }: Origin, operands: readonly Operand[]): Fact {

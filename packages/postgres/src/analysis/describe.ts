@@ -145,7 +145,7 @@ class Walker {
     if (!table) throw new Uncacheable(`the table ${quoted(schemaname, relname)} does not exist`);
     if (table.obstacle) throw new Uncacheable(table.obstacle);
     if (table.view) return named(this.query(table.view, emptyScope), alias, relname, table.schema);
-    const scan: Scan = { table, filters: [] };
+    const scan: Scan = { table, filters: [], outerJoins: [] };
     this.scans.push(scan);
     const columns = table.columns.map((column) => {
       return { name: column.name, isTemporal: column.isTemporal, origin: { scan, column } };
@@ -199,6 +199,10 @@ class Walker {
     // An outer join keeps the rows of one side that fail its condition.
     if (!keepsLeft) pushDown(facts, left.filterable);
     if (!keepsRight) pushDown(facts, right.filterable);
+    if (keepsLeft !== keepsRight) {
+      const [{ filterable: preserved }, nullable] = keepsLeft ? [left, right] : [right, left];
+      for (const scan of nullable.filterable) scan.outerJoins.push({ facts, preserved });
+    }
 
     const rest = columnsOf([], scope).filter(({ name = '' }) => !shared.includes(name));
     const filterable = [...left.filterable, ...right.filterable];

@@ -7,6 +7,8 @@ export interface Scan {
   readonly table: Relation;
   /** Each of these holds by itself, so a plan may choose any one. */
   readonly filters: Filter[];
+  /** The outer joins that can put nulls in place of its rows, with the scans that they preserve. */
+  readonly outerJoins: { readonly facts: readonly Fact[]; readonly preserved: readonly Scan[] }[];
 }
 
 /** Only the rows that meet at least one of these terms can affect the result. */

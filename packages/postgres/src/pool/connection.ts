@@ -102,7 +102,8 @@ export class Connection {
       this.#transactionLoads = loads;
       return undefined;
     }
-    const found = await epoch.analyzer.dependencies(text, values, this.#query);
+    const owner = loads.length === 1 ? loads[0] : undefined;
+    const found = await epoch.analyzer.dependencies(text, values, this.#query, owner);
     if ('reason' in found) return found.reason;
     for (const load of loads) load.dependOn([epoch.everything, ...found.tags]);
     return undefined;

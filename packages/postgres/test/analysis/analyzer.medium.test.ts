@@ -132,6 +132,8 @@ describe('a condition reaches other tables only where that is certain', () => {
     ['users u, posts p WHERE author = u.id', 'posts users'],
     ['users u LEFT JOIN posts p ON u.id = 1 AND p.id = 2', 'posts.id=2 users'],
     ['users u RIGHT JOIN posts p ON u.id = 1 AND p.id = 2', 'posts users.id=1'],
+    ['users u LEFT JOIN posts p ON author = u.id WHERE p.id = 12', 'posts.id=12 users.id=2'],
+    ['users u LEFT JOIN posts p ON author = u.id AND p.id = 12', 'posts.id=12 users'],
     ['users JOIN posts USING (id) WHERE id = 1', 'posts.id=1 users.id=1'],
     ['users NATURAL FULL JOIN posts WHERE id = 1', 'posts users'],
     ['users u (team, b, c, id) WHERE id = 1', 'users.team=1'],
@@ -252,6 +254,16 @@ it('needs one round trip for all join keys, and none if the query gives them', a
   expect(roundTrips).toBe(0);
   expect(await analyze(`${joins} AND name = 'bob'`)).toContain('likes.post=12');
   expect(roundTrips).toBe(1);
+});
+
+it('fetches no keys for a table on which the load already depends as a whole', async () => {
+  const [load, text] = [{}, 'SELECT FROM bylines WHERE post = 12'];
+  await analyze(text);
+  const unused = () => Promise.reject('a round trip');
+  await shared.dependencies('TABLE users', [], unused, load);
+  const found = await shared.dependencies(text, [], unused, load);
+  expect(found).toEqual({ tags: ['users', 'posts.id=12'] });
+  expect(await analyze(text)).toBe('posts.id=12 users.id=2');
 });
 
 async function analyzeAfter(change: string, text: string): Promise<string> {

@@ -77,7 +77,7 @@ class Generator {
     const first = this.#item(depth, []);
     let text = first.text;
     const own: Range[] = [first];
-    for (let left = random.pick(isInner ? [0, 0, 0, 1] : [0, 0, 1, 1, 2]); left > 0; left--) {
+    for (let left = random.pick(isInner ? [0, 0, 0, 1] : [0, 0, 1, 1, 2, 3]); left > 0; left--) {
       const kind = random.pick(['INNER', 'LEFT', 'LEFT', 'RIGHT', 'FULL']);
       const isLateral = depth > 0 && /INNER|LEFT/.test(kind) && random.chance(0.3);
       const item = this.#item(random.chance(0.5) ? depth : 0, isLateral ? [...own] : []);

@@ -111,6 +111,13 @@ export const sqlMutants: readonly Mutant[] = [
     put: 'break; steps.set(',
   },
   {
+    ...pruned,
+    name: 'sql-wrong-side-rejects',
+    breaks: 'a filter on the preserved side makes an outer join an inner one',
+    find: 'of nullable.filterable)',
+    put: 'of preserved)',
+  },
+  {
     ...played,
     name: 'sql-old-value-untagged',
     breaks: 'a trigger tags only the new values of a row',
