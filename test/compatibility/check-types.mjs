@@ -24,7 +24,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const releases = process.argv.slice(2).map((path) => resolve(path));
 const current = releases.pop();
 const entries = [
-  ...['client', 'server', 'testing', 'keyv', 'raft', 'proto'],
+  ...['client', 'server', 'testing', 'keyv', 'postgres', 'raft', 'proto'],
   ...['client/admin', 'client/express-session', 'client/next', 'proto/data'],
 ];
 

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { addTypeSurface } from './type-surface.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-const PUBLIC_PACKAGES = ['client', 'server', 'cli', 'proto', 'testing', 'raft'];
+const PUBLIC_PACKAGES = ['client', 'server', 'cli', 'proto', 'testing', 'raft', 'postgres'];
 
 /** Returns a map from an owner, such as `flags cashe get`, to the set of its names. */
 export async function currentSurface() {

@@ -1,11 +1,12 @@
 // Installs Cashe into empty projects from a git URL and from tarballs, and then uses the installed
-// packages. It runs with engine-strict and the oldest Node.js on the PATH. Needs git and the npm
-// registry. TEST_ALL_INSTALLERS=1 runs every documented command with every version of npm.
+// packages. It runs with engine-strict and the oldest Node.js on the PATH. Needs git, PostgreSQL
+// and the npm registry. TEST_ALL_INSTALLERS=1 runs every documented command with every npm version.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { ClusterProcess, freePorts } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { startPostgres } from '../../packages/postgres/test/support/servers.js';
 import { ServerProcess } from '../processes/support/server-process.js';
 import { documented, Installers } from './support/installers.js';
 import { Project, repository } from './support/projects.js';
@@ -57,7 +58,7 @@ const tarballs = {
 };
 const git = {
   route: 'a git URL',
-  installLine: (source) => fromGit(`${documented('README.md', 'npm install')} keyv@5`, source),
+  installLine: (source) => fromGit(`${documented('README.md', 'npm install')} keyv@5 pg@8`, source),
   nameOf: (name) => (name === 'client' ? '@cashe/client' : `@cashe/client/${name}`),
   protos: '@cashe/client/proto',
 };
@@ -88,12 +89,17 @@ describe.each(installs)('installed from $route by $installer', (install) => {
   const command =
     installer === 'pnpm' ? project.path('node_modules/@cashe/cli/bin/cashe.mjs') : link;
   const evaluate = (code) => project.run('node', '--input-type=module', '--eval', code);
+  const runJest = (folder) => {
+    const jest = join(repository, 'node_modules/jest/bin/jest.js');
+    const flags = [`--config=${folder}/package.json`, `--cacheDirectory=${project.path('cache')}`];
+    return project.run('node', jest, ...flags, '--json');
+  };
 
   beforeAll(async () => {
     project.env.PATH = `${oldestNodeDirectory()}${delimiter}${project.env.PATH}`;
     project.write('package.json', '{ "private": true, "type": "module" }');
     // The project's own commander keeps npm from hoisting the one that Cashe needs.
-    const line = `${await installLine(source, installer)} commander@2 @types/node@20`;
+    const line = `${await installLine(source, installer)} commander@2 @types/node@20 @types/pg@8`;
     await installers.runWith(installer, project, line);
   });
   afterAll(() => {
@@ -206,12 +212,46 @@ describe.each(installs)('installed from $route by $installer', (install) => {
       }, 100_000);`,
     );
     try {
-      const jest = join(repository, 'node_modules/jest/bin/jest.js');
-      const flags = ['--config=shop/package.json', `--cacheDirectory=${project.path('cache')}`];
-      const report = await project.run('node', jest, ...flags, '--json');
-      expect(JSON.parse(report).numPassedTests).toBe(2);
+      expect(JSON.parse(await runJest('shop')).numPassedTests).toBe(2);
     } finally {
       await cluster.stop('kill');
+    }
+  });
+
+  it('installs triggers and tracks a pool, in Node.js and under Jest', async () => {
+    const postgres = await startPostgres(18);
+    project.write('prices/package.json', '{}');
+    project.write(
+      'prices/pool.test.js',
+      `const { equal } = require('node:assert');
+      const { trackPool } = require('${nameOf('postgres')}');
+      const { TestCluster } = require('${nameOf('testing')}');
+      const { Pool } = require('pg');
+      (globalThis.test ?? require('node:test'))('invalidates', async () => {
+        const cashe = new TestCluster().connect();
+        const pool = new Pool({ connectionString: '${postgres.url}' });
+        await trackPool(cashe, pool, { takeOver: true, waitMs: 100_000 });
+        const load = async () => (await pool.query('SELECT cents FROM prices')).rows[0].cents;
+        const price = cashe.cached('price', load, { ttlMs: 600_000, storeInBackground: false });
+        try {
+          const before = await price();
+          equal((await price.explain()).isCached, true);
+          await pool.query('UPDATE prices SET cents = cents + 1');
+          equal(await price(), before + 1);
+        } finally {
+          await pool.end();
+          await cashe.close();
+        }
+      }, 100_000);`,
+    );
+    try {
+      await postgres.query('CREATE TABLE prices AS SELECT 1 AS cents');
+      await project.run(`${link}-postgres`, 'install', '--url', postgres.url);
+      await project.run('node', 'prices/pool.test.js');
+      await runJest('prices');
+      expect((await postgres.query('TABLE prices')).rows).toEqual([{ cents: 3 }]);
+    } finally {
+      await postgres.stop();
     }
   });
 
@@ -225,6 +265,7 @@ describe.each(installs)('installed from $route by $installer', (install) => {
       'types.ts',
       `import { connect } from '${nameOf('client')}';
       import { createKeyv } from '${nameOf('keyv')}';
+      export { trackPool } from '${nameOf('postgres')}';
       import { KVClient } from '${nameOf('proto')}';
       import { startCluster } from '${nameOf('server')}';
       import { TestCluster } from '${nameOf('testing')}';

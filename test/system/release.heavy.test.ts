@@ -97,7 +97,7 @@ it(
       earlier.push(name);
     }
     expect(earlier).toEqual(
-      expect.arrayContaining(['@cashe/cli', '@cashe/keyv', '@cashe/testing']),
+      expect.arrayContaining(['@cashe/cli', '@cashe/keyv', '@cashe/postgres', '@cashe/testing']),
     );
     const chart = (name) =>
       parse(readFileSync(project.path(`.tsbuild/chart/cashe/${name}`), 'utf8'));

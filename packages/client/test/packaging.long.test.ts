@@ -265,6 +265,16 @@ describe.each(['server', 'cli'])('the packed %s', (installed) => {
   });
 });
 
+it('the packed PostgreSQL package needs only the SDK, pg and its dependencies', async () => {
+  const cwd = await makeProject([...packages, 'postgres']);
+  symlinkSync(join(root, 'node_modules/pg'), join(cwd, 'node_modules/pg'));
+  const node = async (...args: string[]) => (await run(process.execPath, args, { cwd })).stdout;
+  const command = 'node_modules/@cashe/postgres/bin/cashe-postgres.mjs';
+  const printed = await node(command, 'install', '--print');
+  expect(printed).toContain('cashe.outbox');
+  expect(await node('--print', "require('@cashe/postgres').migrationSql()")).toBe(printed);
+});
+
 describe('every published package', () => {
   it.each(published)('%s has a license and a self-contained README', (name) => {
     const files = packed.get(name)?.files ?? [];
