@@ -58,7 +58,10 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
         '(codec/failures|host/quotas|migration/export|client(/core|/commands|/locks)?)$))',
     ),
   ],
-  ['bench', /^(?!@cashe\/(?!(proto(\/data)?|codec|store|server\/runtime|client(\/core)?)$))/],
+  [
+    'bench',
+    /^(?!@cashe\/(?!(proto(\/data)?|codec|postgres|store|server\/runtime|client(\/core)?)$))/,
+  ],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto(\/data)?|simulator)$))/],
   ['console', /^(preact(\/hooks)?|uplot)$/],
   ['keyv', /^(?!@cashe\/(?!client$))/],

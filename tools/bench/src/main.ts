@@ -4,6 +4,7 @@ import { runSubcommand } from './common/command-line.js';
 await runSubcommand(process.argv.slice(2), () => import('./throughput/main.js'), {
   workloads: () => import('./workloads/main.js'),
   caching: () => import('./caching/main.js'),
+  blog: () => import('./blog/main.js'),
   light: () => import('./light/main.js'),
   redis: () => import('./port/main.js'),
   long: () => import('./long/main.js'),

@@ -153,7 +153,9 @@ async function run(args: readonly string[]): Promise<number> {
   const options = optionsOf(args);
   say(options === undefined ? usage : machineText(describeMachine(tmpdir())));
   if (options === undefined) return 0;
-  if (options.cases.some((name) => cases[name]!.needsPeers)) checkPeersInstalled();
+  if (options.cases.some((name) => cases[name]!.needsPeers)) {
+    checkPeersInstalled(['redis', 'bentocache']);
+  }
   const links = new Delays(options.roundTripMs);
   const starters = { redis: startRedis, cashe: startCashe };
   const started: { redis?: Servers; cashe?: Servers } = {};

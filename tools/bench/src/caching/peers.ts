@@ -9,13 +9,15 @@ interface Strings {
   del(key: string): Promise<unknown>;
 }
 
-const requirePeer = createRequire(new URL('../../peers/package.json', import.meta.url));
+export const requirePeer: NodeJS.Require = createRequire(
+  new URL('../../peers/package.json', import.meta.url),
+);
 
-export function checkPeersInstalled(): void {
+export function checkPeersInstalled(names: readonly string[]): void {
   try {
-    for (const name of ['redis', 'bentocache']) requirePeer.resolve(name);
+    for (const name of names) requirePeer.resolve(name);
   } catch {
-    throw new Error('node-redis or bentocache is missing; run npm ci --prefix tools/bench/peers');
+    throw new Error(`${names.join(' or ')} is missing; run npm ci --prefix tools/bench/peers`);
   }
 }
 

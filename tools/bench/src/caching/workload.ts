@@ -137,7 +137,7 @@ export class Workload {
 }
 
 /** Yields numbers strictly between 0 and 1. */
-function xorshift(seed: number): () => number {
+export function xorshift(seed: number): () => number {
   let state = seed;
   return () => {
     state ^= state << 13;

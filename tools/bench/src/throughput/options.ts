@@ -45,6 +45,7 @@ Subcommands (each has its own --help):
   growth      scaling as nodes are added
   shrink      throughput after growing and shrinking again
   caching     stale reads and request times of an application that caches rows
+  blog        the same for a blog on PostgreSQL that has no invalidation code
   keyed       the cost of an idempotency key
   leadership  failover time and spurious elections
 
