@@ -6,13 +6,13 @@ CREATE TABLE IF NOT EXISTS shop.products (
   cents integer NOT NULL
 );
 
--- One row for each committed change that the cache may not know of yet.
-CREATE TABLE IF NOT EXISTS shop.outbox (
-  id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-  product text NOT NULL,
-  created timestamptz NOT NULL DEFAULT now()
+-- The products on the home page.
+CREATE TABLE IF NOT EXISTS shop.featured (
+  id text PRIMARY KEY REFERENCES shop.products ON DELETE CASCADE
 );
 
 INSERT INTO shop.products
 VALUES ('kettle', 'Kettle', 3900), ('mug', 'Mug', 900), ('teapot', 'Teapot', 2400)
 ON CONFLICT DO NOTHING;
+
+INSERT INTO shop.featured VALUES ('kettle'), ('mug') ON CONFLICT DO NOTHING;

@@ -1,13 +1,13 @@
 // Starts examples/shop with its documented command: on its defaults, and on a PostgreSQL server and
 // three nodes, where a leader and an instance are killed.
 import { execFile } from 'node:child_process';
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterProcess, Subprocess, waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { Client } from 'pg';
+import { type Server, startPostgres } from '../../packages/postgres/test/support/servers.js';
 import { codeBlocks, readPage, shellCommands } from '../docs/markdown.js';
-import { Postgres } from './support/postgres.js';
+import { type ConsoleTab, markup, openConsole, PHONE } from './console/browser.js';
 import { repository } from './support/projects.js';
 
 interface Instance {
@@ -16,17 +16,21 @@ interface Instance {
 }
 
 const waitMsMax = 120_000;
-const ids = ['kettle', 'mug', 'teapot'];
+/** The products that are on the home page too. */
+const ids = ['kettle', 'mug'];
 const pagesOf = (id: string): string[] => ['/', `/products/${id}`];
 
 class Shop {
   instances: Instance[] = [];
+  dashboard = '';
+  pglite = '';
   readonly #process: Subprocess;
   /** For each product, the last price that was sent, and the last whose update has completed. */
   readonly #prices = new Map(ids.map((id) => [id, { sent: 10_000, completed: 0 }]));
 
-  constructor(DATABASE_URL = '', CASHE_URL = '') {
-    const env = { ...process.env, PORT: '0', DATABASE_URL, CASHE_URL };
+  constructor(DATABASE_URL = '', CASHE_URL = '', MAX_LAG_MS = '1000') {
+    const WAIT_MS = String(waitMsMax);
+    const env = { ...process.env, PORT: '0', DATABASE_URL, CASHE_URL, MAX_LAG_MS, WAIT_MS };
     const args = ['start', '--prefix', 'examples/shop'];
     this.#process = new Subprocess('npm', args, { cwd: repository, env, output: 'pipe' });
   }
@@ -38,7 +42,9 @@ class Shop {
       const onData = (data: Buffer): void => {
         output += data;
         const lines = [...output.matchAll(/^process (\d+) serves (\S+)\n/gm)];
-        if (lines.length < 3 || this.instances.length > 0) return;
+        this.dashboard = /^Open http:..(\S+)\n/m.exec(output)?.[1] ?? '';
+        this.pglite = /^PGlite serves (\S+)\n/m.exec(output)?.[1] ?? '';
+        if (this.dashboard === '' || lines.length < 2 || this.instances.length > 0) return;
         this.instances = lines.map(([, pid, url]) => ({ pid: Number(pid), url: url! }));
         resolve();
       };
@@ -66,7 +72,6 @@ class Shop {
       const price = this.#prices.get(id)!;
       const instance = this.instances[++price.sent % this.instances.length]!;
       const status = await putPrice(instance, id, price.sent);
-      if (status === 202) return;
       expect(status).toBe(200);
       price.completed = price.sent;
       updatesLeft--;
@@ -91,9 +96,9 @@ class Shop {
 
 async function priceAt(url: string, id: string): Promise<number> {
   const page = await (await fetch(url)).text();
-  const price = new RegExp(`/${id}">\\w+</a> ([\\d.]+)`).exec(page)?.[1];
+  const price = new RegExp(`${id} <data value="(\\d+)`, 'i').exec(page)?.[1];
   if (price === undefined) throw new Error(`${url} shows no price of ${id}: ${page}`);
-  return Math.round(100 * Number(price));
+  return Number(price);
 }
 
 async function putPrice({ url }: Instance, id: string, cents: unknown): Promise<number> {
@@ -118,7 +123,9 @@ describe('on its defaults', () => {
       .flatMap(({ code }) => shellCommands(code));
     expect(commands).not.toEqual([]);
     for (const { command, output } of commands) {
-      const line = command.replace(/localhost:880(\d)/, (_, at) => shop.instances[at]!.url);
+      const line = command
+        .replace(/localhost:880(\d)/, (_, at) => shop.instances[at - 1]!.url)
+        .replace(/postgres:\S+/, shop.pglite);
       const { stdout } = await promisify(execFile)('sh', ['-c', line]);
       expect(stdout.trimEnd()).toMatch(output);
     }
@@ -133,20 +140,71 @@ describe('on its defaults', () => {
     }
   });
 
+  describe('in Chromium', () => {
+    let tab: ConsoleTab;
+    beforeAll(async () => {
+      tab = await openConsole(shop.dashboard);
+      await tab.page.goto(tab.origin);
+    });
+    afterAll(() => tab?.close());
+
+    const texts = (selector: string) => tab.page.locator(selector).allTextContents();
+    const reloadUntil = (selector: string, count: number) =>
+      waitUntil(`${count} of ${selector}`, waitMsMax, async () => {
+        await tab.page.goto(tab.origin);
+        return (await texts(selector)).length === count || undefined;
+      });
+
+    async function changeMug(price: string, writer: string): Promise<void> {
+      await reloadUntil('.hit', 8);
+      await tab.page.getByLabel('New price').fill(price);
+      await tab.page.getByLabel('Write through').selectOption({ label: writer });
+      await tab.button('Change price').click();
+      await tab.page.waitForURL(/writer=/);
+    }
+
+    it('shows a new price on both instances, and loads only the pages that have it', async () => {
+      await changeMug('12.34', 'Instance B');
+      expect(await texts('p:has-text("Mug") data')).toEqual(Array(4).fill('12.34'));
+      const outcomes = await tab.region('Instance A').locator('strong').allTextContents();
+      expect(outcomes).toEqual(['hit', 'miss', 'hit', 'miss']);
+      await tab.expectAccessible();
+    });
+
+    it('shows a price that plain SQL has changed', async () => {
+      await changeMug('5.67', 'Plain SQL');
+      await reloadUntil('data[value="567"]', 4);
+    });
+
+    it('shows a name as text, and fits a phone', async () => {
+      const sql = `UPDATE shop.products SET name = '${markup}' WHERE id = 'teapot'`;
+      await promisify(execFile)('psql', [shop.pglite, '-c', sql]);
+      await tab.page.setViewportSize(PHONE);
+      await reloadUntil(`p:has-text("${markup}")`, 2);
+      expect(await tab.page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
+      expect(tab.incidents).toEqual([]);
+    });
+
+    it("explains the home page's dependencies", async () => {
+      const { tags } = await waitUntil('the page is stored', waitMsMax, async () => {
+        await shop.shownPrices('mug');
+        const explanation = await (await fetch(`${shop.instances[0]!.url}/explain`)).json();
+        return explanation.isCached ? explanation : undefined;
+      });
+      expect(tags.filter((tag) => tag.includes(':shop.products:id:'))).toHaveLength(ids.length);
+    });
+  });
+
   it('shows no stale page after a completed update', async () => {
     expect(await shop.stalePages(9)).toEqual([]);
   });
 });
 
 describe('on PostgreSQL and three nodes', () => {
-  let postgres: Postgres;
+  let postgres: Server;
   let cluster: ClusterProcess;
   let shop: Shop;
-  let sql: {
-    connect(): Promise<void>;
-    query(text: string): Promise<{ rowCount: number }>;
-    end(): Promise<void>;
-  };
+  let sql: Client;
 
   const untilRows = (count: number, text: string): Promise<unknown> =>
     waitUntil(
@@ -156,30 +214,24 @@ describe('on PostgreSQL and three nodes', () => {
     );
 
   beforeAll(async () => {
-    postgres = new Postgres();
-    await postgres.start();
+    postgres = await startPostgres(18);
     cluster = await ClusterProcess.start();
-    shop = new Shop(postgres.url, `cashe://${cluster.endpoints}`);
+    // With a lag of 0, a commit counts at once even if its own invalidation fails in the failover.
+    shop = new Shop(postgres.url, `cashe://${cluster.endpoints}`, '0');
     await shop.ready();
-    const { Client } = createRequire(join(repository, 'examples/shop/package.json'))('pg');
     sql = new Client(postgres.url);
     await sql.connect();
-    // A query returns up to 100 ms after it has taken its snapshot, so that updates overtake loads.
-    await sql.query(`
-      ALTER TABLE shop.products RENAME TO stored;
-      CREATE VIEW shop.products AS SELECT * FROM shop.stored
-      WHERE (SELECT true FROM pg_sleep((current_query() LIKE 'SELECT%')::int * random() / 10))`);
   });
 
   afterAll(async () => {
     await sql?.end();
     await shop?.stop();
-    await Promise.all([cluster?.stop('kill'), postgres.stop()]);
+    await Promise.all([cluster?.stop('kill'), postgres?.stop()]);
   });
 
   it('shows no stale page after a completed update, while the leader is killed', async () => {
     const killLeader = async (): Promise<void> => {
-      await untilRows(ids.length, 'SELECT FROM shop.stored WHERE cents > 10004');
+      await untilRows(ids.length, 'SELECT FROM shop.products WHERE cents > 10004');
       await (await cluster.leader(waitMsMax)).kill();
       await cluster.waitUntilServing();
     };
@@ -187,7 +239,6 @@ describe('on PostgreSQL and three nodes', () => {
   });
 
   it('invalidates an update whose instance is killed before it can do so', async () => {
-    await untilRows(0, 'SELECT FROM shop.outbox');
     const victim = shop.instances.pop()!;
     const localHits = async (): Promise<number> => {
       const response = await fetch(`${shop.instances[0]!.url}/stats`);
@@ -200,7 +251,7 @@ describe('on PostgreSQL and three nodes', () => {
     });
 
     // The update waits for this lock, and PostgreSQL commits it when its sender is already dead.
-    await sql.query("BEGIN; SELECT FROM shop.stored WHERE id = 'mug' FOR UPDATE");
+    await sql.query("BEGIN; SELECT FROM shop.products WHERE id = 'mug' FOR UPDATE");
     const update = putPrice(victim, 'mug', 777).catch(() => 'no response');
     await untilRows(
       1,
@@ -209,9 +260,8 @@ describe('on PostgreSQL and three nodes', () => {
     process.kill(victim.pid, 'SIGKILL');
     expect(await update).toBe('no response');
     await sql.query('COMMIT');
-    await untilRows(1, 'SELECT FROM shop.stored WHERE cents = 777');
+    await untilRows(1, 'SELECT FROM shop.products WHERE cents = 777');
 
-    await untilRows(0, 'SELECT FROM shop.outbox');
-    expect(await shop.shownPrices('mug')).toEqual([777, 777, 777, 777]);
+    expect(await shop.shownPrices('mug')).toEqual([777, 777]);
   });
 });

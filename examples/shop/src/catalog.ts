@@ -1,30 +1,25 @@
-/** All that the shop caches, and how it is invalidated. */
-import { connect } from '@cashe/client';
-import { loadFeaturedIds, loadProduct, loadProducts, type Product } from './database.js';
-import { render } from './html.js';
+/** All that the shop reads, caches and writes. */
+import { cashe, query } from './database.js';
+import { type Product, render } from './html.js';
 
-const url = process.env.CASHE_URL ?? 'cashe://localhost:3000';
-export const cashe = await connect(url, { lazy: true, failOpen: true });
-
-const options = { ttlMs: 3_600_000, loadTimeoutMs: 30_000, near: true };
-const products = cashe.namespace<Product>('shop:products', options);
-const pages = cashe.namespace<string>('shop:pages', options);
-
-export async function productPage(id: string): Promise<string | undefined> {
-  const product = await products.getOrSet(id, loadProduct);
-  return product && render(product.name, [product]);
+async function selectProduct(id: string): Promise<Product | undefined> {
+  const [product] = await query<Product>('SELECT * FROM shop.products WHERE id = $1', [id]);
+  return product;
 }
 
-export function homePage(): Promise<string> {
-  return pages.getOrSet('home', async () => {
-    const featured = await products.getOrSetMany(await loadFeaturedIds(), loadProducts);
-    const existing = featured.filter((product) => product !== undefined);
-    return render('Shop', existing);
-  });
+export const getProduct = cashe.cached('shop:product', selectProduct, { ttlMs: 3_600_000 });
+
+async function buildHomePage(): Promise<string> {
+  const rows = await query<{ id: string }>('SELECT id FROM shop.featured ORDER BY id LIMIT 20');
+  const products = await Promise.all(rows.map(({ id }) => getProduct(id)));
+  const existing = products.filter((product) => product !== undefined);
+  return render('Featured', existing);
 }
 
-/** The rows go first. Otherwise the page could be built again from an old row. */
-export async function invalidate(ids: string[]): Promise<void> {
-  await products.deleteMany(ids);
-  await pages.delete('home');
+export const getHomePage = cashe.cached('shop:home', buildHomePage, { ttlMs: 3_600_000 });
+
+export async function updatePrice(id: string, cents: number): Promise<Product | undefined> {
+  const sql = 'UPDATE shop.products SET cents = $2 WHERE id = $1 RETURNING *';
+  const [product] = await query<Product>(sql, [id, cents]);
+  return product;
 }

@@ -1,13 +1,17 @@
-import type { Product } from './database.js';
+export interface Product {
+  id: string;
+  name: string;
+  cents: number;
+}
 
-function escaped(text: string): string {
+export function escaped(text: string): string {
   return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
 export function render(title: string, products: Product[]): string {
-  const lines = products.map(({ id, name, cents }) => {
-    const link = `<a href="/products/${encodeURIComponent(id)}">${escaped(name)}</a>`;
-    return `<p>${link} ${(cents / 100).toFixed(2)}</p>\n`;
+  const lines = products.map(({ name, cents }) => {
+    const price = `<data value="${cents}">${(cents / 100).toFixed(2)}</data>`;
+    return `<p>${escaped(name)} ${price}</p>`;
   });
-  return `<!doctype html><title>${escaped(title)}</title>\n${lines.join('')}`;
+  return `<!doctype html><title>${escaped(title)}</title>\n<main>${lines.join('')}</main>\n`;
 }
