@@ -1,7 +1,9 @@
 /** `npm run bench -- caching`: stale reads and request times of an application that caches rows. */
 import { Session } from 'node:inspector/promises';
 import { tmpdir } from 'node:os';
-import { connect, type NearOptions } from '@cashe/client';
+import { checkoutAt } from '../common/checkout.js';
+import { type MissCase, measureMisses } from './misses.js';
+import { withCachedFunction, withNamespace } from './sdk-instances.js';
 import { listOf, parseCommand, runCommand, say, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { markdownTable } from '../common/table.js';
@@ -10,7 +12,7 @@ import { profile } from '../rounds/profile.js';
 import { CaseRun, header } from './case-run.js';
 import { checkPeersInstalled, withBentocache, withIoredis, withNodeRedis } from './peers.js';
 import { type Servers, startCashe, startRedis } from './servers.js';
-import { type Instance, type Rates, ROW_TTL_MS, type Row, Workload } from './workload.js';
+import { type Instance, type Rates, Workload } from './workload.js';
 
 /** Short rounds expose all cases to the same changes in the machine's speed. */
 const ROUND_SECONDS = 2;
@@ -21,7 +23,10 @@ Instances of an application cache 2,000 rows of 2 KB. A request reads eight rows
 update changes a row and then invalidates it. Both prefer the same hot rows. A read is stale if it
 lacks an update that had completed before its request began. The database is a model whose median
 query takes 20 ms. CPU times are per request: of the one thread that runs all instances, and of
-all servers together. Exits with 1 if getOrSet, near or scope has a stale read.
+all servers together. Exits with 1 if a case on Cashe other than maxStaleMs has a stale read.
+
+With --misses, one instance reads new keys, one at a time. The table has the median time that a miss
+adds to its query of 3 ms, and its ratio to a hit of ioredis or getOrSet on the same servers.
 
 On one redis-server without persistence, after npm ci --prefix tools/bench/peers:
   ioredis      GET, and SET after a miss
@@ -29,9 +34,11 @@ On one redis-server without persistence, after npm ci --prefix tools/bench/peers
   bentocache   its memory and Redis tiers, and its bus
 On three nodes of Cashe:
   getOrSet     a namespace with only a TTL
+  background   with storeInBackground
   near         with near: true
   scope        the same, with a scope for each request
   maxStaleMs   with near: { maxStaleMs }
+  cached       cashe.cached with only a TTL, and a scope for each request
 
   --cases LIST        default all
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 40
@@ -41,6 +48,9 @@ On three nodes of Cashe:
   --clients N         instances; default 4. Above 50, each preloads only its hottest rows
   --shards N          default 1
   --round-trip-ms N   added between the instances and the cache; default 0
+  --sync-ms N         added to each of Cashe's disk syncs; default 0
+  --misses            measures misses in place of the application
+  --baseline DIR      also runs getOrSet, near, scope and maxStaleMs on this built checkout
   --max-stale-ms N    default 1000
   --profile DIR       at the end, profiles the application and the leader in each case on Cashe`;
 
@@ -51,6 +61,9 @@ interface Options extends Rates {
   readonly clients: number;
   readonly shards: number;
   readonly roundTripMs: number;
+  readonly syncMs: number;
+  readonly measuresMisses: boolean;
+  readonly baseline: string | undefined;
   readonly maxStaleMs: number;
   readonly profileDir: string | undefined;
 }
@@ -59,32 +72,38 @@ interface Case {
   readonly on: 'redis' | 'cashe';
   readonly needsPeers?: true;
   readonly isConsistent?: true;
-  open(endpoint: string, options: Options): Promise<Instance>;
+  readonly hasBaseline?: true;
+  open(endpoint: string, checkout: string | undefined, options: Options): Promise<Instance>;
 }
+
+const consistent = { on: 'cashe', isConsistent: true } as const;
+const released = { ...consistent, hasBaseline: true } as const;
 
 const cases: Readonly<Record<string, Case>> = {
   ioredis: { on: 'redis', open: withIoredis },
   'node-redis': { on: 'redis', needsPeers: true, open: withNodeRedis },
   bentocache: { on: 'redis', needsPeers: true, open: withBentocache },
-  getOrSet: { on: 'cashe', isConsistent: true, open: (at) => withSdk(at, false) },
-  near: { on: 'cashe', isConsistent: true, open: (at) => withSdk(at, true) },
-  scope: { on: 'cashe', isConsistent: true, open: (at) => withSdk(at, true, true) },
-  maxStaleMs: { on: 'cashe', open: (at, { maxStaleMs }) => withSdk(at, { maxStaleMs }) },
+  getOrSet: { ...released, open: (at, of) => withNamespace(at, of, {}) },
+  background: {
+    ...consistent,
+    open: (at, of) => withNamespace(at, of, { storeInBackground: true }),
+  },
+  near: { ...released, open: (at, of) => withNamespace(at, of, { near: true }) },
+  scope: { ...released, open: (at, of) => withNamespace(at, of, { near: true, isScoped: true }) },
+  maxStaleMs: {
+    on: 'cashe',
+    hasBaseline: true,
+    open: (at, of, { maxStaleMs }) => withNamespace(at, of, { near: { maxStaleMs } }),
+  },
+  cached: { ...consistent, open: withCachedFunction },
 };
 
-async function withSdk(
-  endpoint: string,
-  near: boolean | NearOptions,
-  isScoped = false,
-): Promise<Instance> {
-  const cashe = await connect({ endpoints: [endpoint], timeoutMs: 60_000 });
-  const rows = cashe.namespace<Row>('rows', { ttlMs: ROW_TTL_MS, near });
-  return {
-    read: (key, load) => rows.getOrSet(key, load),
-    invalidate: (key) => rows.delete(key),
-    ...(isScoped && { wrap: (handle) => cashe.scope(handle) }),
-    close: () => cashe.close(),
-  };
+/** A case on its running servers. */
+interface Setup {
+  readonly name: string;
+  readonly kind: Case;
+  readonly servers: Servers;
+  open(kind: Case): Promise<Instance>;
 }
 
 /** Returns undefined for --help. */
@@ -99,6 +118,9 @@ function optionsOf(args: readonly string[]): Options | undefined {
     shards: { type: 'string', default: '1' },
     'round-trip-ms': { type: 'string', default: '0' },
     'max-stale-ms': { type: 'string', default: '1000' },
+    'sync-ms': { type: 'string', default: '0' },
+    misses: { type: 'boolean', default: false },
+    baseline: { type: 'string' },
     profile: { type: 'string' },
     help: { type: 'boolean', default: false },
   } as const;
@@ -114,11 +136,30 @@ function optionsOf(args: readonly string[]): Options | undefined {
     shards: wholeNumber('shards', values.shards, 1, 64),
     roundTripMs: wholeNumber('round-trip-ms', values['round-trip-ms'], 0, 200),
     maxStaleMs: wholeNumber('max-stale-ms', values['max-stale-ms'], 1, 600_000),
+    syncMs: wholeNumber('sync-ms', values['sync-ms'], 0, 200),
+    measuresMisses: values.misses,
+    baseline: checkoutAt(values.baseline),
     profileDir: values.profile,
   };
 }
 
-async function measure(runs: readonly CaseRun[], options: Options): Promise<void> {
+async function runMisses(setups: readonly Setup[], options: Options): Promise<void> {
+  const runs: MissCase[] = [];
+  for (const { kind, name, open } of setups) {
+    const remote = await open(cases[kind.on === 'redis' ? 'ioredis' : 'getOrSet']!);
+    runs.push({ name, instance: await open(kind), remote });
+  }
+  await measureMisses(runs, options.warmUpSeconds);
+  say(markdownTable(await measureMisses(runs, options.seconds)));
+}
+
+async function runApplication(setups: readonly Setup[], options: Options): Promise<void> {
+  const runs: CaseRun[] = [];
+  for (const { kind, name, open, servers } of setups) {
+    const instances: Instance[] = [];
+    while (instances.length < options.clients) instances.push(await open(kind));
+    runs.push(new CaseRun(name, servers, new Workload(name, instances)));
+  }
   for (const { name, workload } of runs) {
     process.stderr.write(`warming up ${name}\n`);
     await workload.preload();
@@ -129,6 +170,11 @@ async function measure(runs: readonly CaseRun[], options: Options): Promise<void
     for (const one of runs) await one.round(Math.min(left, ROUND_SECONDS), options);
   }
   for (const one of runs) await printProfiles(one, options);
+  say(markdownTable([header, ...runs.map((one) => one.cells())]));
+  const broken = runs.find(
+    ({ tally }, at) => tally.staleReads > 0 && setups[at]!.kind.isConsistent,
+  );
+  if (broken !== undefined) throw new Error(`stale reads in ${broken.name}`);
 }
 
 async function printProfiles(
@@ -156,29 +202,34 @@ async function run(args: readonly string[]): Promise<number> {
   if (options.cases.some((name) => cases[name]!.needsPeers)) {
     checkPeersInstalled(['redis', 'bentocache']);
   }
-  const links = new Delays(options.roundTripMs);
+  const links = new Delays(options.roundTripMs, options.syncMs);
   const starters = { redis: startRedis, cashe: startCashe };
-  const started: { redis?: Servers; cashe?: Servers } = {};
+  const started: Record<string, Servers> = {};
   const opened: Instance[] = [];
-  const runs: CaseRun[] = [];
+  const setUp = async (name: string, kind: Case, checkout?: string): Promise<Setup> => {
+    const system = checkout ?? kind.on;
+    const servers = started[system] ?? (await starters[kind.on](links, options.shards, checkout));
+    started[system] = servers;
+    const open = async (one: Case): Promise<Instance> => {
+      opened.push(await one.open(servers.endpoint, checkout, options));
+      return opened.at(-1)!;
+    };
+    return { name, kind, servers, open };
+  };
   try {
+    const setups: Setup[] = [];
     for (const name of options.cases) {
-      const { on, open } = cases[name]!;
-      const servers = started[on] ?? (await starters[on](links, options.shards));
-      started[on] = servers;
-      for (let count = 0; count < options.clients; count++) {
-        opened.push(await open(servers.endpoint, options));
+      const kind = cases[name]!;
+      setups.push(await setUp(name, kind));
+      if (kind.hasBaseline && options.baseline !== undefined) {
+        setups.push(await setUp(`${name}, baseline`, kind, options.baseline));
       }
-      runs.push(new CaseRun(name, servers, new Workload(name, opened.slice(-options.clients))));
     }
-    await measure(runs, options);
+    await (options.measuresMisses ? runMisses : runApplication)(setups, options);
   } finally {
     await Promise.allSettled(opened.map((instance) => instance.close()));
     await Promise.all(Object.values(started).map((servers) => servers.stop()));
   }
-  say(markdownTable([header, ...runs.map((one) => one.cells())]));
-  const broken = runs.find(({ name, tally }) => tally.staleReads > 0 && cases[name]!.isConsistent);
-  if (broken !== undefined) throw new Error(`stale reads in ${broken.name}`);
   return 0;
 }
 

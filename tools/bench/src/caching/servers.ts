@@ -1,6 +1,7 @@
 /** The cache servers of the caching benchmark, behind links that delay only the clients. */
 import { withRedis } from '../clients/redis-client.js';
 import { ClusterProcess, type MemberRoute, type MemberRoutes } from '../cluster/cluster-process.js';
+import { serverOf } from '../common/checkout.js';
 import { allThreadsMicros } from '../common/thread-time.js';
 import { RivalServer } from '../compare/rival-server.js';
 import type { Delays } from '../delays/delays.js';
@@ -23,7 +24,11 @@ export async function startRedis(links: Delays): Promise<Servers> {
   };
 }
 
-export async function startCashe(links: Delays, shards: number): Promise<Servers> {
+export async function startCashe(
+  links: Delays,
+  shards: number,
+  checkout?: string,
+): Promise<Servers> {
   const advertised: MemberRoute[] = [];
   const plan: MemberRoutes['plan'] = async (places) => {
     for (const { client } of places) {
@@ -32,7 +37,12 @@ export async function startCashe(links: Delays, shards: number): Promise<Servers
     return advertised;
   };
   const args = shards > 1 ? [`--groups=${shards}`] : [];
-  const cluster = await ClusterProcess.start({ args, routes: { portCount: () => 0, plan } });
+  const cluster = await ClusterProcess.start({
+    ...(await serverOf(checkout)),
+    args,
+    ...links.ofCluster(),
+    routes: { portCount: () => 0, plan },
+  });
   return {
     endpoint: advertised[0]!.client,
     processes: cluster,

@@ -19,6 +19,10 @@ export interface Row {
   readonly version: number;
 }
 
+export function rowOf(version: number): Row {
+  return { ...columns, version };
+}
+
 /** The cache client of one instance of the application. */
 export interface Instance {
   read(key: string, load: () => Promise<Row>): Promise<Row>;
@@ -124,7 +128,7 @@ export class Workload {
   /** Returns the row as it was when the query began, after a log-normal time. */
   #query(id: number): Promise<Row> {
     this.#tally.queries++;
-    const row = { ...columns, version: this.#rows[id]!.committed };
+    const row = rowOf(this.#rows[id]!.committed);
     const radius = Math.sqrt(-2 * Math.log(this.#durations()));
     const normal = radius * Math.sin(2 * Math.PI * this.#durations());
     return sleep(QUERY_MEDIAN_MS * Math.exp(normal), row);
