@@ -216,8 +216,8 @@ export const cachingMutants: readonly Mutant[] = [
     name: 'bound-doubled',
     breaks: 'a value is served for longer than maxStaleMs',
     test: 'is not served beyond its bound in a partition',
-    find: 'Math.max(nowMs - maxStaleMs,',
-    put: 'Math.max(nowMs - 2 * maxStaleMs,',
+    find: 'this.nowMs() - maxStaleMs',
+    put: 'this.nowMs() - 2 * maxStaleMs',
   },
   {
     name: 'near-hits-unreported',

@@ -13,6 +13,7 @@ import { hostMutants } from './host-mutants.js';
 import { installMutants } from './install-mutants.js';
 import { keyGroupMutants } from './key-group-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
+import { loaderMutants } from './loader-mutants.js';
 import { logMutants } from './log-mutants.js';
 import { mergeMutants } from './merge-mutants.js';
 import { migrationMutants } from './migration-mutants.js';
@@ -55,5 +56,8 @@ export const mutants: readonly Mutant[] = [
   ...clientMutants,
   ...orderMutants,
   ...regressionMutants,
-  ...[...cachingMutants, ...edgeMutants].map((mutant) => ({ ...mutant, isSimulated: false })),
+  ...[...cachingMutants, ...loaderMutants, ...edgeMutants].map((mutant) => ({
+    ...mutant,
+    isSimulated: false,
+  })),
 ];

@@ -1,59 +1,20 @@
 // Checks against a model database that an invalidation is final, and that near reads are as recent
 // as their call, scope or bound. `CACHING_SEEDS=100` searches further from `TEST_SEED`.
 import { describe, expect, it } from '@jest/globals';
-import type { SeededRandom } from '../../src/environment/random.js';
 import type { Swarm } from '../../src/run/swarm.js';
-import { crashLeader, reshard } from '../support/sdk-faults.js';
+import {
+  type Fault,
+  failover,
+  partition,
+  pause,
+  regroup,
+  splitOrMerge,
+  transfer,
+} from './support/faults.js';
+import { seeds } from './support/seeds.js';
 import { Deployment } from './support/deployment.js';
 import type { Instance } from './support/instance.js';
 import { Shop } from './support/shop.js';
-
-const FIRST_SEED = Number(process.env.TEST_SEED ?? 1);
-const seeds = Array.from(
-  { length: Number(process.env.CACHING_SEEDS ?? 1) },
-  (_, at) => FIRST_SEED + at,
-);
-
-type Fault = (deployment: Deployment, random: SeededRandom) => unknown;
-
-const failover: Fault = ({ scenario }, random) => crashLeader(scenario, random);
-
-const transfer: Fault = (deployment, random) => {
-  const { groups, nodes } = deployment.simulation;
-  const [{ group }, { nodeId }] = [random.pick(groups.all), random.pick(nodes)];
-  deployment.admin({ kind: 'transferLeadership', group, nodeId });
-};
-
-/** One instance stays on the side of a leader that has lost its majority. */
-const partition: Fault = async (deployment, random) => {
-  const { groups, network, nodes } = deployment.simulation;
-  const leader = deployment.leaderOf(random.pick(groups.all).group) ?? nodes[0]!;
-  const others = nodes.filter((node) => node !== leader);
-  const { name } = random.pick(deployment.instances);
-  deployment.scenario.separate(leader, others);
-  for (const { nodeId } of others) network.cut(name, nodeId);
-  await deployment.sleep(random.between(100, 1_200));
-  network.heal();
-};
-
-const pause: Fault = ({ instances }, random) => random.pick(instances).pause(random.below(500));
-
-const splitOrMerge: Fault = async (deployment, random) => {
-  const before = deployment.shardCount;
-  while (deployment.shardCount === before) {
-    reshard(deployment.scenario, random);
-    await deployment.sleep(200);
-  }
-};
-
-const regroup: Fault = async (deployment) => {
-  const current = (): string => deployment.simulation.groups.meta.ledger.settings.keyGroups;
-  const keyGroups = current() === '' ? 'row:*' : '';
-  while (current() !== keyGroups) {
-    deployment.admin({ kind: 'changeSettings', changes: { keyGroups } });
-    await deployment.sleep(200);
-  }
-};
 
 const cases: [string, Partial<Swarm>, Fault[]][] = [
   ['paused clients and eviction', { entriesMax: 20 }, [pause, pause, pause, pause]],
@@ -76,7 +37,7 @@ function rareIn(shop: Shop, instances: readonly Instance[]): [string, number][] 
   }).filter(([, count]) => count < 20);
 }
 
-describe.each(seeds)('with seed %i, an application reads nothing outdated', (seed) => {
+describe.each(seeds(1))('with seed %i, an application reads nothing outdated', (seed) => {
   it.each(cases)('during %s', (_name, fixed, faults) =>
     Deployment.run(fixed, seed, async (deployment) => {
       const { instances, simulation } = deployment;

@@ -1,6 +1,5 @@
 // A simulated cluster with instances of an application, whose code awaits its calls as usual.
 import type { AdminCall } from '@cashe/host';
-import { jest } from '@jest/globals';
 import { OPERATOR } from '../../../src/clients/principals.js';
 import { currentLeader } from '../../../src/node/members.js';
 import type { SimNode } from '../../../src/node/sim-node.js';
@@ -33,13 +32,9 @@ export class Deployment {
     const { simulation } = deployment;
     simulation.groups.diversion.listener = () => undefined;
     await simulation.pass(500);
-    const random = simulation.random.fork();
-    // The SDK's locks draw their retry delays from it.
-    const jitter = jest.spyOn(Math, 'random').mockImplementation(() => random.fraction());
     try {
       await deployment.#drive(script(deployment));
     } finally {
-      jitter.mockRestore();
       for (const { cashe } of deployment.instances) void cashe.close();
     }
   }
@@ -63,12 +58,18 @@ export class Deployment {
   async connect(
     readFrom: 'any' | 'leader' = 'leader',
     nodes: readonly SimNode[] = this.scenario.nodes,
+    breakAfterMs: number = Number.POSITIVE_INFINITY,
   ): Promise<Instance> {
     const endpoints = nodes.map(({ clientAddress }) => clientAddress);
     const name = `c${this.instances.length}`;
-    const instance = new Instance(this.simulation, name, { endpoints, readFrom }, () => {
-      this.#hasRun = true;
-    });
+    const instance = new Instance(
+      this.simulation,
+      name,
+      { endpoints, readFrom, breakAfterMs },
+      () => {
+        this.#hasRun = true;
+      },
+    );
     this.instances.push(instance);
     await instance.cashe.invalidateTag('opens the sessions');
     return instance;

@@ -5,6 +5,7 @@ import {
   type Caller,
   type Connector,
   type Core,
+  type CoreOptions,
   coreDefaults,
   createCore,
 } from '@cashe/client/core';
@@ -25,6 +26,7 @@ export class Instance {
   readonly #simulation: Simulation;
   readonly #core: Core;
   readonly #ran: () => void;
+  readonly #heldRequests = new Map<string, (() => void)[]>();
   #backlog: (() => void)[] | undefined;
   #takeRead: ((deliver: () => void) => void) | undefined;
 
@@ -32,7 +34,7 @@ export class Instance {
   constructor(
     simulation: Simulation,
     name: string,
-    { endpoints, readFrom }: { endpoints: string[]; readFrom: 'any' | 'leader' },
+    options: Pick<CoreOptions, 'breakAfterMs' | 'endpoints' | 'readFrom'>,
     ran: () => void,
   ) {
     this.name = name;
@@ -51,11 +53,15 @@ export class Instance {
         random: { bytes8: () => random.bytes(8), fraction: () => random.fraction() },
         connector: this.#connector(),
       },
-      { ...coreDefaults, endpoints, linksMax: endpoints.length, clientName: name, readFrom },
+      { ...coreDefaults, ...options, linksMax: options.endpoints.length, clientName: name },
     );
     this.#core = core;
     this.#countStores(core);
-    const time = { nowMs, after: (ms: number, run: () => void) => this.#after(ms, run).cancel };
+    const time = {
+      nowMs,
+      fraction: () => random.fraction(),
+      after: (ms: number, run: () => void) => this.#after(ms, run).cancel,
+    };
     const limits = { timeoutMs: TIMEOUT_MS, closeTimeoutMs: 0 };
     // Watches stay silent, so the waiters of a lock poll.
     const silent = { pause: () => undefined, resume: () => undefined, close: () => undefined };
@@ -117,6 +123,16 @@ export class Instance {
     });
   }
 
+  /** Holds back the requests to one node, and returns a function that sends them. */
+  holdRequestsTo(endpoint: string): () => void {
+    const held: (() => void)[] = [];
+    this.#heldRequests.set(endpoint, held);
+    return () => {
+      this.#heldRequests.delete(endpoint);
+      for (const send of held) send();
+    };
+  }
+
   #enter(run: () => void): void {
     if (this.#backlog === undefined) run();
     else this.#backlog.push(run);
@@ -152,7 +168,11 @@ export class Instance {
         });
         return {
           writable: true,
-          send: (request) => link.send(request),
+          send: (request) => {
+            const held = this.#heldRequests.get(endpoint);
+            if (held === undefined) link.send(request);
+            else held.push(() => link.send(request));
+          },
           watchTopology: () => link.watchTopology(),
           close: () => {
             isClosed = true;

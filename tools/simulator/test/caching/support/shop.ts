@@ -118,8 +118,10 @@ export class Shop {
   async #getOrSet(request: Request, table: Table, ids: string[]): Promise<(number | undefined)[]> {
     const random = this.#random;
     const namespace = this.#namespace(request, table);
-    let isOver = false;
+    let [isOver, hasLoaded] = [false, false];
     const load = async (missing: string[]): Promise<(number | undefined)[]> => {
+      if (hasLoaded) this.violations.push(`a call for ${table} ${ids} ran its loader again`);
+      hasLoaded = true;
       const versions =
         table === 'page'
           ? await this.#getOrSet(request, 'row', missing)
@@ -132,13 +134,16 @@ export class Shop {
       new Map((await load(missing)).map((version, at) => [missing[at]!, version]));
     const options = {
       ttlMs: random.pick([30, 60_000, 60_000]),
+      storeInBackground: random.chance(0.3),
       ...(random.chance(0.3) && { failOpen: true, timeoutMs: 200, loadTimeoutMs: 20_000 }),
     };
     const lock = random.chance(0.2) ? 'cluster' : undefined;
-    const single = { ...options, lock, tags: [...ids, 'all'] } as const;
+    const late = random.chance(0.3) && { tagsOfValue: (_: number, id: string) => [id, 'all'] };
+    const single = { ...options, lock, ...(late || { tags: [...ids, 'all'] }) } as const;
+    const many = { ...options, ...(late || { tagsOf: (id: string) => [id, 'all'] }) };
     const versions =
       ids.length > 1
-        ? await namespace.getOrSetMany(ids, loadMany, { ...options, tagsOf: (id) => [id, 'all'] })
+        ? await namespace.getOrSetMany(ids, loadMany, many)
         : [await namespace.getOrSet(ids[0]!, async () => (await load(ids))[0], single)];
     isOver = true;
     return versions;

@@ -1,0 +1,99 @@
+// Checks that an outer result of `cashe.cached` depends on all that its inner results depend on.
+import { describe, expect, it } from '@jest/globals';
+import type { Swarm } from '../../src/run/swarm.js';
+import { links } from '../support/sdk-scenario.js';
+import { Deployment } from './support/deployment.js';
+import {
+  type Fault,
+  failover,
+  partition,
+  pause,
+  splitOrMerge,
+  transfer,
+} from './support/faults.js';
+import { seeds } from './support/seeds.js';
+import { Site } from './support/site.js';
+
+const HOUR_MS = 3_600_000;
+const READS_FROM = ['leader', 'any', 'leader'] as const;
+const RUNNING_MAX = 40;
+
+interface Plan {
+  readonly fixed: Partial<Swarm>;
+  readonly faults: readonly Fault[];
+  readonly ttlsMs: readonly number[];
+  readonly updateShare: number;
+}
+
+function run(seed: number, { faults, fixed, ttlsMs, updateShare }: Plan): Promise<void> {
+  return Deployment.run(fixed, seed, async (deployment) => {
+    const random = deployment.simulation.random.fork();
+    for (const way of READS_FROM) await deployment.connect(way);
+    const site = new Site(deployment, ttlsMs);
+    let [isOpen, running] = [true, 0];
+    const start = async (): Promise<void> => {
+      running += 1;
+      const call = random.chance(updateShare) ? site.update() : site.request();
+      await call.catch((error) => site.violations.push(String(error)));
+      running -= 1;
+    };
+    const serve = async (): Promise<void> => {
+      while (isOpen || running > 0) {
+        if (isOpen && running < RUNNING_MAX) void start();
+        await deployment.sleep(random.between(0, 10));
+      }
+    };
+    const serving = serve();
+    await deployment.sleep(300);
+    for (const fault of faults) {
+      await fault(deployment, random);
+      await deployment.sleep(200);
+    }
+    // An SDK that caches nothing would pass the other checks.
+    const hasCached = (): boolean => site.counts.nestedHits >= 20 && site.counts.coarseHits > 0;
+    for (let left = 200; left > 0 && !hasCached(); left--) await deployment.sleep(100);
+    isOpen = false;
+    await serving;
+    expect(site.violations.slice(0, 3)).toEqual([]);
+    expect({ ...site.counts, hasCached: hasCached() }).toMatchObject({ hasCached: true });
+  });
+}
+
+const cases: [string, Partial<Swarm>, Fault[]][] = [
+  ['one shard', {}, [pause, failover, transfer]],
+  ['three shards', { shardCount: 3 }, [partition, failover]],
+  ['shards that split and merge', { shardCount: 2 }, [splitOrMerge, splitOrMerge]],
+];
+
+/** Without other traffic, no further invalidation hides a wrong result. */
+async function invalidateUnevenly(deployment: Deployment): Promise<void> {
+  const { nodes } = deployment.simulation;
+  for (const [group, node] of nodes.entries()) {
+    while (deployment.leaderOf(group) !== node) {
+      deployment.admin({ kind: 'transferLeadership', group, nodeId: node.nodeId });
+      await deployment.sleep(100);
+    }
+  }
+  for (const way of READS_FROM) await deployment.connect(way);
+  const site = new Site(deployment, [HOUR_MS]);
+  for (const node of [...nodes, ...nodes]) await site.updateUnevenly(node.clientAddress);
+  expect(site.violations.slice(0, 3)).toEqual([]);
+  expect(site.counts.nestedHits).toBeGreaterThan(20);
+}
+
+describe.each(seeds(1))('with seed %i', (seed) => {
+  it.each(cases)('one invalidation is final for nested functions on %s', (_name, fixed, faults) =>
+    run(seed, { fixed, faults, ttlsMs: [HOUR_MS], updateShare: 0.06 }),
+  );
+
+  it('one invalidation is final for nested functions if it reaches their shards in turn', () =>
+    Deployment.run({ shardCount: 3 }, seed, invalidateUnevenly));
+
+  it('no outer result outlives an inner one', () =>
+    run(seed, {
+      fixed: { shardCount: seed % 2 === 0 ? 2 : 1, network: links(0.5) },
+      faults: [(deployment) => deployment.sleep(700)],
+      ttlsMs: [300, 200, HOUR_MS, HOUR_MS],
+      updateShare: 0,
+    }));
+});
