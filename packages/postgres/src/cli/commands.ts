@@ -72,6 +72,7 @@ export class Commands {
     for (const { cluster, count } of state.rows) {
       this.#print(`Cashe cluster: ${cluster ?? 'none yet'}. Changes in the outbox: ${count}.`);
     }
+    if (state.rows.length === 0) this.#print('The table cashe.installation is empty.');
     const isComplete = state.rows.length > 0 && rows.every(({ is_current }) => is_current);
     if (!isComplete) this.#print('To repair this, run: npx cashe-postgres install');
     return isComplete;

@@ -4,6 +4,8 @@ import { DIGEST_CHARACTERS, Tags } from '../tags.js';
 import type { Changes, Identity, Outbox } from './outbox.js';
 import { Rounds } from './rounds.js';
 
+const RECHECK_MS = 1_000;
+
 export type CasheClient = Pick<Cashe, 'addSource' | 'invalidateTags' | 'status'>;
 
 export interface DrainSettings {
@@ -32,6 +34,7 @@ export class Drain {
   #reachesCashe = false;
   #hasLeftovers = false;
   #isReplica: boolean;
+  #nextRecheckMs = 0;
 
   constructor(cashe: CasheClient, outbox: Outbox, identity: Identity, settings: DrainSettings) {
     this.#cashe = cashe;
@@ -45,6 +48,13 @@ export class Drain {
   /** Waits a bounded time for all earlier commits to be invalidated, and never rejects. */
   wait(checksSchema: boolean): Promise<void> {
     return this.#rounds.wait(checksSchema, this.#settings.waitMs);
+  }
+
+  /** Hits cause drains, but an uncached function must also notice when its table gets triggers. */
+  recheckSchema(): void {
+    if (performance.now() < this.#nextRecheckMs) return;
+    this.#nextRecheckMs = performance.now() + RECHECK_MS;
+    void this.#rounds.next(true);
   }
 
   close(): Promise<void> {

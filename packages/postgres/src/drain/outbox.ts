@@ -26,6 +26,8 @@ export interface Changes {
 
 export class Outbox {
   readonly #pool: Pool;
+  /** Drains write even if the pool's transactions are read-only by default. */
+  #mode = '';
 
   /** The application's pool will not do: commits that wait for a drain may hold all of it. */
   constructor({ options }: Pool) {
@@ -44,10 +46,11 @@ export class Outbox {
 
   async identity(): Promise<Identity> {
     const identity: Identity | null = JSON.parse(await this.#call('identity').catch(explain));
-    if (identity === null) throw new Error(NOT_INSTALLED);
+    if (identity === null) throw new Error(EMPTIED);
     if (identity.format !== SCHEMA_FORMAT) {
       throw new Error('the triggers are from a newer release: upgrade @cashe/postgres');
     }
+    this.#mode = identity.isReplica ? '' : 'READ WRITE';
     return identity;
   }
 
@@ -84,7 +87,7 @@ export class Outbox {
     let isBroken = false;
     try {
       const results = await client.query<{ result: string | null }>(
-        'SET TRANSACTION ISOLATION LEVEL READ COMMITTED;' +
+        `SET TRANSACTION ISOLATION LEVEL READ COMMITTED ${this.#mode};` +
           `SET LOCAL statement_timeout = ${TIMEOUT_MS};` +
           `SELECT cashe.${name}(${args.map(literal).join(', ')})::text AS result`,
       );
@@ -100,9 +103,11 @@ export class Outbox {
 }
 
 const NOT_INSTALLED = 'the database has no Cashe triggers: run npx cashe-postgres install';
+const EMPTIED = 'the table cashe.installation is empty: run npx cashe-postgres install';
 
 function explain(cause: Error & { code?: string }): never {
   if (cause.code === '3F000' || cause.code === '42883') throw new Error(NOT_INSTALLED, { cause });
+  if (cause.code === 'P0002') throw new Error(EMPTIED, { cause });
   if (cause.code !== '42501') throw cause;
   const fix = "run npx cashe-postgres install --role NAME, with the name of the pool's role";
   throw new Error(`${cause.message}: ${fix}`, { cause });

@@ -104,7 +104,10 @@ export class Connection {
     }
     const owner = loads.length === 1 ? loads[0] : undefined;
     const found = await epoch.analyzer.dependencies(text, values, this.#query, owner);
-    if ('reason' in found) return found.reason;
+    if ('reason' in found) {
+      this.#drain.recheckSchema();
+      return found.reason;
+    }
     for (const load of loads) load.dependOn([epoch.everything, ...found.tags]);
     return undefined;
   }

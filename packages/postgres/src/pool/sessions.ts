@@ -51,7 +51,7 @@ export class Sessions {
     }
     const { id, tags } = this.#drain.installation;
     if (session.id !== id) {
-      void this.#drain.wait(true);
+      this.#drain.recheckSchema();
       throw new Error('the outbox has not been drained since the database was set up or recovered');
     }
     if (this.#epoch?.id !== session.epoch) {

@@ -65,6 +65,25 @@ INSERT INTO cashe.installation DEFAULT VALUES ON CONFLICT DO NOTHING;
 ${triggersSql}${outboxSql}
 REVOKE ALL ON FUNCTION ${forPools} FROM PUBLIC;
 
+-- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours.
+DO $$
+DECLARE
+  reader regrole;
+BEGIN
+  FOR reader IN SELECT r.oid FROM pg_roles r
+    WHERE r.oid >= 16384 AND NOT has_schema_privilege(r.oid, 'cashe', 'CREATE') AND (
+      SELECT bool_and(has_schema_privilege(r.oid, n.oid, 'USAGE')
+        AND has_table_privilege(r.oid, c.oid, 'SELECT'))
+      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+      WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|(cashe|information_schema)$)')
+    -- The schema would enter the search path of a role with its name.
+    AND rolname <> 'cashe' AND NOT pg_has_role(r.oid, 'pg_read_all_data', 'USAGE')
+  LOOP
+    EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON cashe.installation,
+      cashe.state, cashe.outbox, cashe.pending, cashe.skipped TO %1$s', reader);
+  END LOOP;
+END $$;
+
 CREATE OR REPLACE FUNCTION cashe.allow(role_name text) RETURNS void
 LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
   IF role_name = 'cashe' AND NOT EXISTS (

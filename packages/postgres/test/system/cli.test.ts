@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { escapeIdentifier } from 'pg';
 import { Application, PRODUCTS } from '../support/application.js';
@@ -63,6 +64,15 @@ it('prints a migration in which odd names stay names', async () => {
   expect(await rows.isHit(text)).toBe(true);
   await pool.query(`INSERT INTO ${odd} VALUES ('ü')`);
   expect(await rows(text)).toEqual([{ found: 1 }]);
+});
+
+it('keeps pg_dump working for a role that reads all tables, and tells no other', async () => {
+  await server.query('CREATE ROLE backup LOGIN; CREATE ROLE guest LOGIN');
+  await app.sql('GRANT SELECT ON products, notes TO backup; GRANT SELECT ON notes TO guest');
+  await cli(0, 'install');
+  const urlFor = (role) => app.url.replace(/user=\w+/, `user=${role}`);
+  await promisify(execFile)(join(server.bin, 'pg_dump'), [urlFor('backup')]);
+  await expect(app.sql('TABLE cashe.installation', urlFor('guest'))).rejects.toThrow('denied');
 });
 
 it('names the cause of a mistake', async () => {

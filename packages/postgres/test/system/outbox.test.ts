@@ -155,6 +155,14 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     expect(await reader.price(1)).toBe(12);
   });
 
+  it('says what to do after its own tables were emptied', async () => {
+    await app.sql(`TRUNCATE cashe.installation; ${update()}`);
+    expect(await reader.price(1)).toBe(11);
+    expect(reader.errors).toEqual([expect.stringContaining('is empty: run')]);
+    await app.sql(migrationSql({ lockTimeoutMs: NEVER_MS }));
+    expect(await reader.price.warm(1)).toBe(11);
+  });
+
   it('notices that a dump was restored', async () => {
     const run = (name, ...args) => promisify(execFile)(join(server.bin, name), args);
     const dump = join(server.directory, 'dump');

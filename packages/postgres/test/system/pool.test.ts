@@ -177,6 +177,14 @@ describe('a load', () => {
     expect(await b.rows('SELECT * FROM offer')).toEqual([{ price: 11 }]);
   });
 
+  it('is cached once its table is tracked, also on a read-only pool', async () => {
+    const { rows } = await app.instance({}, { options: '-c default_transaction_read_only=on' });
+    await app.sql('CREATE TABLE notes (body text)');
+    expect(await rows.whyNotCached('SELECT * FROM notes')).toMatch(/not tracked/);
+    await app.sql("SELECT cashe.track('notes')");
+    await rows.warm('SELECT * FROM notes');
+  });
+
   it('is not cached on a replica', async () => {
     const replica = await startPostgres(18, server);
     try {
