@@ -110,7 +110,7 @@ it('keeps types, and returns what it cannot keep uncached, with one warning', as
   expect(warnings).toEqual([expect.stringMatching(/"plain".*total/)]);
 });
 
-it('rejects arguments that make no key, and stores nothing under changed ones', async () => {
+it('rejects arguments that make no key, and ignores changes after the call', async () => {
   const echo = cashe.cached('echo', (filter) => filter.page);
   await expect(echo(new URL('http://a'))).rejects.toThrow('URL');
   const byHost = cashe.cached('host', (url) => url.pathname, { key: (url) => url.host });
@@ -121,8 +121,41 @@ it('rejects arguments that make no key, and stores nothing under changed ones', 
   const filter = { page: 1 };
   const call = echo(filter);
   filter.page = 2;
-  await call;
+  expect(await call).toBe(1);
   expect(await echo({ page: 1 })).toBe(1);
+});
+
+it('keeps similar calls apart, but invalidates them together', async () => {
+  let version = 1;
+  const sort = cashe.cached('sort', (by, lang = 'en') => `${Object.keys(by)} ${lang} ${version}`);
+  const all = () =>
+    Promise.all([sort({ a: 1, b: 1 }), sort({ b: 1, a: 1 }), sort({ a: 1, b: 1 }, 'de')]);
+  await all();
+  version = 2;
+  expect(await all()).toEqual(['a,b en 1', 'b,a en 1', 'a,b de 1']);
+  await sort.invalidate({ b: 1, a: 1 }, 'en');
+  expect(await all()).toEqual(['a,b en 2', 'b,a en 2', 'a,b de 2']);
+});
+
+it('warns if two functions have one name and version', () => {
+  for (const run of [() => 1, () => 1]) cashe.cached('name', run);
+  cashe.cached('name', () => 2, { version: 2 });
+  expect(warnings).toEqual([]);
+  cashe.cached('name', () => 2);
+  expect(warnings).toEqual([expect.stringContaining('"name"')]);
+});
+
+it('runs equal inner calls once when it bypasses their cache, as verify does', async () => {
+  const inner = cashe.cached('inner', () => 1);
+  const middle = cashe.cached('middle', (_id) => inner());
+  const outer = cashe.cached(
+    'outer',
+    () => Promise.all([1, 2, 3].map(middle)).then(() => inner()),
+    { verify: 1 },
+  );
+  for (const _ of ['miss', 'hit']) await outer();
+  await cluster.advance(0);
+  expect(inner.stats().loads).toBe(2);
 });
 
 it('counts the time of its loads, and runs uncached in an outage', async () => {

@@ -8,10 +8,12 @@ import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
 import type { Result } from '../loading/source.js';
 import { defineNativeSource, type NativeSource } from '../near/native-source.js';
 import type {
+  ArgsOf,
   CachedFunction,
   CachedOptions,
   DataSource,
   DataSourceOptions,
+  ResultOf,
 } from '../options/cached-options.js';
 import type { CacheStats, LoadedMany, LoadedTtl } from '../options/caching-options.js';
 import {
@@ -192,7 +194,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       waitQueues: this.#waitQueues,
       client: {
         failOpen: settings.failOpen,
-        invalidateTag: (tag: string) => this.invalidateTag(tag),
+        invalidateTags: (tags: string[]) => this.invalidateTags(tags),
       },
     };
     const caching = settings.createCaching?.(parts, settings.nearMaxBytes);
@@ -284,14 +286,13 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * all processes. A result is removed by `invalidate`, by a tag that `run` has passed to
    * `dependOn`, and with any result of another cached function that `run` has called.
    */
-  cached<Args extends unknown[], Returned>(
+  cached<Run extends CallableFunction>(
     name: string,
-    run: (...args: Args) => Returned,
-    options: CachedOptions<Stated<Args>, Stated<Awaited<Returned>>> = noOptions,
-  ): CachedFunction<Args, Awaited<Returned>> {
-    type Value = Awaited<Returned>;
-    const load = run as (...args: Args) => PromiseLike<Value>;
-    return this.#caching.define(this.#caching, name, load, options as CachedOptions<Args, Value>);
+    run: Run,
+    options: CachedOptions<ArgsOf<Run>, ResultOf<Run>> = noOptions,
+  ): CachedFunction<ArgsOf<Run>, ResultOf<Run>> {
+    const load = run as Run & ((...args: ArgsOf<Run>) => PromiseLike<ResultOf<Run>>);
+    return this.#caching.define(this.#caching, name, load, options);
   }
 
   /**

@@ -16,12 +16,23 @@ const KEY_BYTES_MAX = 200;
  */
 const ESCAPED = /['%{}<>:\p{Cc}\p{Cs}]/gu;
 
-/** Different arguments get different texts. The order of an object's properties is ignored. */
-export function argumentKey(args: readonly unknown[]): string {
+/** Different arguments get different texts. By default, an object's properties are sorted. */
+export function argumentKey(args: readonly unknown[], keepsOrder = false): string {
   if (args.length === 0) return '-';
-  const text = (args.length === 1 ? primitiveText(args[0]) : undefined) ?? listText(args);
+  const text =
+    (args.length === 1 ? primitiveText(args[0]) : undefined) ?? listText(args, keepsOrder);
   if (Buffer.byteLength(text) <= KEY_BYTES_MAX) return text;
   return `#${createHash('sha256').update(text).digest('base64url')}`;
+}
+
+/** Copies a value that `argumentKey` has accepted. */
+export function copyOfArgument(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOfArgument);
+  if (kindOf(value) === 'Date') return new Date(value as Date);
+  return Object.fromEntries(
+    Object.entries(value).map(([name, one]) => [name, copyOfArgument(one)]),
+  );
 }
 
 function primitiveText(value: unknown): string | undefined {
@@ -45,7 +56,7 @@ function escaped(character: string): string {
   return hex.length > 2 ? `%u${hex}` : `%${hex.padStart(2, '0')}`;
 }
 
-function listText(args: readonly unknown[]): string {
+function listText(args: readonly unknown[], keepsOrder: boolean): string {
   const walk = new ExactWalk(unsupportedError);
 
   function textOf(value: unknown): string {
@@ -59,8 +70,10 @@ function listText(args: readonly unknown[]): string {
       case 'Date':
         return `@${(value as Date).getTime()}`;
       case 'Object':
-      case 'NullPrototype':
-        return `(${walk.entries(value, textOf).map(propertyText).sort().join()})`;
+      case 'NullPrototype': {
+        const properties = walk.entries(value, textOf).map(propertyText);
+        return `(${(keepsOrder ? properties : properties.sort()).join()})`;
+      }
       default:
         throw walk.error(`is ${describeType(value)}`);
     }

@@ -11,6 +11,8 @@ import type { Dependencies } from './dependencies.js';
 
 /** After this many different warnings, a client gives no more. `explain` still has the reasons. */
 const WARNINGS_MAX = 1_024;
+/** Only this many names are checked for being used twice. */
+const NAMES_MAX = 4_096;
 
 export class CachedFunctions {
   readonly sources: Map<string, CatchUps> = new Map();
@@ -18,10 +20,21 @@ export class CachedFunctions {
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
   readonly #warnings = new Set<string>();
+  readonly #texts = new Map<string, string>();
+  readonly #warnOfName = warnerOf('CASHE_NAME_REUSED');
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
 
   constructor(caching: LoadPorts) {
     this.#caching = caching;
+  }
+
+  /** Only warns, because a development server defines an edited function again. */
+  claim(name: string, run: object): void {
+    const text = String(run);
+    if ((this.#texts.get(name) ?? text) !== text) {
+      this.#warnOfName(`two cached functions have the name ${quoted(name)}, so they share results`);
+    }
+    if (this.#texts.size < NAMES_MAX) this.#texts.set(name, text);
   }
 
   /** What a finished run has left running belongs to the run around it. */
@@ -38,6 +51,8 @@ export class CachedFunctions {
       return await this.#context.run(dependencies, async () => await run());
     } finally {
       dependencies.isRunning = false;
+      // Timers and sockets that the run has created keep its context alive.
+      dependencies.reruns = new Map();
       this.#running.delete(dependencies);
     }
   }

@@ -13,17 +13,17 @@ export function define<Args extends unknown[], Value>(
   if (typeof name !== 'string' || name === '' || typeof run !== 'function') {
     throw invalid("cached needs a name and a function, as in cached('product', selectProduct)");
   }
-  const { failOpen = true, invalidateTag } = caching.client;
+  const { failOpen = true, invalidateTags } = caching.client;
   const options = checkedOptions(given, optionTables.cached);
   const definition = new Definition(caching, name, run, {
     ...options,
     failOpen: options.failOpen ?? failOpen,
   });
-  const tagOf = (...args: Args): string => definition.identify(args).tag;
+  const tagsOf = (args: Args): string[] => definition.tagsOf(definition.identify(args));
   return Object.assign((...args: Args) => invoke(caching, definition, args), {
-    invalidate: async (...args: Args) => invalidateTag(tagOf(...args)),
-    invalidateAll: () => invalidateTag(definition.allTag),
-    tagOf,
+    invalidate: async (...args: Args) => invalidateTags(tagsOf(args)),
+    invalidateAll: () => invalidateTags([definition.allTag]),
+    tagOf: (...args: Args) => tagsOf(args)[0]!,
     explain: (...args: Args) => definition.explain(args),
     stats: () => ({ ...definition.keys.counts, loadMs: definition.loadMs }),
   });

@@ -10,7 +10,7 @@ import type { CachedExplanation, CachedOptions } from '../options/cached-options
 import type { NearOptions } from '../options/caching-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type { ValueCodec } from '../options/options.js';
-import { argumentKey } from './argument-key.js';
+import { argumentKey, copyOfArgument } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
 
 const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
@@ -21,7 +21,7 @@ const SPACE = 0x20;
 export interface FunctionPorts extends LoadPorts {
   readonly functions: CachedFunctions;
   readonly client: {
-    invalidateTag(tag: string): Promise<void>;
+    invalidateTags(tags: string[]): Promise<void>;
     /** The option of `connect`. */
     readonly failOpen: boolean | undefined;
   };
@@ -32,8 +32,8 @@ export interface FunctionPorts extends LoadPorts {
 export interface Identity<Args> {
   readonly args: Args;
   readonly key: string;
-  /** The result's own tag, which all its versions and all outer results have. */
-  readonly tag: string;
+  /** What the key was made of, as it was at the call: the arguments, or the result of `key`. */
+  readonly parts: readonly unknown[];
 }
 
 export class Definition<Args extends unknown[], Value> {
@@ -70,6 +70,7 @@ export class Definition<Args extends unknown[], Value> {
     this.#caching = caching;
     this.#keyOf = key;
     this.#version = version === undefined ? '' : `@${argumentKey([version])}`;
+    caching.functions.claim(name + this.#version, run);
     // An application's codec may return views of the bytes, which the near cache still holds.
     this.#codec = codec
       ? {
@@ -80,7 +81,7 @@ export class Definition<Args extends unknown[], Value> {
   }
 
   identify(given: Args): Identity<Args> {
-    // `ids.map(getProduct)` adds an index and the array, with which `invalidate(id)` would miss.
+    // `ids.map(getProduct)` adds an index and the array, which would give each list its own keys.
     const [item, index, list] = given;
     const isMapped =
       given.length === 3 &&
@@ -92,12 +93,35 @@ export class Definition<Args extends unknown[], Value> {
     const parts = this.#keyOf === undefined ? args : [this.#keyOf(...args)];
     if (this.#keyOf !== undefined && parts[0] === undefined)
       throw invalid('the key function must return a value');
-    const name = `${this.name}:(${argumentKey(parts)})`;
-    // An omitted argument and `undefined` usually mean the same, so they are invalidated together.
-    const count = parts.findLastIndex((part) => part !== undefined) + 1;
-    const tag =
-      count === parts.length ? name : `${this.name}:(${argumentKey(parts.slice(0, count))})`;
-    return { args, key: name + this.#version, tag };
+    // The order of properties can matter, as in a sort order.
+    const name = `${this.name}:(${argumentKey(parts, true)})`;
+    return { args, key: name + this.#version, parts: parts.map(copyOfArgument) };
+  }
+
+  /**
+   * The result's own tags, which all its versions and outer results have. Calls that may mean the
+   * same share the first: it ignores the order of properties, a trailing `undefined`, and the
+   * arguments from the first parameter with a default. The other suits a version without defaults.
+   */
+  tagsOf({ parts }: Identity<Args>): string[] {
+    const tagOf = (some: readonly unknown[]): string => {
+      const count = some.findLastIndex((part) => part !== undefined) + 1;
+      return `${this.name}:(${argumentKey(some.slice(0, count))})`;
+    };
+    const { length } = this.run;
+    const hasOptional = length > 0 && parts.length > length;
+    return hasOptional
+      ? [...new Set([tagOf(parts.slice(0, length)), tagOf(parts)])]
+      : [tagOf(parts)];
+  }
+
+  /**
+   * The function runs after a read, by when the caller may have changed an argument. Returns
+   * undefined if there is no copy from before that.
+   */
+  originalArgs({ args, key, parts }: Identity<Args>): Args | undefined {
+    if (this.identify(args).key === key) return args;
+    return this.#keyOf === undefined ? (parts.map(copyOfArgument) as Args) : undefined;
   }
 
   /** The value follows its first TTL and a space, so that `verify` can report its age. */

@@ -19,6 +19,9 @@ export class Dependencies {
   /** Why the result is not stored, and who besides its own caller may still get it. */
   obstacle: { readonly reason: string; readonly sharing: 'earlier' | 'none' } | undefined;
   readonly sources: Set<string> = new Set();
+  /** The inner functions that this load has run without their cache, by key. */
+  reruns: Map<string, { readonly tick: number; readonly result: Promise<Result | undefined> }> =
+    new Map();
   #tags = new Set<string>();
   #staleAtMs = Number.POSITIVE_INFINITY;
   #expiryMs = Number.POSITIVE_INFINITY;

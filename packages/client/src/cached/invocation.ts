@@ -20,6 +20,8 @@ const OLD_CLUSTER =
   'upgrade all nodes to 0.10.0 or later, and remove any --max-log-format';
 /** No entry is on this shard, so all inner functions run again. */
 const NO_GROUP = -1;
+/** A load shares this many of the inner results that it has computed itself. */
+const RERUNS_MAX = 16_384;
 
 /** Thrown to leave the cache: to run the function without it, or to read again. */
 class Bypass {
@@ -120,11 +122,28 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     }
   }
 
+  /** Equal calls within one outer load share a run, until this client invalidates a tag. */
   async #runUncached(reason: string | undefined): Promise<Answer<Value>> {
     const { keys } = this.#definition;
     const { key } = this.#identity;
+    const { loads } = this.#caching;
+    const reruns = reason === undefined ? this.#outer?.reruns : undefined;
     keys.count('misses', 1);
-    const resultOf = await keys.counted(1, () => this.query([key], this.#outer?.group));
+    const earlier = reruns?.get(key);
+    const shared = earlier && !loads.ownTags.hasAnySince(earlier.tick) && (await earlier.result);
+    if (shared && shared.ttlMs !== 0) return this.decode(key, shared);
+    const tick = loads.tick();
+    const query = keys.counted(1, () => this.query([key], this.#outer?.group, reruns));
+    // A failure reaches this call below, and the others then run the function themselves.
+    if (reruns !== undefined && reruns.size < RERUNS_MAX)
+      reruns.set(key, {
+        tick,
+        result: query.then(
+          (resultOf) => resultOf(),
+          () => undefined,
+        ),
+      });
+    const resultOf = await query;
     if (reason !== undefined) this.#definition.noteReason(key, reason);
     return this.decode(key, resultOf());
   }
@@ -174,7 +193,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   }
 
   tagsOf(): readonly string[] {
-    return [this.#identity.tag, ...this.options.tags!];
+    return [...this.#definition.tagsOf(this.#identity), ...this.options.tags!];
   }
 
   decode(_key: string, result: Result): Answer<Value> {
@@ -186,17 +205,24 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     return { value: this.#definition.decode(result.bytes!), result };
   }
 
-  async query(_keys: readonly string[], group: number | undefined): Promise<() => Result> {
+  async query(
+    _keys: readonly string[],
+    group: number | undefined,
+    reruns?: Dependencies['reruns'],
+  ): Promise<() => Result> {
     const definition = this.#definition;
     const { functions, time } = this.#caching;
     const { args, key } = this.#identity;
     const run = new Dependencies(definition.name, group, this.#outer);
+    if (reruns !== undefined) run.reruns = reruns;
     this.#run = run;
     const beganMs = time.nowMs();
     try {
-      if (definition.identify(args).key !== key)
-        run.doNotCache('its arguments changed after the call', 'none');
-      const value = await functions.track(run, () => definition.run.call(undefined, ...args));
+      const original = definition.originalArgs(this.#identity);
+      if (original === undefined) run.doNotCache('its arguments changed after the call', 'none');
+      const value = await functions.track(run, () =>
+        definition.run.apply(undefined, original ?? args),
+      );
       const result = this.#resultOf(run, value);
       return () => result;
     } catch (error) {

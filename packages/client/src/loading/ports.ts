@@ -17,6 +17,7 @@ export interface LoadPorts {
     readonly time: Time;
     readonly locks: LockClient;
     readonly waitQueues: LockWaitQueues;
+    readonly ownTags: { hasAnySince(tick: number): boolean };
     tick(): number;
     quietly<T>(submit: () => T): T;
     inBackground(work: Promise<unknown>, bytes: number): boolean;

@@ -28,6 +28,13 @@ export interface CachedOptions<Args extends unknown[], Value>
   readonly codec?: ValueCodec<Value> | undefined;
 }
 
+/**
+ * `cached` takes its function's type whole, because a declared signature would turn the type of a
+ * parameter with a default into `unknown`.
+ */
+export type ArgsOf<Run> = Run extends (...args: infer Args) => unknown ? Args : never;
+export type ResultOf<Run> = Run extends (...args: never) => infer Value ? Awaited<Value> : never;
+
 export interface CachedFunction<Args extends unknown[], Value> {
   (...args: Args): Promise<Value>;
   /** Removes the result for these arguments, and all results that were built from it. */
@@ -50,7 +57,7 @@ export interface CachedExplanation {
   readonly key: string;
   readonly isCached: boolean;
   /** Invalidating any of these removes the result. Empty if it is not cached. */
-  readonly tags: readonly string[];
+  readonly tags: string[];
   /** The remaining TTL, if the result is cached and expires. */
   readonly ttlMs: number | undefined;
   /** Why the last run for these arguments in this process bypassed the cache, if it did. */
