@@ -81,7 +81,7 @@ cluster:
   # bootstrapping or joining.
   wait_for_join: false
   # --max-log-format, CASHE_CLUSTER_MAX_LOG_FORMAT: keep the cluster on this log format, so that
-  # an upgrade can be undone; release 0.7.0 has format 20. No effect on a node that has already
+  # an upgrade can be undone; release 0.9.0 has format 22. No effect on a node that has already
   # run with a newer format. Default: the newest of this release.
   # max_log_format: 20
   # --peer-route, CASHE_CLUSTER_PEER_ROUTES: reach a node at this address instead of its

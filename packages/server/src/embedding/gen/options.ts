@@ -196,7 +196,7 @@ export interface DeclaredOptions {
   readonly waitForJoin?: EmbeddedValue<'cluster.wait_for_join'>;
   /**
    * `cluster.max_log_format`: keep the cluster on this log format, so that an upgrade can be
-   * undone; release 0.7.0 has format 20. No effect on a node that has already run with a newer
+   * undone; release 0.9.0 has format 22. No effect on a node that has already run with a newer
    * format. Default: the newest of this release.
    */
   readonly maxLogFormat?: EmbeddedValue<'cluster.max_log_format'>;
