@@ -1,6 +1,6 @@
-// Uses of the SDK whose result type is inferred from a loader or a codec. A new option that mentions
-// the same type parameter takes part in that inference, and can widen the result. These lines cannot
-// be derived from the declarations, which give no literal for a callback.
+// Uses of the SDK whose result type is inferred from a loader or a codec. A new option that
+// mentions the same type parameter takes part in that inference, and can widen the result. These
+// lines cannot be derived from the declarations, which give no literal for a callback.
 
 const ROW = '{ id: number }';
 const ROWS = `client.Namespace<${ROW}>`;
@@ -42,27 +42,41 @@ function* namespaceWrappers() {
     for (const [name, source] of Object.entries(sources)) {
       const call = `x.namespace('n', { ...o, ${name} })`;
       const check = `(value: Parameters<typeof rows.set>[1]): ${ROW} => value; return rows`;
-      yield `(x: client.Cashe, o: ${type}, ${name}: ${source}): ${ROWS} => { const rows = ${call}; ${check}; };`;
+      yield `(x: client.Cashe, o: ${type}, ${name}: ${source}): ${ROWS} => ` +
+        `{ const rows = ${call}; ${check}; };`;
     }
   }
 }
 
 const callbacks = [
-  `(x: client.Cashe): Promise<string> => x.getOrSet('k', () => String(), { ttlMsOf: (v) => v.indexOf('a') });`,
-  `(x: client.Cashe) => x.getOrSet('k', async (key) => key || undefined, { ttlMsOf: (v) => v.indexOf('a') });`,
-  `(x: client.Cashe) => x.getOrSet('k', () => 'v', { ttlMsOf: (v: string | Uint8Array) => v.length });`,
+  `(x: client.Cashe): Promise<string> ` +
+    `=> x.getOrSet('k', () => String(), { ttlMsOf: (v) => v.indexOf('a') });`,
+  `(x: client.Cashe) ` +
+    `=> x.getOrSet('k', async (key) => key || undefined, { ttlMsOf: (v) => v.indexOf('a') });`,
+  `(x: client.Cashe) ` +
+    `=> x.getOrSet('k', () => 'v', { ttlMsOf: (v: string | Uint8Array) => v.length });`,
   `(x: client.Cashe) => x.getOrSet('k', () => undefined, { ttlMsOf: (v: string) => v.length });`,
-  `(x: client.Cashe) => x.getOrSetMany(['k'], () => ({ k: 'v' }), { ttlMsOf: (v) => v.indexOf('a') });`,
+  `(x: client.Cashe) ` +
+    `=> x.getOrSetMany(['k'], () => ({ k: 'v' }), { ttlMsOf: (v) => v.indexOf('a') });`,
   `(x: ${ROWS}) => x.getOrSet('k', () => ({ id: 1, ms: 2 }), { ttlMsOf: (v) => v.ms });`,
-  `(x: client.Cashe) => x.namespace('n', { ttlMsOf: (v: ${ROW}) => v.id }).getOrSet('k', () => ({ id: 1 }));`,
-  `(x: client.Cashe, codec: client.ValueCodec<${ROW}>) => x.namespace('n', { codec, ttlMsOf: (v) => v.id });`,
-  `<R extends string,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<R>) => x.getOrSet('k', load, o);`,
-  `<R extends client.Loaded,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<NonNullable<R>>) => x.getOrSet('k', load, o);`,
-  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: client.LoadedTtl<T>) => x.getOrSet('k', load, o);`,
-  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: Parameters<typeof x.getOrSet>[2]): Promise<T> => x.getOrSet('k', load, o);`,
-  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, ttl: (v: T) => number) => x.getOrSet('k', load, { ttlMsOf: (v) => ttl(v) });`,
-  `<T extends ${ROW},>(x: client.Namespace<T>, load: () => T) => x.getOrSet('k', load, { ttlMsOf: (v) => v.id });`,
-  `<T,>(x: client.Cashe, o: client.NamespaceOptions<T>): client.Namespace<T> => x.namespace('n', o);`,
+  `(x: client.Cashe) ` +
+    `=> x.namespace('n', { ttlMsOf: (v: ${ROW}) => v.id }).getOrSet('k', () => ({ id: 1 }));`,
+  `(x: client.Cashe, codec: client.ValueCodec<${ROW}>) ` +
+    `=> x.namespace('n', { codec, ttlMsOf: (v) => v.id });`,
+  `<R extends string,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<R>) ` +
+    `=> x.getOrSet('k', load, o);`,
+  `<R extends client.Loaded,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<NonNullable<R>>) ` +
+    `=> x.getOrSet('k', load, o);`,
+  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: client.LoadedTtl<T>) ` +
+    `=> x.getOrSet('k', load, o);`,
+  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: Parameters<typeof x.getOrSet>[2]): Promise<T> ` +
+    `=> x.getOrSet('k', load, o);`,
+  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, ttl: (v: T) => number) ` +
+    `=> x.getOrSet('k', load, { ttlMsOf: (v) => ttl(v) });`,
+  `<T extends ${ROW},>(x: client.Namespace<T>, load: () => T) ` +
+    `=> x.getOrSet('k', load, { ttlMsOf: (v) => v.id });`,
+  `<T,>(x: client.Cashe, o: client.NamespaceOptions<T>): client.Namespace<T> ` +
+    `=> x.namespace('n', o);`,
 ];
 
 export const inferredUses = [...loaderWrappers(), ...namespaceWrappers(), ...callbacks];

@@ -12,7 +12,7 @@ interface TypeInfo {
   readonly kind?: ColumnKind;
 }
 
-export interface VocabularyData {
+interface VocabularyData {
   readonly path: readonly string[];
   readonly functions: readonly [name: string, isTrusted: boolean][];
   readonly operators: readonly [name: string, isTrusted: boolean][];

@@ -1,6 +1,5 @@
 // Overfills near caches with values of many shapes, and prints as JSON the memory that closing each
 // cache frees, as a multiple of its limit. It needs --expose-gc.
-import { setImmediate } from 'node:timers/promises';
 import { nearCache } from '@cashe/client';
 import { TestCluster } from '@cashe/testing';
 
@@ -41,7 +40,7 @@ const views = {
 };
 
 async function usedBytes() {
-  await setImmediate();
+  await new Promise(setImmediate);
   globalThis.gc();
   const { arrayBuffers, heapUsed } = process.memoryUsage();
   return heapUsed + arrayBuffers;

@@ -7,7 +7,9 @@ export const loaderMutants: readonly Mutant[] = [
     breaks: 'a batch runs its loader again for the keys that a shared load did not bring',
     test: 'runs once for a call, which fails only',
     find: 'if (this.#own !== undefined) return Number.POSITIVE_INFINITY;',
-    put: 'if ([...this.#misses.keys()].some((key) => this.#loadsOf(key).includes(this.#own!))) return Infinity;',
+    put:
+      'if ([...this.#misses.keys()].some((key) => this.#loadsOf(key).includes(this.#own!))) ' +
+      'return Infinity;',
     also: { find: '|| !shared?.isSureToServe(this.call)', put: '' },
   },
   {

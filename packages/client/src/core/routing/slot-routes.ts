@@ -111,7 +111,7 @@ export class SlotRoutes {
     return epochsAgree(epochs) ? owners : undefined;
   }
 
-  /** Returns the packed map in which each slot has the one group that claims it, if there is one. */
+  /** Returns the packed map in which each slot has the one group that claims it, if any. */
   #combine(ownedSlots: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined {
     const maps = [...ownedSlots].map(([group, slots]): { group: number; map: SlotMap } => {
       return { group, map: slots.length === 0 ? this.initialOwners : unpackSlots(slots) };

@@ -5,7 +5,7 @@ import type { Deployment } from './deployment.js';
 import type { Instance } from './instance.js';
 import type { Invalidate } from './invalidations.js';
 
-/** Timers round to whole milliseconds, and the SDK looks at its requests' deadlines periodically. */
+/** Timers round to whole milliseconds, and the SDK checks its requests' deadlines periodically. */
 const EARLY_MS = 2;
 const LATE_MS = 150;
 /** After a fault, a client may need this long to reconnect, and an abandoned lock to expire. */
@@ -166,7 +166,8 @@ export class LoadAudit {
 }
 
 export function describeQuery({ beganMs, call, endedMs, ids }: Query): string {
-  return `query of ${ids} from ${beganMs.toFixed(1)} to ${endedMs.toFixed(1)} by ${describeCall(call)}`;
+  const time = `from ${beganMs.toFixed(1)} to ${endedMs.toFixed(1)}`;
+  return `query of ${ids} ${time} by ${describeCall(call)}`;
 }
 
 function describeCall({ cancel, instance, options, ...plan }: Call): string {

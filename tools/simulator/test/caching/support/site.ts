@@ -140,7 +140,7 @@ export class Site {
     await Promise.all(places.map((place) => this.#read(server, place, this.#nowMs)));
   }
 
-  /** Reads all results while an invalidation has reached some shards, but not those of this node. */
+  /** Reads all results while an invalidation has reached some shards, but not this node's. */
   async updateUnevenly(endpoint: string): Promise<void> {
     const [reader, writer] = [0, 1 + this.#random.below(2)];
     await this.#readAll(reader);
