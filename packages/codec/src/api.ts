@@ -15,6 +15,8 @@ export {
   type NearSync,
   nearRead,
   nearSync,
+  sourceIn,
+  sourceTag,
 } from './ops/cache-read.js';
 export type { ClearPage } from './ops/clear.js';
 export { COUNT_MAX, COUNT_MIN, type Count } from './ops/counter.js';
@@ -42,7 +44,6 @@ export {
   tagged,
 } from './ops/ops.js';
 export type { RangeInput } from './ops/scan.js';
-export { sourceIn, sourceTag } from './ops/source-tags.js';
 export { withoutStalePeriod, withStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,

@@ -379,6 +379,8 @@ export {
   type NearChange,
   type NearState,
   type NearSync,
+  sourceIn,
+  sourceTag,
 } from './ops/cache-read.js';
 export type {
   ClearPage,
@@ -506,7 +508,6 @@ export {
   type ScanRange,
 } from './ops/scan.js';
 export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
-export { sourceIn, sourceTag } from './ops/source-tags.js';
 export { stalePeriodOf, withoutStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,
