@@ -3,9 +3,12 @@
  * file takes that name over, so a killed writer's data is freed, and a running one cannot commit.
  */
 import { renameSync, rmSync, type Stats, statSync } from 'node:fs';
-import { type FileHandle, open, readlink, rm, stat } from 'node:fs/promises';
+import { type FileHandle, open, readlink, realpath, rm, stat } from 'node:fs/promises';
+import { dirname, isAbsolute } from 'node:path';
 
-const DESCRIPTOR = /^(\/dev\/|\/proc\/self\/)?fd\/\d+$/;
+const DESCRIPTORS = /^(\/dev\/|\/proc\/.+\/)?fd$/;
+/** The same limit as in Linux. */
+const LINKS_MAX = 40;
 
 export class PartialFile {
   readonly #file: string;
@@ -19,14 +22,16 @@ export class PartialFile {
     this.#inode = inode;
   }
 
-  static async create(file: string): Promise<PartialFile> {
-    const existing = await stat(file).catch(() => undefined);
+  /** If `path` is a symbolic link, it stays, and its target is written. */
+  static async create(path: string): Promise<PartialFile> {
+    // This also fails if the kernel forbids following a link, such as another user's in /tmp.
+    const existing = await stat(path).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+      return undefined;
+    });
     // Renaming would fail on a directory, and would replace a device or a pipe.
-    if (existing?.isFile() === false) throw new Error(`${file} is ${kindOf(existing)}`);
-    // If the stream goes to a file, /dev/stdout passes for one, and would be replaced.
-    if (DESCRIPTOR.test(await readlink(file).catch(() => ''))) {
-      throw new Error(`${file} is a stream of this process`);
-    }
+    if (existing?.isFile() === false) throw new Error(`${path} is ${kindOf(existing)}`);
+    const file = await targetOf(path);
     await rm(`${file}.partial`, { force: true });
     const handle = await open(`${file}.partial`, 'wx+', 0o600);
     return new PartialFile(file, handle, (await handle.stat({ bigint: true })).ino);
@@ -35,7 +40,7 @@ export class PartialFile {
   /** Creates a file that has no name, so that nothing is left behind. It cannot be committed. */
   static async unnamed(file: string): Promise<PartialFile> {
     const created = await PartialFile.create(file);
-    await rm(`${file}.partial`);
+    await rm(`${created.#file}.partial`);
     return created;
   }
 
@@ -92,6 +97,23 @@ export class PartialFile {
     const named = statSync(`${this.#file}.partial`, { bigint: true, throwIfNoEntry: false });
     return named?.ino === this.#inode;
   }
+}
+
+/** Unlike `realpath`, this also follows a link to a file that does not exist yet. */
+async function targetOf(path: string): Promise<string> {
+  let file = path;
+  for (let count = 0; count <= LINKS_MAX; count++) {
+    const target = await readlink(file).catch(() => undefined);
+    if (target === undefined) return file;
+    // If the stream goes to a file, /dev/stdout passes for one, which would be replaced.
+    const directory = await realpath(dirname(file));
+    if (DESCRIPTORS.test(directory) || DESCRIPTORS.test(dirname(target))) {
+      throw new Error(`${path} is a stream of this process`);
+    }
+    // `join` would misread a `..` that follows a linked directory.
+    file = isAbsolute(target) ? target : `${directory}/${target}`;
+  }
+  throw new Error(`${path} leads through more than ${LINKS_MAX} symbolic links`);
 }
 
 export function kindOf(stats: Stats): string {

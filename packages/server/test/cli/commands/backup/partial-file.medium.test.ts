@@ -34,6 +34,23 @@ it('commits only the later of two overlapping writers, with only its own bytes',
   expect(readFileSync(file, 'utf8')).toBe('later');
 }, 60_000);
 
+it('writes the target of a chain of links, whether or not it exists', async () => {
+  const [outer, inner] = [join(directory, 'outer'), join(directory, 'inner')];
+  symlinkSync(inner, outer);
+  symlinkSync('cache.backup', inner);
+  for (const text of ['created', 'replaced']) {
+    const partial = await PartialFile.create(outer);
+    await partial.append(Buffer.from(text));
+    await partial.commit();
+    expect(readFileSync(file, 'utf8')).toBe(text);
+  }
+}, 60_000);
+
+it('rejects a loop of links', async () => {
+  symlinkSync(file, file);
+  await expect(PartialFile.create(file)).rejects.toMatchObject({ code: 'ELOOP' });
+});
+
 it('does not replace a link like /dev/stdout whose stream goes to a file', async () => {
   const [stream, link] = [openSync(file, 'w'), join(directory, 'stdout')];
   symlinkSync(`/dev/fd/${stream}`, link);
