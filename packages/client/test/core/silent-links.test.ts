@@ -31,6 +31,18 @@ function cluster(size: number) {
   return { harness, nodes, openLinks, balance, expectServed };
 }
 
+it('connects past several hung nodes at one address before any call is made', () => {
+  const { harness, nodes, openLinks, balance } = cluster(2);
+  nodes[0].isSilent = true;
+  balance([...Array(4).fill(nodes[0]), nodes[1]]);
+  let isReady = false;
+  harness.core.onceReady(() => (isReady = true));
+  harness.time.advance(3_000);
+  expect(isReady).toBe(true);
+  harness.time.advance(10_000);
+  expect(openLinks()).toHaveLength(1);
+});
+
 describe('a call behind a load balancer', () => {
   it('survives a hung node, even if the balancer chooses it again', () => {
     const inputs = [fc.nat(3), fc.nat(6_000), fc.boolean()] as const;

@@ -310,7 +310,10 @@ class ClientCore implements Core {
 
   onceReady(run: () => void): () => void {
     if (this.#links.ready.length > 0) run();
-    else this.#onReady.add(run);
+    else {
+      this.#onReady.add(run);
+      this.#sweeper.start();
+    }
     return () => this.#onReady.delete(run);
   }
 
@@ -617,9 +620,11 @@ class ClientCore implements Core {
     this.#lanes.sweep(nowMs, hasAborted, (call) => this.#expireUnrouted(call));
     this.#roomWaiters.expire(nowMs);
     this.#circuits.look(nowMs);
-    const hasSpares = this.#links.sweep(nowMs, this.#ledger.openOps > 0);
+    const isAwaited = this.#onReady.size > 0;
+    const hasSpares = this.#links.sweep(nowMs, this.#ledger.openOps > 0 || isAwaited);
     this.#maybeFinishClose();
-    if (this.#ledger.openOps > 0 || this.#hasAborted || hasSpares) this.#sweeper.start();
+    if (this.#ledger.openOps > 0 || this.#hasAborted || hasSpares || isAwaited)
+      this.#sweeper.start();
   }
 
   #expireUnrouted(call: OpCall): void {
