@@ -9,7 +9,7 @@ import {
 } from '@cashe/codec';
 import { commands, waitPlanOf } from '@cashe/commands';
 import { realClock } from '../../system/real-time.js';
-import { type BlockingCommands, mayBlock } from '../shared/commands/blocking.js';
+import { type BlockedCall, type BlockingCommands, mayBlock } from '../shared/commands/blocking.js';
 import type { ConnectionCommand, Responder } from './client.js';
 import type { Connection } from './connection.js';
 import { isOutageError } from './outages.js';
@@ -30,7 +30,7 @@ export function blockingCommands(blocking: BlockingCommands): ConnectionCommand<
       syntax,
       arity,
       applies: mayBlock,
-      run: (client, args) => (responder) => block(blocking, client, args, responder),
+      run: (client, args) => (responder) => block(blocking, client, args.map(detached), responder),
     }));
 }
 
@@ -40,37 +40,52 @@ function block(
   args: CommandArgs,
   responder: Responder,
 ): void {
-  const removeHook = client.onClose(() => call.cancel());
-  client.unblock = (withError) => call.unblock(withError ? UNBLOCKED : undefined);
+  const { outageMode, outages } = client.port;
+  const timeoutMs = waitPlanOf(args)?.timeoutMs || Infinity;
+  // ioredis resends the command after every reconnect, so only a reply can end its call.
+  const needsReply = timeoutMs < Infinity && isIoredis(client) && outageMode !== 'disconnect';
+  const startedMs = (needsReply ? outages.waitedSinceMs(client, args) : null) ?? realClock.nowMs();
+  /** The first attempt can fail before this is set. */
+  let call: BlockedCall | undefined;
+  const removeHook = client.onClose(() => {
+    if (needsReply) outages.noteInterruptedWait(client, args, startedMs);
+    call?.cancel();
+  });
+  client.unblock = (withError) => call?.unblock(withError ? UNBLOCKED : undefined) === true;
   client.isWorker = true;
   // After its first reply, the blocked command repeats failed attempts by itself.
-  let resendsLeft = RESENDS_MAX;
-  const startedMs = realClock.nowMs();
+  let resendsLeft = needsReply ? timeoutMs / RESEND_DELAY_MS : RESENDS_MAX;
   // A client gives up soon after the timeout, and a later pop would take an element for nobody.
-  const isOverdue = (sinceMs: number = startedMs): boolean =>
-    realClock.nowMs() + RESEND_DELAY_MS - sinceMs > (waitPlanOf(args)?.timeoutMs || Infinity);
-  // ioredis resends the command after every reconnect, so only a reply can end its call.
-  const timesOut = (error: Bytes): boolean =>
-    error.startsWith('-TRYAGAIN') &&
-    isIoredis(client) &&
-    client.port.outageMode !== 'disconnect' &&
-    isOverdue(Math.min(startedMs, client.port.outages.droppedMs(client)));
+  const isOverdue = (): boolean => realClock.nowMs() + RESEND_DELAY_MS - startedMs > timeoutMs;
   /** The last attempt's error, if an idle worker must not see it. */
   let withheld: Bytes | undefined;
-  const call = blocking.run({
+  const finish = (reply: Bytes): void => {
+    removeHook();
+    client.unblock = undefined;
+    if (reply === withheld) client.withhold(reply);
+    responder.replyEncoded(reply === withheld ? '' : reply);
+  };
+  call = blocking.run({
     origin: client.origin,
     database: client.database,
     protocol: client.protocol,
-    args: args.map(detached),
+    args,
     execute: (unit, done, mayPop) => {
       // A pop that outlasts its deadline may still commit, and its element would reach nobody.
       const send = (): void => client.execute(unit.commands, onReply, mayPop);
       const onReply = (reply: Bytes): void => {
-        const isHidden =
-          isOutageError(reply) && !client.port.outages.isLoading && !isClusterClient(client);
         const hasNotRun = reply.startsWith('-TRYAGAIN');
+        // If the resent command timed out, its null would hide that this attempt may have popped.
+        const mayHide = (hasNotRun || !needsReply) && !outages.isLoading;
+        const isHidden = mayHide && isOutageError(reply) && !isClusterClient(client);
         withheld = isHidden ? reply : undefined;
-        if (isHidden && hasNotRun && !client.isClosing && !isOverdue() && resendsLeft-- > 0) {
+        const isLate = isOverdue();
+        if (isHidden && needsReply && isLate) {
+          call?.cancel();
+          finish(encodeReply(NULL_ARRAY, client.protocol));
+          return;
+        }
+        if (isHidden && hasNotRun && !client.isClosing && !isLate && resendsLeft-- > 0) {
           const resend = (): void => (client.isClosing ? onReply(reply) : send());
           setTimeout(client.guarded<void>(resend), RESEND_DELAY_MS);
           return;
@@ -80,15 +95,6 @@ function block(
       };
       send();
     },
-    done: (reply) => {
-      removeHook();
-      client.unblock = undefined;
-      if (reply !== withheld) responder.replyEncoded(reply);
-      else if (timesOut(reply)) responder.replyEncoded(encodeReply(NULL_ARRAY, client.protocol));
-      else {
-        client.withhold(reply);
-        responder.replyEncoded('');
-      }
-    },
+    done: finish,
   });
 }

@@ -39,14 +39,15 @@ export function noteKey({ libraryName, origin }: NotedClient, ...subject: Bytes[
 export class ClientSet {
   readonly #addedMs = new Map<string, number>();
 
-  add(client: NotedClient): void {
-    const [times, key] = [this.#addedMs, noteKey(client)];
-    if (!times.has(key)) times.set(key, realClock.nowMs());
+  add(client: NotedClient, subject: readonly Bytes[] = [], atMs: number = realClock.nowMs()): void {
+    const [times, key] = [this.#addedMs, noteKey(client, subject.join(' '))];
+    if (!times.has(key)) times.set(key, atMs);
     if (times.size > NOTES_MAX) times.delete(times.keys().next().value!);
   }
 
-  addedMs(client: NotedClient): number | undefined {
-    return this.#addedMs.size === 0 ? undefined : this.#addedMs.get(noteKey(client));
+  addedMs(client: NotedClient, subject: readonly Bytes[] = []): number | undefined {
+    if (this.#addedMs.size === 0) return undefined;
+    return this.#addedMs.get(noteKey(client, subject.join(' ')));
   }
 
   clear(): void {

@@ -2,7 +2,7 @@
  * A standalone Redis never replies TRYAGAIN or UNKNOWN, so some applications exit on them, although
  * they survive LOADING and a closed connection. See docs/internals/commands.md#outages.
  */
-import type { Bytes } from '@cashe/codec';
+import type { Bytes, CommandArgs } from '@cashe/codec';
 import type { Calls, Logger } from '@cashe/host';
 import { realClock } from '../../system/real-time.js';
 import { ClientSet, type NotedClient } from './client-notes.js';
@@ -20,6 +20,8 @@ export class Outages {
   readonly #log: Logger;
   /** The clients that have used a blocking command and were disconnected in the current outage. */
   readonly #workers = new ClientSet();
+  /** When their interrupted blocking commands began. */
+  readonly #waits = new ClientSet();
   #hasServed = false;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
@@ -38,16 +40,21 @@ export class Outages {
     if (!this.#calls.serving()) return;
     this.#hasServed = true;
     this.#workers.clear();
+    this.#waits.clear();
   }
 
   /** Whether the client should stay in its loop of reconnects, because its setup would fail. */
   mustWait(client: NotedClient & { readonly openedMs: number }): boolean {
-    return !this.#hasServed || client.openedMs >= this.droppedMs(client);
+    return !this.#hasServed || client.openedMs >= (this.#workers.addedMs(client) ?? Infinity);
   }
 
-  /** When this outage first closed a connection of that worker, or else Infinity. */
-  droppedMs(client: NotedClient): number {
-    return this.#workers.addedMs(client) ?? Infinity;
+  /** When the client first sent this command, if the current outage has interrupted it. */
+  waitedSinceMs(client: NotedClient, args: CommandArgs): number | undefined {
+    return this.#waits.addedMs(client, args);
+  }
+
+  noteInterruptedWait(client: NotedClient, args: CommandArgs, startedMs: number): void {
+    if (!this.#calls.serving()) this.#waits.add(client, args, startedMs);
   }
 
   noteDroppedWorker(client: NotedClient): void {

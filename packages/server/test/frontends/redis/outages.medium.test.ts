@@ -103,7 +103,8 @@ it('starts no pop after the timeout of its command, when the client may have lef
 it.each([
   ['ioredis', {}, 'notCommitted', [null, '+OK']],
   ['', { assumedLibrary: 'ioredis' }, 'notCommitted', [null, '+OK']],
-  ['ioredis', {}, 'unknown', []],
+  ['ioredis', {}, 'unknown', [expect.stringMatching(/^-UNKNOWN/), '+OK']],
+  ['redis-py', {}, 'unknown', []],
   ['ioredis', disconnect, 'notCommitted', []],
   ['redis-py', {}, 'notCommitted', []],
 ])(
@@ -116,23 +117,33 @@ it.each([
   },
 );
 
-it('counts the time before a reconnect of ioredis towards the timeout of its pop', async () => {
-  await start({ limits: { isolationMs: Infinity } });
-  leader.setServing(false);
-  const pop = async (timeout: number, failures: number, outcome?: string) => {
-    const replies = untilClosed([`BLPOP a ${timeout}`], await named('ioredis'));
-    for (let count = 0; count < failures; count++) await fail(outcome);
-    return replies;
-  };
-  expect(await pop(600, 1, 'unknown')).toEqual([]);
-  const nowMs = realClock.nowMs.bind(realClock);
-  const clock = jest.spyOn(realClock, 'nowMs').mockImplementation(() => nowMs() + 600_000);
-  try {
-    expect([await pop(600, 17), await pop(6000, 17)]).toEqual([[null, '+OK'], []]);
-  } finally {
-    clock.mockRestore();
-  }
-});
+it.each(['BLPOP a 600', 'XREAD BLOCK 600000 STREAMS a $'])(
+  'counts the time before a reconnect of ioredis towards the timeout of %s',
+  async (line) => {
+    await start({ limits: { isolationMs: Infinity } });
+    leader.setServing(false);
+    const nowMs = realClock.nowMs.bind(realClock);
+    let skippedMs = 0;
+    const clock = jest.spyOn(realClock, 'nowMs').mockImplementation(() => nowMs() + skippedMs);
+    const interrupt = async (sent: string) => {
+      const client = await named('ioredis');
+      const id = await client.call('CLIENT', 'ID');
+      const replies = untilClosed([sent], client);
+      const attempt = await leader.next();
+      skippedMs += 300_000;
+      await leader.connect().call('CLIENT', 'KILL', 'ID', `${id}`);
+      attempt.fail('DEADLINE_EXCEEDED', 'notCommitted');
+      return replies;
+    };
+    try {
+      expect(await interrupt(line)).toEqual([]);
+      expect(await interrupt(line)).toEqual([null]);
+      expect(await interrupt('BLPOP other 600')).toEqual([]);
+    } finally {
+      clock.mockRestore();
+    }
+  },
+);
 
 it.each([
   ['SET unacked_mutex token NX PX 300000', true],
