@@ -2,15 +2,15 @@
 import { Session } from 'node:inspector/promises';
 import { tmpdir } from 'node:os';
 import { checkoutAt } from '../common/checkout.js';
-import { type MissCase, measureMisses } from './misses.js';
-import { withCachedFunction, withNamespace } from './sdk-instances.js';
 import { listOf, parseCommand, runCommand, say, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { markdownTable } from '../common/table.js';
 import { Delays } from '../delays/delays.js';
 import { profile } from '../rounds/profile.js';
 import { CaseRun, header } from './case-run.js';
+import { type MissCase, measureMisses } from './misses.js';
 import { checkPeersInstalled, withBentocache, withIoredis, withNodeRedis } from './peers.js';
+import { withCachedFunction, withNamespace } from './sdk-instances.js';
 import { type Servers, startCashe, startRedis } from './servers.js';
 import { type Instance, type Rates, Workload } from './workload.js';
 

@@ -2,6 +2,7 @@
 // as their call, scope or bound. `CACHING_SEEDS=100` searches further from `TEST_SEED`.
 import { describe, expect, it } from '@jest/globals';
 import type { Swarm } from '../../src/run/swarm.js';
+import { Deployment } from './support/deployment.js';
 import {
   type Fault,
   failover,
@@ -11,9 +12,8 @@ import {
   splitOrMerge,
   transfer,
 } from './support/faults.js';
-import { seeds } from './support/seeds.js';
-import { Deployment } from './support/deployment.js';
 import type { Instance } from './support/instance.js';
+import { seeds } from './support/seeds.js';
 import { Shop } from './support/shop.js';
 
 const cases: [string, Partial<Swarm>, Fault[]][] = [
