@@ -75,12 +75,10 @@ function block(
       const send = (): void => client.execute(unit.commands, onReply, mayPop);
       const onReply = (reply: Bytes): void => {
         const hasNotRun = reply.startsWith('-TRYAGAIN');
-        // If the resent command timed out, its null would hide that this attempt may have popped.
-        const mayHide = (hasNotRun || !needsReply) && !outages.isLoading;
-        const isHidden = mayHide && isOutageError(reply) && !isClusterClient(client);
+        const isHidden = isOutageError(reply) && !outages.isLoading && !isClusterClient(client);
         withheld = isHidden ? reply : undefined;
         const isLate = isOverdue();
-        if (isHidden && needsReply && isLate) {
+        if (isHidden && hasNotRun && needsReply && isLate) {
           call?.cancel();
           finish(encodeReply(NULL_ARRAY, client.protocol));
           return;

@@ -103,7 +103,7 @@ it('starts no pop after the timeout of its command, when the client may have lef
 it.each([
   ['ioredis', {}, 'notCommitted', [null, '+OK']],
   ['', { assumedLibrary: 'ioredis' }, 'notCommitted', [null, '+OK']],
-  ['ioredis', {}, 'unknown', [expect.stringMatching(/^-UNKNOWN/), '+OK']],
+  ['ioredis', {}, 'unknown', []],
   ['redis-py', {}, 'unknown', []],
   ['ioredis', disconnect, 'notCommitted', []],
   ['redis-py', {}, 'notCommitted', []],
