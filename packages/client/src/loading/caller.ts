@@ -137,8 +137,10 @@ export class Caller<T> {
     const timeoutMs = this.#deadlineMs - this.#beganMs;
     const queryMs = this.#loads.of(key)?.queryMs;
     const spareMs = timeoutMs - (queryMs ?? 0.75 * timeoutMs);
-    const overdueMs = this.#queriesOf(key).at(-1)!.queryBeganMs + (queryMs ?? 0) + OVERDUE_MS_MAX;
-    return spareMs > 0 ? Math.min(this.#beganMs + 0.75 * spareMs, overdueMs) : overdueMs;
+    const { limitMs, queryBeganMs } = this.#queriesOf(key).at(-1)!;
+    const overdueMs = queryBeganMs + (queryMs ?? 0) + OVERDUE_MS_MAX;
+    if (spareMs <= 0) return overdueMs;
+    return Math.min(this.#beganMs + 0.75 * spareMs, overdueMs, queryBeganMs + limitMs);
   }
 
   /**

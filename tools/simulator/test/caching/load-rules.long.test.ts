@@ -222,3 +222,13 @@ describe.each(seeds(4))('with seed %i, the loader', (seed) => {
   it('replaces a query that has outlasted its time', () => run(seed, 2, callsAfterAHang));
   it('gives fresh values in time to calls that fail open', () => run(seed, 1, callsInAnOutage));
 });
+
+it('lets no call of an outage wait for a query whose time is up', () =>
+  run(1, 1, async (deployment, audit) => {
+    const instance = deployment.instances[0]!;
+    const options = { failOpen: true, timeoutMs: 100, loadTimeoutMs: 1_000 };
+    cutOff(deployment, instance);
+    for (const queryMs of [Infinity, 10, 500])
+      await audit.call({ instance, ids: ['a'], queryMs, options });
+    expect(audit.counts).toEqual({ failures: 1, values: 2 });
+  }));

@@ -10,6 +10,10 @@ const EARLY_MS = 2;
 const LATE_MS = 150;
 /** After a fault, a client may need this long to reconnect, and an abandoned lock to expire. */
 const RECOVERY_MS = 2_500;
+/** A query never counts as hung before this. */
+const SHARED_MS_MIN = 1_000;
+/** The time that a query has under the cluster lock, unless its call has `loadTimeoutMs`. */
+const LOCKED_MS = 60_000;
 
 export interface CallPlan {
   readonly instance: Instance;
@@ -137,7 +141,7 @@ export class LoadAudit {
     if (call.cancel?.signal.aborted) return true;
     const queries = this.#queriesDuring(call);
     if (!(error instanceof CasheError)) return queries.some((query) => query.error === error);
-    const { failOpen, lock, timeoutMs } = call.options;
+    const { failOpen, timeoutMs } = call.options;
     const elapsedMs = this.#nowMs - call.beganMs + EARLY_MS;
     if (!failOpen && this.#faults.some(({ endedMs }) => endedMs >= call.beganMs)) {
       if (error.code === 'UNAVAILABLE') return true;
@@ -145,9 +149,12 @@ export class LoadAudit {
     }
     if (error.code !== 'DEADLINE_EXCEEDED' || elapsedMs < call.limitMs) return false;
     // Only a slow query explains a timeout, and not one that had timed out before this call began.
-    return queries.some(({ beganMs, call: { instance, limitMs, queryMs } }) => {
-      const isShared = instance === call.instance || lock !== undefined;
-      return isShared && queryMs > call.limitMs / 4 && beganMs + limitMs >= call.beganMs;
+    return queries.some(({ beganMs, call: { instance, limitMs, options, queryMs } }) => {
+      // A call without the lock may share a load of its process that waits for the lock.
+      const isShared = instance === call.instance || options.lock !== undefined;
+      const sharedMs =
+        options.lock && !options.loadTimeoutMs ? LOCKED_MS : Math.max(limitMs, SHARED_MS_MIN);
+      return isShared && queryMs > call.limitMs / 4 && beganMs + sharedMs >= call.beganMs;
     });
   }
 
@@ -159,7 +166,7 @@ export class LoadAudit {
   }
 
   #report(call: Call, problem: string): void {
-    const queries = this.#queriesDuring(call).slice(-6).map(describeQuery);
+    const queries = this.#queriesDuring(call).map(describeQuery);
     const summary = `at ${this.#nowMs.toFixed(1)} a call ${problem}: ${describeCall(call)}`;
     this.violations.push([summary, ...queries].join('\n  '));
   }
