@@ -205,6 +205,8 @@ export class Load {
     } finally {
       cancel?.();
       this.#phase = 'storing';
+      // The next query must not wait for the store, which can hang in an outage.
+      for (const key of keys) this.#loads.wakeWaiters(key);
       const queryMs = time.nowMs() - this.#began.ms;
       // A cancelled query shows nothing about the next one.
       for (const key of this.#owner.options.signal?.aborted ? [] : keys) {

@@ -232,3 +232,14 @@ it('lets no call of an outage wait for a query whose time is up', () =>
       await audit.call({ instance, ids: ['a'], queryMs, options });
     expect(audit.counts).toEqual({ failures: 1, values: 2 });
   }));
+
+it('starts the next query of an outage when the last has ended, although its store hangs', () =>
+  run(1, 1, async (deployment, audit) => {
+    const options = { failOpen: true, timeoutMs: 100, loadTimeoutMs: 5_000 };
+    const call = { instance: deployment.instances[0]!, ids: ['a'], queryMs: 300, options };
+    const first = audit.call({ ...call, options: { ...options, timeoutMs: 2_000 } });
+    await deployment.until(() => audit.queries.length > 0);
+    cutOff(deployment, call.instance);
+    await Promise.all([first, audit.call(call)]);
+    expect(audit.queries[1]!.beganMs).toBeCloseTo(audit.queries[0]!.endedMs, 0);
+  }));
