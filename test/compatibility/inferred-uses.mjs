@@ -65,11 +65,13 @@ const callbacks = [
     `=> x.namespace('n', { codec, ttlMsOf: (v) => v.id });`,
   `<R extends string,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<R>) ` +
     `=> x.getOrSet('k', load, o);`,
-  `<R extends client.Loaded,>(x: client.Cashe, load: () => R, o: client.LoadedTtl<NonNullable<R>>) ` +
+  `<R extends client.Loaded,>(x: client.Cashe, load: () => R, ` +
+    `o: client.LoadedTtl<NonNullable<R>>) ` +
     `=> x.getOrSet('k', load, o);`,
   `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: client.LoadedTtl<T>) ` +
     `=> x.getOrSet('k', load, o);`,
-  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, o: Parameters<typeof x.getOrSet>[2]): Promise<T> ` +
+  `<T,>(x: client.Namespace<T>, load: () => Promise<T>, ` +
+    `o: Parameters<typeof x.getOrSet>[2]): Promise<T> ` +
     `=> x.getOrSet('k', load, o);`,
   `<T,>(x: client.Namespace<T>, load: () => Promise<T>, ttl: (v: T) => number) ` +
     `=> x.getOrSet('k', load, { ttlMsOf: (v) => ttl(v) });`,
