@@ -148,11 +148,16 @@ export class Caller<T> {
    * doubles with each running query, because the database may only be slow.
    */
   #hungMs(key: string, load: Load): number {
+    if (!load.isQuerying) {
+      // Only the store can confirm the result, and it gets half of the call's remaining time.
+      const endedMs = load.queryBeganMs + (this.#loads.of(key)?.queryMs ?? 0);
+      return (Math.max(endedMs, this.#beganMs) + this.#deadlineMs) / 2;
+    }
     const timeoutMs = this.#deadlineMs - this.#beganMs;
     const limitMs = Math.max(load.limitMs, Math.min(timeoutMs, SHARED_MS_MAX));
     const hungMs = load.queryBeganMs + limitMs * 2 ** (this.#queriesOf(key).length - 1);
     const hasTime = hungMs < this.#deadlineMs - timeoutMs / 4;
-    return load.isQuerying && hasTime ? hungMs : Number.POSITIVE_INFINITY;
+    return hasTime ? hungMs : Number.POSITIVE_INFINITY;
   }
 
   /** Takes the outcome if it is current for this call. */

@@ -44,8 +44,8 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'hung-load-shared',
     breaks: 'calls wait for a query that has outlasted its time',
     test: 'replaces a query that has outlasted',
-    find: 'load.isQuerying && hasTime',
-    put: 'false',
+    find: 'hasTime ? hungMs',
+    put: 'false ? hungMs',
   },
   {
     name: 'hung-load-keeps-lock',

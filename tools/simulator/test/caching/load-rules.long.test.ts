@@ -243,3 +243,15 @@ it('starts the next query of an outage when the last has ended, although its sto
     await Promise.all([first, audit.call(call)]);
     expect(audit.queries[1]!.beganMs).toBeCloseTo(audit.queries[0]!.endedMs, 0);
   }));
+
+it('lets a call load for itself if the store that would confirm a shared result hangs', () =>
+  run(1, 1, async (deployment, audit) => {
+    const options = { failOpen: true, timeoutMs: 1_000 };
+    const instance = deployment.instances[0]!;
+    const call = () =>
+      audit.call({ instance, ids: ['a'], queryMs: 100, hasLateTags: true, options });
+    const calls = [call(), deployment.sleep(30).then(call)];
+    await deployment.sleep(60);
+    cutOff(deployment, instance);
+    await Promise.all(calls);
+  }));
