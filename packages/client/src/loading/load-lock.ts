@@ -32,7 +32,7 @@ const LOCK_HELD = 'another process holds the lock and is still loading the value
 export class LoadLock {
   readonly #client: LockClient;
   readonly #time: Time;
-  readonly #signal: AbortSignal | undefined;
+  readonly #call: LoadCall<unknown>;
   /** It has the slot of the key, so that a tag's invalidation removes both atomically. */
   readonly #lockKey: string;
   readonly #claim: Parameters<typeof tryToAcquire>[2];
@@ -56,7 +56,7 @@ export class LoadLock {
     const { lockTtlMs, signal } = call.options;
     this.#client = locks;
     this.#time = time;
-    this.#signal = signal;
+    this.#call = call;
     this.#lockKey = `loading:${hashTag(key) === key ? `{${key}}` : key}`;
     this.#hasToken = found.token !== undefined;
     this.#beganMs = time.nowMs();
@@ -91,18 +91,23 @@ export class LoadLock {
       if (isLockQuotaError(error)) this.#blockedBy = error.message;
       throw error;
     }
-    const mayLoad = this.#lock !== undefined || (await this.#hasNoValue());
+    const mayLoad = this.#lock !== undefined || (await this.#hasNoValue(deadlineMs));
     this.#blockedBy = mayLoad ? undefined : LOCK_HELD;
     // Leave the queue before loading, so that the next local waiter is woken when the lock is free.
     if (mayLoad) this.#waiter.end();
     return mayLoad;
   }
 
-  async #hasNoValue(): Promise<boolean> {
-    const options = { as: 'string', failOpen: true } as const;
-    // The mark is only a hint, which a role may not be allowed to read.
-    const read = this.#client.getEntry(`${this.#lockKey}:no-value`, options);
-    return read.then(Boolean, () => false);
+  async #hasNoValue(deadlineMs: number): Promise<boolean> {
+    const timeoutMs = Math.max(1, deadlineMs - this.#time.nowMs());
+    const options = { as: 'string', failOpen: false, timeoutMs } as const;
+    try {
+      return (await this.#client.getEntry(`${this.#lockKey}:no-value`, options)) !== undefined;
+    } catch (error) {
+      if (this.#call.failsOpenOn(error)) throw error;
+      // The mark is only a hint, which a role may not be allowed to read.
+      return false;
+    }
   }
 
   /**
@@ -123,7 +128,7 @@ export class LoadLock {
     // No event reports that the lock quota has room again.
     const delays = this.#blockedBy === LOCK_HELD ? this.#waiter : this.#delays;
     await delays.next(Math.ceil(Math.min(this.#leftMs, this.#timeoutMs / READS_MIN)));
-    return this.#leftMs > 0 && !this.#signal?.aborted;
+    return this.#leftMs > 0 && !this.#call.options.signal?.aborted;
   }
 
   /** Notifies the waiters that the load has found nothing that the cluster could store. */

@@ -223,6 +223,20 @@ describe.each(seeds(4))('with seed %i, the loader', (seed) => {
   it('gives fresh values in time to calls that fail open', () => run(seed, 1, callsInAnOutage));
 });
 
+it('lets a waiter for the cluster lock fail open, whichever of its requests is cut off', () =>
+  run(1, 1, async (deployment, audit) => {
+    const holder = deployment.instances[0]!;
+    await holder.cashe.lock('loading:{row:a}', { ttlMs: 60_000 });
+    const options = { failOpen: true, timeoutMs: 1_000, lock: 'cluster' } as const;
+    for (let afterMs = 0; afterMs < 12; afterMs += 0.5) {
+      const instance = await deployment.connect('leader');
+      const call = audit.call({ instance, ids: ['a'], queryMs: 10, options });
+      await deployment.sleep(afterMs);
+      cutOff(deployment, instance);
+      await call;
+    }
+  }));
+
 it('lets no call of an outage wait for a query whose time is up', () =>
   run(1, 1, async (deployment, audit) => {
     const instance = deployment.instances[0]!;
