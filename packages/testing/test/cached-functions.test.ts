@@ -137,6 +137,14 @@ it('keeps similar calls apart, but invalidates them together', async () => {
   expect(await all()).toEqual(['a,b en 2', 'b,a en 2', 'a,b de 2']);
 });
 
+it('invalidates the calls that map has made of a wrapped function', async () => {
+  let count = 0;
+  const wrapped = cashe.cached('wrapped', (..._args) => ++count);
+  await [9].map(wrapped)[0];
+  await wrapped.invalidate(9);
+  expect(await [9].map(wrapped)[0]).toBe(2);
+});
+
 it('warns if two functions have one name and version', () => {
   for (const run of [() => 1, () => 1]) cashe.cached('name', run);
   cashe.cached('name', () => 2, { version: 2 });

@@ -68,6 +68,14 @@ it('leaves the keys of a running load out of a batch', async () => {
   ]);
 });
 
+it('shares the error of a loaded value that cannot be decoded', async () => {
+  const rows = cashe.namespace('rows', { codec: { encode: String, decode: () => JSON.parse('') } });
+  const codes = await Promise.all(
+    [1, 2, 3].map(() => rows.getOrSet('k', () => 1).catch(({ code }) => code)),
+  );
+  expect([new Set(codes), rows.stats().loads]).toEqual([new Set(['INVALID_VALUE']), 1]);
+});
+
 it('loads missing and undecodable keys with one query', async () => {
   await cashe.set('rows:a', 'not JSON');
   const loadMany = jest.fn(byId);
@@ -197,6 +205,18 @@ describe('a stale period', () => {
     expect(await rates.getOrSet('k', () => 'early', { staleIfErrorMs: 600_000 })).toBe('old');
     await cluster.advance(1_001);
     expect(await rates.getOrSet('k', () => 'new')).toBe('new');
+  });
+
+  it('has refreshes, and their reports, after the signal of a call that has returned', async () => {
+    const onRefreshError = jest.fn();
+    const options = { ttlMs: 100, staleWhileRevalidateMs: 60_000, lock: 'cluster', onRefreshError };
+    await cashe.getOrSet('k', () => 'old', options);
+    await cluster.advance(100);
+    const request = new AbortController();
+    await cashe.getOrSet('k', () => Promise.reject('down'), { ...options, signal: request.signal });
+    request.abort();
+    await cluster.advance(0);
+    expect(onRefreshError.mock.calls).toEqual([['down', 'k']]);
   });
 
   it('ends when a refresh finds no row', async () => {

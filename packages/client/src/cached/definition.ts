@@ -1,4 +1,5 @@
 /** One cached function: its options, the names of its keys and tags, and its stored form. */
+import { isDeepStrictEqual } from 'node:util';
 import { nearRead, sourceIn } from '@cashe/codec/api';
 import { checkedTags } from '../api/set-entries.js';
 import { bytesOf } from '../api/values.js';
@@ -81,15 +82,7 @@ export class Definition<Args extends unknown[], Value> {
   }
 
   identify(given: Args): Identity<Args> {
-    // `ids.map(getProduct)` adds an index and the array, which would give each list its own keys.
-    const [item, index, list] = given;
-    const isMapped =
-      given.length === 3 &&
-      this.run.length === 1 &&
-      typeof index === 'number' &&
-      Array.isArray(list) &&
-      list[index] === item;
-    const args = isMapped ? ([item] as Args) : given;
+    const args = this.run.length === 1 && isMapped(given) ? ([given[0]] as Args) : given;
     const parts = this.#keyOf === undefined ? args : [this.#keyOf(...args)];
     if (this.#keyOf !== undefined && parts[0] === undefined)
       throw invalid('the key function must return a value');
@@ -108,7 +101,8 @@ export class Definition<Args extends unknown[], Value> {
       const count = some.findLastIndex((part) => part !== undefined) + 1;
       return `${this.name}:(${argumentKey(some.slice(0, count))})`;
     };
-    const { length } = this.run;
+    // A wrapper with a rest parameter does not show how many arguments the function takes.
+    const length = this.run.length || (isMapped(parts) ? 1 : 0);
     const hasOptional = length > 0 && parts.length > length;
     return hasOptional
       ? [...new Set([tagOf(parts.slice(0, length)), tagOf(parts)])]
@@ -116,12 +110,12 @@ export class Definition<Args extends unknown[], Value> {
   }
 
   /**
-   * The function runs after a read, by when the caller may have changed an argument. Returns
-   * undefined if there is no copy from before that.
+   * The caller may change an argument after the call, so the function gets copies. With a `key`
+   * function there are none, and this returns undefined if the key has changed.
    */
   originalArgs({ args, key, parts }: Identity<Args>): Args | undefined {
-    if (this.identify(args).key === key) return args;
-    return this.#keyOf === undefined ? (parts.map(copyOfArgument) as Args) : undefined;
+    if (this.#keyOf === undefined) return parts.map(copyOfArgument) as Args;
+    return this.identify(args).key === key ? args : undefined;
   }
 
   /** The value follows its first TTL and a space, so that `verify` can report its age. */
@@ -170,4 +164,11 @@ export class Definition<Args extends unknown[], Value> {
       reason: this.#reasons.get(key),
     };
   }
+}
+
+/** `ids.map(getProduct)` adds an index and the array, which `invalidate(id)` does not know. */
+function isMapped(args: readonly unknown[]): boolean {
+  const [item, index, list] = args;
+  if (args.length !== 3 || typeof index !== 'number' || !Array.isArray(list)) return false;
+  return isDeepStrictEqual(list[index], item);
 }

@@ -261,6 +261,10 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     return { ...result, bytes: undefined, unencoded: { value } };
   }
 
+  storeFailed(error: unknown): void {
+    this.#definition.noteReason(this.#identity.key, `its store failed: ${messageOf(error)}`);
+  }
+
   verification(): Verification {
     const [caching, definition] = [this.#caching, this.#definition];
     const copy = new Invocation(caching, definition, this.#identity, undefined);

@@ -85,6 +85,10 @@ export class Caller<T> {
     }
   }
 
+  waitsFor(key: string): boolean {
+    return this.#misses.has(key);
+  }
+
   wake(): void {
     this.#wake?.();
   }
@@ -110,7 +114,7 @@ export class Caller<T> {
     }
     if (startMs > nowMs) return startMs;
     const limits = { deadlineMs: this.#deadlineMs, isRefresh: this.#misses.size === 0 };
-    this.#own = new Load(this.#loads, this.call, keys, limits);
+    this.#own = new Load(this.#loads, this, keys, limits);
     void this.#own.run({ readsAgain: hasWaited, locks: !this.#isAlone });
     return Number.POSITIVE_INFINITY;
   }
@@ -174,19 +178,25 @@ export class Caller<T> {
     else if (outcome.waitsForStore?.(this.call)) {
       miss.unstored = outcome.result;
       miss.joined.add(load);
-    } else this.#take(key, outcome.result);
+    } else this.#take(key, load, outcome.result);
   }
 
-  #take(key: string, result: Result): void {
+  #take(key: string, load: Load, result: Result): void {
     const answer = this.call.decoded(key, result);
     // Another caller's codec may differ from this one's.
-    if (answer.status === 'rejected' && this.#own === undefined) this.#goAlone();
+    const mayLoad = answer.status === 'rejected' && this.#own === undefined;
+    if (mayLoad && load.canDecode(key, result)) this.#goAlone();
     else this.#settle(key, answer);
   }
 
   #goAlone(): void {
+    if (this.#own !== undefined) return;
     this.#isAlone = true;
-    for (const miss of this.#misses.values()) delete miss.unstored;
+    for (const [key, miss] of this.#misses) {
+      delete miss.unstored;
+      // Each of the other callers' loads would otherwise wake this one.
+      this.#loads.removeWaiter(key, this);
+    }
     this.wake();
   }
 

@@ -8,6 +8,7 @@ import {
   LOCK_TTL_MS_DEFAULT,
   type LockClient,
   tryToAcquire,
+  type WaitLimits,
 } from '../recipes/lock.js';
 import type { LockWaiter } from '../recipes/lock-wait-queue.js';
 import type { LoadCall } from './load-call.js';
@@ -32,6 +33,7 @@ const LOCK_HELD = 'another process holds the lock and is still loading the value
 export class LoadLock {
   readonly #client: LockClient;
   readonly #time: Time;
+  readonly #signal: AbortSignal | undefined;
   readonly #call: LoadCall<unknown>;
   /** It has the slot of the key, so that a tag's invalidation removes both atomically. */
   readonly #lockKey: string;
@@ -51,12 +53,13 @@ export class LoadLock {
     { locks, time, waitQueues }: LoadPorts['loads'],
     call: LoadCall<unknown>,
     { key, found }: { readonly key: string; readonly found: Read },
-    deadlineMs: number,
+    { deadlineMs, signal }: WaitLimits,
   ) {
-    const { lockTtlMs, signal } = call.options;
+    const { lockTtlMs } = call.options;
     this.#client = locks;
     this.#time = time;
     this.#call = call;
+    this.#signal = signal;
     this.#lockKey = `loading:${hashTag(key) === key ? `{${key}}` : key}`;
     this.#hasToken = found.token !== undefined;
     this.#beganMs = time.nowMs();
@@ -128,7 +131,7 @@ export class LoadLock {
     // No event reports that the lock quota has room again.
     const delays = this.#blockedBy === LOCK_HELD ? this.#waiter : this.#delays;
     await delays.next(Math.ceil(Math.min(this.#leftMs, this.#timeoutMs / READS_MIN)));
-    return this.#leftMs > 0 && !this.#call.options.signal?.aborted;
+    return this.#leftMs > 0 && !this.#signal?.aborted;
   }
 
   /** Notifies the waiters that the load has found nothing that the cluster could store. */

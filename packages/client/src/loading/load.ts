@@ -4,7 +4,7 @@
  * docs/internals/caching.md#sharing-loads.
  */
 import { CasheError, type CasheErrorCode } from '../core/error.js';
-import { isLockQuotaError } from '../recipes/lock.js';
+import { isLockQuotaError, type WaitLimits } from '../recipes/lock.js';
 import type { LoadCall } from './load-call.js';
 import { LoadLock } from './load-lock.js';
 import type { Loads } from './loads.js';
@@ -43,6 +43,7 @@ export type Outcome = {
 interface Waiter {
   readonly call: Call;
   offer(key: string, load: Load, outcome: Outcome): void;
+  waitsFor(key: string): boolean;
   wake(): void;
 }
 
@@ -54,9 +55,10 @@ export class Load {
   readonly #loads: ClientLoads;
   /** The call whose loader runs, and whose options apply. */
   readonly #owner: Call;
+  readonly #caller: Waiter;
   /** The latest read of each key, which has its token. */
   readonly #keys: Map<string, Found>;
-  readonly #deadlineMs: number;
+  readonly #limits: WaitLimits;
   /** The keys that the client itself has written during the query. */
   readonly #outdated = new Set<string>();
   #phase: 'waiting' | 'querying' | 'storing' = 'waiting';
@@ -65,14 +67,17 @@ export class Load {
 
   constructor(
     loads: ClientLoads,
-    owner: Call,
+    caller: Waiter,
     keys: Map<string, Found>,
     { deadlineMs, isRefresh }: { readonly deadlineMs: number; readonly isRefresh: boolean },
   ) {
     this.#loads = loads;
+    const owner = caller.call;
+    this.#caller = caller;
     this.#owner = owner;
+    // A refresh outlives its call, whose signal is often aborted right after the response.
+    this.#limits = { deadlineMs, signal: isRefresh ? undefined : owner.options.signal };
     this.#keys = keys;
-    this.#deadlineMs = deadlineMs;
     const { loadTimeoutMs, lock } = owner.options;
     const defaultMs = lock ? SHARED_MS_MAX : Math.min(owner.timeoutMs, SHARED_MS_MAX);
     this.limitMs = Math.max(loadTimeoutMs ?? defaultMs, isRefresh ? SHARED_MS_MAX : SHARED_MS_MIN);
@@ -119,6 +124,10 @@ export class Load {
     return call.tick < this.#began.tick || !source.findsTags;
   }
 
+  canDecode(key: string, result: Result): boolean {
+    return this.#owner.decoded(key, result).status === 'fulfilled';
+  }
+
   /** Notes a write of this client. A query that has not begun will see its effect. */
   outdate(key: string): void {
     if (this.#phase !== 'waiting') this.#outdated.add(key);
@@ -137,7 +146,7 @@ export class Load {
       for (const earlier of this.#loads.of(key)?.loads ?? []) {
         if (earlier.isQuerying) void earlier.#lock?.release();
       }
-      this.#lock = new LoadLock(this.#loads, this.#owner, { key, found }, this.#deadlineMs);
+      this.#lock = new LoadLock(this.#loads, this.#owner, { key, found }, this.#limits);
     }
     for (const one of this.#keys.keys()) this.#loads.addLoad(one, this);
     let ends: Outcomes = [];
@@ -155,9 +164,10 @@ export class Load {
     const [lock, owner] = [this.#lock, this.#owner];
     do {
       try {
-        const mayLoad = (await lock?.mayLoad(owner.requestDeadlineMs(this.#deadlineMs))) ?? true;
+        const mayLoad =
+          (await lock?.mayLoad(owner.requestDeadlineMs(this.#limits.deadlineMs))) ?? true;
         await this.#readAgain();
-        if (this.#keys.size === 0 || owner.options.signal?.aborted) return false;
+        if (this.#keys.size === 0 || this.#limits.signal?.aborted) return false;
         if (mayLoad || lock?.isFutile(this.#keys.values().next().value)) return true;
       } catch (error) {
         if (owner.failsOpenOn(error)) {
@@ -174,7 +184,7 @@ export class Load {
   async #readAgain(): Promise<void> {
     const keys = [...this.#keys.keys()].filter((key) => this.#keys.get(key) !== undefined);
     const tick = this.#loads.tick();
-    const reads = await this.#owner.readAgain(keys, this.#deadlineMs);
+    const reads = await this.#owner.readAgain(keys, this.#limits.deadlineMs);
     for (const [at, key] of keys.entries()) {
       const result = this.#newValueIn(key, reads[at]);
       this.#keys.set(key, reads[at]);
@@ -218,12 +228,12 @@ export class Load {
   /** Others share only an error of the query, and not one that the owner's signal has caused. */
   #failure(key: string, error: unknown): Outcome {
     const { graceMs, options, source } = this.#owner;
-    if (options.signal?.aborted) return { tick: 0, error };
     const isClosed = error instanceof CasheError && error.code === 'CLOSED';
     if (!isClosed && usable(this.#keys.get(key), graceMs, graceMs)) {
       this.#pauseRefreshes(key);
       this.#owner.report(error, key);
     }
+    if (options.signal?.aborted) return { tick: 0, error };
     if (this.#phase === 'waiting') return { tick: 0, error };
     return { tick: this.#began.tick, servesJoined: source.sharing === undefined, error };
   }
@@ -278,6 +288,7 @@ export class Load {
       const isGone = result.bytes === undefined && result.unencoded === undefined;
       if (isGone && found.entry) await this.#owner.remove(key, found.entry.revision);
     } catch (error) {
+      this.#owner.source.storeFailed?.(error);
       const isReported = error instanceof CasheError && REPORTED_ERRORS.has(error.code);
       if (isReported && this.#owner.options.storeInBackground) this.#owner.report(error, key);
       else if (isReported) ends.push({ tick: 0, error });
@@ -309,12 +320,17 @@ export class Load {
     return newer === undefined ? [] : [{ tick, result: newer }];
   }
 
+  #waitersFor(key: string): Set<Waiter> {
+    const waiters = new Set(this.#loads.of(key)?.waiters);
+    return this.#caller.waitsFor(key) ? waiters.add(this.#caller) : waiters;
+  }
+
   #waitingCalls(key: string): Call[] {
-    return Array.from(this.#loads.of(key)?.waiters ?? [], ({ call }) => call);
+    return Array.from(this.#waitersFor(key), ({ call }) => call);
   }
 
   #offer(key: string, outcome: Outcome): void {
-    for (const waiter of this.#loads.of(key)?.waiters ?? []) waiter.offer(key, this, outcome);
+    for (const waiter of this.#waitersFor(key)) waiter.offer(key, this, outcome);
   }
 
   async #end(ends: Outcomes): Promise<void> {

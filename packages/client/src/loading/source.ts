@@ -41,6 +41,7 @@ export interface Source<T> {
   decode(key: string, result: Result): T;
   /** Sees each response before it is used, and can end the call by throwing. */
   check?(found: Found): void;
+  storeFailed?(error: unknown): void;
   verification(): Verification;
 }
 
