@@ -82,6 +82,8 @@ export async function together(cashe: Cashe): Promise<readonly (string | undefin
   await cashe.invalidateTags(new Set(['t']));
   await cashe.cached('page', async (id: number) => cashe.dependOn(`t${id}`), { ttlMs: 1 })(1);
   cashe.addSource({ name: 'db', maxLagMs: 1, catchUp: async () => undefined }).remove();
+  (await cashe.setLoaded('l', 'v', (await cashe.getForLoad('l')).loadToken)) satisfies boolean;
+  await cashe.delete('l');
   (await cashe.commands.hset('h', 'field', 1)) satisfies number | bigint;
   const removed: number = await cashe.clear({ prefix: 'k', onProgress: (all) => void all });
   const present: boolean = await cashe.has('k', { consistency: 'stale' });
