@@ -189,6 +189,11 @@ export class Load {
       const result = this.#newValueIn(key, reads[at]);
       this.#keys.set(key, reads[at]);
       if (result === undefined) continue;
+      if (this.#lock !== undefined) {
+        // A caller that closes its client on return must not leave the lock behind.
+        this.#offer(key, { tick, result, waitsForStore: () => true });
+        await this.#lock.release();
+      }
       this.#offer(key, { tick, result });
       this.#keys.delete(key);
       this.#loads.removeLoad(key, this);
