@@ -52,8 +52,8 @@ export interface HostConfig extends CoreConfig {
   readonly quickCommitMs?: number;
   /** Size limit of the change history kept for watches, including waiting polls, per replica. */
   readonly changeBytesMax: number;
-  /** The memory for the load tokens of all shards. */
-  readonly loadTokenBytesMax: number;
+  /** The memory for the load tokens of all shards. Default: 128 MiB. */
+  readonly loadTokenBytesMax?: number;
   /** The disk counts as stalled once a WAL write has waited this long for its fsync. */
   readonly slowSyncMs: number;
   /**
@@ -148,7 +148,6 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     readWaitMs: 50,
     quickCommitMs: 2,
     changeBytesMax: 64 * MIB,
-    loadTokenBytesMax: 128 * MIB,
     slowSyncMs: 1000,
     clockEntryMs: 60_000,
     digestEntries: 1024,
