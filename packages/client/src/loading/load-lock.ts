@@ -102,15 +102,38 @@ export class LoadLock {
   }
 
   async #hasNoValue(deadlineMs: number): Promise<boolean> {
+    return (await this.#read(`${this.#lockKey}:no-value`, deadlineMs, undefined)) !== undefined;
+  }
+
+  /** The result is only a hint, which a role may not be allowed to read. */
+  async #read(
+    key: string,
+    deadlineMs: number,
+    fallback: string | undefined,
+  ): Promise<string | undefined> {
     const timeoutMs = Math.max(1, deadlineMs - this.#time.nowMs());
-    const options = { as: 'string', failOpen: false, timeoutMs } as const;
     try {
-      return (await this.#client.getEntry(`${this.#lockKey}:no-value`, options)) !== undefined;
+      return (await this.#client.getEntry(key, { as: 'string', failOpen: false, timeoutMs }))
+        ?.value;
     } catch (error) {
       if (this.#call.failsOpenOn(error)) throw error;
-      // The mark is only a hint, which a role may not be allowed to read.
-      return false;
+      return fallback;
     }
+  }
+
+  /**
+   * A tag's invalidation may have removed the lock before the holder read its token. The next
+   * holder would then run the same query.
+   */
+  async isLost(found: Found, deadlineMs: number): Promise<boolean> {
+    const { owner, tags } = this.#claim;
+    if (!this.#lock || !tags?.length || this.#generations.has(found?.generation)) return false;
+    if ((await this.#read(this.#lockKey, deadlineMs, owner)) === owner) return false;
+    // This is awaited, because a late release could remove the lock of the next attempt.
+    await this.release();
+    this.#lock = undefined;
+    this.#blockedBy = LOCK_HELD;
+    return true;
   }
 
   /**

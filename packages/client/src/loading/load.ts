@@ -168,7 +168,9 @@ export class Load {
           (await lock?.mayLoad(owner.requestDeadlineMs(this.#limits.deadlineMs))) ?? true;
         await this.#readAgain();
         if (this.#keys.size === 0 || this.#limits.signal?.aborted) return false;
-        if (mayLoad || lock?.isFutile(this.#keys.values().next().value)) return true;
+        const [found] = this.#keys.values();
+        if (await lock?.isLost(found, owner.requestDeadlineMs(this.#limits.deadlineMs))) continue;
+        if (mayLoad || lock?.isFutile(found)) return true;
       } catch (error) {
         if (owner.failsOpenOn(error)) {
           for (const key of this.#keys.keys()) this.#keys.set(key, undefined);

@@ -223,6 +223,9 @@ describe.each(seeds(4))('with seed %i, the loader', (seed) => {
   it('gives fresh values in time to calls that fail open', () => run(seed, 1, callsInAnOutage));
 });
 
+it('runs no query under a lock that a tag has removed before its token was read', () =>
+  run(40_126, 5, stampedes));
+
 it('lets a waiter for the cluster lock fail open, whichever of its requests is cut off', () =>
   run(1, 1, async (deployment, audit) => {
     const holder = deployment.instances[0]!;
