@@ -148,6 +148,7 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     readWaitMs: 50,
     quickCommitMs: 2,
     changeBytesMax: 64 * MIB,
+    loadTokenBytesMax: 128 * MIB,
     slowSyncMs: 1000,
     clockEntryMs: 60_000,
     digestEntries: 1024,
