@@ -20,8 +20,8 @@ interface Miss {
   readonly found: Found;
   /** The loads that it waits for. Their key and named tags were valid when the call began. */
   readonly joined: Set<Load>;
-  /** A result that is still being stored. */
-  unstored?: Result;
+  /** The outcome of a load that is still storing, or releasing its lock. */
+  unstored?: Outcome;
 }
 
 export class Caller<T> {
@@ -80,8 +80,9 @@ export class Caller<T> {
     }
     unwatch?.();
     for (const [key, { unstored }] of this.#misses) {
-      const hasValue = unstored !== undefined && !signal?.aborted;
-      this.#settle(key, hasValue ? this.call.decoded(key, unstored) : this.#givenUp(key));
+      if (unstored === undefined || signal?.aborted) this.#settle(key, this.#givenUp(key));
+      else if ('error' in unstored) this.#settle(key, this.#failed(key, unstored.error));
+      else this.#settle(key, this.call.decoded(key, unstored.result));
     }
   }
 
@@ -174,11 +175,11 @@ export class Caller<T> {
       this.call.tick < outcome.tick || (outcome.servesJoined && miss.joined.has(load));
     if (!isOwn && load.isPrivate) this.#goAlone();
     else if (!isOwn && !isCurrent) return;
-    else if ('error' in outcome) this.#settle(key, this.#failed(key, outcome.error));
     else if (outcome.waitsForStore?.(this.call)) {
-      miss.unstored = outcome.result;
+      miss.unstored = outcome;
       miss.joined.add(load);
-    } else this.#take(key, load, outcome.result);
+    } else if ('error' in outcome) this.#settle(key, this.#failed(key, outcome.error));
+    else this.#take(key, load, outcome.result);
   }
 
   #take(key: string, load: Load, result: Result): void {

@@ -35,10 +35,9 @@ export type Outcome = {
   readonly tick: number;
   /** It is also current for later calls whose reads have confirmed the key and its named tags. */
   readonly servesJoined?: boolean;
-} & (
-  | { readonly error: unknown }
-  | { readonly result: Result; waitsForStore?(call: Call): boolean }
-);
+  /** If so, the call takes it only at the end of the load, or at its own deadline. */
+  waitsForStore?(call: Call): boolean;
+} & ({ readonly error: unknown } | { readonly result: Result });
 
 interface Waiter {
   readonly call: Call;
@@ -116,10 +115,10 @@ export class Load {
     return isSameEntry(found, read) || !this.#loads.ownTags.hasAnySince(this.#began.tick);
   }
 
-  /** False if the load can still be cancelled, or can find a tag that was invalidated. */
+  /** False if the load can be cancelled, can find an invalidated tag, or waits for a request. */
   isSureToServe(call: Call): boolean {
     const { options, source } = this.#owner;
-    if (this.#phase === 'waiting') return false;
+    if (!this.isQuerying) return false;
     if (options.signal !== undefined && options.signal !== call.options.signal) return false;
     return call.tick < this.#began.tick || !source.findsTags;
   }
@@ -155,6 +154,8 @@ export class Load {
       if (!waits || (await this.#prepare())) return await this.#finish(await this.#query());
     } catch (error) {
       ends = Array.from(this.#keys.keys(), (one) => [one, this.#failure(one, error)]);
+      // The release of the lock can hang.
+      for (const [one, end] of ends) this.#offer(one, { ...end, waitsForStore: () => true });
     }
     await this.#end(ends);
   }

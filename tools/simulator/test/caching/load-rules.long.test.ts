@@ -226,6 +226,11 @@ describe.each(seeds(4))('with seed %i, the loader', (seed) => {
 it('runs no query under a lock that a tag has removed before its token was read', () =>
   run(40_126, 5, stampedes));
 
+it.each([
+  ["gives a call its query's error although the lock's release hangs", 50_078],
+  ['lets a batch load a key whose store hangs', 50_256],
+])('%s', (_title, seed) => run(seed, 1, mixedCalls));
+
 it('lets a waiter for the cluster lock fail open, whichever of its requests is cut off', () =>
   run(1, 1, async (deployment, audit) => {
     const holder = deployment.instances[0]!;
