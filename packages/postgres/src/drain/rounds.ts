@@ -19,7 +19,7 @@ export class Rounds {
   #isClosed = false;
 
   constructor(drain: (checksSchema: boolean) => Promise<void>, onError: (error: Error) => void) {
-    // A drain must not inherit the load or the request scope of whoever starts it.
+    // A drain must not inherit the load or the request scope of the call that starts it.
     this.#drain = AsyncResource.bind(drain);
     this.#onError = onError;
   }

@@ -151,8 +151,8 @@ function intercept(pool: Pool, tracking: Tracking): void {
   for (const client of Reflect.get(pool, '_clients') ?? []) if (client.release) track(client);
   const [connect, end] = [pool.connect.bind(pool), pool.end.bind(pool)];
   Object.assign(pool, {
-    // The pool would call back in the context of whoever released the client. Its `query` comes
-    // through here too.
+    // The pool would call back in the context of the call that released the client. Its `query`
+    // comes through here too.
     connect: (callback?: () => void) =>
       callback ? connect(AsyncResource.bind(callback)) : connect(),
     end(callback?: (error?: Error) => void) {

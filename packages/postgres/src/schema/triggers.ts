@@ -123,10 +123,10 @@ BEGIN
   IF to_regproc('cashe.' || recorder) IS NULL THEN
     EXECUTE format('CREATE FUNCTION cashe.%I() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
       ${SAFE_PATH} AS %L', recorder, body);
-    -- The function must be able to write to the outbox, whoever has created it.
+    -- The function must be able to write to the outbox, no matter which role has created it.
     EXECUTE format('ALTER FUNCTION cashe.%I() OWNER TO %s', recorder,
       (SELECT relowner::regrole FROM pg_class WHERE oid = 'cashe.outbox'::regclass));
-    -- Whoever adds a partition needs this right.
+    -- A role that adds a partition needs this right.
     EXECUTE format('GRANT EXECUTE ON FUNCTION cashe.%I() TO PUBLIC', recorder);
   ELSIF cashe.is_current(target) THEN
     RETURN;
