@@ -143,9 +143,8 @@ export class Caller<T> {
     const queryMs = this.#loads.of(key)?.queryMs;
     const spareMs = timeoutMs - (queryMs ?? 0.75 * timeoutMs);
     const { limitMs, queryBeganMs } = this.#queriesOf(key).at(-1)!;
-    const overdueMs = queryBeganMs + (queryMs ?? 0) + OVERDUE_MS_MAX;
-    if (spareMs <= 0) return overdueMs;
-    return Math.min(this.#beganMs + 0.75 * spareMs, overdueMs, queryBeganMs + limitMs);
+    const overdueMs = queryBeganMs + Math.min(limitMs, (queryMs ?? 0) + OVERDUE_MS_MAX);
+    return spareMs <= 0 ? overdueMs : Math.min(this.#beganMs + 0.75 * spareMs, overdueMs);
   }
 
   /**
@@ -154,9 +153,10 @@ export class Caller<T> {
    */
   #hungMs(key: string, load: Load): number {
     if (!load.isQuerying) {
-      // Only the store can confirm the result, and it gets half of the call's remaining time.
-      const endedMs = load.queryBeganMs + (this.#loads.of(key)?.queryMs ?? 0);
-      return (Math.max(endedMs, this.#beganMs) + this.#deadlineMs) / 2;
+      // Before the query, only a call that fails open could do better alone.
+      if (load.isWaiting && !this.call.failsOpen) return Number.POSITIVE_INFINITY;
+      // The load's next response from the cluster gets half of the call's remaining time.
+      return (Math.max(load.progressMs, this.#beganMs) + this.#deadlineMs) / 2;
     }
     const timeoutMs = this.#deadlineMs - this.#beganMs;
     const limitMs = Math.max(load.limitMs, Math.min(timeoutMs, SHARED_MS_MAX));

@@ -32,7 +32,7 @@ export class LoadCall<T> implements Reading {
   readonly graceMs: number;
   /** That of the first read. */
   readonly policy: CallPolicy;
-  readonly #failsOpen: boolean;
+  readonly failsOpen: boolean;
   readonly #caching: LoadPorts;
   readonly #keys: Keys;
   #tags: Map<string, readonly string[]> | undefined;
@@ -52,7 +52,7 @@ export class LoadCall<T> implements Reading {
     // A read that fails open leaves half of the time to a loader that has none of its own.
     const keptMs = failsOpen && options.loadTimeoutMs === undefined ? this.timeoutMs / 2 : 0;
     this.policy = { deadlineMs: deadlineMs - keptMs, isStale: false, failsOpen: false };
-    this.#failsOpen = failsOpen;
+    this.failsOpen = failsOpen;
     this.#caching = caching;
     this.#keys = keys;
   }
@@ -72,7 +72,7 @@ export class LoadCall<T> implements Reading {
   }
 
   failsOpenOn(error: unknown): boolean {
-    return this.#failsOpen && error instanceof CasheError && isUnavailable(error);
+    return this.failsOpen && error instanceof CasheError && isUnavailable(error);
   }
 
   decoded(key: string, result: Result): PromiseSettledResult<T> {
@@ -96,14 +96,14 @@ export class LoadCall<T> implements Reading {
   /** For a request before the query. A call that fails open keeps half of its time. */
   requestDeadlineMs(loadDeadlineMs: number): number {
     const nowMs = this.#caching.time.nowMs();
-    const leftMs = (loadDeadlineMs - nowMs) / (this.#failsOpen ? 2 : 1);
+    const leftMs = (loadDeadlineMs - nowMs) / (this.failsOpen ? 2 : 1);
     return nowMs + Math.min(this.#requestMs ?? leftMs, leftMs);
   }
 
   /** Reads from the cluster. A value that the call cannot decode is deleted. */
   readAgain(keys: readonly string[], loadDeadlineMs?: number): Promise<Found[]> {
     const policy =
-      this.#failsOpen && loadDeadlineMs !== undefined
+      this.failsOpen && loadDeadlineMs !== undefined
         ? { ...this.policy, deadlineMs: this.requestDeadlineMs(loadDeadlineMs) }
         : this.#requestPolicy;
     const read = async (key: string): Promise<[Read, isReadable: boolean]> => {

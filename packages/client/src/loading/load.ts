@@ -62,6 +62,7 @@ export class Load {
   readonly #outdated = new Set<string>();
   #phase: 'waiting' | 'querying' | 'storing' = 'waiting';
   #began = { tick: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY };
+  #progressMs = Number.POSITIVE_INFINITY;
   #lock: LoadLock | undefined;
 
   constructor(
@@ -84,6 +85,15 @@ export class Load {
 
   get queryBeganMs(): number {
     return this.#began.ms;
+  }
+
+  /** When the load last began an attempt before its query, or ended the query. */
+  get progressMs(): number {
+    return this.#progressMs;
+  }
+
+  get isWaiting(): boolean {
+    return this.#phase === 'waiting';
   }
 
   get isQuerying(): boolean {
@@ -164,6 +174,7 @@ export class Load {
   async #prepare(): Promise<boolean> {
     const [lock, owner] = [this.#lock, this.#owner];
     do {
+      this.#progressMs = this.#loads.time.nowMs();
       try {
         const mayLoad =
           (await lock?.mayLoad(owner.requestDeadlineMs(this.#limits.deadlineMs))) ?? true;
@@ -225,7 +236,8 @@ export class Load {
       this.#phase = 'storing';
       // The next query must not wait for the store, which can hang in an outage.
       for (const key of keys) this.#loads.wakeWaiters(key);
-      const queryMs = time.nowMs() - this.#began.ms;
+      this.#progressMs = time.nowMs();
+      const queryMs = this.#progressMs - this.#began.ms;
       // A cancelled query shows nothing about the next one.
       for (const key of this.#owner.options.signal?.aborted ? [] : keys) {
         this.#loads.noteQuery(key, queryMs, overlapping.has(key) && queryMs < this.limitMs);

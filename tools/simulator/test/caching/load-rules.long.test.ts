@@ -229,6 +229,7 @@ it('runs no query under a lock that a tag has removed before its token was read'
 it.each([
   ["gives a call its query's error although the lock's release hangs", 50_078],
   ['lets a batch load a key whose store hangs', 50_256],
+  ['lets no call wait for a hung query because an earlier one was slow', 60_122],
 ])('%s', (_title, seed) => run(seed, 1, mixedCalls));
 
 it('lets a waiter for the cluster lock fail open, whichever of its requests is cut off', () =>
@@ -275,5 +276,17 @@ it('lets a call load for itself if the store that would confirm a shared result 
     const calls = [call(), deployment.sleep(30).then(call)];
     await deployment.sleep(60);
     cutOff(deployment, instance);
+    await Promise.all(calls);
+  }));
+
+it('lets a call fail open although the load that it shares hangs before its query', () =>
+  run(1, 1, async (deployment, audit) => {
+    await deployment.instances[0]!.cashe.lock('loading:{row:a}', { ttlMs: 60_000 });
+    const call = { instance: await deployment.connect('leader'), ids: ['a'], queryMs: 10 };
+    const calls = [10_000, 1_000].map((timeoutMs) =>
+      audit.call({ ...call, options: { failOpen: true, timeoutMs, lock: 'cluster' } }),
+    );
+    await deployment.sleep(50);
+    cutOff(deployment, call.instance);
     await Promise.all(calls);
   }));
