@@ -68,7 +68,7 @@ export class Caller<T> {
   async run(): Promise<void> {
     const { time } = this.#loads;
     const { signal } = this.call.options;
-    const unwatch = signal && watchSignal(signal, () => this.wake());
+    const unwatch = signal && watchSignal(signal, () => this.#wake?.());
     for (let hasWaited = false; !signal?.aborted; hasWaited = true) {
       const wakeMs = Math.min(this.#plan(hasWaited), this.#deadlineMs);
       if (this.#misses.size === 0) break;
@@ -90,8 +90,9 @@ export class Caller<T> {
     return this.#misses.has(key);
   }
 
+  /** Has the call decide again whether to start its own load. */
   wake(): void {
-    this.#wake?.();
+    if (this.#own === undefined) this.#wake?.();
   }
 
   /** Starts the call's own load if it is due. Otherwise returns when it will be. */
@@ -205,7 +206,7 @@ export class Caller<T> {
     this.#answers.set(key, answer);
     this.#misses.delete(key);
     this.#loads.removeWaiter(key, this);
-    if (this.#misses.size === 0) this.wake();
+    if (this.#misses.size === 0) this.#wake?.();
   }
 
   #failed(key: string, reason: unknown): PromiseSettledResult<T> {

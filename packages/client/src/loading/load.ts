@@ -223,7 +223,7 @@ export class Load {
     const { scopes, time } = this.#loads;
     const [keys, lock] = [[...this.#keys.keys()], this.#lock];
     const storable = [...this.#keys.values()].find((found) => found?.token !== undefined);
-    const overlapping = new Set(keys.filter((key) => this.#loads.isQuerying(key)));
+    const overlaps = keys.map((key) => this.#loads.isQuerying(key));
     this.#phase = 'querying';
     this.#began = { tick: this.#loads.tick(), ms: time.nowMs() };
     for (const key of keys) this.#loads.wakeWaiters(key);
@@ -239,8 +239,8 @@ export class Load {
       this.#progressMs = time.nowMs();
       const queryMs = this.#progressMs - this.#began.ms;
       // A cancelled query shows nothing about the next one.
-      for (const key of this.#owner.options.signal?.aborted ? [] : keys) {
-        this.#loads.noteQuery(key, queryMs, overlapping.has(key) && queryMs < this.limitMs);
+      for (let at = 0; at < keys.length && !this.#owner.options.signal?.aborted; at++) {
+        this.#loads.noteQuery(keys[at]!, queryMs, overlaps[at]! && queryMs < this.limitMs);
       }
     }
   }
@@ -265,23 +265,25 @@ export class Load {
 
   #finish(resultOf: (key: string) => Result): Promise<void> {
     const loaded: [key: string, outcome: Loaded][] = [];
+    const ends: Outcomes = [];
     let bytes = 0;
-    const stores = Array.from(this.#keys.keys(), async (key): Promise<Outcomes> => {
+    const stores = [...this.#keys.keys()].map(async (key) => {
       try {
         const outcome = this.#outcomeOf(key, resultOf(key));
         const { result } = outcome;
         loaded.push([key, outcome]);
         bytes += STORE_BYTES + (result.bytes?.length ?? 0) + TAG_BYTES * result.tags.length;
-        return [...(await this.#store(key, result)), outcome].map((one) => [key, one]);
+        for (const better of await this.#store(key, result)) ends.push([key, better]);
+        ends.push([key, outcome]);
       } catch (error) {
-        return [[key, this.#failure(key, error)]];
+        ends.push([key, this.#failure(key, error)]);
       }
     });
-    const ended = Promise.all(stores).then((ends) => this.#end(ends.flat()));
+    const ended = Promise.all(stores).then(() => this.#end(ends));
     const isBehind =
       this.#owner.options.storeInBackground && this.#loads.inBackground(ended, bytes);
     const waitsForStore = ({ options }: Call): boolean => !(isBehind && options.storeInBackground);
-    for (const [key, outcome] of loaded) this.#offer(key, { ...outcome, waitsForStore });
+    for (const [key, outcome] of loaded) this.#offer(key, { waitsForStore, ...outcome });
     return ended;
   }
 
@@ -315,7 +317,7 @@ export class Load {
     }
     this.#pauseRefreshes(key);
     this.#lock?.markNoValue();
-    const hasLaterCalls = this.#waitingCalls(key).some(({ tick }) => tick > this.#began.tick);
+    const hasLaterCalls = this.#waitersFor(key).some(({ call }) => call.tick > this.#began.tick);
     if (!hasLaterCalls || this.#outcomeOf(key, result).servesJoined) return ends;
     const tick = this.#loads.tick();
     return (await this.#owner.confirm(key, found, result)) ? [...ends, { tick, result }] : ends;
@@ -325,7 +327,8 @@ export class Load {
     const owner = this.#owner;
     const tick = this.#loads.tick();
     if (!this.#isOutdated(key, result.tags)) {
-      const tags = [result.tags, ...this.#waitingCalls(key).map((call) => call.tagsOf(key))].flat();
+      const tags = [...result.tags];
+      for (const { call } of this.#waitersFor(key)) tags.push(...call.tagsOf(key));
       const { applied } = found.coversLateTags
         ? await owner.store(key, found, { ...result, tags })
         : await storeInOldCluster(owner, { key, found, result }, this.#lock);
@@ -333,20 +336,17 @@ export class Load {
       // The store has confirmed the result for all calls that began before it was sent.
       if (applied) return found.coversLateTags ? [{ tick, result }] : [];
     }
-    if (this.#waitingCalls(key).length === 0) return [];
+    if (this.#waitersFor(key).length === 0) return [];
     // A value that was written during the load is newer.
     const [read] = await owner.readAgain([key]).catch(() => []);
     const newer = this.#newValueIn(key, read);
     return newer === undefined ? [] : [{ tick, result: newer }];
   }
 
-  #waitersFor(key: string): Set<Waiter> {
-    const waiters = new Set(this.#loads.of(key)?.waiters);
-    return this.#caller.waitsFor(key) ? waiters.add(this.#caller) : waiters;
-  }
-
-  #waitingCalls(key: string): Call[] {
-    return Array.from(this.#waitersFor(key), ({ call }) => call);
+  #waitersFor(key: string): Waiter[] {
+    const waiters = [...(this.#loads.of(key)?.waiters ?? [])];
+    if (this.#caller.waitsFor(key) && !waiters.includes(this.#caller)) waiters.push(this.#caller);
+    return waiters;
   }
 
   #offer(key: string, outcome: Outcome): void {
