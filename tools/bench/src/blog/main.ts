@@ -7,6 +7,7 @@ import { type Servers, startCashe, startRedis } from '../caching/servers.js';
 import { listOf, parseCommand, runCommand, say, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { markdownTable } from '../common/table.js';
+import { LOW_RATE_WARM_UP_SECONDS } from '../common/warm-up.js';
 import { Delays } from '../delays/delays.js';
 import { COMMENTS_PER_POST, schemaSql } from './application.js';
 import { type Instance, withCashe, withDrizzleCache, withoutCache } from './instances.js';
@@ -32,7 +33,8 @@ npm ci --prefix tools/bench/peers.
 
   --cases LIST        default all
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 20
-  --warm-up N         seconds per case, after each active page was read once; default 5
+  --warm-up N         seconds, after each active page was read once; default ${LOW_RATE_WARM_UP_SECONDS}. The cases
+                      whose servers do not run on V8 get a quarter of it
   --rows N            posts and comments together; default 50000
   --active-posts N    the posts that get traffic; default 500
   --rate N            reads per second; default 285
@@ -62,7 +64,7 @@ function optionsOf(args: readonly string[]): Options | undefined {
   const options = {
     cases: { type: 'string', default: Object.keys(cases).join() },
     seconds: { type: 'string', default: '20' },
-    'warm-up': { type: 'string', default: '5' },
+    'warm-up': { type: 'string', default: String(LOW_RATE_WARM_UP_SECONDS) },
     rows: { type: 'string', default: '50000' },
     'active-posts': { type: 'string', default: '500' },
     rate: { type: 'string', default: '285' },
@@ -122,7 +124,7 @@ async function compareCaches(postgres: Postgres, options: Options): Promise<void
       }
       const traffic = new Traffic(opened.slice(-options.instances), options);
       await traffic.preload();
-      await traffic.run(options.warmUpSeconds, new Tally());
+      await traffic.run(Math.ceil(options.warmUpSeconds / (name === 'cashe' ? 1 : 4)), new Tally());
       runs.push({ name, traffic, tally: new Tally() });
     }
     process.stderr.write('measuring\n');

@@ -5,6 +5,7 @@ import { checkoutAt } from '../common/checkout.js';
 import { listOf, parseCommand, runCommand, say, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { markdownTable } from '../common/table.js';
+import { LOW_RATE_WARM_UP_SECONDS } from '../common/warm-up.js';
 import { Delays } from '../delays/delays.js';
 import { profile } from '../rounds/profile.js';
 import { CaseRun, header } from './case-run.js';
@@ -42,7 +43,8 @@ On three nodes of Cashe:
 
   --cases LIST        default all
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 40
-  --warm-up N         seconds per case; default 10
+  --warm-up N         seconds per case; by default the cases on Cashe share ${LOW_RATE_WARM_UP_SECONDS}, and
+                      the others get as many as each of those
   --rate N            requests per second; default 150
   --updates N         updates per second; default 20
   --clients N         instances; default 4. Above 50, each preloads only its hottest rows
@@ -111,7 +113,7 @@ function optionsOf(args: readonly string[]): Options | undefined {
   const options = {
     cases: { type: 'string', default: Object.keys(cases).join() },
     seconds: { type: 'string', default: '40' },
-    'warm-up': { type: 'string', default: '10' },
+    'warm-up': { type: 'string' },
     rate: { type: 'string', default: '150' },
     updates: { type: 'string', default: '20' },
     clients: { type: 'string', default: '4' },
@@ -126,10 +128,13 @@ function optionsOf(args: readonly string[]): Options | undefined {
   } as const;
   const { values } = parseCommand({ args: [...args], options });
   if (values.help) return undefined;
+  const chosen = listOf('cases', values.cases, Object.keys(cases));
+  const sharingCount = chosen.filter((name) => cases[name]!.on === 'cashe').length || 1;
+  const warmUp = values['warm-up'] ?? String(Math.ceil(LOW_RATE_WARM_UP_SECONDS / sharingCount));
   return {
-    cases: listOf('cases', values.cases, Object.keys(cases)),
+    cases: chosen,
     seconds: wholeNumber('seconds', values.seconds, 1, 600),
-    warmUpSeconds: wholeNumber('warm-up', values['warm-up'], 0, 600),
+    warmUpSeconds: wholeNumber('warm-up', warmUp, 0, 600),
     requestsPerSecond: wholeNumber('rate', values.rate, 1, 20_000),
     updatesPerSecond: wholeNumber('updates', values.updates, 0, 10_000),
     clients: wholeNumber('clients', values.clients, 1, 1_000),

@@ -16,6 +16,7 @@ import {
 } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
+import { LOW_RATE_WARM_UP_SECONDS } from '../common/warm-up.js';
 import { Delays } from '../delays/delays.js';
 import { median } from '../rounds/ratios.js';
 import { rivalTitles, type System, withSystems } from '../workloads/systems.js';
@@ -28,8 +29,16 @@ const full = {
   seconds: '3',
   rounds: '5',
   'warm-up': '8000',
+  settle: String(LOW_RATE_WARM_UP_SECONDS),
 };
-const short = { systems: 'sdk,etcd', rates: '0,100', seconds: '2', rounds: '3', 'warm-up': '3000' };
+const short = {
+  systems: 'sdk,etcd',
+  rates: '0,100',
+  seconds: '2',
+  rounds: '3',
+  'warm-up': '3000',
+  settle: '10',
+};
 const value = new Uint8Array(200);
 const keyCount = 1_000;
 
@@ -45,6 +54,8 @@ of all three. Needs Linux.
   --seconds N     duration of each run; default ${full.seconds} (${short.seconds})
   --rounds N      default ${full.rounds} (${short.rounds})
   --warm-up N     writes per system beforehand; default ${full['warm-up']} (${short['warm-up']})
+  --settle N      seconds at each rate before it is measured, while V8 compiles;
+                  default ${full.settle} (${short.settle})
   --baseline DIR  also measures the server and SDK of another built checkout
   --data-dir DIR  disk to measure; default the system's temporary directory`;
 
@@ -95,7 +106,7 @@ async function measure(
 
 async function run(args: readonly string[]): Promise<number> {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
-  const sizes = { rates: text, seconds: text, rounds: text, 'warm-up': text };
+  const sizes = { rates: text, seconds: text, rounds: text, 'warm-up': text, settle: text };
   const { values } = parseCommand({
     args: [...args],
     options: { ...sizes, systems: text, baseline: text, 'data-dir': text, short: flag, help: flag },
@@ -110,6 +121,7 @@ async function run(args: readonly string[]): Promise<number> {
   const seconds = secondsOf('seconds', given.seconds);
   const rounds = wholeNumber('rounds', given.rounds, 1, 99);
   const warmUpWrites = wholeNumber('warm-up', given['warm-up'], 1, 1_000_000);
+  const settleSeconds = wholeNumber('settle', given.settle, 0, 600);
   const options = {
     systems: listOf('systems', given.systems, systemNames),
     baseline: checkoutAt(values.baseline),
@@ -124,7 +136,11 @@ async function run(args: readonly string[]): Promise<number> {
       for (const system of systems) subjects.push(await subjectOf(system, opened));
       for (let at = 0; at < warmUpWrites; at++)
         await Promise.all(subjects.map((one) => one.write(at)));
-      for (const rate of rates) say(`\n${await measure(subjects, rate, seconds, rounds)}`);
+      for (const rate of rates) {
+        const arrivals = arrivalsMs(rate, settleSeconds);
+        await Promise.all(subjects.map((one) => lightRun(one, arrivals, settleSeconds)));
+        say(`\n${await measure(subjects, rate, seconds, rounds)}`);
+      }
     } finally {
       await Promise.all(opened.map((client) => client.close()));
     }
