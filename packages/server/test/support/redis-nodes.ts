@@ -4,11 +4,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
 import { freePorts } from '@cashe/bench';
+import { expect } from '@jest/globals';
 import type { RunningNode } from '../../src/config/options.js';
 import { type EmbeddedNodeOptions, startNode } from '../../src/embedding/embedding.js';
 import { RespClient } from './resp-client.js';
+import { useSteppedTime } from './stepped-time.js';
 
 export { encodeCommand, RespClient } from './resp-client.js';
+
+/**
+ * These files count commits, to which any time limit that expires would add. They are chosen by
+ * name, so that their released versions are included.
+ */
+const ON_STEPPED_TIME = /\/redis\/(all-keys-in-pipelines|troubled-pipelines)\./;
+if (ON_STEPPED_TIME.test(expect.getState().testPath ?? '')) useSteppedTime();
 
 const MIB = 1024 * 1024;
 /** Long election timeouts, so that the leader does not change on a busy machine. */

@@ -4,7 +4,6 @@ import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { spyOnPublications } from '../../../../host/test/support/publications.js';
 import { hideLocalShards } from '../../../../host/test/support/remote-shards.js';
-import { withUntimedBatches } from '../../../../host/test/support/untimed-batches.js';
 import { type RedisNodes, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
 const WAIT_MS = 60_000;
@@ -34,7 +33,7 @@ afterAll(async () => {
 async function inFewCommits(client: RespClient, commands) {
   const indexes = async () => (await admin.status({})).groups.map((group) => group.commitIndex);
   const before = await indexes();
-  const replies = await withUntimedBatches(() => client.pipeline(...commands));
+  const replies = await client.pipeline(...commands);
   const commits = (await indexes()).map((index, at) => index - before[at]);
   expect(Math.max(...commits)).toBeLessThanOrEqual(COMMITS_MAX);
   return replies;

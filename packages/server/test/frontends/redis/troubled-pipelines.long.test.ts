@@ -2,7 +2,6 @@
 import { changeSettings, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterEach, expect, it } from '@jest/globals';
-import { withUntimedBatches } from '../../../../host/test/support/untimed-batches.js';
 import { groupOfKey, startWithEitherHash } from '../../support/either-hash.js';
 import type { RedisNodes } from '../../support/redis-nodes.js';
 
@@ -47,8 +46,7 @@ it('rejects only the writes that do not fit under noeviction', async () => {
     (await cashe.admin.status({})).groups.reduce((sum, group) => sum + group.appliedIndex, 0);
   const before = await commits();
   const swaps = stored.flatMap((key) => [`DEL ${key}`, `SET {${key}} 1`]);
-  const swapped = await withUntimedBatches(() => client.pipeline(...swaps));
-  expect(swapped).toEqual(stored.flatMap(() => [1, '+OK']));
+  expect(await client.pipeline(...swaps)).toEqual(stored.flatMap(() => [1, '+OK']));
   expect((await commits()) - before).toBeLessThan(swaps.length);
 });
 
