@@ -24,6 +24,8 @@ function newContext() {
     Object.defineProperty(global, name, property.get ? forwardedGetter(global, name) : property);
   }
   global.global = global;
+  // Nodes read the clock too often for a forwarded getter.
+  global.performance = performance;
   for (const name of outerClasses) global[name] = globalThis[name];
   // Before Node 24 these symbols are polyfills, and Node installs them in the main context only.
   for (const name of ['dispose', 'asyncDispose']) {

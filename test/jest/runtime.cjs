@@ -6,6 +6,13 @@ const { default: Runtime } = require('jest-runtime');
 /** By resolver, which watch mode replaces when a file changes. */
 const caches = new WeakMap();
 
+/** Jest clears the maps that it is given after each test file. */
+class LastingMap extends Map {
+  clear() {
+    // Keeps the entries.
+  }
+}
+
 function cached(map, key, compute) {
   if (!map.has(key)) map.set(key, compute());
   return map.get(key);
@@ -21,14 +28,22 @@ function withoutGetters(exports) {
 
 module.exports = class extends Runtime {
   constructor(config, environment, resolver, transformer, _texts, ...rest) {
-    const { texts, paths, transformed, scripts } = cached(caches, resolver, () => ({
-      texts: new Map(),
-      paths: new Map(),
+    const { texts, paths, mapped, transformed, scripts } = cached(caches, resolver, () => ({
+      texts: new LastingMap(),
+      paths: new LastingMap(),
+      mapped: new Map(),
       transformed: new Map(),
       scripts: new Map(),
     }));
     super(config, environment, resolver, transformer, texts, ...rest);
     this._resolution.cjsCache = paths;
+    // This applies `moduleNameMapper`, which every import among the sources needs.
+    const map = this._resolution.getCjsMockModule.bind(this._resolution);
+    this._resolution.getCjsMockModule = (from, name) =>
+      cached(mapped, `${from}\0${name}`, () => map(from, name));
+    // Fastify would search all modules for the file name of each plugin of each node.
+    const unlisted = new Proxy(this.registries.getRequireCacheProxy(), { ownKeys: () => [] });
+    this.registries.getRequireCacheProxy = () => unlisted;
 
     const transform = transformer.transform.bind(transformer);
     transformer.transform = (file, ...args) =>
