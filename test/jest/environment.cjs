@@ -11,6 +11,7 @@ process.env.TEST_SEED ??= '1000';
 if (!/^\d{1,9}$/.test(process.env.TEST_SEED)) throw new Error('TEST_SEED must have 1 to 9 digits');
 
 require('./late-optimization.cjs');
+require('./rare-full-gc.cjs');
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
 const { CpuMeter } = require('./cpu-meter.cjs');

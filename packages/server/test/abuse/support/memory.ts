@@ -5,6 +5,8 @@ import { runInNewContext } from 'node:vm';
 export function heldBytes(): number {
   setFlagsFromString('--expose-gc');
   const collect: () => void = runInNewContext('gc');
+  // The buffers that one collection frees may count until the next begins.
+  collect();
   collect();
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
