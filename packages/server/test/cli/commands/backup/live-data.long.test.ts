@@ -17,6 +17,7 @@ jest.setTimeout(180_000);
 const nodes = new RestNodes();
 const directory = mkdtempSync(join(tmpdir(), 'cashe-live-data-'));
 const file = join(directory, 'saved');
+const program = process.env.TEST_CASHE_COMMAND ?? 'node_modules/.bin/cashe';
 const MB = 1_000_000;
 let endpoint: string;
 let cashe: Cashe;
@@ -24,12 +25,7 @@ const run = (...args: string[]) => command([...args, endpoint, '--timeout=120000
 const exec = (...words: (string | number)[]) => cashe.commands.execute(words);
 const keys = async () => ((await exec('KEYS', '*')) as string[]).sort();
 const itemsOf = (mark: string): string[] => Array(10).fill(mark.padEnd(10_000));
-
-async function configure(settings: Record<string, string | number>): Promise<void> {
-  for (const [name, value] of Object.entries(settings)) {
-    expect(await run('config', 'set', `cache.${name}`, `${value}`)).toMatchObject({ code: 0 });
-  }
-}
+const configure = (changes: object) => cashe.admin.changeSettings({ changes });
 
 /** Each megabyte takes 1.14 MB of the cache. */
 async function fill(key: string, mark: string, megabytes: number): Promise<void> {
@@ -50,7 +46,7 @@ beforeAll(async () => {
 beforeEach(async () => {
   await exec('FLUSHALL');
   await until(async () => (await cashe.admin.status()).groups[0].entries === 0);
-  await configure({ max_bytes: 64 * MB, capacity: 0, max_value_bytes: MB, eviction: 'noeviction' });
+  await configure({ bytesMax: 64 * MB, entriesMax: 0, valueBytesMax: MB, eviction: 'noeviction' });
 });
 afterAll(async () => {
   await cashe.close();
@@ -80,7 +76,7 @@ describe.each([
       await run(save, file);
       await fill('live', 'live', limit < 4 ? 0.5 : 1);
       await fill('list', 'old', old);
-      await configure({ eviction, max_bytes: Math.round(limit * MB) });
+      await configure({ eviction, bytesMax: Math.round(limit * MB) });
       const { code, text } = await run(load, file);
       expect(await list()).toEqual([mark, mark === 'old' ? old : next]);
       expect(await keys()).toEqual(['list', 'live']);
@@ -110,11 +106,11 @@ describe.each([
       if (eviction !== 'lru') bytes += Number(await exec('MEMORY', 'USAGE', 'lasting'));
       await exec('SET', 'session', 'x'.repeat(MB / 2), 'EX', 9999);
       const before = [await keys(), await list()];
-      await configure({ eviction, max_bytes: bytes - 1 });
+      await configure({ eviction, bytesMax: bytes - 1 });
       const { text } = await run(load, file);
       for (const part of ['expect evictions', 'would not fit']) expect(text).toContain(part);
       expect([await keys(), await list()]).toEqual(before);
-      await configure({ max_bytes: bytes + spare });
+      await configure({ bytesMax: bytes + spare });
       expect((await run(load, file)).text).toMatch(/expect evictions.*the cluster evicted/s);
       expect(await list()).toEqual(['new', next]);
     },
@@ -125,7 +121,7 @@ describe.each([
     await run(save, file);
     await fill('list', 'old', 0.1);
     await exec('SET', 'live', 1);
-    await configure({ capacity: 2, eviction: 'lru' });
+    await configure({ entriesMax: 2, eviction: 'lru' });
     expect(await run(load, file)).toMatchObject({ code: 0 });
     expect([await list(), await keys()]).toEqual([
       ['new', 2],
@@ -145,7 +141,7 @@ describe.each([
     for (const [name, ...rest] of writes) await exec(name, name, ...rest, 'x'.repeat(3000));
     await run(save, file);
     for (const [name] of writes) await exec('SET', name, 'old');
-    await configure({ max_value_bytes: 2048 });
+    await configure({ valueBytesMax: 2048 });
     expect((await run(load, file)).code).not.toBe(0);
     expect(await exec('MGET', ...(await keys()))).toEqual(writes.map(() => 'old'));
   });
@@ -156,12 +152,12 @@ describe.each([
       await fill('list', 'new', 20);
       await run(save, file);
       await fill('list', 'old', 0.1);
-      const child = spawn(process.execPath, ['node_modules/.bin/cashe', load, file, endpoint], {
+      const child = spawn(process.execPath, [program, load, file, endpoint], {
         stdio: 'ignore',
       });
       const ended = once(child, 'exit');
       // The node runs in this process, so the copy cannot outrun this loop.
-      while (child.exitCode === null && (await keys()).length < 2);
+      await until(async () => child.exitCode !== null || (await keys()).length >= 2);
       child.kill(signal);
       expect(await ended).toEqual([null, signal]);
       expect(await list()).toEqual(['old', 0.1]);
@@ -189,7 +185,7 @@ describe('a writer', () => {
 
   it('reports a key whose memory an application takes during its replacement', async () => {
     await fill('list', 'old', 2);
-    await configure({ max_bytes: 3.5 * MB });
+    await configure({ bytesMax: 3.5 * MB });
     const [io, destination] = [fakeIo(), clusterDestination(cluster)];
     const write = async (unit, database, key) => {
       const reply = await destination.write(unit, database, key);
@@ -211,7 +207,7 @@ it('predicts and reports evictions, and empties no cache for a key that cannot f
   await run('backup', file);
   await exec('DEL', 'huge', 'list');
   await fill('live', 'live', 1);
-  await configure({ eviction: 'lru', max_bytes: 3 * MB });
+  await configure({ eviction: 'lru', bytesMax: 3 * MB });
   expect((await run('restore', file, '--exclude=l')).text).toContain('"huge" was rejected');
   const { text } = await run('restore', file, '--exclude=h', '--exclude=l*', '--dry-run');
   expect(text).toMatch(/matches --exclude "l\*".*will not fit: it adds about 2.2 MiB/s);
@@ -247,9 +243,9 @@ describe.each(['bull:mail:', '{shop}:mail:'])('the queue %s', (queue) => {
   });
 
   it('is restored once, and a failed restore of it can be continued', async () => {
-    await configure({ max_value_bytes: 2048 });
+    await configure({ valueBytesMax: 2048 });
     expect(await restore()).toMatch(/^5 entries restored, 3 were rejected/);
-    await configure({ max_value_bytes: MB });
+    await configure({ valueBytesMax: MB });
     await add(queue, 'completed');
     expect(await restore()).toBe('3 entries restored\n5 existing keys kept\n');
     await exec('DEL', `${queue}delayed`);
