@@ -3,7 +3,7 @@
  * a stall of the process and a slow disk use up none of the nodes' time limits.
  */
 import { VirtualTime } from '../../../../tools/simulator/test/support/time.js';
-import { SyncThread } from '../../../wal/src/sync-thread.js';
+import { trackSyncs } from '../../../wal/test/support/sync-deadlines.js';
 import { realClock, realScheduler } from '../../src/system/real-time.js';
 
 const BUSY_STEP_MS = 1;
@@ -17,7 +17,7 @@ export function useSteppedTime(): void {
   const time = new VirtualTime();
   time.nowMs = Math.ceil(performance.now());
   replaceClockAndTimers(time);
-  const syncDeadlines = trackSyncs(time);
+  const syncDeadlines = trackSyncs(() => time.nowMs + SYNC_MS_MAX);
   let idleMs = 0;
   setInterval(() => {
     const { idleTime } = performance.nodeTiming;
@@ -42,19 +42,4 @@ function replaceClockAndTimers(time: VirtualTime): void {
     return { cancel: () => timer.cancel() };
   };
   Object.assign(realScheduler, { after, schedule: after, every });
-}
-
-/** Returns a live list of the times by which the WAL writes in flight must end. */
-function trackSyncs(time: VirtualTime): readonly number[] {
-  const deadlines: number[] = [];
-  const { write } = SyncThread.prototype;
-  SyncThread.prototype.write = function (data, target, done) {
-    const deadlineMs = time.nowMs + SYNC_MS_MAX;
-    deadlines.push(deadlineMs);
-    write.call(this, data, target, (failure) => {
-      deadlines.splice(deadlines.indexOf(deadlineMs), 1);
-      done(failure);
-    });
-  };
-  return deadlines;
 }
