@@ -1,5 +1,6 @@
 // `cashe cert` and `cashe init`, with OpenSSL as the judge. The guide's test runs their files.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, fork } from 'node:child_process';
+import { once } from 'node:events';
 import {
   existsSync,
   mkdtempSync,
@@ -11,10 +12,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeEach, expect, it } from '@jest/globals';
 
-const command =
-  process.env.TEST_CASHE_COMMAND ?? join(__dirname, '../../packages/cli/bin/cashe.mjs');
+const runner = fork(join(__dirname, 'support/command-runner.mjs'), { execArgv: [] });
+const exited = once(runner, 'exit').then(() => [{ status: 'the runner has exited' }]);
+afterAll(() => Promise.all([runner.kill(), exited]));
+
 let cwd: string;
 beforeEach(() => {
   cwd = mkdtempSync(join(tmpdir(), 'cashe-setup-'));
@@ -28,23 +31,23 @@ const verify = (name: string, flags = '', ca = 'cluster/ca.crt') =>
   sh(`openssl verify -x509_strict ${flags} -CAfile ${ca} cluster/${name}.crt`);
 const init = (words: string, code = 0) => cashe(`init --no-program ${words}`.trim(), code);
 
-function cashe(words: string, code = 0): string {
-  const args = ['-c', 'umask 0; exec "$@"', 'sh', process.execPath, command, ...words.split(' ')];
-  const { status, stderr, stdout } = spawnSync('sh', args, { cwd, encoding: 'utf8' });
+async function cashe(words: string, code = 0): Promise<string> {
+  runner.send({ cwd, args: words.split(' ') });
+  const [{ status, stderr, stdout }] = await Promise.race([once(runner, 'message'), exited]);
   expect({ status, stderr }).toEqual({ status: code, stderr: code === 0 ? '' : stderr });
   return stdout + stderr;
 }
 
-it('issues and renews certificates with their names, and overwrites nothing unasked', () => {
-  cashe('cert create-ca');
-  cashe('cert issue node/a a.example 10.0.0.1 fd00::1 ::1');
-  cashe('cert issue client/shop --days=10');
+it('issues and renews certificates with their names, and overwrites nothing unasked', async () => {
+  await cashe('cert create-ca');
+  await cashe('cert issue node/a a.example 10.0.0.1 fd00::1 ::1');
+  await cashe('cert issue client/shop --days=10');
   const keys = () => ['ca.key', 'client/shop.key', 'hosts/a/node.key'].map(read);
   const before = keys();
-  expect(cashe('cert create-ca', 2)).toContain('already has a CA');
-  expect(cashe('cert issue client/shop', 2)).toContain('cashe cert renew client/shop');
-  expect(cashe('cert issue client/../ca', 2)).toContain('is not node/ID');
-  cashe('cert renew node/a --add-host=lb.example');
+  expect(await cashe('cert create-ca', 2)).toContain('already has a CA');
+  expect(await cashe('cert issue client/shop', 2)).toContain('cashe cert renew client/shop');
+  expect(await cashe('cert issue client/../ca', 2)).toContain('is not node/ID');
+  await cashe('cert renew node/a --add-host=lb.example');
   expect(keys().map((key, at) => key === before[at])).toEqual([true, true, false]);
   for (const name of [
     'hostname a.example',
@@ -57,68 +60,74 @@ it('issues and renews certificates with their names, and overwrites nothing unas
   }
   verify('client/shop', '-purpose sslclient');
   expect(() => verify('client/shop', '-purpose sslserver')).toThrow();
-  expect(cashe('cert list')).toMatch(/^node\/a +\S+ +364 .*^client\/shop +\S+ +9 /ms);
+  expect(await cashe('cert list')).toMatch(/^node\/a +\S+ +364 .*^client\/shop +\S+ +9 /ms);
 });
 
 it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
   "signs with the operator's own CA, and not beyond its end: %s",
-  (key) => {
+  async (key) => {
     sh(`mkdir cluster; openssl req -x509 -newkey ${key} -nodes -days 30 -utf8 \
       -subj '/C=DE/O=Müller, Inc./CN=Own' -addext keyUsage=critical,keyCertSign \
       -keyout cluster/ca.key -out cluster/ca.crt`);
-    expect(cashe('cert issue admin/me')).toContain('expire with their CA');
+    expect(await cashe('cert issue admin/me')).toContain('expire with their CA');
     verify('admin/me');
     const end = (name: string) => sh(`openssl x509 -noout -enddate -in cluster/${name}.crt`);
     expect(end('admin/me')).toBe(end('ca'));
   },
 );
 
-it('says so if the CA ends before the certificates that init issues', () => {
-  expect(init('a')).not.toContain('Warning');
-  expect(init('b --days=3650')).toContain('expire with their CA');
+it('says so if the CA ends before the certificates that init issues', async () => {
+  expect(await init('a')).not.toContain('Warning');
+  expect(await init('b --days=3650')).toContain('expire with their CA');
 });
 
-it('rejects a node.env that systemd would read differently', () => {
-  init('a');
-  const initWith = (line: string, code: number): string => {
+it('rejects a node.env that systemd would read differently', async () => {
+  await init('a');
+  const initWith = (line: string, code: number): Promise<string> => {
     writeFileSync(join(cwd, 'cluster/hosts/a/node.env'), `CASHE_NODE_ID=a\r\n${line}\r\n`);
     return init('', code);
   };
-  expect(initWith('export CASHE_NODE_DATA_DIR=/mnt/a', 2)).toContain('line 2: remove "export"');
-  expect(initWith('CASHE_NODE_DATA_DIR=/mnt/a # SSD', 2)).toContain('line 2: give the comment');
-  expect(initWith('NOTE=rack#2', 2)).toContain('in quotes');
-  initWith('NOTE="rack #2"', 0);
+  expect(await initWith('export CASHE_NODE_DATA_DIR=/mnt/a', 2)).toContain(
+    'line 2: remove "export"',
+  );
+  expect(await initWith('CASHE_NODE_DATA_DIR=/mnt/a # SSD', 2)).toContain(
+    'line 2: give the comment',
+  );
+  expect(await initWith('NOTE=rack#2', 2)).toContain('in quotes');
+  await initWith('NOTE="rack #2"', 0);
   expect(read('hosts/a/node.env')).toBe('CASHE_NODE_ID=a\nNOTE="rack #2"\n');
 });
 
-it('prepares the data directory that the node will use, and names a misspelled option', () => {
-  init('a');
+it('prepares the data directory that the node will use, and names a misspelled option', async () => {
+  await init('a');
   sh(`printf '  \nCASHE_NODE_DATA_DIR=/mnt/a\nCASHE_NODE_ZOEN=z\n' >>cluster/hosts/a/node.env`);
-  expect(init('')).toMatch(/a\/node.env: CASHE_NODE_ZOEN.*CASHE_NODE_ZONE/);
+  expect(await init('')).toMatch(/a\/node.env: CASHE_NODE_ZOEN.*CASHE_NODE_ZONE/);
   expect(read('hosts/a/install.env')).toContain('DATA_DIR=/mnt/a\n');
 });
 
-it('says that a mistyped host is still needed, and how to correct it', () => {
-  init('a typo');
-  expect(init('a b')).toMatch(/including typo.\n.*delete cluster\/hosts and cluster\/cashe.yaml/);
+it('says that a mistyped host is still needed, and how to correct it', async () => {
+  await init('a typo');
+  expect(await init('a b')).toMatch(
+    /including typo.\n.*delete cluster\/hosts and cluster\/cashe.yaml/,
+  );
   sh('rm -r cluster/hosts/typo');
-  expect(init('')).toContain('including typo');
+  expect(await init('')).toContain('including typo');
   sh('rm -r cluster/hosts cluster/cashe.yaml');
-  expect(init('a b') + read('cashe.yaml')).not.toMatch(/typo|Note/);
+  expect((await init('a b')) + read('cashe.yaml')).not.toMatch(/typo|Note/);
 });
 
-it('puts every form of an IPv6 address into a certificate, and keeps it in a renewal', () => {
+it('puts every form of an IPv6 address into a certificate, and keeps it in a renewal', async () => {
   const dotted = ['2001:db8::10.1.2.3', '::ffff:10.1.2.3', '::1.2.3.4', '1:2:3:4:5:6:7.8.9.0'];
   const addresses = [...dotted, 'FD00::', '1::3:4:5:6:7:8', '1:0:0:4::8', '0001:0:3:0:5:0:7:0'];
-  cashe('cert create-ca');
+  await cashe('cert create-ca');
   for (const words of [`issue node/a ${addresses.join(' ')}`, 'renew']) {
-    cashe(`cert ${words}`);
+    await cashe(`cert ${words}`);
     for (const address of addresses) verify('hosts/a/node', `-verify_ip ${address}`);
   }
 });
 
-it('rotates the CA so that the files of consecutive steps trust each other', () => {
-  init('a');
+it('rotates the CA so that the files of consecutive steps trust each other', async () => {
+  await init('a');
   const oldKey = read('ca.key');
   sh('cp -r cluster/hosts/a first');
   for (const [step, wrong] of [
@@ -126,9 +135,9 @@ it('rotates the CA so that the files of consecutive steps trust each other', () 
     ['switch', 'finish'],
     ['finish', 'start'],
   ]) {
-    expect(cashe(`cert rotate-ca ${wrong}`, 2)).toContain(`rotate-ca ${step}`);
+    expect(await cashe(`cert rotate-ca ${wrong}`, 2)).toContain(`rotate-ca ${step}`);
     sh('cp -r cluster/hosts/a/. before');
-    expect(cashe(`cert rotate-ca ${step}`).includes('Restart')).toBe(step !== 'finish');
+    expect((await cashe(`cert rotate-ca ${step}`)).includes('Restart')).toBe(step !== 'finish');
     verify('hosts/a/node', '', 'before/ca.crt');
     verify('../before/node', '', 'cluster/hosts/a/ca.crt');
   }
@@ -137,35 +146,35 @@ it('rotates the CA so that the files of consecutive steps trust each other', () 
   expect(sh('cat cluster/retired/*.key')).toBe(oldKey);
 });
 
-it('finishes a rotation only with a revocation list from the new CA', () => {
+it('finishes a rotation only with a revocation list from the new CA', async () => {
   const writeList = () =>
     sh(`cd cluster; touch revoked.txt
       printf '[ca]\ndefault_ca=c\n[c]\ndatabase=revoked.txt\ndefault_md=sha256\n' >ca.cnf
       openssl ca -config ca.cnf -cert ca.crt -keyfile ca.key -gencrl -crldays 1 -out ca.crl`);
-  init('a');
+  await init('a');
   writeList();
-  cashe('cert rotate-ca start');
-  cashe('cert rotate-ca switch');
-  expect(cashe('cert rotate-ca finish', 2)).toContain('write it again with the new CA');
+  await cashe('cert rotate-ca start');
+  await cashe('cert rotate-ca switch');
+  expect(await cashe('cert rotate-ca finish', 2)).toContain('write it again with the new CA');
   writeList();
-  cashe('cert rotate-ca finish');
+  await cashe('cert rotate-ca finish');
   verify('hosts/a/node', '-crl_check -CRLfile cluster/hosts/a/ca.crl', 'cluster/hosts/a/ca.crt');
 });
 
-it('makes an existing directory private, or warns if it has unrelated files', () => {
+it('makes an existing directory private, or warns if it has unrelated files', async () => {
   sh('mkdir -m 755 cluster site; touch site/index.html');
-  expect(init('a')).not.toContain('chmod');
-  expect(init('a --dir=site')).toContain('chmod 700 site');
+  expect(await init('a')).not.toContain('chmod');
+  expect(await init('a --dir=site')).toContain('chmod 700 site');
   const modes = ['cluster', 'site'].map((name) => statSync(join(cwd, name)).mode & 0o777);
   expect(modes).toEqual([0o700, 0o755]);
 });
 
-it("keeps secrets private, and the operator's changes when it adds or replaces a host", () => {
-  init('a b=10.0.0.2');
+it("keeps secrets private, and the operator's changes when it adds or replaces a host", async () => {
+  await init('a b=10.0.0.2');
   sh('echo CASHE_NODE_ZONE=z >>cluster/hosts/a/node.env; sed -i s/9464/9000/ cluster/cashe.yaml');
   const kept = () => ['ca.key', 'backup.token', 'cashe.yaml', 'hosts/a/node.key'].map(read);
   const before = kept();
-  init('a c=fd00::3 --join=b');
+  await init('a c=fd00::3 --join=b');
   expect(kept()).toEqual(before);
   expect(read('hosts/a/node.env')).toMatch(/ZONE=z\n.*JOIN_ADDR=10.0.0.2:3000/);
   expect(read('hosts/c/cashe.yaml')).toBe(read('cashe.yaml'));
@@ -175,12 +184,12 @@ it("keeps secrets private, and the operator's changes when it adds or replaces a
     expect([name, statSync(join(cwd, 'cluster', name)).mode & forbidden]).toEqual([name, 0]);
   }
   sh('rm -r cluster/hosts/a cluster/hosts/b');
-  expect(init('d')).toContain('c takes the daily backups');
+  expect(await init('d')).toContain('c takes the daily backups');
   expect(read('hosts/d/node.env')).toContain('JOIN_ADDR=[fd00::3]:3000');
   sh(': >cluster/ca.crt');
-  expect(init('e', 2)).toContain('ca.crt is empty');
+  expect(await init('e', 2)).toContain('ca.crt is empty');
   sh('rm cluster/ca.*');
-  expect(init('e', 2)).toContain('would not trust a new CA');
+  expect(await init('e', 2)).toContain('would not trust a new CA');
 });
 
 it.each([
@@ -194,7 +203,7 @@ it.each([
   ['a --data-dir=/home/cashe', 'cannot keep its data'],
   ['a --rest-port=3000', 'already listens there'],
   ['a --backup-host=b', 'the choices are: a'],
-])('writes nothing for cashe init %s', (words, reason) => {
-  expect(init(words, 2)).toContain(reason);
+])('writes nothing for cashe init %s', async (words, reason) => {
+  expect(await init(words, 2)).toContain(reason);
   expect(existsSync(join(cwd, 'cluster'))).toBe(false);
 });
