@@ -45,7 +45,10 @@ const published = [
   'postgres',
 ];
 const installedBytesMax = 12_000_000;
-const run = promisify(execFile);
+/** Each project has its own paths, so nothing would read its compile cache. */
+const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: '1' };
+const run = (program: string, args: readonly string[], options = {}) =>
+  promisify(execFile)(program, args, { env, ...options });
 
 interface Packed {
   readonly filename: string;
@@ -55,18 +58,20 @@ interface Packed {
 let directory = '';
 let packed: ReadonlyMap<string, Packed> = new Map();
 
-/** Runs the pack script and returns the files of each package, by package name. */
+/** Runs the pack script, unpacks each package, and returns its files by the package's name. */
 async function packAll(): Promise<Map<string, Packed>> {
   const { stdout } = await run(process.execPath, [join(root, 'scripts/pack.mjs'), directory]);
   const tarballs = stdout.trim().split('\n');
   const listed = tarballs.map(async (tarball) => {
-    const { stdout: list } = await run('tar', ['-tzf', tarball]);
+    const filename = basename(tarball);
+    const name = filename.replace(/^cashe-(\w+)-.*$/, '$1');
+    mkdirSync(join(directory, name));
+    const { stdout: list } = await run('tar', ['-xvzf', tarball, '-C', join(directory, name)]);
     const files = list
       .trim()
       .split('\n')
       .map((path) => path.replace(/^package\//, ''));
-    const filename = basename(tarball);
-    return [filename.replace(/^cashe-(\w+)-.*$/, '$1'), { filename, files }] as const;
+    return [name, { filename, files }] as const;
   });
   return new Map(await Promise.all(listed));
 }
@@ -87,9 +92,9 @@ async function makeProject(contents = packages): Promise<string> {
   const project = mkdtempSync(join(directory, 'project-'));
   for (const name of contents) {
     const home = join(project, 'node_modules/@cashe', name);
-    mkdirSync(home, { recursive: true });
-    const tarball = join(directory, packed.get(name)?.filename ?? '');
-    await run('tar', ['-xzf', tarball, '-C', home, '--strip-components=1']);
+    mkdirSync(dirname(home), { recursive: true });
+    // Through a symbolic link, a package would not find the project's other packages.
+    await run('cp', ['-Rl', join(directory, name, 'package'), home]);
     const manifest = JSON.parse(readFileSync(join(home, 'package.json'), 'utf8')) as {
       dependencies: Record<string, string>;
     };
@@ -213,8 +218,7 @@ describe('the packed client', () => {
   ])('loads only what its exports need on %s', async (_how, args) => {
     const project = await makeProject();
     const listing = join(project, 'loaded');
-    const env = { ...process.env, NODE_V8_COVERAGE: listing };
-    await run(process.execPath, args, { cwd: project, env });
+    await run(process.execPath, args, { cwd: project, env: { ...env, NODE_V8_COVERAGE: listing } });
     const { result } = JSON.parse(readFileSync(join(listing, readdirSync(listing)[0]), 'utf8'));
     const files = result.flatMap(({ url }) => url.split('/node_modules/').slice(1).slice(-1));
     expect(files).toContain('@cashe/client/dist/api/cashe.js');
@@ -276,6 +280,36 @@ it('the packed PostgreSQL package needs only the SDK, pg and its dependencies', 
 });
 
 describe('every published package', () => {
+  const manifests = () =>
+    [...packed.keys()].map((name) =>
+      JSON.parse(readFileSync(join(directory, name, 'package/package.json'), 'utf8')),
+    );
+
+  it('comes after its dependencies, and names their versions', () => {
+    const earlier = {};
+    for (const { dependencies = {}, name, version } of manifests()) {
+      const siblings = Object.entries(dependencies).filter(([one]) => one.startsWith('@cashe/'));
+      expect(earlier).toMatchObject(Object.fromEntries(siblings));
+      earlier[name] = version;
+    }
+    expect([...packed.keys()].sort()).toEqual([...published, 'cli', 'console'].sort());
+    expect(new Set(Object.values(earlier)).size).toBe(1);
+  });
+
+  // Unlike Node.js, Jest 29 does not go on to the next condition if a nested one has no match.
+  it.each(['import', 'require'])('has exports that Jest 29 can %s', (kind) => {
+    const conditions = ['node', 'node-addons', kind, 'default'];
+    const resolve = (target) =>
+      typeof target === 'object'
+        ? resolve(target[Object.keys(target).find((one) => conditions.includes(one))])
+        : target;
+    const rootManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+    const targets = [rootManifest, ...manifests()].flatMap(({ exports = {} }) =>
+      Object.values(exports),
+    );
+    expect(targets.filter((target) => resolve(target) === undefined)).toEqual([]);
+  });
+
   it.each(published)('%s has a license and a self-contained README', (name) => {
     const files = packed.get(name)?.files ?? [];
     expect(files).toEqual(expect.arrayContaining(['LICENSE', 'README.md', 'dist/index.d.ts']));

@@ -1,5 +1,5 @@
-// Runs the release script in a repository of its own, which links to this checkout's built
-// packages. It publishes to a stand-in for the registry on the loopback interface.
+// Runs the release script in a repository of its own, which has four of this checkout's manifests.
+// It publishes to a stand-in for the registry on the loopback interface.
 import { once } from 'node:events';
 import { cpSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -12,8 +12,7 @@ import { Project, repository } from './support/projects.js';
 const TIMEOUT_MS = 600_000;
 const home = 'https://git.example.com/team/cashe';
 const image = 'registry.example.com:5000/team/cashe';
-const rootManifest = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
-const { version } = rootManifest;
+const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
 const project = new Project();
 const published = [];
 let forbidden = '';
@@ -33,20 +32,37 @@ async function commitChangelog(text: string): Promise<void> {
   await project.run('git', ...identity, 'commit', '--no-gpg-sign', '-m', text);
 }
 
+/** Its entry points are empty, because packaging.long.test.ts packs and checks the real files. */
+function addPackage(folder: string): void {
+  const manifest = readFileSync(join(repository, folder, 'package.json'), 'utf8');
+  const { exports, bin } = JSON.parse(manifest);
+  const filesOf = (target = {}) =>
+    typeof target === 'string'
+      ? [target.replace('*', 'any')]
+      : Object.values(target).flatMap(filesOf);
+  const built = filesOf({ exports, bin });
+  const sources = built.map((file) => file.replace(/dist\/(.*)\.js$/, 'src/$1.ts'));
+  for (const file of [...sources, ...built, 'dist/.tsbuildinfo'])
+    project.write(join(folder, file), '');
+  project.write(join(folder, 'package.json'), manifest);
+}
+
 beforeAll(async () => {
   await once(registry.listen(0, '127.0.0.1'), 'listening');
   const address = `//127.0.0.1:${registry.address().port}/`;
   // npm must see none of the machine's registries, proxies or logins.
   for (const name of Object.keys(project.env)) if (name !== 'PATH') delete project.env[name];
+  project.env.NODE_COMPILE_CACHE = process.env.NODE_COMPILE_CACHE;
   project.env.HOME = project.path('.tsbuild');
   project.env.npm_config_globalconfig = project.path('none');
   project.env.npm_config_registry = `http:${address}`;
   project.write('.tsbuild/.npmrc', `${address}:_authToken=test\nupdate-notifier=false\n`);
   project.write('.gitignore', '.tsbuild\n');
   cpSync(join(repository, 'scripts'), project.path('scripts'), { recursive: true });
-  for (const name of ['packages', 'deploy', 'node_modules', 'package.json']) {
+  for (const name of ['deploy', 'node_modules', 'package.json']) {
     symlinkSync(join(repository, name), project.path(name));
   }
+  for (const name of ['client', 'codec', 'keyv', 'postgres']) addPackage(`packages/${name}`);
   cpSync(join(repository, 'LICENSE'), project.path('LICENSE'));
   await project.run('git', 'init');
   await commitChangelog('Done.');
@@ -80,25 +96,20 @@ it(
   'publishes dependencies first, with their links, and resumes after a failure',
   async () => {
     const names = [`--repository=${home}.git`, `--image=${image}`];
-    const from = '--from=@cashe/testing';
+    const from = '--from=@cashe/postgres';
     expect(await release('--dry-run', from)).toContain('would publish');
     expect(published).toEqual([]);
-    forbidden = '@cashe/testing';
-    await expect(release('--publish', ...names)).rejects.toThrow('add --from @cashe/testing');
+    forbidden = '@cashe/postgres';
+    await expect(release('--publish', ...names)).rejects.toThrow('add --from @cashe/postgres');
     forbidden = '';
     await release('--publish', ...names, from);
     const earlier: string[] = [];
-    for (const { dependencies = {}, name, ...manifest } of published) {
-      const siblings = Object.keys(dependencies).filter((one) => one.startsWith('@cashe/'));
-      expect(earlier).toEqual(expect.arrayContaining(siblings));
-      expect([...earlier, '@cashe/bench']).not.toContain(name);
+    for (const { name, ...manifest } of published) {
       const source = { url: `git+${home}.git`, directory: name.replace('@cashe', 'packages') };
       expect(manifest).toMatchObject({ homepage: home, repository: source });
       earlier.push(name);
     }
-    expect(earlier).toEqual(
-      expect.arrayContaining(['@cashe/cli', '@cashe/keyv', '@cashe/postgres', '@cashe/testing']),
-    );
+    expect(earlier).toEqual(['@cashe/codec', '@cashe/client', '@cashe/keyv', '@cashe/postgres']);
     const chart = (name) =>
       parse(readFileSync(project.path(`.tsbuild/chart/cashe/${name}`), 'utf8'));
     expect(chart('values.yaml').image).toMatchObject({ repository: image, tag: '' });
@@ -106,17 +117,3 @@ it(
   },
   TIMEOUT_MS,
 );
-
-// Unlike Node.js, Jest 29 does not go on to the next condition if a nested one has no match.
-it.each(['import', 'require'])('has published exports that Jest 29 can %s', (kind) => {
-  const conditions = ['node', 'node-addons', kind, 'default'];
-  const resolve = (target) =>
-    typeof target === 'object'
-      ? resolve(target[Object.keys(target).find((one) => conditions.includes(one))])
-      : target;
-  expect(published).not.toEqual([]);
-  const targets = [rootManifest, ...published].flatMap(({ exports = {} }) =>
-    Object.values(exports),
-  );
-  expect(targets.filter((target) => resolve(target) === undefined)).toEqual([]);
-});
