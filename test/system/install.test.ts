@@ -11,9 +11,10 @@ import { ServerProcess } from '../processes/support/server-process.js';
 import { documented, Installers } from './support/installers.js';
 import { Project, repository } from './support/projects.js';
 
-const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
+const manifest = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
+const { version } = manifest;
+const triesAll = process.env.TEST_ALL_INSTALLERS === '1';
 const installers = new Installers();
-beforeAll(() => installers.install());
 
 /** The directory of the oldest supported Node.js on the PATH. In CI, Node.js 20 comes after 24. */
 function oldestNodeDirectory() {
@@ -28,6 +29,16 @@ function oldestNodeDirectory() {
   return found.filter(({ rank }) => rank >= 20_019).sort((a, b) => a.rank - b.rank)[0].directory;
 }
 
+/** npm installs all development dependencies before it builds, and most are test tools. */
+async function dropTestTools(source) {
+  const isForBuild = ([name]) => /^(typescript|esbuild|keyv|pg|@types\/(node|pg))$/.test(name);
+  const devDependencies = Object.fromEntries(
+    Object.entries(manifest.devDependencies).filter(isForBuild),
+  );
+  source.write('package.json', JSON.stringify({ ...manifest, devDependencies }));
+  await source.run('git', 'add', 'package.json');
+}
+
 /** Commits the working tree to a new repository, so that uncommitted changes are tested too. */
 async function gitUrl(source) {
   await source.run('git', 'init', '--quiet');
@@ -35,6 +46,7 @@ async function gitUrl(source) {
   await source.run('git', 'config', 'core.compression', '0');
   await source.run('git', 'config', 'pack.window', '0');
   await source.run('git', `--work-tree=${repository}`, 'add', '--all');
+  if (!triesAll) await dropTestTools(source);
   const identity = ['-c', 'user.name=Test', '-c', 'user.email=test@example.com'];
   await source.run('git', ...identity, 'commit', '--quiet', '--no-gpg-sign', '-m', 'Snapshot');
   return `git+file://${source.directory}`;
@@ -71,8 +83,8 @@ const otherInstalls = [
   { ...git, installer: 'npm-10' },
   { ...git, installer: 'npm-11' },
 ];
-const triesAll = process.env.TEST_ALL_INSTALLERS === '1';
 const installs = triesAll ? [...usualInstalls, ...otherInstalls] : usualInstalls;
+beforeAll(() => installers.install(installs.map(({ installer }) => installer)));
 
 it('the README and the manual give the same install command', () => {
   expect(documented('docs/start/install.md', 'npm install')).toBe(

@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Project, repository } from './projects.js';
 
-const dependencies = {
+const versions = {
   'npm-10': 'npm:npm@10.9.11',
   'npm-11': 'npm:npm@11.21.3',
   'npm-12': 'npm:npm@12.2.3',
@@ -18,7 +18,8 @@ const home = join(repository, '.tsbuild/installers');
 export class Installers {
   #registry = '';
 
-  async install(): Promise<void> {
+  async install(names: readonly string[]): Promise<void> {
+    const dependencies = Object.fromEntries(names.map((name) => [name, versions[name]]));
     const npm = (...args: string[]) => promisify(execFile)('npm', args, { cwd: home });
     mkdirSync(home, { recursive: true });
     writeFileSync(join(home, 'package.json'), JSON.stringify({ dependencies }));
