@@ -2,10 +2,12 @@
 // cluster, and checks the types of the `ts` blocks. Each block is a module of its own. A block
 // after a comment `<!-- not run: REASON -->` is left out, as are `sh` blocks, which start servers
 // or install software. The REST and gRPC pages need other programs, so test/system runs theirs.
-import { execFile } from 'node:child_process';
+import { execFile, fork } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -38,23 +40,39 @@ const cashe = `'${process.execPath}' '${casheCommand}'`;
 let directory = '';
 let cluster: ClusterProcess;
 let endpoint = '';
+let env = process.env;
+let runner: ReturnType<typeof startRunner> | undefined;
+let scriptCount = 0;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'cashe-docs-'));
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
   cluster = await ClusterProcess.start({ size: 3 });
   endpoint = cluster.endpoints[0] ?? '';
+  env = { ...env, CASHE_ENDPOINT: endpoint, CASHE_URL: `cashe://${endpoint}` };
 });
 
 afterAll(async () => {
+  runner?.child.kill('SIGKILL');
+  await runner?.failure;
   await cluster?.stop('kill');
   rmSync(directory, { recursive: true, force: true });
 });
 
 async function run(program: string, args: string[]): Promise<string> {
-  const env = { ...process.env, CASHE_ENDPOINT: endpoint, CASHE_URL: `cashe://${endpoint}` };
   const { stdout } = await promisify(execFile)(program, args, { cwd: directory, env });
   return stdout.trimEnd();
+}
+
+function startRunner() {
+  const options = { cwd: directory, env, execArgv: [], silent: true };
+  const child = fork(join(__dirname, 'block-runner.mjs'), options);
+  child.stdout.resume();
+  const failure = Promise.all([text(child.stderr), once(child, 'exit')]).then(([stderr]) => {
+    runner = undefined;
+    return [`the process ended early\n${stderr}`];
+  });
+  return { child, failure };
 }
 
 /** Supplies `cashe` if the block uses it without connecting. */
@@ -65,7 +83,7 @@ function withClient(code: string): string {
 }
 
 /** Runs a block, in which `expression; // => value` is an assertion. */
-function runScript(code: string): Promise<string> {
+async function runScript(code: string): Promise<string> {
   const body = withClient(code)
     // The examples' deadlines are too short for a loaded test machine.
     .replace(/(timeoutMs|breakAfterMs): [\d_]+/g, '$1: 60_000')
@@ -75,8 +93,12 @@ function runScript(code: string): Promise<string> {
   if (body.includes('// =>')) throw new Error('a "// =>" comment does not follow an expression');
   const source = `import { deepStrictEqual as assertEqual } from 'node:assert';\n${body}`;
   const jsc = { parser: { syntax: 'typescript' }, target: 'es2022' } as const;
-  writeFileSync(join(directory, 'block.mjs'), transformSync(source, { jsc, swcrc: false }).code);
-  return run(process.execPath, ['block.mjs']);
+  const file = join(directory, `block-${++scriptCount}.mjs`);
+  writeFileSync(file, transformSync(source, { jsc, swcrc: false }).code);
+  runner ??= startRunner();
+  runner.child.send(file);
+  const [outcome] = await Promise.race([once(runner.child, 'message'), runner.failure]);
+  return outcome;
 }
 
 /** The compiler's errors in a strict project, for code that Node.js can run without a build. */
@@ -91,22 +113,25 @@ function typeErrors(checked: { path: string; line: number; code: string }[]): Pr
   return run(join(root, 'node_modules/.bin/tsc'), args).catch((error) => error.stdout || error);
 }
 
-it('fails a block whose comment shows a wrong value', async () => {
-  await expect(runScript('1 + 1; // => 3\n')).rejects.toThrow('AssertionError');
+it.each([
+  ['shows a wrong value in a comment', '1 + 1; // => 3', 'AssertionError'],
+  ['throws after its last line', 'setTimeout(() => null.late, 50);', 'TypeError'],
+  ['waits for nothing', 'await new Promise(() => {});', 'ended early'],
+])('fails a block that %s', async (_, code, reason) => {
+  expect(await runScript(code)).toContain(reason);
 });
 
-it('fails a block with a wrong type', async () => {
+it('compiles the TypeScript blocks, but none with a wrong type', async () => {
   const code = "await cashe.namespace<number>('counts').set('a', 'one');";
-  expect(await typeErrors([{ path: 'wrong', line: 1, code }])).toMatch(/'string' is not assign/);
-});
-
-it('compiles the TypeScript blocks', async () => {
-  expect(await typeErrors(blocks.filter(({ language }) => language === 'ts'))).toBe('');
+  const typed = blocks.filter(({ language }) => language === 'ts');
+  const errors = await typeErrors([{ path: 'wrong', line: 1, code }, ...typed]);
+  expect(errors).toMatch(/'string' is not assign/);
+  expect(errors.match(/^\S.*/gm)).toEqual([expect.stringMatching(/^wrong-1/)]);
 });
 
 it.each(blocks)('runs the $language block at $path:$line', async ({ language, code }) => {
   if (language !== 'console') {
-    await expect(runScript(code)).resolves.toEqual(expect.any(String));
+    expect(await runScript(code)).toBe('finished');
     return;
   }
   for (const { command, output } of shellCommands(code)) {
