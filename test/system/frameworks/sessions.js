@@ -38,7 +38,7 @@ app.get('/redirect', ({ session }, response) => {
   response.redirect('/visit');
 });
 app.get('/too-large', ({ query, session }, response) => {
-  session.cart = 'x'.repeat(65 * 2 ** 20);
+  session.cart = 'x'.repeat(2 ** 20);
   if (query.step === 'save') session.save((error) => response.status(503).json(error.code));
   else response.redirect('/visit');
 });

@@ -1,4 +1,4 @@
-// Races and faults, on the in-memory cluster. test/system/frameworks.heavy.test.ts runs the real
+// Races and faults, on the in-memory cluster. test/system/frameworks.test.ts runs the real
 // frameworks.
 import { PassThrough } from 'node:stream';
 import { promisify } from 'node:util';

@@ -65,7 +65,7 @@ beforeAll(async () => {
   // The build must not reach a cluster that happens to run on this machine.
   project.env.CASHE_URL = 'none://';
   await project.run('node', next, 'build');
-  cluster = await ClusterProcess.start({ size: 1 });
+  cluster = await ClusterProcess.start({ size: 1, args: ['--max-value-bytes=512KiB'] });
   cashe = await connect({ endpoints: cluster.endpoints, lazy: true, timeoutMs });
 }, SETUP_MS);
 
