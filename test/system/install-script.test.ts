@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { casheCommand } from '../processes/support/server-process.js';
 
 const TIMEOUT_MS = 120_000;
 const directory = mkdtempSync(join(tmpdir(), 'cashe-install-'));
@@ -39,9 +40,10 @@ const script = `
 beforeAll(() => {
   writeFileSync(join(directory, 'script.sh'), script);
   const hosts = [join(__dirname, 'production/hosts.sh'), join(directory, 'hosts')];
+  const { PATH, NODE_COMPILE_CACHE } = process.env;
   execFileSync('bash', [...hosts, process.execPath, 'script.sh'], {
     cwd: directory,
-    env: { PATH: process.env.PATH, CLI: join(__dirname, '../../packages/cli/bin/cashe.mjs') },
+    env: { PATH, NODE_COMPILE_CACHE, CLI: casheCommand },
     timeout: TIMEOUT_MS,
     killSignal: 'SIGKILL',
   });

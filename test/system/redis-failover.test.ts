@@ -42,21 +42,23 @@ async function expectDelivery(through: number, names: string[]) {
   const token = `token${++tokenCount}`;
   await waitUntil('every worker has the token', timeoutMs, async () => {
     const late: string[] = [];
+    const sends: string[] = [];
+    const reads = names.flatMap((name) => [
+      `MGET ${name}:heard ${name}:popped`,
+      `LLEN ${name}:jobs`,
+    ]);
+    const replies = await call(through, ...reads);
     for (const name of names) {
-      const [[received, popped], queued] = await call(
-        through,
-        `MGET ${name}:heard ${name}:popped`,
-        `LLEN ${name}:jobs`,
-      );
-      if (received !== token) await call(through, `PUBLISH ${name} ${token}`);
+      const [[received, popped], queued] = replies.splice(0, 2);
+      if (received !== token) sends.push(`PUBLISH ${name} ${token}`);
       // A job is lost if it is popped for a connection that is being closed.
-      if (popped !== token && queued === 0) await call(through, `RPUSH ${name}:jobs ${token}`);
+      if (popped !== token && queued === 0) sends.push(`RPUSH ${name}:jobs ${token}`);
       if (received !== token || popped !== token)
         late.push(`${name} has ${received} and ${popped}`);
     }
     if (late.length === 0) return true;
     // Gives the workers time before the next attempt.
-    await call(through, 'BLPOP empty 0.2');
+    await call(through, ...sends, 'BLPOP empty 0.2');
     throw new Error(late.join('; '));
   });
 }

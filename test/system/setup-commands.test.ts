@@ -14,7 +14,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, it } from '@jest/globals';
 
-const runner = fork(join(__dirname, 'support/command-runner.mjs'), { execArgv: [] });
+const program = join(__dirname, '../../packages/server/test/cli/support/command-runner.mjs');
+const runner = fork(program, { execArgv: [] });
 const exited = once(runner, 'exit').then(() => [{ status: 'the runner has exited' }]);
 afterAll(() => Promise.all([runner.kill(), exited]));
 
@@ -98,7 +99,7 @@ it('rejects a node.env that systemd would read differently', async () => {
   expect(read('hosts/a/node.env')).toBe('CASHE_NODE_ID=a\nNOTE="rack #2"\n');
 });
 
-it('prepares the data directory that the node will use, and names a misspelled option', async () => {
+it('prepares the data directory that the node uses, and names a misspelled option', async () => {
   await init('a');
   sh(`printf '  \nCASHE_NODE_DATA_DIR=/mnt/a\nCASHE_NODE_ZOEN=z\n' >>cluster/hosts/a/node.env`);
   expect(await init('')).toMatch(/a\/node.env: CASHE_NODE_ZOEN.*CASHE_NODE_ZONE/);
@@ -169,7 +170,7 @@ it('makes an existing directory private, or warns if it has unrelated files', as
   expect(modes).toEqual([0o700, 0o755]);
 });
 
-it("keeps secrets private, and the operator's changes when it adds or replaces a host", async () => {
+it("keeps secrets private, and the operator's edits when it adds or replaces a host", async () => {
   await init('a b=10.0.0.2');
   sh('echo CASHE_NODE_ZONE=z >>cluster/hosts/a/node.env; sed -i s/9464/9000/ cluster/cashe.yaml');
   const kept = () => ['ca.key', 'backup.token', 'cashe.yaml', 'hosts/a/node.key'].map(read);

@@ -45,8 +45,14 @@ const published = [
   'postgres',
 ];
 const installedBytesMax = 12_000_000;
-/** Each project has its own paths, so nothing would read its compile cache. */
-const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: '1' };
+const env = {
+  ...process.env,
+  // Each project has its own paths, so nothing would read its compile cache.
+  NODE_DISABLE_COMPILE_CACHE: '1',
+  // The compiler needs the least CPU time with one thread and few garbage collections.
+  GOGC: '400',
+  GOMAXPROCS: '1',
+};
 const run = (program: string, args: readonly string[], options = {}) =>
   promisify(execFile)(program, args, { env, ...options });
 

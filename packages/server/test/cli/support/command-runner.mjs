@@ -1,5 +1,5 @@
 // Runs the `cashe` commands that its parent sends, because starting one takes longer than its work.
-import { runHere } from '../../../packages/server/dist/cli/main.js';
+import { runHere } from '../../../dist/cli/main.js';
 
 // Only the commands themselves can now make a file private.
 process.umask(0);
