@@ -13,11 +13,16 @@ type Args = (string | number)[];
 export type Lane = (n: number) => Promise<void>;
 
 const WAIT_MS = 200_000;
-/** Throttles the lanes, so that a starting node gets CPU time. */
 const TICK_MS = 200;
+/**
+ * During a change, a lane pauses this many times as long as its last step took. At a fixed rate the
+ * lanes would saturate a busy machine, and so prolong the change and their own work.
+ */
+const PAUSE_FACTOR = 3;
+const PAUSE_MS_MAX = 4_000;
 /** In each cycle a collection grows from packed to tree-sized, and is then emptied. */
-const CYCLE = 24;
-const textOf = (n: number): string => `element ${n}`.padEnd(160, '.');
+export const CYCLE = 8;
+const textOf = (n: number): string => `element ${n}`.padEnd(480, '.');
 const flat = (reply: unknown): string[] => [reply].flat(4).map(String);
 
 function writesOf(tag: string, n: number): Args[] {
@@ -117,10 +122,12 @@ export async function keyValueLane(cashe: Cashe, name: string): Promise<Lane> {
 }
 
 /** Fills the cache with collections that may be evicted. */
-export function evictingLane({ commands }: Cashe): Lane {
-  return async (n) => {
-    const items = Array.from({ length: n % 2 === 0 ? 4 : 40 }, (_, at) => at);
-    const pairs = items.flatMap((at) => [at, textOf(at).repeat(n % 2 === 0 ? 1 : 24)]);
+export function evictingLane({ commands }: Cashe): () => Promise<void> {
+  let count = 0;
+  return async () => {
+    const n = count++;
+    const items = Array.from({ length: n % 2 === 0 ? 2 : 40 }, (_, at) => at);
+    const pairs = items.flatMap((at) => [at, textOf(at).repeat(n % 2 === 0 ? 1 : 8)]);
     const name = ['SADD', 'ZADD', 'HSET'][n % 3] ?? '';
     await commands.transaction([
       [name, `filler:${n}`, ...pairs],
@@ -175,11 +182,17 @@ export class CheckedLoad {
     let hasEnded = false;
     const ticker = new EventEmitter();
     const ticks = setInterval(() => ticker.emit('tick'), TICK_MS);
+    const pause = async (stepMs: number): Promise<void> => {
+      const endMs = performance.now() + Math.min(PAUSE_FACTOR * stepMs, PAUSE_MS_MAX);
+      while (isChanging && performance.now() < endMs) await once(ticker, 'tick');
+    };
     const drive = async (lane: { readonly run: Lane; steps: number }): Promise<void> => {
       for (let left = steps; left > 0 && !hasEnded; lane.steps += 1) {
+        const startMs = performance.now();
+        const isAfterChange = !isChanging;
         await lane.run(lane.steps);
-        if (isChanging) await once(ticker, 'tick');
-        else left -= 1;
+        if (isAfterChange) left -= 1;
+        else await pause(performance.now() - startMs);
       }
     };
     const changed = change().finally(() => {

@@ -17,11 +17,28 @@ export const previousRelease: string = releases.at(-1) ?? '';
 /** The built checkout under test. The variable names another, to see a check fail on a break. */
 export const current: string = process.env['TEST_CHECKOUT'] ?? repositoryRoot;
 
-/** Returns the release's directory, and builds it first if necessary. */
-export function builtRelease(release: string): string {
-  const args = [join(__dirname, 'build-release.mjs'), commits[release] ?? release];
-  return execFileSync(process.execPath, args, { encoding: 'utf8', stdio: 'pipe' }).trim();
+/** Shares the result of work among the calls whose arguments are the same as JSON. */
+export function once<A extends unknown[], T>(work: (...args: A) => T): (...args: A) => T {
+  const results = new Map<string, T>();
+  return (...args) => {
+    const key = JSON.stringify(args);
+    if (!results.has(key)) results.set(key, work(...args));
+    return results.get(key) as T;
+  };
 }
+
+const outputOf = once((script: string, argument: string): string => {
+  const args = [join(__dirname, script), argument];
+  return execFileSync(process.execPath, args, { encoding: 'utf8', stdio: 'pipe' }).trim();
+});
+
+/** Returns the release's directory, and builds it first if necessary. */
+export const builtRelease = (release: string): string =>
+  outputOf('build-release.mjs', commits[release] ?? release);
+
+/** Worth its cost for many nodes. It replaces the last bundle, so only one test file may use it. */
+export const bundledCommandOf = (home: string): string =>
+  outputOf('../processes/support/bundle-command.mjs', home);
 
 export const commandOf = (checkout: string): string =>
   checkout === repositoryRoot ? casheCommand : join(checkout, 'packages/cli/bin/cashe.mjs');

@@ -16,11 +16,28 @@ import { cashe } from '../../packages/server/test/cli/support/command.js';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
-import { CheckedLoad, evictingLane, keyValueLane, redisLane, sdkLane } from './checked-load.js';
-import { builtRelease, commandOf, current, previousRelease, releases, sdkOf } from './releases.js';
+import {
+  CheckedLoad,
+  CYCLE,
+  evictingLane,
+  keyValueLane,
+  redisLane,
+  sdkLane,
+} from './checked-load.js';
+import {
+  builtRelease,
+  bundledCommandOf,
+  commandOf,
+  current,
+  previousRelease,
+  releases,
+  sdkOf,
+} from './releases.js';
 
 const WAIT_MS = 200_000;
 const SEGMENT_BYTES = 32 * 1024 * 1024;
+/** This many steps of `evictingLane` write more than a group's 512 KiB. */
+const FILLS_PER_GROUP = 10;
 const initial = ['a', 'b', 'c'];
 const ids = [...initial, 'd'];
 
@@ -48,7 +65,8 @@ class MixedCluster {
     const ports = [`--listenaddr=${client}`, `--raftaddr=${raft}`];
     const flags = [`--id=${id}`, `--data-dir=${dataDir}`, `--redisaddr=${this.redis.get(id)}`];
     const args = [...this.#config, ...flags, ...ports, ...extra];
-    const node = this.hand.keep(new ServerProcess(args, commandOf(checkout)));
+    const command = checkout === current ? commandOf(current) : bundledCommandOf(checkout);
+    const node = this.hand.keep(new ServerProcess(args, command));
     this.nodes.set(id, node);
     await node.serves();
     return node;
@@ -58,16 +76,16 @@ class MixedCluster {
     expect(await this.nodes.get(id)?.stop()).toEqual({ code: 0, signal: null });
   }
 
-  /** Waits until the node has written two more snapshots, and so released its present log. */
-  async compacts(id: string): Promise<void> {
+  /** Writes until the node has taken two more snapshots, and so released its present log. */
+  async compacts(id: string, write: () => Promise<void>): Promise<void> {
     const written = (): number =>
       this.nodes.get(id)?.lines.filter(({ message }) => message === 'snapshot written').length ?? 0;
     const wanted = written() + 2;
-    await waitUntil(
-      `${id} compacts its log`,
-      WAIT_MS,
-      async () => written() >= wanted || undefined,
-    );
+    const deadlineMs = performance.now() + WAIT_MS;
+    while (written() < wanted) {
+      if (performance.now() > deadlineMs) throw new Error(`${id} does not compact its log`);
+      await write();
+    }
   }
 
   async upgrade(id: string): Promise<void> {
@@ -114,13 +132,15 @@ async function startLoaded(old: string, groups: number) {
   const newSdk = await connect(options);
   const redis = initial.map((id) => redisLane(cluster.redis.get(id) ?? '', `redis-${id}`));
   closers.push(...[oldSdk, newSdk, ...redis].map((client) => () => client.close()));
-  const sdks = [sdkLane(oldSdk, 'old'), sdkLane(newSdk, 'new'), evictingLane(oldSdk)];
+  const fill = evictingLane(oldSdk);
+  for (let n = 0; n < groups * FILLS_PER_GROUP; n++) await fill();
+  const sdks = [sdkLane(oldSdk, 'old'), sdkLane(newSdk, 'new'), fill];
   const load = new CheckedLoad([...sdks, ...redis]);
-  const step = async (change: () => Promise<unknown>, steps = 4): Promise<void> => {
+  const step = async (change: () => Promise<unknown>, steps = 1): Promise<void> => {
     await load.during(change, steps);
     await cluster.agrees();
   };
-  return { cluster, step, oldSdk };
+  return { cluster, step, oldSdk, fill };
 }
 
 /** Released entries stay readable until their WAL segment is deleted. */
@@ -143,35 +163,35 @@ async function expectUpgraded({ hand, nodes }: MixedCluster, oldSdk: Cashe): Pro
 
 it('replicates, elects and sends snapshots in both directions between the releases', async () => {
   const old = builtRelease(previousRelease);
-  const { cluster, step, oldSdk } = await startLoaded(old, 1);
+  const { cluster, step, oldSdk, fill } = await startLoaded(old, 1);
   const catchUp = async (id: string, checkout: string): Promise<void> => {
     await (await cluster.start(id, checkout)).logged('snapshot installed');
   };
-  await step(() => cluster.lead('a'), 25);
+  await step(() => cluster.lead('a'), CYCLE);
   await step(() => cluster.upgrade('b'));
   await step(async () => {
-    await cluster.compacts('a');
+    await cluster.compacts('a', fill);
     await catchUp('d', current);
   });
   await step(async () => {
     await cluster.lead('b');
     await cluster.stop('c');
     await fillSegment(oldSdk);
-    await cluster.compacts('b');
+    await cluster.compacts('b', fill);
     await catchUp('c', old);
   });
   await step(() => cluster.lead('a'));
   for (const id of ['c', 'a']) await step(() => cluster.upgrade(id));
   await expectUpgraded(cluster, oldSdk);
   // The new format is now in use, on top of the old one. A restart reads both from disk.
-  await step(async () => {}, 25);
+  await step(async () => {}, CYCLE);
   await step(() => cluster.upgrade('b'));
 });
 
 it('moves shards between the releases', async () => {
   const old = builtRelease(previousRelease);
   const { cluster, step, oldSdk } = await startLoaded(old, 2);
-  await step(async () => {}, 25);
+  await step(async () => {}, CYCLE);
   await step(() => cluster.upgrade('a'));
   const keys = Array.from({ length: 8 }, (_, at) => `spread:${at}`);
   const spread = async (): Promise<unknown[]> => {
@@ -206,7 +226,7 @@ it('moves shards between the releases', async () => {
   for (const id of ['b', 'c']) await step(() => cluster.upgrade(id));
   await expectUpgraded(cluster, oldSdk);
   await pipelined();
-  await step(() => regroup('job:*'), 25);
+  await step(() => regroup('job:*'), CYCLE);
   expect(await spread()).toEqual(counted);
   await oldSdk.set('job:1', 'v');
   await oldSdk.commands.rename('job:1', 'job:2');
@@ -238,7 +258,7 @@ it('merges the shards that the old release split, under the SDKs of all releases
     cluster.nodes.delete('d');
     await hasShards(1);
   };
-  await step(() => released.during(shrink, 4));
+  await step(() => released.during(shrink, 2));
   const script =
     "redis.call('SET', KEYS[1], 'moved') return redis.call('RENAME', KEYS[1], KEYS[2])";
   await oldSdk.commands.defineScript(script)(['a', 'b']);
@@ -247,7 +267,7 @@ it('merges the shards that the old release split, under the SDKs of all releases
 
 it('goes back to the previous release while the nodes keep its log format', async () => {
   const old = builtRelease(previousRelease);
-  const { cluster, step, oldSdk } = await startLoaded(old, 2);
+  const { cluster, step, oldSdk, fill } = await startLoaded(old, 2);
   const format = (await cluster.hand.status('a')).formatVersionMax;
   const keep = `--max-log-format=${format}`;
   const status = async (): Promise<string> => {
@@ -269,7 +289,7 @@ it('goes back to the previous release while the nodes keep its log format', asyn
     });
   await changeSettings(cluster.hand.place('a').client, { autoSplit: AutoSplit.OFF }, WAIT_MS);
   await restart(initial, current, keep);
-  await step(() => Promise.all(initial.map((id) => cluster.compacts(id))));
+  await step(() => Promise.all(initial.map((id) => cluster.compacts(id, fill))), CYCLE);
   await step(() => cluster.start('d', current, keep));
   const isNewer = format < FORMAT_VERSION;
   expect((await status()).includes(`log format ${format} is kept by a, b, c, d`)).toBe(isNewer);

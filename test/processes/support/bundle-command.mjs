@@ -1,14 +1,17 @@
 // Bundles the built `cashe` command and prints the bundle's path, for TEST_CASHE_COMMAND.
 //
+//   node test/processes/support/bundle-command.mjs [CHECKOUT]   default: this one
+//
 // Node.js spends most of a node's start on finding and linking 1,400 modules, and the slow tests
 // start hundreds of nodes. Workers and data files are still read from their usual places.
 import { readFileSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
-const outdir = join(root, '.tsbuild/command');
+const checkout = resolve(process.argv[2] ?? root);
+const outdir = join(checkout, '.tsbuild/command');
 
 function withOwnLocation({ path }) {
   const contents = readFileSync(path, 'utf8')
@@ -30,7 +33,7 @@ function setup({ onLoad }) {
 
 rmSync(outdir, { recursive: true, force: true });
 await build({
-  entryPoints: [join(root, 'packages/server/bin/cashe.mjs')],
+  entryPoints: [join(checkout, 'packages/server/bin/cashe.mjs')],
   outdir,
   bundle: true,
   splitting: true,
