@@ -15,8 +15,16 @@ const [release, current] = await Promise.all(
 Error.stackTraceLimit = 0;
 
 const given = ([key, value]) => [key, { key, value, from: 'file', place: () => ({}) }];
-const errorsOf = (loader, values) =>
-  loader.configErrors([new Map(Object.entries(values).map(given))]);
+const known = new Map([release, current].map((loader) => [loader, new Map()]));
+
+/** Cached, because each pair of options comes up in both orders, which the loader ignores. */
+function errorsOf(loader, values) {
+  const entries = Object.entries(values).sort(([a], [b]) => (a < b ? -1 : 1));
+  const [errors, text] = [known.get(loader), JSON.stringify(entries)];
+  if (!errors.has(text)) errors.set(text, loader.configErrors([new Map(entries.map(given))]));
+  return errors.get(text);
+}
+
 const accepts = (values) => errorsOf(release, values).length === 0;
 
 const accepted = new Map();

@@ -23,6 +23,8 @@ import { ANY_VALUE, propertiesOf, shapeOf, valuesOf, variations } from './type-s
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const releases = process.argv.slice(2).map((path) => resolve(path));
 const current = releases.pop();
+// Fewer garbage collections in the compiler, which is written in Go.
+process.env.GOGC ??= '300';
 const entries = [
   ...['client', 'server', 'testing', 'keyv', 'postgres', 'raft', 'proto'],
   ...['client/admin', 'client/express-session', 'client/next', 'proto/data'],
@@ -64,9 +66,9 @@ function writeProject(home, checkout, lines) {
 /** Maps each line that does not compile to its error. */
 function compile(home, checkout, lines) {
   const args = ['--project', writeProject(home, checkout, lines), '--pretty', 'false'];
-  // Fewer garbage collections in the compiler, which is written in Go.
-  const env = { GOGC: '300', ...process.env };
-  const options = { env, encoding: 'utf8', maxBuffer: 2 ** 28 };
+  // Each further thread would set up a checker of its own, although there is only one file.
+  args.push('--singleThreaded');
+  const options = { encoding: 'utf8', maxBuffer: 2 ** 28 };
   const { stdout, status } = spawnSync(join(root, 'node_modules/.bin/tsc'), args, options);
   const errors = [...stdout.matchAll(/uses\.mts\((\d+),\d+\): error (.*)/g)];
   // After a syntax error or a failed import, the compiler would not report the other errors.

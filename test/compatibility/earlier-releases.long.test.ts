@@ -1,13 +1,15 @@
 // What worked with an earlier release must work with the current build: its configurations, its
 // TypeScript, its examples, and alerts on its log and metrics. Runs on dist: build first.
 import { execFile } from 'node:child_process';
+import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts } from '@cashe/bench';
+import { connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { repositoryRoot, ServerProcess } from '../processes/support/server-process.js';
-import { builtRelease, commandOf, current, packageOf, releases } from './releases.js';
+import { builtRelease, commandOf, current, once, packageOf, releases } from './releases.js';
 
 const run = promisify(execFile);
 
@@ -60,26 +62,35 @@ async function withNode<T>(
   }
 }
 
-/** Copies the release's examples and typed test programs to where they import from `checkout`. */
-function programsOf(home: string, checkout: string): string {
-  const folder = fs.mkdtempSync(join(scratch, 'programs-'));
-  fs.mkdirSync(join(folder, 'node_modules'));
-  fs.symlinkSync(join(checkout, 'node_modules/@cashe'), join(folder, 'node_modules/@cashe'));
+/** The texts of the release's examples and typed test programs. Only equal ones share a name. */
+function programsOf(home: string): Map<string, string> {
+  const programs = new Map<string, string>();
   for (const from of ['examples', 'packages/client/test/programs']) {
     for (const name of fs.readdirSync(join(home, from))) {
       // BullMQ's example uses only the Redis port, and needs a library that is not installed.
       const isWanted =
         from === 'examples' ? !['bullmq.mjs', 'grpc', 'shop'].includes(name) : name.endsWith('.ts');
-      if (isWanted) fs.copyFileSync(join(home, from, name), join(folder, name));
+      if (!isWanted) continue;
+      const text = fs.readFileSync(join(home, from, name), 'utf8');
+      programs.set(`${hash('sha256', text).slice(0, 8)}-${name}`, text);
     }
   }
+  return programs;
+}
+
+/** Writes the programs to a folder in which they import from `checkout`. */
+function install(programs: Iterable<[string, string]>, checkout: string): string {
+  const folder = fs.mkdtempSync(join(scratch, 'programs-'));
+  fs.mkdirSync(join(folder, 'node_modules'));
+  fs.symlinkSync(join(checkout, 'node_modules/@cashe'), join(folder, 'node_modules/@cashe'));
+  for (const [name, text] of programs) fs.writeFileSync(join(folder, name), text);
   return folder;
 }
 
 /** The lines with type errors. The JavaScript examples have some with their own release. */
 async function typeErrorsIn(folder: string): Promise<string[]> {
   const flags = '--ignoreConfig --noEmit --strict --skipLibCheck --checkJs --pretty false';
-  const target = '--module nodenext --lib esnext --types node';
+  const target = '--module nodenext --lib esnext --types node --singleThreaded';
   const files = fs.readdirSync(folder).filter((name) => name !== 'node_modules');
   const args = [...`${flags} ${target}`.split(' '), ...files];
   const compiler = join(repositoryRoot, 'node_modules/.bin/tsc');
@@ -127,16 +138,39 @@ function documentedMetrics(checkout: string): string[] {
   );
 }
 
-/** Shares the result of work that is the same for all releases. */
-function once<T>(work: () => Promise<T>): () => Promise<T> {
-  let result: Promise<T> | undefined;
-  return () => (result ??= work());
-}
-
+const printedTypes = once(async (checkout: string): Promise<string[]> => {
+  const args = [commandOf(checkout), 'config', 'print', '--json'];
+  const printed: object = JSON.parse((await run(process.execPath, args)).stdout);
+  const set = Object.entries(printed).filter(([, { value }]) => value !== null);
+  return set.map(([key, { value }]) => `${key}: ${typeof value}`);
+});
+const allPrograms = once(() =>
+  install(
+    releases.flatMap((release) => [...programsOf(builtRelease(release))]),
+    current,
+  ),
+);
+const currentTypeErrors = once(() => typeErrorsIn(allPrograms()));
+const currentCode = once(() => codeOf(current));
+const startsWithOptions = once((options: object) => withNode(options, async () => {}));
 const typeReports = once(() => check('check-types.mjs', ...releases.map(builtRelease)));
 const currentMetrics = once(() =>
   withNode({}, async ({ rest }) => (await fetch(`http://${rest}/metrics`)).text()),
 );
+
+it('runs the examples of all releases', async () => {
+  const examples = fs.readdirSync(allPrograms()).filter((name) => name.endsWith('.mjs'));
+  expect(examples.length).toBeGreaterThan(5);
+  await withNode({}, async ({ client }) => {
+    await using cashe = await connect({ endpoints: [client], timeoutMs: 100_000 });
+    const options = { cwd: allPrograms(), env: { ...process.env, CASHE_ENDPOINT: client } };
+    for (const name of examples) {
+      expect((await run(process.execPath, [name], options)).stdout).not.toBe('');
+      // Another version of the example uses the same keys.
+      await cashe.commands.flushall();
+    }
+  });
+});
 
 describe.each(releases)('release %s', (release) => {
   let home = '';
@@ -150,7 +184,7 @@ describe.each(releases)('release %s', (release) => {
     expect(configurations).toBeGreaterThan(5000);
     // The files in configs/ have lists of initial members.
     expect(untried).toEqual(['cluster.genesis']);
-    for (const options of smallest) await withNode(options, async () => {});
+    for (const options of smallest) await startsWithOptions(options);
   });
 
   it('has no use of its declarations that no longer compiles', async () => {
@@ -178,35 +212,24 @@ describe.each(releases)('release %s', (release) => {
   });
 
   it('printed no option as JSON whose value now has another type', async () => {
-    const typesIn = async (checkout: string): Promise<string[]> => {
-      const args = [commandOf(checkout), 'config', 'print', '--json'];
-      const printed: object = JSON.parse((await run(process.execPath, args)).stdout);
-      const set = Object.entries(printed).filter(([, { value }]) => value !== null);
-      return set.map(([key, { value }]) => `${key}: ${typeof value}`);
-    };
-    const [before, now] = [await typesIn(home), await typesIn(current)];
+    const [before, now] = [await printedTypes(home), await printedTypes(current)];
     expect(before.length).toBeGreaterThan(30);
     expect(before.filter((option) => !now.includes(option))).toEqual([]);
   });
 
-  it('has examples that still compile and run', async () => {
-    const folder = programsOf(home, current);
-    const before = await typeErrorsIn(programsOf(home, home));
-    expect((await typeErrorsIn(folder)).filter((error) => !before.includes(error))).toEqual([]);
-    const examples = fs.readdirSync(folder).filter((name) => name.endsWith('.mjs'));
-    expect(examples.length).toBeGreaterThan(5);
-    await withNode({}, async ({ client }) => {
-      const options = { cwd: folder, env: { ...process.env, CASHE_ENDPOINT: client } };
-      for (const name of examples) {
-        expect((await run(process.execPath, [name], options)).stdout).not.toBe('');
-      }
-    });
+  it('has examples that still compile', async () => {
+    const programs = programsOf(home);
+    expect(programs.size).toBeGreaterThan(5);
+    const errors = (await currentTypeErrors()).filter((one) => programs.has(one.split('(')[0]));
+    const failing = [...programs].filter(([name]) => errors.some((one) => one.startsWith(name)));
+    const before = failing.length === 0 ? [] : await typeErrorsIn(install(failing, home));
+    expect(errors.filter((error) => !before.includes(error))).toEqual([]);
   });
 
   it('promised log messages that are still promised and logged', () => {
     const messages = promisedMessages(home);
     expect(messages.length).toBeGreaterThan(15);
-    const [promised, code] = [promisedMessages(current), codeOf(current)];
+    const [promised, code] = [promisedMessages(current), currentCode()];
     const parts = ['cannot start', 'the logs have diverged', 'CLUSTER_MISMATCH'];
     const isLogged = (text: string): boolean =>
       code.includes(parts.includes(text) ? text : `'${text}'`);
