@@ -41,6 +41,15 @@ const FILLS_PER_GROUP = 10;
 const initial = ['a', 'b', 'c'];
 const ids = [...initial, 'd'];
 
+/** Five times the defaults, which cost a busy machine many heartbeats and needless elections. */
+const timers = {
+  tick_ms: 50,
+  heartbeat_ms: 200,
+  stickiness_ms: 800,
+  election_ms_min: 1000,
+  election_ms_max: 1600,
+};
+
 /** A cluster whose nodes each run the release that they were last started with. */
 class MixedCluster {
   readonly hand: ByHand;
@@ -55,7 +64,7 @@ class MixedCluster {
     // A node that misses a WAL segment's worth of writes needs a snapshot.
     const memory = { tail_bytes_max: '5MiB', proposal_bytes_max: '1MiB' };
     const disk = { segment_bytes: SEGMENT_BYTES, follower_log_bytes_max: 0 };
-    const raft = { ...memory, ...disk, snapshot_bytes: '1MiB' };
+    const raft = { ...timers, ...memory, ...disk, snapshot_bytes: '1MiB' };
     const others = { raft, limits: { call_deadline_ms: 60_000 } };
     this.#config = [hand.founders('cashe.json', initial, cache, others), `--groups=${groups}`];
   }
