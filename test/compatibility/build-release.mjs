@@ -4,8 +4,10 @@
 //
 // A release is built below .tsbuild/, so it uses this checkout's compiler and libraries.
 // That is why @grpc/reflection, which only releases up to 0.5.0 import, is a dev dependency.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import * as fs from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -24,7 +26,16 @@ function requireHistory(commit) {
   process.exit(1);
 }
 
-function build(commit, home) {
+/** The compiler uses a third less CPU time with one thread and fewer garbage collections. */
+async function compile(projects, cwd) {
+  const flags = '-b --noCheck --singleThreaded --sourceMap false --declarationMap false'.split(' ');
+  const options = { cwd, env: { GOGC: '400', ...process.env }, stdio: ['ignore', 2, 2] };
+  const compiler = spawn(join(root, 'node_modules/.bin/tsc'), [...flags, ...projects], options);
+  const [code] = await once(compiler, 'exit');
+  if (code !== 0) throw new Error(`tsc failed in ${cwd}`);
+}
+
+async function build(commit, home) {
   const archive = join(home, 'release.tar');
   run('git', ['archive', '--output', archive, commit], root);
   run('tar', ['-xf', archive], home);
@@ -39,18 +50,17 @@ function build(commit, home) {
     fs.symlinkSync(`../../${folder}`, join(home, 'node_modules', name));
   }
   const projects = packages.filter((folder) => fs.existsSync(join(home, folder, 'tsconfig.json')));
-  const flags = '-b --noCheck --sourceMap false --declarationMap false'.split(' ');
-  run(join(root, 'node_modules/.bin/tsc'), [...flags, ...projects], home);
+  await compile(projects, home);
 }
 
-function builtRelease(commit) {
+async function ensureBuilt(commit) {
   const home = join(cache, commit);
-  if (fs.existsSync(home)) return home;
+  if (fs.existsSync(home)) return;
   requireHistory(commit);
   fs.mkdirSync(cache, { recursive: true });
   const unfinished = fs.mkdtempSync(`${home}-`);
   try {
-    build(commit, unfinished);
+    await build(commit, unfinished);
     fs.renameSync(unfinished, home);
   } catch (error) {
     // Another test file may have finished the same build first.
@@ -58,9 +68,14 @@ function builtRelease(commit) {
   } finally {
     fs.rmSync(unfinished, { recursive: true, force: true });
   }
-  return home;
 }
 
 const named = process.argv.slice(2);
 const all = Object.values(readJson(new URL('releases.json', import.meta.url)));
-for (const commit of named.length > 0 ? named : all) console.log(builtRelease(commit));
+const commits = named.length > 0 ? named : all;
+const waiting = [...commits];
+async function buildWaiting() {
+  while (waiting.length > 0) await ensureBuilt(waiting.pop());
+}
+await Promise.all(Array.from({ length: availableParallelism() }, buildWaiting));
+for (const commit of commits) console.log(join(cache, commit));
