@@ -5,11 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { cashe as command } from '../../packages/server/test/cli/support/command.js';
 import { contentsOf } from './contents.js';
 import { pack, unpack, withNode } from './fixtures.js';
 import { migrated } from './grouped-keys.js';
 import { keyedCalls, ownTag, TAGGED_KEYS } from './recorded-calls.js';
-import { COUNTERS, cashe, type Recording, record, replay } from './recorded-scenarios.js';
+import { COUNTERS, type Recording, record, statesIn } from './recorded-scenarios.js';
 
 /** The data directories of each release. */
 const releases = {
@@ -20,6 +21,12 @@ const releases = {
   'release-47250560': ['mixed'],
   'release-7a3d67d5': ['loaded'],
 };
+
+async function cashe(...args: string[]): Promise<string> {
+  const { code, text } = await command(args);
+  if (code !== 0) throw new Error(`cashe ${args[0]} exited with ${code}: ${text}`);
+  return text;
+}
 
 let directory = '';
 beforeAll(async () => {
@@ -40,11 +47,12 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     }
     await unpack(release, pathOf('.'));
   }, 900_000);
+  afterAll(() => rm(pathOf('.'), { recursive: true, force: true }));
 
   it.each(names)('replays and opens the %s data directory', async (name) => {
     const { states, contents } = await recordingOf(name);
     expect(states).not.toEqual([]);
-    expect(replay(pathOf(name))).toEqual(states);
+    expect(statesIn(await cashe('verify', pathOf(name)))).toEqual(states);
     expect(await withNode(pathOf(name), contentsOf)).toEqual(contents);
   });
 
@@ -79,7 +87,7 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     it('restores a backup whose keys have many tags', async () => {
       const { backup } = await recordingOf(name);
       await withNode(pathOf('tagged'), async (client, endpoint) => {
-        cashe('restore', pathOf(`${name}.backup`), endpoint);
+        await cashe('restore', pathOf(`${name}.backup`), endpoint);
         expect(await contentsOf(client)).toEqual(backup);
         await client.invalidateTag(ownTag('early', 0));
         expect(await client.count({ prefix: 'early:tagged:' })).toBe(TAGGED_KEYS - 1);
@@ -92,7 +100,7 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
   it('restores the backup, and runs its functions and consumer groups', async () => {
     const { backup } = await recordingOf('sharded');
     await withNode(pathOf('restored'), async (client, endpoint) => {
-      cashe('restore', pathOf('sharded.backup'), endpoint);
+      await cashe('restore', pathOf('sharded.backup'), endpoint);
       expect(await contentsOf(client)).toEqual(backup);
       const { commands } = client;
       expect(await commands.execute(['FCALL', 'late_add', 1, '{late}:counter', 1])).toBe(43);
@@ -107,7 +115,7 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     await withNode(pathOf('sharded'), async (client, endpoint) => {
       const shards = async () => (await client.admin.listMembers({})).slots;
       const before = await shards();
-      cashe('split', '1', '--into=2', endpoint);
+      await cashe('split', '1', '--into=2', endpoint);
       await migrated(client);
       expect((await shards()).length).toBeGreaterThan(before.length);
       const { groups } = await client.admin.status({});

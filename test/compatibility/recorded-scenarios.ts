@@ -57,11 +57,13 @@ const MOVED_KEYS = 900;
 /** Keys in several shards. Every transaction increments all of them. */
 export const COUNTERS: readonly string[] = range(8).map((at) => `counter:${at}`);
 
-export const cashe = (...args: string[]): string =>
+/** Runs a process, so that `TEST_CASHE_COMMAND` can name the release that records. */
+const cashe = (...args: string[]): string =>
   execFileSync(process.execPath, [casheCommand, ...args], { encoding: 'utf8', stdio: 'pipe' });
 
-export function replay(dataDir: string): string[] {
-  const rows = cashe('verify', dataDir).matchAll(/^ *(\d+) [ \d]+ (\d+) +([0-9a-f]{16})$/gm);
+/** Parses the output of `cashe verify`. */
+export function statesIn(output: string): string[] {
+  const rows = output.matchAll(/^ *(\d+) [ \d]+ (\d+) +([0-9a-f]{16})$/gm);
   return [...rows].map(([, group, index, digest]) => `group ${group} at ${index}: ${digest}`);
 }
 
@@ -263,6 +265,7 @@ export async function record(home: string, name: string): Promise<void> {
   await cp(dataDir, copy, { recursive: true, filter: (path) => !path.includes('/lock-') });
   const contents = await withNode(copy, contentsOf);
   await rm(copy, { recursive: true });
-  const recording: Recording = { states: replay(dataDir), contents, backup, responses };
+  const states = statesIn(cashe('verify', dataDir));
+  const recording: Recording = { states, contents, backup, responses };
   await writeFile(join(home, `${name}.json`), JSON.stringify(recording));
 }
