@@ -180,7 +180,7 @@ export class CheckedLoad {
   async during(change: () => Promise<unknown>, steps: number): Promise<void> {
     let isChanging = true;
     let hasEnded = false;
-    const ticker = new EventEmitter();
+    const ticker = new EventEmitter().setMaxListeners(this.#lanes.length);
     const ticks = setInterval(() => ticker.emit('tick'), TICK_MS);
     const pause = async (stepMs: number): Promise<void> => {
       const endMs = performance.now() + Math.min(PAUSE_FACTOR * stepMs, PAUSE_MS_MAX);
