@@ -33,8 +33,8 @@ npm ci --prefix tools/bench/peers.
 
   --cases LIST        default all
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 20
-  --warm-up N         seconds, after each active page was read once; default ${LOW_RATE_WARM_UP_SECONDS}. The cases
-                      whose servers do not run on V8 get a quarter of it
+  --warm-up N         seconds, after each active page was read once. Cases without Cashe get a
+                      quarter of it; default ${LOW_RATE_WARM_UP_SECONDS}
   --rows N            posts and comments together; default 50000
   --active-posts N    the posts that get traffic; default 500
   --rate N            reads per second; default 285

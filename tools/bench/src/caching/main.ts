@@ -43,8 +43,8 @@ On three nodes of Cashe:
 
   --cases LIST        default all
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 40
-  --warm-up N         seconds per case; by default the cases on Cashe share ${LOW_RATE_WARM_UP_SECONDS}, and
-                      the others get as many as each of those
+  --warm-up N         seconds per case; default ${LOW_RATE_WARM_UP_SECONDS} divided by the number
+                      of cases on Cashe, which share their servers
   --rate N            requests per second; default 150
   --updates N         updates per second; default 20
   --clients N         instances; default 4. Above 50, each preloads only its hottest rows
