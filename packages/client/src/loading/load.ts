@@ -158,16 +158,14 @@ export class Load {
       this.#lock = new LoadLock(this.#loads, this.#owner, { key, found }, this.#limits);
     }
     for (const one of this.#keys.keys()) this.#loads.addLoad(one, this);
-    let ends: Outcomes = [];
     try {
       const waits = how.readsAgain || this.#lock !== undefined;
-      if (!waits || (await this.#prepare())) return await this.#finish(await this.#query());
+      if (waits && !(await this.#prepare())) await this.#end([]);
+      else await this.#finish(await this.#query());
     } catch (error) {
-      ends = Array.from(this.#keys.keys(), (one) => [one, this.#failure(one, error)]);
-      // The release of the lock can hang.
-      for (const [one, end] of ends) this.#offer(one, { ...end, waitsForStore: () => true });
+      const ends: Outcomes = [...this.#keys.keys()].map((one) => [one, this.#failure(one, error)]);
+      await this.#offerBefore(this.#end(ends), ends, STORE_BYTES);
     }
-    await this.#end(ends);
   }
 
   /** Waits for the lock, and renews the tokens. Returns whether a query is still needed. */
@@ -248,6 +246,8 @@ export class Load {
   /** Others share only an error of the query, and not one that the owner's signal has caused. */
   #failure(key: string, error: unknown): Outcome {
     const { graceMs, options, source } = this.#owner;
+    // A retry must not join this load while it releases its lock.
+    this.outdate(key);
     const isClosed = error instanceof CasheError && error.code === 'CLOSED';
     if (!isClosed && usable(this.#keys.get(key), graceMs, graceMs)) {
       this.#pauseRefreshes(key);
@@ -264,7 +264,7 @@ export class Load {
   }
 
   #finish(resultOf: (key: string) => Result): Promise<void> {
-    const loaded: [key: string, outcome: Loaded][] = [];
+    const loaded: Outcomes = [];
     const ends: Outcomes = [];
     let bytes = 0;
     const stores = [...this.#keys.keys()].map(async (key) => {
@@ -276,10 +276,17 @@ export class Load {
         for (const better of await this.#store(key, result)) ends.push([key, better]);
         ends.push([key, outcome]);
       } catch (error) {
-        ends.push([key, this.#failure(key, error)]);
+        const failure = this.#failure(key, error);
+        loaded.push([key, failure]);
+        ends.push([key, failure]);
       }
     });
     const ended = Promise.all(stores).then(() => this.#end(ends));
+    return this.#offerBefore(ended, loaded, bytes);
+  }
+
+  /** Offers the query's outcomes ahead of the stores and the lock's release, which can hang. */
+  #offerBefore(ended: Promise<void>, loaded: Outcomes, bytes: number): Promise<void> {
     const isBehind =
       this.#owner.options.storeInBackground && this.#loads.inBackground(ended, bytes);
     const waitsForStore = ({ options }: Call): boolean => !(isBehind && options.storeInBackground);

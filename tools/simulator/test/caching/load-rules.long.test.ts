@@ -290,3 +290,24 @@ it('lets a call fail open although the load that it shares hangs before its quer
     cutOff(deployment, call.instance);
     await Promise.all(calls);
   }));
+
+it("reports a value that cannot be stored as such, although the lock's release hangs", () =>
+  run(1, 1, async (deployment) => {
+    const instance = deployment.instances[0]!;
+    const load = () => {
+      cutOff(deployment, instance);
+      return 1 as never;
+    };
+    const call = instance.cashe.getOrSet('row:a', load, { lock: 'cluster', timeoutMs: 500 });
+    await expect(call).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+  }));
+
+it("returns a query's error before the lock's release if it stores in the background", () =>
+  run(1, 1, async (deployment, audit) => {
+    const options = { lock: 'cluster', storeInBackground: true, timeoutMs: 5_000 } as const;
+    const call = { instance: deployment.instances[0]!, ids: ['a'], queryMs: 10, options };
+    await audit.call({ ...call, outcome: 'error' });
+    expect(deployment.simulation.time.nowMs).toBe(audit.queries[0]!.endedMs);
+    await audit.call(call);
+    expect(audit.counts).toEqual({ failures: 1, values: 1 });
+  }));
