@@ -10,7 +10,7 @@ import { contentsOf } from './contents.js';
 import { pack, unpack, withNode } from './fixtures.js';
 import { migrated } from './grouped-keys.js';
 import { keyedCalls, ownTag, TAGGED_KEYS } from './recorded-calls.js';
-import { COUNTERS, type Recording, record, statesIn } from './recorded-scenarios.js';
+import { COUNTERS, type Recording, record, runCashe, statesIn } from './recorded-scenarios.js';
 
 /** The data directories of each release. */
 const releases = {
@@ -115,7 +115,11 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
     await withNode(pathOf('sharded'), async (client, endpoint) => {
       const shards = async () => (await client.admin.listMembers({})).slots;
       const before = await shards();
-      await cashe('split', '1', '--into=2', endpoint);
+      // A split reuses a retired shard only once that has reported a leader.
+      await waitUntil('every shard reports', 200_000, async () => {
+        return (await client.admin.listMembers({})).waitsFor.length === 0 || undefined;
+      });
+      runCashe('split', '1', '--into=2', endpoint);
       await migrated(client);
       expect((await shards()).length).toBeGreaterThan(before.length);
       const { groups } = await client.admin.status({});

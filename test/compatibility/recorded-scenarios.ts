@@ -58,7 +58,7 @@ const MOVED_KEYS = 900;
 export const COUNTERS: readonly string[] = range(8).map((at) => `counter:${at}`);
 
 /** Runs a process, so that `TEST_CASHE_COMMAND` can name the release that records. */
-const cashe = (...args: string[]): string =>
+export const runCashe = (...args: string[]): string =>
   execFileSync(process.execPath, [casheCommand, ...args], { encoding: 'utf8', stdio: 'pipe' });
 
 /** Parses the output of `cashe verify`. */
@@ -246,7 +246,7 @@ export async function record(home: string, name: string): Promise<void> {
     await withNode(
       dataDir,
       async (client, endpoint, node) => {
-        const run = (...args: string[]): string => cashe(...args, endpoint);
+        const run = (...args: string[]): string => runCashe(...args, endpoint);
         const backUp = async (): Promise<void> => {
           run('backup', join(home, `${name}.backup`));
           backup = await contentsOf(client);
@@ -265,7 +265,7 @@ export async function record(home: string, name: string): Promise<void> {
   await cp(dataDir, copy, { recursive: true, filter: (path) => !path.includes('/lock-') });
   const contents = await withNode(copy, contentsOf);
   await rm(copy, { recursive: true });
-  const states = statesIn(cashe('verify', dataDir));
+  const states = statesIn(runCashe('verify', dataDir));
   const recording: Recording = { states, contents, backup, responses };
   await writeFile(join(home, `${name}.json`), JSON.stringify(recording));
 }
