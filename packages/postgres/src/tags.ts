@@ -11,7 +11,12 @@ import { LRUCache } from 'lru-cache';
 
 /** What a query read: the rows whose `column` has one of `values`, or else the whole table. */
 export type Dependency =
-  | { readonly table: string; readonly column?: undefined }
+  | {
+      readonly table: string;
+      readonly column?: undefined;
+      /** The columns that would have narrowed this dependency if they were key columns. */
+      readonly wouldNarrow?: readonly string[];
+    }
   | { readonly table: string; readonly column: string; readonly values: readonly string[] };
 
 /** The types in which equal values have one spelling. */
