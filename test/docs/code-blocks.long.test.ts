@@ -82,13 +82,14 @@ function withClient(code: string): string {
   return `const cashe = ${client};\n${code}\nawait cashe.close();`;
 }
 
-/** Runs a block, in which `expression; // => value` is an assertion. */
+/** Runs a block, in which `expression; // => value` is an assertion, also inside `console.log`. */
 async function runScript(code: string): Promise<string> {
   const body = withClient(code)
     // The examples' deadlines are too short for a loaded test machine.
     .replace(/(timeoutMs|breakAfterMs): [\d_]+/g, '$1: 60_000')
     .replaceAll("localhost:3000')", "localhost:3000', { timeoutMs: 60_000 })")
     .replaceAll('localhost:3000', endpoint)
+    .replace(/console\.log\((.+)\)(?=; \/\/ => )/g, '$1')
     .replace(/^( *)(.+); \/\/ => (.+)$/gm, '$1assertEqual($2, $3);');
   if (body.includes('// =>')) throw new Error('a "// =>" comment does not follow an expression');
   const source = `import { deepStrictEqual as assertEqual } from 'node:assert';\n${body}`;
@@ -115,6 +116,7 @@ function typeErrors(checked: { path: string; line: number; code: string }[]): Pr
 
 it.each([
   ['shows a wrong value in a comment', '1 + 1; // => 3', 'AssertionError'],
+  ['prints a wrong value', 'console.log(1 + 1); // => 3', 'AssertionError'],
   ['throws after its last line', 'setTimeout(() => null.late, 50);', 'TypeError'],
   ['waits for nothing', 'await new Promise(() => {});', 'ended early'],
 ])('fails a block that %s', async (_, code, reason) => {
