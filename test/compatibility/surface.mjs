@@ -1,5 +1,6 @@
 // Collects the public names of the current build: packages, command line, configuration, routes,
 // protos and metrics.
+import { execFileSync } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { addTypeSurface } from './type-surface.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-const PUBLIC_PACKAGES = ['client', 'server', 'cli', 'proto', 'testing', 'raft', 'postgres'];
+const PUBLIC_PACKAGES = ['client', 'server', 'cli', 'proto', 'testing', 'raft', 'keyv', 'postgres'];
 
 /** Returns a map from an owner, such as `flags cashe get`, to the set of its names. */
 export async function currentSurface() {
@@ -19,6 +20,7 @@ export async function currentSurface() {
   };
   addPackages(add);
   await addCommandLine(add);
+  addPostgresCommandLine(add);
   await addConfiguration(add);
   await addProtos(add);
   await addRoutesAndMetrics(add);
@@ -72,6 +74,14 @@ async function addCommandLine(add) {
     'exit-codes cashe',
     Object.entries(exitCodes).map(([name, code]) => `${name}=${code}`),
   );
+}
+
+/** Reads the help, so a command or flag that is superseded must stay listed there. */
+function addPostgresCommandLine(add) {
+  const command = join(root, 'packages/postgres/bin/cashe-postgres.mjs');
+  const help = execFileSync(process.execPath, [command, '--help'], { encoding: 'utf8' });
+  add('commands cashe-postgres', help.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []);
+  add('flags cashe-postgres', help.match(/(?<=^ {2}(?:-\w, )?)--?[a-z][a-z-]*/gm) ?? []);
 }
 
 async function addConfiguration(add) {
