@@ -11,6 +11,7 @@ import { pack, unpack, withNode } from './fixtures.js';
 import { migrated } from './grouped-keys.js';
 import { keyedCalls, ownTag, TAGGED_KEYS } from './recorded-calls.js';
 import { COUNTERS, type Recording, record, runCashe, statesIn } from './recorded-scenarios.js';
+import { cachedFunctions } from './recorded-writes.js';
 
 /** The data directories of each release. */
 const releases = {
@@ -20,6 +21,7 @@ const releases = {
   'release-a877ebb6': ['soft-budgets', 'redis-slots'],
   'release-47250560': ['mixed'],
   'release-7a3d67d5': ['loaded'],
+  'release-3562da40': ['dependent'],
 };
 
 async function cashe(...args: string[]): Promise<string> {
@@ -57,7 +59,7 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
   });
 
   const keyed = names.filter((one) =>
-    ['keyed', 'moving', 'redis-slots', 'mixed', 'loaded'].includes(one),
+    ['keyed', 'moving', 'redis-slots', 'mixed', 'loaded', 'dependent'].includes(one),
   );
   for (const name of keyed) {
     it(`keeps the idempotency records and the tags of the ${name} data directory`, async () => {
@@ -91,6 +93,28 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
         expect(await contentsOf(client)).toEqual(backup);
         await client.invalidateTag(ownTag('early', 0));
         expect(await client.count({ prefix: 'early:tagged:' })).toBe(TAGGED_KEYS - 1);
+      });
+    });
+  }
+
+  if (names.includes('dependent')) {
+    it('invalidates stored values by wildcard tags, late tags and inner functions', async () => {
+      // Other tests have changed the first copy.
+      await unpack(release, pathOf('fresh'));
+      await withNode(pathOf('fresh/dependent'), async (client) => {
+        for (const prefix of ['unsplit', 'tail']) {
+          const key = (name: string): string => `${prefix}:dependent:${name}`;
+          const keys = ['kept', 'late', 'full', 'stale'].map(key);
+          expect(await client.getMany(keys)).toEqual(['rows', 'row', 'all tags', 'few tags']);
+          await client.invalidateTags(['kept:1', 'row', 'tag 255'].map(key));
+          expect(await client.getMany(keys)).toEqual([undefined, undefined, undefined, 'few tags']);
+
+          const { price, banner } = cachedFunctions(client, prefix, 15);
+          const before = await client.count();
+          await price.invalidate(9);
+          expect(await client.count()).toBe(before - 2);
+          expect(await banner()).toBe('Lamp: 15');
+        }
       });
     });
   }

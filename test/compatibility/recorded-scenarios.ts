@@ -15,6 +15,7 @@ import { migrated, range } from './grouped-keys.js';
 import { keyedCalls, writeTagged } from './recorded-calls.js';
 import {
   churn,
+  writeDependent,
   writeEverything,
   writeGrouped,
   writeLarge,
@@ -175,6 +176,14 @@ const scenarios: Record<string, Scenario> = {
       await writeLoaded(client, 'unsplit');
       const responses = await scenarios['keyed'].write(client, run, backUp, endpoint);
       await writeLoaded(client, 'tail');
+      return responses;
+    },
+  },
+  dependent: {
+    async write(client, run, backUp, endpoint) {
+      await writeDependent(client, 'unsplit');
+      const responses = await scenarios['keyed'].write(client, run, backUp, endpoint);
+      await writeDependent(client, 'tail');
       return responses;
     },
   },

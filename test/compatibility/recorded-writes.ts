@@ -1,5 +1,5 @@
 /** The writes of a release's fixture. Add to them what the release has introduced. */
-import type { Cashe } from '@cashe/client';
+import { type Cashe, wildcardTag } from '@cashe/client';
 import { expect } from '@jest/globals';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { writeBulk, writeRound } from './collection-rounds.js';
@@ -172,4 +172,36 @@ export async function writeLoaded(cashe: Cashe, prefix: string): Promise<void> {
   await cashe.getOrSet(key('locked'), () => 'kept', { lock: 'cluster' });
   const found = await cashe.getMany(['deleted', 'tagged', 7, 'locked'].map(key));
   expect(found).toEqual([undefined, undefined, '7', 'kept']);
+}
+
+/** Log format 23: wildcard tags, tags that a load finds late, and stale periods. */
+export async function writeDependent(cashe: Cashe, prefix: string): Promise<void> {
+  const key = (name: string): string => `${prefix}:dependent:${name}`;
+  for (const table of ['kept', 'changed']) {
+    await cashe.set(key(table), 'rows', { tags: [wildcardTag(key(`${table}:`))] });
+  }
+  await cashe.invalidateTags([key('changed:7'), key('unused')]);
+
+  const tagsOfValue = (value: string): string[] => [key(value)];
+  await cashe.getOrSet(key('late'), () => 'row', { tagsOfValue });
+  const invalidating = () => cashe.invalidateTag(key('old')).then(() => 'old');
+  await cashe.getOrSet(key('voided'), invalidating, { tagsOfValue });
+
+  // The stale period does not count towards the limit of 256 tags.
+  const stale = { ttlMs: YEAR_MS, staleIfErrorMs: YEAR_MS };
+  await cashe.getOrSet(key('stale'), () => 'few tags', stale);
+  const tags = range(256).map((at) => key(`tag ${at}`));
+  await cashe.getOrSet(key('full'), () => 'all tags', { ...stale, tags });
+
+  const found = await cashe.getMany(['kept', 'changed', 'late', 'voided', 'full'].map(key));
+  expect(found).toEqual(['rows', undefined, 'row', undefined, 'all tags']);
+  expect(await cachedFunctions(cashe, prefix, 12).banner()).toBe('Lamp: 12');
+}
+
+/** A fixture has the results of exactly these functions, so never change their names. */
+export function cachedFunctions(cashe: Cashe, prefix: string, amount: number) {
+  const options = { ttlMs: YEAR_MS, near: false, storeInBackground: false } as const;
+  const price = cashe.cached(`${prefix}-price`, async (_id: number) => amount, options);
+  const banner = cashe.cached(`${prefix}-banner`, async () => `Lamp: ${await price(9)}`, options);
+  return { price, banner };
 }
