@@ -53,6 +53,7 @@ export class CachedFunctions {
       dependencies.isRunning = false;
       // Timers and sockets that the run has created keep its context alive.
       dependencies.reruns = new Map();
+      dependencies.shared = undefined;
       this.#running.delete(dependencies);
     }
   }
@@ -120,6 +121,7 @@ export class CachedFunctions {
         run.doNotCache(reason, 'none');
         this.warn(run.name, reason);
       },
+      releaseWaiters: () => run.releaseWaiters(),
     };
   }
 

@@ -44,6 +44,8 @@ export class Definition<Args extends unknown[], Value> {
   readonly options: LoaderOptions<Value>;
   readonly keys: CachedKeys;
   readonly allTag: string;
+  /** Whether the application has chosen how long a call waits for a load. */
+  readonly hasOwnTimeout: boolean;
   /** The data sources that its results were seen to depend on. */
   readonly sources: Set<string> = new Set();
   loadMs = 0;
@@ -66,6 +68,7 @@ export class Definition<Args extends unknown[], Value> {
     this.run = run;
     this.allTag = allTagOf(name);
     const { loadTimeoutMs = LOAD_TIMEOUT_MS_DEFAULT, storeInBackground = true } = options;
+    this.hasOwnTimeout = options.loadTimeoutMs !== undefined;
     const given = checkedTags([this.allTag, ...(options.tags ?? [])]);
     const tags = checkedTags([...new Set(given.flatMap(withAllTag))]);
     this.options = { ...options, loadTimeoutMs, storeInBackground, tags };

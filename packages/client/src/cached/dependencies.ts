@@ -3,7 +3,7 @@
  * functions. See docs/internals/caching.md#cached-functions.
  */
 import { coarsenTags, sourceIn, sourceTag, TAGS_MAX, tagsError } from '@cashe/codec/api';
-import type { Result } from '../loading/source.js';
+import type { Result, SharedLoad } from '../loading/source.js';
 import { withAllTag } from './function-tags.js';
 
 /** A run that has collected this many tags replaces them with coarser ones before it goes on. */
@@ -17,6 +17,8 @@ export class Dependencies {
   readonly group: number | undefined;
   readonly outer: Dependencies | undefined;
   isRunning = true;
+  /** How other calls wait for this run, if they can. */
+  shared: SharedLoad | undefined;
   /** Why the result is not stored, and who besides its own caller may still get it. */
   obstacle: { readonly reason: string; readonly sharing: 'earlier' | 'none' } | undefined;
   readonly sources: Set<string> = new Set();
@@ -52,6 +54,13 @@ export class Dependencies {
 
   doNotCache(reason: string, sharing: 'earlier' | 'none'): void {
     if (this.obstacle?.sharing !== 'none') this.obstacle = { reason, sharing };
+  }
+
+  /** The outer runs cannot end before this one, so their waiters are released too. */
+  releaseWaiters(): void {
+    for (let run: Dependencies | undefined = this; run?.isRunning; run = run.outer) {
+      run.shared?.releaseWaiters(Number.POSITIVE_INFINITY);
+    }
   }
 
   /** The names of the sources must survive, so the load must not have to coarsen these again. */

@@ -8,10 +8,12 @@ import {
   type Found,
   graceMsOf,
   type Result,
+  type SharedLoad,
   type Source,
   type Verification,
 } from '../loading/source.js';
 import type { GetOrSetOptions } from '../options/options.js';
+import { releaseBeforeTimeout } from './blocked-runs.js';
 import type { Definition, FunctionPorts, Identity } from './definition.js';
 import { Dependencies } from './dependencies.js';
 
@@ -78,6 +80,8 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   #sources: readonly string[] = [];
   /** Set once this call runs the function. */
   #run: Dependencies | undefined;
+  #shared: SharedLoad | undefined;
+  #mayRelease = false;
 
   constructor(
     caching: FunctionPorts,
@@ -133,16 +137,18 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const shared = earlier && !loads.ownTags.hasAnySince(earlier.tick) && (await earlier.result);
     if (shared && shared.ttlMs !== 0) return this.decode(key, shared);
     const tick = loads.tick();
+    let share: (result?: Result) => void;
+    const result = new Promise<Result | undefined>((resolve) => {
+      share = resolve;
+    });
+    this.#shared = { releaseWaiters: () => share() };
     const query = keys.counted(1, () => this.query([key], this.#outer?.group, reruns));
+    if (reruns !== undefined && reruns.size < RERUNS_MAX) reruns.set(key, { tick, result });
     // A failure reaches this call below, and the others then run the function themselves.
-    if (reruns !== undefined && reruns.size < RERUNS_MAX)
-      reruns.set(key, {
-        tick,
-        result: query.then(
-          (resultOf) => resultOf(),
-          () => undefined,
-        ),
-      });
+    query.then(
+      (resultOf) => share(resultOf()),
+      () => share(),
+    );
     const resultOf = await query;
     if (reason !== undefined) this.#definition.noteReason(key, reason);
     return this.decode(key, resultOf());
@@ -205,6 +211,12 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     return { value: this.#definition.decode(result.bytes!), result };
   }
 
+  sharedAs(load: SharedLoad, isOnlyQuery: boolean): void {
+    this.#shared = load;
+    // Released calls must not release further ones, or a hung database would get them all.
+    this.#mayRelease = isOnlyQuery && !this.#definition.hasOwnTimeout;
+  }
+
   async query(
     _keys: readonly string[],
     group: number | undefined,
@@ -216,6 +228,8 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const run = new Dependencies(definition.name, group, this.#outer);
     if (reruns !== undefined) run.reruns = reruns;
     this.#run = run;
+    run.shared = this.#shared;
+    const cancel = this.#mayRelease ? releaseBeforeTimeout(time, this.#shared!) : undefined;
     const beganMs = time.nowMs();
     try {
       const original = definition.originalArgs(this.#identity);
@@ -231,6 +245,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       definition.noteReason(key, 'it failed');
       throw error;
     } finally {
+      cancel?.();
       definition.loadMs += time.nowMs() - beganMs;
       for (const name of run.sources) definition.sources.add(name);
     }

@@ -174,7 +174,7 @@ export class Caller<T> {
     if (!isOwn && this.#own !== undefined && !miss.joined.has(load)) return;
     const isCurrent =
       this.call.tick < outcome.tick || (outcome.servesJoined && miss.joined.has(load));
-    if (!isOwn && load.isPrivate) this.#goAlone();
+    if (!isOwn && load.isPrivate) this.goAlone();
     else if (!isOwn && !isCurrent) return;
     else if (outcome.waitsForStore?.(this.call)) {
       miss.unstored = outcome;
@@ -187,11 +187,11 @@ export class Caller<T> {
     const answer = this.call.decoded(key, result);
     // Another caller's codec may differ from this one's.
     const mayLoad = answer.status === 'rejected' && this.#own === undefined;
-    if (mayLoad && load.canDecode(key, result)) this.#goAlone();
+    if (mayLoad && load.canDecode(key, result)) this.goAlone();
     else this.#settle(key, answer);
   }
 
-  #goAlone(): void {
+  goAlone(): void {
     if (this.#own !== undefined) return;
     this.#isAlone = true;
     for (const [key, miss] of this.#misses) {

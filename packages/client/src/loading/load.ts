@@ -44,6 +44,7 @@ interface Waiter {
   offer(key: string, load: Load, outcome: Outcome): void;
   waitsFor(key: string): boolean;
   wake(): void;
+  goAlone(): void;
 }
 
 export type ClientLoads = Loads<Load, Waiter>;
@@ -137,6 +138,13 @@ export class Load {
     return this.#owner.decoded(key, result).status === 'fulfilled';
   }
 
+  releaseWaiters(countMax: number): void {
+    // The calls of other processes wait for the lock.
+    void this.#lock?.release();
+    const waiters = [...this.#keys.keys()].flatMap((key) => this.#waitersFor(key));
+    for (const waiter of waiters.slice(0, countMax)) waiter.goAlone();
+  }
+
   /** Notes a write of this client. A query that has not begun will see its effect. */
   outdate(key: string): void {
     if (this.#phase !== 'waiting') this.#outdated.add(key);
@@ -225,6 +233,7 @@ export class Load {
     this.#phase = 'querying';
     this.#began = { tick: this.#loads.tick(), ms: time.nowMs() };
     for (const key of keys) this.#loads.wakeWaiters(key);
+    this.#owner.source.sharedAs?.(this, !overlaps.includes(true));
     const cancel = lock && time.after(this.limitMs, () => void lock.release());
     try {
       const query = (): ReturnType<Call['query']> => this.#owner.query(keys, storable?.group);

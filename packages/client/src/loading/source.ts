@@ -42,7 +42,14 @@ export interface Source<T> {
   /** Sees each response before it is used, and can end the call by throwing. */
   check?(found: Found): void;
   storeFailed?(error: unknown): void;
+  /** Called before `query`, if other calls may wait for it. */
+  sharedAs?(load: SharedLoad, isOnlyQuery: boolean): void;
   verification(): Verification;
+}
+
+export interface SharedLoad {
+  /** Has the calls that wait for it run their own queries, the oldest first. */
+  releaseWaiters(countMax: number): void;
 }
 
 /** How the option `verify` loads cached values again. */

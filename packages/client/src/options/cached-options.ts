@@ -92,4 +92,9 @@ export interface TrackedLoad {
   dependOn(tags: Iterable<string>): void;
   /** Keeps the result and all outer ones from being stored or shared, and warns once. */
   doNotCache(reason: string): void;
+  /**
+   * Has the calls that now wait for this run, or for an outer one, run the function themselves.
+   * Call it repeatedly while the run waits for something that they may hold, such as a connection.
+   */
+  releaseWaiters?(): void;
 }

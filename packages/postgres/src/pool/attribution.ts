@@ -35,6 +35,12 @@ export class Attribution {
     return load?.isRunning ? load : undefined;
   }
 
+  /** The loads for which the calling code asks for a connection. */
+  connectingLoads(): readonly TrackedLoad[] {
+    const own = this.currentLoad();
+    return this.#requesters.getStore() ?? (own ? [own] : []);
+  }
+
   loadsOf(
     config: object,
     kinds: readonly StatementKind[],

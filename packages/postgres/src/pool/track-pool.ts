@@ -6,6 +6,7 @@ import { Outbox } from '../drain/outbox.js';
 import { Attribution } from './attribution.js';
 import { type Tracking, trackClient } from './client.js';
 import { readSession, Sessions } from './sessions.js';
+import { watchForStalls } from './stalls.js';
 
 export interface TrackPoolOptions {
   /**
@@ -149,6 +150,7 @@ function intercept(pool: Pool, tracking: Tracking): void {
   pool.on('acquire', track);
   // Clients that are checked out already.
   for (const client of Reflect.get(pool, '_clients') ?? []) if (client.release) track(client);
+  watchForStalls(pool, () => tracking.attribution.connectingLoads());
   const [connect, end] = [pool.connect.bind(pool), pool.end.bind(pool)];
   Object.assign(pool, {
     // The pool would call back in the context of the call that released the client. Its `query`
