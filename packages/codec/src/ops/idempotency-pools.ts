@@ -1,6 +1,14 @@
 /**
  * Decides which memory an idempotency record counts against. The choice is stored in the record, so
  * it survives snapshots and migrations. See docs/internals/requests.md#memory-of-records.
+ *
+ * - The allowance comes first, and lies beside the cache: deletes must work in a full cache, and
+ *   moderate rates evict nothing.
+ * - Records in the cache are pinned, like locks, so the planner provides their memory. Under `lru`,
+ *   a 64th of the shard always stays evictable.
+ * - What a write frees pays for its record, so a pop needs no free memory.
+ * - `apply` uses the pools other than the allowance only for an entry of format 20, because older
+ *   entries must be rejected as they were. Their records have no mark, and never count as data.
  */
 import type { Bytes } from '../commands/binary.js';
 

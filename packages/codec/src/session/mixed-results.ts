@@ -26,7 +26,14 @@ interface ShortenedResult {
 /** A piece with a key is that key's stored value. */
 type Piece = readonly [text: Bytes, key?: Bytes];
 
-/** Shortens the results of one batch, in their order. Each distinct piece is sent once. */
+/**
+ * Shortens the results of one batch, in their order.
+ *
+ * If a result contains the value that its key had before the round, the log has only the key. A
+ * retry after a failover needs the result, but every replica has that value already. The rest of
+ * the result is cut into pieces, and each distinct piece is logged and sent once. So a value that
+ * the round has overwritten is logged about once more, however often it is returned.
+ */
 export class MixedResultShortener {
   readonly #numbersByText = new Map<Bytes, number>();
   readonly #numbersByKey = new Map<Bytes, number>();

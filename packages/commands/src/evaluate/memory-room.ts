@@ -287,8 +287,9 @@ export class MemoryRoom {
   }
 
   /**
-   * Under `volatile-lru` a full cache would soon evict a lock, and grant it to the next client
-   * too. So a key that may be one is stored as a lock, and stays one when it is renewed.
+   * Under `volatile-lru` a full cache would soon evict a lock, and grant it to the next client too.
+   * So a key that may be one is stored as a lock, and stays one when it is renewed. That is a small
+   * string with a TTL that a consumer, a script, SET NX or a command across shards writes.
    */
   #protect(key: Bytes): void {
     // Such an op must do what it would in `apply`, which stores a lock only on request.

@@ -28,6 +28,7 @@ interface Place {
   readonly seenMs: number;
 }
 
+/** Parking keeps the session's order, and the request need not be sent again. */
 export class LongWrites {
   /** Whether the leader must not evaluate commands, because it is preparing a long run. */
   isHolding = false;

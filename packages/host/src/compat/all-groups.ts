@@ -2,6 +2,11 @@
  * In releases before 0.6.0, a command fails if its keys are in several shards. For their SDKs and
  * nodes, the first split must keep together the keys of every command, however rare. See
  * docs/internals/sharding.md#learning.
+ *
+ * So with one shard, nodes also remember the families of all commands. Once a client whose hello
+ * lacks `runs_across_shards` has connected, or while a member is older than 0.6.0, they report them
+ * until `cluster.key_use` has them. That setting only grows, so lost or repeated reports are
+ * harmless. The first split applies its key groups and clears it.
  */
 import {
   type Bytes,
@@ -47,7 +52,13 @@ export function useOf(command: string, keys: readonly UsedKey[], known: KeyGroup
   return { ...noKeyUse, failures: [failure] };
 }
 
-/** What a write of an SDK before 0.5.0 teaches. */
+/**
+ * What a write of an SDK before 0.5.0 teaches.
+ *
+ * No rule can order SDK 0.3.0's calls on several slots, because it holds back a redirected call
+ * without telling any node. So `cluster.key_use` also records which learned key groups such clients
+ * have written to, and a split leaves those out.
+ */
 export function withholding({ groups, withheld }: KeyUse, key: Bytes, database: number): KeyUse {
   const tag = hashTag(key);
   const rule = groups.ruleOf(tag, database);

@@ -2,6 +2,14 @@
  * Serves the writes of SDKs before 0.5.0, which ignore key groups. Such a client has one route per
  * hash slot, although the slot's keys are now in several shards. See
  * docs/internals/sharding.md#clients-that-ignore-key-groups.
+ *
+ * - An MSET or DEL that spans shards is redirected to the meta group, which coordinates it. The
+ *   client's own session there makes it exactly-once.
+ * - The client would fail a redirected write if a later call overtook it. So the leader also
+ *   redirects its later writes to that slot that are already in flight, if either write is a
+ *   command or transaction, and the batch's tag invalidations. SDK 0.3.0 is exempt.
+ * - During a migration, a queued write may yet be redirected, so the leader sends back those that
+ *   follow it on its hash slot in another key group.
  */
 import {
   type Bytes,

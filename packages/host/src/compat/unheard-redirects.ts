@@ -1,4 +1,11 @@
-/** Tells a leader which redirects an SDK 0.4.0 had not received when it built a batch. */
+/**
+ * Tells a leader which redirects an SDK 0.4.0 had not received when it built a batch.
+ *
+ * After a change of leader or connection, the session table shows whether a client has
+ * unacknowledged redirects, but not their slots. If it has, the leader sends back all batches that
+ * were in flight. Known limit: if a batch's first transmission never reaches the leader, its retry
+ * on the same connection looks like a new batch.
+ */
 import type { Replica } from '../replica/replica.js';
 import type { QueuedWrite } from '../writes/writes.js';
 

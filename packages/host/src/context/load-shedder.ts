@@ -29,7 +29,10 @@ export class LoadShedder {
   readonly #marginShareMin: number;
   #servedAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Even without overload, `marginShareMin` of a request's time is kept for its response. */
+  /**
+   * Even without overload, `marginShareMin` of a request's time is kept for its response. The end
+   * of a single burst of writes then has a known outcome too.
+   */
   constructor(marginShareMin: number) {
     this.#marginShareMin = marginShareMin;
   }
@@ -46,6 +49,18 @@ export class LoadShedder {
     return this.nowMs - this.#servedAtMs < STALLED_MS;
   }
 
+  /**
+   * A request is late if its remaining time is below the latency plus a margin.
+   *
+   * The margin is timeout × overload / 2, because the replica cannot see the delays on the way to
+   * it and back, and a fixed margin would keep failing a load that fits the timeout. At three times
+   * the capacity, the overload is 2/3, so the margin is a third of the timeout. If the clients shed
+   * most of the load, the node's own overload is near zero, so the margin also has the latency, up
+   * to UNSEEN_MS_MAX.
+   *
+   * Nothing is shed in the first quarter of its timeout. An idle leader thus tries every request,
+   * and a wrong estimate corrects itself.
+   */
   isLate(deadlineMs: number, timeoutMs: number): boolean {
     const { nowMs } = this;
     if (nowMs < lateFromMs(deadlineMs, timeoutMs)) return false;

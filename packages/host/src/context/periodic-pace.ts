@@ -8,6 +8,11 @@ const SETTLE_MS = 2_000;
 /** The interval for rules that only time triggers, such as the end of a grace period. */
 const REST_MS = 1_000;
 
+/**
+ * For the planners, a change is an applied entry, an election, a silent peer or a pending step. At
+ * rest, they also run for each admin call or shard report. For a retired shard, it is an entry, an
+ * election or a waiting request: that shard has no keys, and only its sessions expire.
+ */
 export class PeriodicPace {
   #version = 0;
   #changedAtMs = 0;

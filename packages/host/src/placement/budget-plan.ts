@@ -53,7 +53,20 @@ export function planBudgets(
   return next.some((budget, at) => budget !== budgets[at]) ? next : undefined;
 }
 
-/** Returns the budgets that the shards should end up with. Earlier grants take precedence. */
+/**
+ * Returns the budgets that the shards should end up with. It grants memory in this order:
+ *
+ * 1. Data that cannot be evicted, and all data of shards whose nodes have room.
+ * 2. Memory already granted to waiting writes, and then memory for writes that could not be stored
+ *    otherwise. A large write asks for enough that all shards on the node evict the same fraction
+ *    of their data.
+ * 3. Each shard's keys, possibly without its cold keys: the least recently used eighth. A shard
+ *    gets no memory for those here if they are AGE_RATIO times as old as the cold keys of a growing
+ *    shard on the same full node. The shards thus soon evict keys of about the same age.
+ * 4. Other waiting writes, and then room to grow, in proportion to recent growth.
+ * 5. The cold keys that step 3 left out.
+ * 6. Free memory, until a shard has its share or twice what it will soon use, whichever is more.
+ */
 export function divideMemory(
   shards: readonly BudgetShard[],
   nodes: readonly Limit[],

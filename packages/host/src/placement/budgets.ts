@@ -42,6 +42,8 @@ interface KnownShard extends BudgetShard {
 
 /**
  * After this time, a shard that has not acknowledged a plan keeps its memory, and the rest go on.
+ * They never lose memory to it. But a new leader of the meta group needs one current report from
+ * every shard.
  */
 const ACKNOWLEDGE_MS_MAX = 1_000;
 /** Plans and replica moves wait for each other at most this long. */
@@ -105,7 +107,8 @@ export class Budgets {
       if (perNode !== undefined) return perNode < now && mayRise ? 'wait' : 'go';
       return (isBalanced && isCurrent && this.#planUnevenNodes(meta, shards)) || 'go';
     }
-    // All limits are about to fall by the same factor.
+    // All limits are about to fall by the same factor. The same entry has a plan for the lower
+    // ones, so that emptier shards make room for data that would not fit.
     const reports = shardsOf(meta.groups()).flatMap(({ group }) => reported(group) ?? []);
     const overfull = reports.filter(
       ({ budgetSlots, slots, usedSlots }) => usedSlots * perNode > (budgetSlots || slots) * now,
@@ -232,7 +235,10 @@ export class Budgets {
   }
 }
 
-/** The `cluster.slots_per_node` at which all data that fits its nodes also fits the 1,024 slots. */
+/**
+ * The `cluster.slots_per_node` at which all data that fits its nodes also fits the 1,024 slots.
+ * Shards on emptier nodes may have taken more during a migration.
+ */
 function perNodeForData(meta: Meta, shards: readonly KnownShard[]): number {
   const now = nodeBudget(meta);
   const storedIn = (groups: readonly number[]): number =>

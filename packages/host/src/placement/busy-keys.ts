@@ -29,6 +29,11 @@ interface Family {
   calls: number;
 }
 
+/**
+ * A busy family is not sampled for the rest of the window, so that the busiest one does not hide
+ * the others. Each family must be busy by itself before it is joined with those that overlap it:
+ * one rare script must not tie a cache to a busy queue.
+ */
 export class BusyKeys {
   /** The configured groups and this window's busy families, whose commands need no more samples. */
   groups: KeyGroups = noKeyGroups;

@@ -1,6 +1,12 @@
 /**
  * Keeps `cluster.suggested_key_groups` on the meta group's leader: the busy families that nodes
  * report, if they fit a shard. See docs/internals/sharding.md#learning.
+ *
+ * As a setting they survive restarts, and every node can show them. A lost report is repeated in
+ * the next busy minute.
+ *
+ * Keys without a key group are spread evenly, so sizes are estimated from up to three of this
+ * node's replicas, and again at the split. That misses a large collection in another shard.
  */
 import {
   addGroupsCommand,

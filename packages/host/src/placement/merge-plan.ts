@@ -1,6 +1,11 @@
 /**
  * Chooses two shards to merge. The target's nodes need room for the source's budget. If that lowers
  * the limits of all shards, their data must still fit. See docs/internals/sharding.md#merges.
+ *
+ * Every shard has room for at least one entry, so the shards of a tiny cache can exceed its limits
+ * together. For them, a merge acts like a lowered limit. If data that cannot be evicted has
+ * outgrown the common node since the reports, the merge waits until keys are deleted or it is
+ * cancelled.
  */
 
 /** A shard as the planner sees it. Memory is counted in slots. */

@@ -37,6 +37,10 @@ export function copyBytesMax(freeBytes: number): number {
   return freeBytes - FREE_BYTES_MIN;
 }
 
+/**
+ * A single slot that does not fit waits, with a warning, because copying it would kill every
+ * replica at once.
+ */
 export class MoveSize {
   readonly #ports: MoveSizePorts;
   #slots = SLOTS_MAX;

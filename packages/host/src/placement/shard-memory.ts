@@ -32,7 +32,11 @@ export function nodeBudget(meta: Meta): number {
   return slotsPerNode(meta.settings(), count - later.length);
 }
 
-/** The part of a node that the store lets a shard use, whatever its planned budget. */
+/**
+ * The part of a node that the store lets a shard use, whatever its planned budget. It holds one
+ * key, and 1 MiB (by default) or 1/128 of a node, whichever is less, so most writes to an empty
+ * shard need not wait. In a cache below 3 MiB, each shard may use the whole 1 MiB.
+ */
 export function leastPart(meta: Meta): number {
   const { bytesMax, entriesMax } = meta.settings();
   const bytes = budgetBytesMin(meta.settings(), hasSoftBudgets(meta));

@@ -1,6 +1,9 @@
 /**
  * Decides when a leader logs entries with only recency hints: ahead of writes that could evict a
  * key that was read, and slowly at other times. See docs/internals/store.md#recency-hints.
+ *
+ * A crash loses the queue of hints, but logging every read would cost as much as serving it. So
+ * only a shard that is at least half full logs hints by themselves, at the pace of hint-pace.ts.
  */
 import { RECENCY_HINTS_MAX, SLOT_COUNT } from '@cashe/codec';
 import { TTL_BYTES, type Usage } from '@cashe/store';

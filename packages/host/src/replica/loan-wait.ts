@@ -1,6 +1,13 @@
 /**
  * Makes writes that do not fit a shard's budget wait, if its nodes have the memory. A burst or a
  * large value would otherwise outrun the planner. See docs/internals/sharding.md#memory.
+ *
+ * Writes wait at most WAIT_MS_MAX for other shards to evict keys or release granted memory. A
+ * transfer takes two plans, about half a second. While its nodes have room, a write waits until its
+ * deadline, and then fails as not committed.
+ *
+ * The shard reserves the memory for a write that has waited or is large, until it is stored or no
+ * longer retried. The parts of a transaction would otherwise take it from each other without end.
  */
 import type { Usage } from '@cashe/store';
 import type { StoreView } from '../context/replica-context.js';
@@ -29,9 +36,12 @@ export const LARGE_NODE_PART: number = 1 / 32;
 const CERTAIN_PART = 63 / 64;
 /** After this long without progress, writes wait only for `Reach.unclaimed`. */
 const WAIT_MS_MAX = 2_000;
-/** After writes have waited this long, the shard takes free memory without the planner. */
+/**
+ * After writes have waited this long, the shard takes free memory without the planner, which may
+ * have no leader.
+ */
 const OVERDUE_MS = 1_500;
-/** The same, if the planner may itself be waiting. */
+/** The same, if the planner may itself be waiting; see `MemoryView.mayPlansWait`. */
 const OVERDUE_MS_MIN = 200;
 /** Waits without progress add up, unless they are this far apart. */
 const FORGET_MS = 10_000;
@@ -39,7 +49,10 @@ const FORGET_MS = 10_000;
 const WANT_MS = 1_000;
 /** Other shards get this long to report what they have freed, before they evict for a write. */
 const REPORT_DELAY_MS = 200;
-/** An empty shard may just have been flushed, which the others' reports show this much later. */
+/**
+ * An empty shard may just have been flushed, which the others' reports show this much later. Until
+ * then it waits for memory even on a full node, rather than evict new keys.
+ */
 const FLUSH_LAG_MS = 500;
 
 export class LoanWait {

@@ -51,7 +51,11 @@ type Context = SpanCallbacks &
 
 /** A span takes no further batch once it has this many bytes. */
 const SPAN_BYTES_TARGET: number = 256 * 1024;
-/** How long a shard may take to respond. It doubles after each timeout, for a slow cluster. */
+/**
+ * How long a shard may take to respond. One that misses it is left out of later spans until it
+ * answers a probe, so that it does not keep holding the others. The time doubles after each
+ * timeout, for a slow cluster, and shrinks again after quick spans.
+ */
 const TIMEOUT_MS_MIN = 500;
 const TIMEOUT_MS_MAX = 8_000;
 /** Transactions that need an unreachable shard are sent back to their clients after this long. */
@@ -59,7 +63,7 @@ const RETRY_MS = 20;
 /**
  * If other writes waited for a span, the next span is delayed by that span's duration plus a
  * margin. The margin is half of the duration, up to this limit: on a slow link, the network delay
- * adds enough.
+ * adds enough. Writes within one shard thus keep more than half of the time.
  */
 const REST_MARGIN_MS_MAX = 50;
 /** A longer rest would cost the transactions that have waited for the span their deadlines. */

@@ -4,7 +4,13 @@ import type { QueuedWrite } from './queued-write.js';
 /** With `placeholders`, the round takes no commands. */
 export type RoundOrder = 'oldest' | 'shortestQueue' | 'placeholders';
 
-/** The sessions with the fewest batches of commands come first. Each keeps its order. */
+/**
+ * The sessions with the fewest batches of commands come first. Each keeps its order.
+ *
+ * Under a backlog, every second round uses this order, so that calls with long timeouts do not make
+ * everyone else miss short ones. The other rounds begin with the oldest batch, because a proxy
+ * session serves many clients, and its long queue must keep moving too.
+ */
 export function byShortestQueue(queue: readonly QueuedWrite[]): QueuedWrite[] {
   const counts = new Map<number, number>();
   const countOf = ({ batch }: QueuedWrite): number => counts.get(batch.session) ?? 0;

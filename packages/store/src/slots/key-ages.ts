@@ -2,6 +2,8 @@
  * Estimates when keys were last used. A record has only a sequence number in the LRU order, so the
  * store notes the times that some of those numbers stand for. None of this is replicated state. See
  * docs/internals/sharding.md#lru-order.
+ *
+ * A replica that has started from a snapshot therefore knows only the snapshot's order.
  */
 import type { EntryPayload } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';

@@ -6,6 +6,9 @@
  * The keys that have yet to move drift to the front, where eviction takes them. So the coldest keys
  * never move, and a first pass puts the younger half behind all of them. See
  * docs/internals/sharding.md#lru-order.
+ *
+ * Writes can thus evict an eighth of the keys before they reach one of the younger half. A plan may
+ * evict much more, so it waits for the walk.
  */
 import { type KeySpan, MovedKeysWriter } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';

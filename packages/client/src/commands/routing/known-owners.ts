@@ -3,6 +3,9 @@
  * of a split or merge, so until then the shards' replies correct it. Each announcement gets a new
  * instance, which a late reply to an earlier command cannot change. See
  * docs/internals/transactions.md#while-slots-migrate.
+ *
+ * A shard that gets some keys of another lists its own slots in the crossing, so each migrated
+ * range costs a caller about one rejected request.
  */
 import { type Crossing, SLOT_COUNT } from '@cashe/codec';
 

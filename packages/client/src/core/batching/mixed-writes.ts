@@ -20,7 +20,8 @@ const RETURNS_IN_FLIGHT_MAX = 2;
 
 /**
  * Whether a command should wait for a response before it follows these batches. Calls that are sent
- * one by one as they arrive never meet in the queue, where they could be sorted by kind.
+ * one by one as they arrive never meet in the queue, where they could be sorted by kind. They would
+ * fill the session's window, and each would wait for dozens of commits.
  */
 export function alternatesTooOften(outstanding: readonly NumberedBatch[]): boolean {
   let returns = 0;
@@ -55,6 +56,7 @@ export function nextBatch(
   // Unlike those of a mixed batch, the results of an ordinary one are not logged.
   if (sorted[0].some(returnsValues) || sortsWell(calls)) return sorted;
   const mixed = partition(calls, (call) => isMixable(call) && !mustWait(call));
+  // A round cannot express the flag, and separate batches would cost a commit for each clear.
   for (const call of mixed[0])
     if (call.op.clearing) call.replaceOp({ ...call.op, clearing: false });
   return mixed;

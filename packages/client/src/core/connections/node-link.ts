@@ -238,7 +238,8 @@ export class NodeLink {
 
   /**
    * Detects a connection that has stopped responding. Its requests are retried elsewhere if
-   * `hasAlternative` returns true, and it is closed after `silenceMaxMs`.
+   * `hasAlternative` returns true, and it is closed after `silenceMaxMs`. Until then it stays open:
+   * its node may only be slow, and its response may prove that a write did not run.
    */
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
@@ -260,7 +261,11 @@ export class NodeLink {
     }
   }
 
-  /** A connection may use `silenceMs`, or half of the time that one of its calls had left. */
+  /**
+   * A connection may use `silenceMs`, or half of the time that one of its calls had left. But it
+   * gets twice its slowest recent response time. Copies of every pending batch would otherwise fill
+   * a busy node's queue, and keep it overloaded after the cause has ended.
+   */
   #isOverdue(sinceMs: number, nowMs: number): boolean {
     const { silenceMs } = this.#context.options;
     const silentMs = nowMs - sinceMs;

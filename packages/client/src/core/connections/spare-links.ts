@@ -1,6 +1,10 @@
 /**
  * Decides when an address gets another connection. The first may lead to a hung node behind a load
  * balancer, or a firewall may have dropped it. See docs/internals/requests.md#silent-connections.
+ *
+ * The pause between dials grows and the connections are limited, because the balancer may choose
+ * the hung node again, and a slow node must not get more and more copies. A configured address is
+ * also dialled again if it has sent no hello, or only UNAVAILABLE and NOT_LEADER, for `silenceMs`.
  */
 
 import type { CoreOptions } from '../options.js';

@@ -2,6 +2,14 @@
  * Finds out whether a key may have escaped an invalidation: a RENAME or COPY can take it from a
  * shard that has yet to run the invalidation to one that has. See
  * docs/internals/transactions.md#tag-invalidations.
+ *
+ * A shard returns the latest span that it applied before its invalidation, and the first span since
+ * then that gave the tag to a key, even if that is only prepared. A key has escaped only if some
+ * shard's second span is no newer than some shard's first. So renames that lie wholly before or
+ * after the invalidation cause no repeat.
+ *
+ * A batch of `invalidateTags` has one op per tag and shard, but only one check, which covers all
+ * its tags and their wildcard tags.
  */
 import {
   ARRIVAL_COMMAND,

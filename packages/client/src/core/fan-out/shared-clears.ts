@@ -2,6 +2,13 @@
  * Clears that took turns would each need two round trips. So the waiting clears of a prefix share
  * one listing, and each is then replaced by deletes at its own position in the call order. See
  * docs/internals/requests.md#concurrent-clears.
+ *
+ * - The first clear deletes the listed keys, if their revisions are unchanged. The listing began
+ *   after all of these clears were called, so it has every key that was acknowledged by then.
+ * - Each clear also deletes the keys that the client's unfinished writes name, back to the previous
+ *   clear, because the listing may lack those.
+ * - While an earlier script or flush is unfinished, a clear's keys are unknown, so it waits for a
+ *   later listing.
  */
 import {
   decodeScanPage,

@@ -72,7 +72,11 @@ export class LateCalls {
     this.#batchedAtMs = nowMs;
   }
 
-  /** The rules for the queue's next batch, or undefined if its first call has plenty of time. */
+  /**
+   * The rules for the queue's next batch, or undefined if its first call has plenty of time. The
+   * node knows only a batch's latest deadline, and cannot shed single calls. So if the first call
+   * is short of time, the calls with much later deadlines go into the next batch.
+   */
   rulesFor(queue: CallQueue, nowMs: number): DeadlineRules | undefined {
     const leftMs = (queue.peek()?.caller.deadlineMs ?? Infinity) - nowMs;
     const isTight = leftMs < TIGHT_LATENCIES * this.#lastLatencyMs;
@@ -125,7 +129,10 @@ export class LateCalls {
     return shedOps === 0 ? batch : { ...batch, shedOps };
   }
 
-  /** Whether the node has shed the batch, so that resending it would only add to the load. */
+  /**
+   * Whether the node has shed the batch, so that resending it would only add to the load. Its calls
+   * then fail at once, unless another attempt may have run.
+   */
   isShedByNode({ batch, sentMs }: Transmission, code: Code): boolean {
     if (code !== Code.DEADLINE_EXCEEDED || batch === undefined) return false;
     const timeoutMs = batch.deadlineMs - sentMs;

@@ -9,7 +9,11 @@ import type { Verdict } from './call-index.js';
 
 // A shard's session has the number of its group. These are the others, besides `ALONE`.
 const COORDINATOR = -2;
-/** An invalidation travels in the session of every shard. */
+/**
+ * An invalidation travels in the session of every shard, or each change between writes and
+ * invalidations would cost a commit. It finishes after the writes that it followed, and is repeated
+ * if one comes back.
+ */
 const EVERY_SHARD = -3;
 /** While slots move, it may have to be repeated, and so travels only with other invalidations. */
 const INVALIDATIONS = -4;
@@ -19,7 +23,10 @@ export class Sessions {
   ordersFlushes = false;
   /** Whether slots are known to be moving between shards. */
   expectsMoves = false;
-  /** Rises whenever the writes in flight may come back. No call follows one of an older epoch. */
+  /**
+   * Rises whenever the writes in flight may come back: when one has, or a route changes. The queued
+   * writes are then judged again, and none follows a write from before.
+   */
   epoch = 0;
 
   /** The session in which the call would travel to `group` now. */
@@ -33,6 +40,7 @@ export class Sessions {
     if (call.isCoordinated) return COORDINATOR;
     if (routes.isSettled && call.moves === 0 && call.caller.footprint === undefined) return group;
     // A shard might reject this write, and then get the slot in time for the next one.
+    // A write that ran there confirms the owner, as does a topology without resharding.
     return call.slots.every((slot) => routes.isConfirmed(slot, group)) ? group : ALONE;
   }
 

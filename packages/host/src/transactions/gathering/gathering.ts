@@ -2,6 +2,22 @@
  * Evaluates the units of a span on the coordinator. It alternates between fetching from frozen
  * shards and a pass over the units, until a pass misses nothing. See
  * docs/internals/transactions.md#gathered-spans.
+ *
+ * Deep scripts need many passes. These rules keep them and the other units from starving each
+ * other:
+ *
+ * - A span favours its first unfinished unit once it has reached PASSES_TARGET, COMMON_SHARE_MAX or
+ *   the limit on fetched bytes, or when that unit needs a long run. It then fetches only for that
+ *   unit, so short units cannot displace it. Its last pass also finishes all other units that miss
+ *   nothing, so they do not lose their place.
+ * - If the span then exceeds the limit on bytes or time, only the favoured unit fails. A shard that
+ *   is down, a stalled node and other nodes' pauses are not its fault, and count only up to
+ *   ROUND_TRIP_SHARE_MAX.
+ * - The span after a slow one skips a unit instead of favouring it, provided that another unit can
+ *   finish. A transaction must not wait for two deep scripts in a row.
+ * - A unit is postponed if it finds a new key in a slow long run, or after its span has taken
+ *   `cache.max_command_ms`. The shards serve their writes in between. Only the copying of one huge
+ *   value cannot be divided in this way.
  */
 import {
   type Bytes,

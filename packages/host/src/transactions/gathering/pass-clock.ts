@@ -49,6 +49,11 @@ export class PassClock {
   /**
    * What to add to a TTL that moves into the shard. It is 0 unless the shard's wall clock is
    * measurably ahead of another's, so that the same Unix expiry would come too soon.
+   *
+   * The coordinator knows only during which round trip each freeze began, so it cannot notice a
+   * difference that is shorter than those round trips. A moved key thus expires early by at most
+   * the difference between the two wall clocks, and never by more than the two round trips,
+   * including their waits for the freeze, plus ROUNDING_MS.
    */
   extensionOf(group: number, what: Expiring): number {
     const target = this.#frozen.get(group);

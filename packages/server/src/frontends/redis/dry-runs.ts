@@ -5,7 +5,10 @@ import { isSpread, shardOf, shardOfKey } from './next-request.js';
 import { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
-/** Returns the units of each shard, up to its last read. Only a leader runs scripts. */
+/**
+ * Returns the units of each shard, up to its last read or GETEX: most requests that only write have
+ * small replies. Only a leader runs scripts.
+ */
 export function dryRunsOf(
   units: readonly PendingUnit[],
   withScripts: boolean,

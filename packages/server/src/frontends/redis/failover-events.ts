@@ -86,7 +86,14 @@ export class FailoverEvents {
     this.#options.notes.set(noteKey(client, SWITCH), '');
   }
 
-  /** A client that subscribes without asking for the primary may have missed the switch. */
+  /**
+   * A client that subscribes without asking for the primary may have missed the switch, because a
+   * node that was down or isolated had no subscribers to tell. So the node repeats the switch for
+   * RETURN_MS, if a peer is missing or the cluster was recovered.
+   *
+   * It skips a client that has just asked any node for the primary, which would otherwise reconnect
+   * forever. Another process on the same host can therefore hide a client that is stuck.
+   */
   onSubscribed(client: NotedClient, channels: ReadonlySet<Bytes>, deliver: Deliver): void {
     const atMs = realClock.nowMs();
     if (!channels.has(SWITCH) || atMs - this.#outageMs > RETURN_MS) return;

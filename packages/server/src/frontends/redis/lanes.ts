@@ -2,6 +2,15 @@
  * Order per key. A connection's units are divided into lanes, one for each shard, and every lane
  * has its own request in flight. The order does not depend on the slot map being right, only on all
  * units of a key having the same lane. See docs/internals/transactions.md#order-per-key.
+ *
+ * - When the slot map or the key groups change, nothing is sent until the requests in flight have
+ *   ended.
+ * - A unit without keys or with keys in several lanes has no lane. If it needs a span, or more than
+ *   three such units would each cost a commit, the later units share a span with it.
+ * - A script may use keys that it does not list, so it has to earn its lane; see script-reach.ts.
+ * - A command that the node runs itself, such as PING or PUBLISH, is a fence: no later unit
+ *   overtakes an earlier one. With more than three fences waiting, the units travel as in the
+ *   default order.
  */
 import { BATCH_BYTES_TARGET, watchedKeyOf } from '@cashe/codec';
 import { listedKeys } from '@cashe/commands';

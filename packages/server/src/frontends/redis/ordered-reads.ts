@@ -1,6 +1,18 @@
 /**
  * Runs a pipeline's reads on all their shards at once, and keeps the replies that running them one
  * by one could have given. See docs/internals/transactions.md#pipelines.
+ *
+ * The node sends each shard a revision that it saw there earlier, and the shard reports the first
+ * key that has changed since. The node accepts replies in pipeline order:
+ *
+ * 1. The replies before the first changed key. They were all true at the instant at which the reads
+ *    began.
+ * 2. The replies from that key on, up to the next read of another shard. They were true when their
+ *    shard ran them.
+ * 3. The remaining replies, as far as a second pass finds their keys unchanged since the first.
+ *
+ * A key has changed when it was written, or when a TTL was changed or a key removed in its bucket
+ * of 16,384. Revisions from before a change of the shard's slots or key groups do not count.
  */
 import { crossingOf, type Routing } from '@cashe/client/commands';
 import {

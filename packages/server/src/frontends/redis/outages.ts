@@ -43,7 +43,15 @@ export class Outages {
     this.#waits.clear();
   }
 
-  /** Whether the client should stay in its loop of reconnects, because its setup would fail. */
+  /**
+   * Whether the client should stay in its loop of reconnects, because its setup would fail.
+   *
+   * Closing a worker's connection is not enough, because a node without a leader still accepts the
+   * next one, whose setup would get TRYAGAIN. So until the node serves again, that client's new
+   * connections get LOADING for PING, which keeps Celery reconnecting. RQ sends no PING, so a
+   * standalone redis-py also gets it for data commands. A node that has not served yet treats all
+   * clients that way. Other clients keep their errors, so that a cache's callers can fall back.
+   */
   mustWait(client: NotedClient & { readonly openedMs: number }): boolean {
     return !this.#hasServed || client.openedMs >= (this.#workers.addedMs(client) ?? Infinity);
   }

@@ -39,6 +39,11 @@ export class ReplyHolder implements HeldReplies {
     this.#bytesMax = HELD_BYTES_MAX - waitingBytes;
   }
 
+  /**
+   * The replies stay in memory until the commit, so they count as buffered input. A request holds
+   * no more than its connection may write, and all requests share a quarter of the input's limit,
+   * `limits.held_bytes_max`.
+   */
   keep(reply: EncodedReply, unitIndex: number): number | undefined {
     const latest = this.#latest?.get(unitIndex);
     if (latest !== undefined && isSame(this.#pieces[latest], reply)) return latest;

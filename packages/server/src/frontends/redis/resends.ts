@@ -13,6 +13,10 @@ import type { PipelineOwner } from './pipeline-owner.js';
 export const RESENDS_MAX = 16;
 export const RESEND_DELAY_MS = 100;
 
+/**
+ * No known client resends after UNKNOWN, REPLYLOST, BUSY or OOM. CLUSTERDOWN and MASTERDOWN are
+ * replies only to topology queries.
+ */
 const RETRIED = /^-(?:TRYAGAIN|LOADING) /;
 
 function libraryOf({ libraryName, port }: PipelineOwner): Bytes {
@@ -27,7 +31,11 @@ export function isRedisPy(owner: PipelineOwner): boolean {
   return /^(redis|valkey)-py/.test(libraryOf(owner));
 }
 
-/** A cluster client may load its map on one connection, and send its commands on others. */
+/**
+ * On the ordinary port, a connection belongs to a cluster client if it has sent a CLUSTER command.
+ * Such a client may load its map on one connection and send its commands on others, so CLUSTER
+ * SLOTS and SHARDS count for all connections with the same host, principal and library.
+ */
 export function isClusterClient(owner: PipelineOwner): boolean {
   const { clusterMap, hasAskedCluster, port } = owner;
   if (clusterMap !== undefined) return true;
@@ -108,7 +116,8 @@ function racingResends(units: readonly PendingUnit[], owner: PipelineOwner): Set
 
 /**
  * Whether the node resends a shed request itself, and counts that. While ioredis waits to resend a
- * command it sends newer ones, which no reply can hold back.
+ * command it sends newer ones, which no reply can hold back. Known limit: if a shard has no leader
+ * or the client is not recognized, a command that was not awaited can be overtaken.
  */
 export function takeResend(
   units: readonly PendingUnit[],

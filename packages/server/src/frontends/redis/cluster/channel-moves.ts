@@ -1,6 +1,9 @@
 /**
  * Sends the subscribers of shard channels after their slots. Every node delivers every message, so
  * only those clients are moved that need it and that are known to subscribe again.
+ *
+ * Those are ioredis's sharded subscribers and node-redis 6.4 or newer. go-redis and node-redis 5
+ * would silently lose the channel after `sunsubscribe`.
  */
 import { type Bytes, REDIS_SLOT_SHIFT, redisSlotOf } from '@cashe/codec';
 import { realClock } from '../../../system/real-time.js';
@@ -31,7 +34,8 @@ export function followSlots(client: Client, channels: ShardChannels): void {
     const hasMoved = (name: Bytes): boolean => foreign[redisSlotOf(name) >> REDIS_SLOT_SHIFT] === 1;
     const moved = [...channels.shardChannels].filter(hasMoved);
     if (moved.length === 0) return;
-    // After `sunsubscribe`, ioredis would lose the channel if its next map was unchanged.
+    // After `sunsubscribe`, ioredis would lose the channel if its next map was unchanged. That map
+    // may come from a node that lags.
     if (isIoredis) client.close();
     else client.push(channels.remove('shard', moved));
   };

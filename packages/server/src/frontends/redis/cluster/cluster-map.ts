@@ -37,7 +37,10 @@ interface Leadership {
   readonly sinceMs: number;
 }
 
-/** How long a new leader is in doubt. Nodes that disagree would send clients back and forth. */
+/**
+ * How long a new leader is in doubt, and gets no redirects. Nodes learn of it at different times,
+ * and would send clients back and forth, which give up after a few redirects.
+ */
 const DOUBT_MS = 500;
 /** How long the map is reused, unless a leader or the topology changes. */
 const FRESH_MS = 100;
@@ -123,7 +126,10 @@ export class ClusterMap {
     return { primaries: primariesOf(owners, this.#nodes), epoch };
   }
 
-  /** A peer that reaches a shard's leader does not stand in for it, so the map must name it. */
+  /**
+   * A peer that reaches a shard's leader does not stand in for it, so the map must name that
+   * leader. Otherwise nobody would scan the shard. Without its address, the reply is CLUSTERDOWN.
+   */
   #leaderAmongPeers(shard: number): string | undefined {
     const ownId = this.#calls.hello()?.nodeId;
     return this.#peerIds()
@@ -184,6 +190,7 @@ export class ClusterMap {
     const self = memberAt(this.address, { nodeId: ownId, nodeUid, isSelf: true });
     if (self === undefined) return;
     const nowMs = realClock.nowMs();
+    // This map changes when a split or merge ends. Until then, one node leads both shards.
     const shards = [...this.#calls.slotHistory().groups.slots];
     const peerIds = this.#peerIds();
     this.#updatedMs = nowMs;
@@ -198,6 +205,7 @@ export class ClusterMap {
       if (node?.isSelf === false && nowMs - sinceMs >= DOUBT_MS) targets[shard] = node;
     }
     // Clients reject a map with gaps, so one node stands in for the leaders that they cannot reach.
+    // It is the primary with the lowest id, because exactly one node should scan those keys.
     const standIn = nodes.find((node) => leaders.includes(node)) ?? nodes[0]!;
     this.#nodes = nodes;
     this.#owners = shards.map((shard) => leaders[shard] ?? standIn);

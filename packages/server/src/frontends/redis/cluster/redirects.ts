@@ -20,7 +20,10 @@ const MOVED_SLOTS_MAX = 1024;
 export class Redirects {
   /** Set by READONLY. */
   servesAllReads = false;
-  /** Overrides READONLY until one redirect has made the client reload its map. */
+  /**
+   * Set when the node stops. Overrides READONLY until one redirect has made the client reload its
+   * map, which go-redis otherwise does only once a minute.
+   */
   isReloadDue = false;
   readonly heldMap: HeldMap;
   readonly #map: Pick<ClusterMap, 'targets'>;

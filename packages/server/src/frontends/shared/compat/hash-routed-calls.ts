@@ -2,6 +2,10 @@
  * The calls of an SDK before 0.5.0, which ignores key groups. Two keys with one hash slot keep
  * changing that slot's route, so a read could be redirected forever. The node relays it instead.
  * See docs/internals/sharding.md#clients-that-ignore-key-groups.
+ *
+ * SDK 0.3.0 gets every redirect, because it would not repeat a read that has missed a redirected
+ * write. The client cannot divide the keys of one slot either, so the node runs an MGET that got
+ * CROSSSLOT once per shard, and routes long polls itself.
  */
 import {
   type Bytes,

@@ -2,6 +2,9 @@
  * Spares the keys that are written during a clear, for SDKs before 0.5.0. They cannot
  * tell which shard's revision to compare a key with. The start of the clear travels in its cursor.
  * See docs/internals/sharding.md#clients-that-ignore-key-groups.
+ *
+ * The cursor has the revisions of all shards, and the node leaves newer keys out of each page. No
+ * node keeps state, so failovers and migrations lose none.
  */
 import { type SlotRange, slotRanges } from '@cashe/client/core';
 import {
