@@ -19,12 +19,18 @@ export function define<Args extends unknown[], Value>(
     ...options,
     failOpen: options.failOpen ?? failOpen,
   });
-  const tagsOf = (args: Args): string[] => definition.tagsOf(definition.identify(args));
-  return Object.assign((...args: Args) => invoke(caching, definition, args), {
-    invalidate: async (...args: Args) => invalidateTags(tagsOf(args)),
+  const tagsOf = (args: Args): ReturnType<typeof definition.tagsOf> =>
+    definition.tagsOf(definition.identify(args));
+  const taking = <T>(use: (args: Args) => T): ((...given: Args) => T) => {
+    const callee = (...given: Args): T => use(definition.argsOf(given, callee));
+    return callee;
+  };
+  const call = taking((args) => invoke(caching, definition, args));
+  return Object.assign(call, {
+    invalidate: taking(async (args) => invalidateTags(tagsOf(args).ofInvalidation)),
     invalidateAll: () => invalidateTags([definition.allTag]),
-    tagOf: (...args: Args) => tagsOf(args)[0]!,
-    explain: (...args: Args) => definition.explain(args),
+    tagOf: taking((args) => tagsOf(args).own[0]!),
+    explain: taking((args) => definition.explain(args)),
     stats: () => ({ ...definition.keys.counts, loadMs: definition.loadMs }),
   });
 }

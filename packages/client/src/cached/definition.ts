@@ -10,10 +10,10 @@ import type { CachedExplanation, CachedOptions } from '../options/cached-options
 import type { NearOptions } from '../options/caching-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type { ValueCodec } from '../options/options.js';
-import { argumentKey, copyOfArgument, withoutUndefined } from './argument-key.js';
+import { argumentKey, copyOfArgument } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
-import { allTagOf, withAllTag } from './function-tags.js';
-import { isMapped, takesOnlyTheItem } from './mapped-calls.js';
+import { allTagOf, CallTags, withWiderTags } from './function-tags.js';
+import { mapTestFor } from './mapped-calls.js';
 
 const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
 /** `explain` has the reasons for this many of a function's latest keys. */
@@ -51,7 +51,7 @@ export class Definition<Args extends unknown[], Value> {
   loadMs = 0;
   readonly #caching: FunctionPorts;
   readonly #keyOf: CachedOptions<Args, Value>['key'];
-  readonly #takesOnlyTheItem: boolean;
+  readonly #isByMap: ReturnType<typeof mapTestFor>;
   readonly #version: string;
   readonly #codec: ValueCodec<Value>;
   readonly #reasons = new Map<string, string>();
@@ -70,13 +70,13 @@ export class Definition<Args extends unknown[], Value> {
     const { loadTimeoutMs = LOAD_TIMEOUT_MS_DEFAULT, storeInBackground = true } = options;
     this.hasOwnTimeout = options.loadTimeoutMs !== undefined;
     const given = checkedTags([this.allTag, ...(options.tags ?? [])]);
-    const tags = checkedTags([...new Set(given.flatMap(withAllTag))]);
+    const tags = checkedTags([...new Set(given.flatMap(withWiderTags))]);
     this.options = { ...options, loadTimeoutMs, storeInBackground, tags };
     const nearOptions = near && checkedOptions(near === true ? {} : near, optionTables.near);
     this.keys = caching.keysWith(`${name}:`, nearOptions || undefined);
     this.#caching = caching;
     this.#keyOf = key;
-    this.#takesOnlyTheItem = takesOnlyTheItem(run);
+    this.#isByMap = mapTestFor(run);
     this.#version = version === undefined ? '' : `@${argumentKey([version])}`;
     caching.functions.claim(name + this.#version, run);
     // An application's codec may return views of the bytes, which the near cache still holds.
@@ -88,8 +88,12 @@ export class Definition<Args extends unknown[], Value> {
       : exactJsonCodec({ classes });
   }
 
-  identify(given: Args): Identity<Args> {
-    const args = this.#takesOnlyTheItem && isMapped(given) ? ([given[0]] as Args) : given;
+  /** The arguments that count. It must be called while `callee`, which got them, is running. */
+  argsOf(given: Args, callee: (...args: Args) => unknown): Args {
+    return this.#isByMap(given, callee) ? ([given[0]] as Args) : given;
+  }
+
+  identify(args: Args): Identity<Args> {
     const parts = this.#keyOf === undefined ? args : [this.#keyOf(...args)];
     if (this.#keyOf !== undefined && parts[0] === undefined)
       throw invalid('the key function must return a value');
@@ -98,24 +102,13 @@ export class Definition<Args extends unknown[], Value> {
     return { args, key: name + this.#version, parts: parts.map(copyOfArgument) };
   }
 
-  /**
-   * The result's own tags, which all its versions and outer results have. Calls that may mean the
-   * same share the first: it ignores the order of properties, `undefined` as a property or at the
-   * end, and the arguments from the first parameter with a default. The other suits a version
-   * without defaults.
-   */
-  tagsOf(identity: Identity<Args>): string[] {
-    const parts = identity.parts.map(withoutUndefined);
-    const tagOf = (some: readonly unknown[]): string => {
-      const count = some.findLastIndex((part) => part !== undefined) + 1;
-      return `${this.name}:(${argumentKey(some.slice(0, count))})`;
-    };
-    // A wrapper with a rest parameter does not show how many arguments the function takes.
-    const length = this.run.length || (isMapped(parts) ? 1 : 0);
-    const hasOptional = length > 0 && parts.length > length;
-    return hasOptional
-      ? [...new Set([tagOf(parts.slice(0, length)), tagOf(parts)])]
-      : [tagOf(parts)];
+  /** All versions of a result, and its outer results, have the same tags. */
+  tagsOf({ parts }: Identity<Args>): Pick<CallTags, 'own' | 'ofResult' | 'ofInvalidation'> {
+    const tags = new CallTags(this.name, parts, this.run.length);
+    if (this.#keyOf === undefined) return tags;
+    // What `key` returns has no defaults.
+    const { own } = tags;
+    return { own, ofResult: own, ofInvalidation: own };
   }
 
   /**

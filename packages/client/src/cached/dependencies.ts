@@ -4,7 +4,7 @@
  */
 import { coarsenTags, sourceIn, sourceTag, TAGS_MAX, tagsError } from '@cashe/codec/api';
 import type { Result, SharedLoad } from '../loading/source.js';
-import { withAllTag } from './function-tags.js';
+import { withWiderTags } from './function-tags.js';
 
 /** A run that has collected this many tags replaces them with coarser ones before it goes on. */
 const COLLECTED_TAGS_MAX = 16_384;
@@ -39,7 +39,7 @@ export class Dependencies {
     for (const tag of tags) {
       const source = sourceIn(tag);
       if (source !== undefined) this.sources.add(source);
-      else for (const one of withAllTag(tag)) this.#tags.add(one);
+      else for (const one of withWiderTags(tag)) this.#tags.add(one);
       if (this.#tags.size > COLLECTED_TAGS_MAX) {
         this.#tags = new Set(coarsenTags(this.#tags, TAGS_MAX));
       }

@@ -1,13 +1,92 @@
-/** The tags of a cached function: `NAME:(ARGUMENTS)` for one result, and `NAME:<all>` for all. */
+/**
+ * The tags of a cached function. Deployments invalidate each other's results by them, so a release
+ * may add to the tags of a result or an invalidation, but never remove one.
+ *
+ * - `NAME:<all>`: all results.
+ * - `NAME:(A,B)`: the results whose arguments begin with A and B.
+ * - `NAME:[A,B]`: those that leave the next argument to a default. `NAME:(-)` if that is the first.
+ */
+import { argumentKey, withoutUndefined } from './argument-key.js';
+import { isMapped } from './mapped-calls.js';
+
+/** Calls that agree in this many leading arguments are invalidated together. */
+const LEADING_MAX = 8;
+const SYNTAX = /'[^']*'|[()[\],]/g;
 
 export function allTagOf(name: string): string {
   return `${name}:<all>`;
 }
 
-/** Adds the function's tag to that of one result, so that `invalidateAll` reaches its users. */
-export function withAllTag(tag: string): string[] {
+/** Adds the tags of the wider invalidations that remove a result, so that they reach its users. */
+export function withWiderTags(tag: string): string[] {
   // The text of the arguments has no colon.
   const end = tag.lastIndexOf(':');
-  const isOfResult = end > 0 && tag[end + 1] === '(' && tag.endsWith(')');
-  return isOfResult ? [tag, allTagOf(tag.slice(0, end))] : [tag];
+  if (end <= 0 || tag[end + 1] !== '(' || !tag.endsWith(')')) return [tag];
+  const tags = [tag, allTagOf(tag.slice(0, end))];
+  if (!tag.includes(',', end)) return tags;
+  let depth = 0;
+  for (const { 0: token, index } of tag.slice(end).matchAll(SYNTAX)) {
+    if (token === '(' || token === '[') depth += 1;
+    else if (token === ')' || token === ']') depth -= 1;
+    else if (token === ',' && depth === 1 && tags.length < 2 + LEADING_MAX) {
+      const leading = tag.slice(0, end + index);
+      if (leading.endsWith('undefined')) break;
+      tags.push(`${leading})`);
+    }
+  }
+  return tags;
+}
+
+/** The tags of one call. They ignore the order of properties, and those that are `undefined`. */
+export class CallTags {
+  readonly #name: string;
+  readonly #parts: readonly unknown[];
+  /**
+   * The function's `length`, which compilers and wrappers change. It decides only whether an
+   * invalidation removes more than it must, and whether a result needs `NAME:[...]`.
+   */
+  readonly #length: number;
+  /** How many arguments come before the first that a default may replace. */
+  readonly #givenCount: number;
+
+  constructor(name: string, parts: readonly unknown[], length: number) {
+    this.#name = name;
+    this.#parts = parts.map(withoutUndefined);
+    this.#length = length;
+    this.#givenCount = Math.min([...parts, undefined].indexOf(undefined), LEADING_MAX);
+  }
+
+  /** The tag of the required arguments, and that of all if it differs. */
+  get own(): string[] {
+    const parts = this.#parts;
+    // A wrapper with a rest parameter does not show how many arguments the function takes.
+    const required = this.#length || (isMapped(parts) ? 1 : parts.length);
+    return [...new Set([this.#leading(required), this.#leading(parts.length)])];
+  }
+
+  get ofResult(): string[] {
+    const [given, tags] = [this.#givenCount, new Set(this.own)];
+    for (let count = 1; count <= given; count++) tags.add(this.#leading(count));
+    // Otherwise an invalidation with more arguments has the tag of the required ones.
+    if (this.#length === 0 || given < this.#length) tags.add(this.#ending(given));
+    return [...tags];
+  }
+
+  get ofInvalidation(): string[] {
+    const [given, tags] = [this.#givenCount, new Set(this.own)];
+    tags.add(given === 0 ? allTagOf(this.#name) : this.#leading(given));
+    for (let count = 0; count < given; count++) tags.add(this.#ending(count));
+    return [...tags];
+  }
+
+  #leading(countMax: number): string {
+    const some = this.#parts.slice(0, countMax);
+    const count = some.findLastIndex((part) => part !== undefined) + 1;
+    return `${this.#name}:(${argumentKey(some.slice(0, count))})`;
+  }
+
+  #ending(count: number): string {
+    if (count === 0) return this.#leading(0);
+    return `${this.#name}:[${argumentKey(this.#parts.slice(0, count))}]`;
+  }
 }

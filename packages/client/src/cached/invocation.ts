@@ -199,7 +199,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   }
 
   tagsOf(): readonly string[] {
-    return [...this.#definition.tagsOf(this.#identity), ...this.options.tags!];
+    return [...this.#definition.tagsOf(this.#identity).ofResult, ...this.options.tags!];
   }
 
   decode(_key: string, result: Result): Answer<Value> {

@@ -1,5 +1,10 @@
-/** `ids.map(getProduct)` adds an index and the array, which `invalidate(id)` does not know. */
+/**
+ * `ids.map(getProduct)` adds an index and the array, which would give each list its own results.
+ * They are dropped only where that cannot take an argument from a direct call.
+ */
 import { isDeepStrictEqual } from 'node:util';
+
+type AnyFunction = (...args: never) => unknown;
 
 export function isMapped(args: readonly unknown[]): boolean {
   const [item, index, list] = args;
@@ -8,16 +13,41 @@ export function isMapped(args: readonly unknown[]): boolean {
 }
 
 const ARROW_WITHOUT_PARENTHESES = /^(async\s+)?[\w$]+\s*=>/;
-const BRACKETED = /\{[^{}]*\}|\[[^[\]]*\]/g;
+const LITERAL = /\{[^{}]*\}|\[[^[\]]*\]|'[^']*'|"[^"]*"|`[^`]*`/g;
 /** A third parameter, a rest parameter, or a default with parentheses, which hides what follows. */
 const MAY_TAKE_THREE = /,.*,\s*\S|\.\.\.|=.*\(/s;
+/** The parenthesis that ended the parameters may have been in a string or a comment. */
+const CUT_SHORT = /['"`/]/;
+/** `bind`, compilers and wrappers can hide parameters. */
+const HIDES_PARAMETERS = /\[native code\]|\barguments\b/;
 
 /**
- * Whether the function requires one argument and cannot take three, so that the index and the array
- * cannot be meant for it. Its `length` leaves out defaults, so this also reads its text.
+ * Returns a test for whether a call of `callee` has arguments from `map` that `run` does not ask
+ * for. If the text of `run` does not prove that, `f(7, 0, [7])` must keep its arguments, and only
+ * the caller tells it from `[7].map(f)`.
  */
-export function takesOnlyTheItem(run: (...args: never) => unknown): boolean {
+export function mapTestFor(run: AnyFunction): (args: unknown[], callee: AnyFunction) => boolean {
   const text = String(run);
   const [head = ''] = ARROW_WITHOUT_PARENTHESES.test(text) ? [] : text.split(')', 1);
-  return run.length === 1 && !MAY_TAKE_THREE.test(head.replace(BRACKETED, ''));
+  const parameters = head.replace(LITERAL, '');
+  if (run.length !== 1 || MAY_TAKE_THREE.test(parameters)) return () => false;
+  if (!HIDES_PARAMETERS.test(text) && !CUT_SHORT.test(parameters)) return isMapped;
+  return (args, callee) => isMapped(args) && isCalledByArrayMethod(callee);
+}
+
+/** Returns false if the runtime does not show the caller, which costs only hits. */
+function isCalledByArrayMethod(callee: AnyFunction): boolean {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  const trace: { stack?: NodeJS.CallSite[] } = {};
+  try {
+    // Unlike an assignment, this does not throw if `Error` is frozen.
+    Reflect.set(Error, 'prepareStackTrace', (_: unknown, sites: NodeJS.CallSite[]) => sites);
+    Reflect.set(Error, 'stackTraceLimit', 1);
+    Error.captureStackTrace(trace, callee);
+    const caller = trace.stack?.[0];
+    return caller?.getTypeName?.() === 'Array' && !caller.getFileName();
+  } finally {
+    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+  }
 }

@@ -37,11 +37,14 @@ export type ResultOf<Run> = Run extends (...args: never) => infer Value ? Awaite
 
 export interface CachedFunction<Args extends unknown[], Value> {
   (...args: Args): Promise<Value>;
-  /** Removes the result for these arguments, and all results that were built from it. */
+  /**
+   * Removes the results whose arguments begin with these or leave some of them to defaults, and all
+   * results that were built from them.
+   */
   invalidate(...args: Args): Promise<void>;
   /** Removes all of the function's results, and all that were built from them. */
   invalidateAll(): Promise<void>;
-  /** Returns the tag that `invalidate` invalidates, for `invalidateTags` or another client. */
+  /** Returns a tag that `invalidate` invalidates, for `invalidateTags` or another client. */
   tagOf(...args: Args): string;
   /** Says what the result depends on, or why it is not cached. It does not run the function. */
   explain(...args: Args): Promise<CachedExplanation>;
