@@ -63,13 +63,6 @@ export async function leadersOf(cluster: ClusterProcess): Promise<readonly Group
   return leaders.filter(({ group }) => group > 0 || leaders.length === 1);
 }
 
-/** Adds nodes, then waits until splits and rebalancing are done and leadership is stable. */
-export async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
-  if (size === cluster.nodes.length) return;
-  await cluster.startJoiners(size - cluster.nodes.length);
-  await settled(cluster, size);
-}
-
 /** Waits until all nodes host shards, and leadership is stable. */
 export async function settled(cluster: ClusterProcess, size: number): Promise<void> {
   await balanced(cluster, size);

@@ -38,12 +38,10 @@ Subcommands (each has its own --help):
   light       CPU time and wake-ups of a quiet cluster, compared with etcd
   redis       the Redis port, compared with Redis
   memory      resident bytes per entry and per connection, compared with Redis
-  engine      the store alone, compared with lru-cache
   trace       hit ratio on an access trace, compared with an exact LRU cache
   mixed       how large values affect the latency of small ones
   split       speed on three shards compared with one
   growth      scaling as nodes are added
-  shrink      throughput after growing and shrinking again
   caching     stale reads and request times of an application that caches rows
   blog        the same for a blog on PostgreSQL that has no invalidation code
   keyed       the cost of an idempotency key
