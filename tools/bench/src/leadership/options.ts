@@ -16,6 +16,7 @@ export type LeadershipOptions =
 export const leadershipUsage = `usage: npm run bench -- leadership [options]
 
 Measures failover time, or checks for spurious elections, on three server processes.
+During a fault, one SDK client keeps 64 sets in flight.
 
   --faults LIST    any of kill (SIGKILL), stop (SIGSTOP), term (SIGTERM), move (leader transfer);
                    default all. Prints the longest time without an acknowledged set

@@ -45,7 +45,7 @@ const keyCount = 1_000;
 const usage = `usage: npm run bench -- light [options]
 
 Sends writes of 200 bytes at random times to three nodes, and reports the CPU time and the wake-ups
-of all three. Needs Linux.
+of all three, with all their threads, including V8's compiler and GC. Needs Linux.
 
   --short         takes about a minute, by using the defaults in parentheses
   --systems LIST  some of ${systemNames.join(', ')};

@@ -48,6 +48,9 @@ Measures three nodes through the SDK, ioredis and unary gRPC, beside Redis and e
   --value-bytes LIST  default 64,1000,10000,100000,1000000,10000000
 ${roundUsage}
 
+The Redis port and Redis are called through ioredis, with auto-pipelining in the case batches. Unary
+calls go to the leader of Cashe or etcd through grpc-js, without TLS or idempotency keys.
+
 Without --warm-up, the applications first run on Cashe for ${LOW_RATE_WARM_UP_SECONDS} s in total,
 because V8 compiles for that long at their rates. A case on Redis runs as long as one on Cashe.`;
 
