@@ -44,6 +44,12 @@ interface Repair {
   caughtUpAtMs: number;
 }
 
+/**
+ * Limits writes to the lower of two rates: WRITE_SHARE of the speed at which the follower applies
+ * the log, so that it gains, and the rate at which the WAL can keep its log. With the second, one
+ * snapshot is enough without an estimate of how long it takes. That rate is at least 1 MiB/s, and
+ * writes do not wait for a follower that replays less.
+ */
 export class RepairBrake {
   /** The limit on writes, and the follower that causes it. */
   limit: { readonly bytesPerSecond: number; readonly replicaId: ReplicaId } | undefined;

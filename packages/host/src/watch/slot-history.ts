@@ -2,6 +2,13 @@
  * Which groups have owned a watch's keys, and in what order. A slot can leave a group and return,
  * so a group's revisions are divided into stages: each move into the group starts one, after the
  * move's `revision`. See docs/internals/events.md#watches.
+ *
+ * The meta group keeps the latest moves of slot ranges, each with a revision that its target had
+ * beforehand. A response never spans two stages and waits only for earlier ones, so a slot that
+ * returns to a shard causes no deadlock.
+ *
+ * The watch of one key follows the slot that the key had at each move. So the meta group also keeps
+ * the key groups and the slot hash from before their last nine changes.
  */
 import {
   GroupChange,

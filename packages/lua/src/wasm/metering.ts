@@ -1,6 +1,9 @@
 /**
  * Adds fuel metering to a WebAssembly binary. Every function call and every loop iteration takes
  * fuel, so no code can run for long without using some. See docs/internals/commands.md#scripts.
+ *
+ * Lua's own hook would not do: it does not run inside C code, such as a pattern match or a sort,
+ * and `pcall` can catch its errors.
  */
 
 const GLOBAL_SECTION = 6;

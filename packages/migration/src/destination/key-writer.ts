@@ -1,7 +1,21 @@
 /**
  * Writes one key such that it ends with its old value or the whole new one. A small key takes one
- * transaction. A large one is built under a temporary name, and then renamed. For a cluster without
- * room for both values, see docs/internals/import.md#replacing-a-key.
+ * transaction. A large one is built under a temporary name, and then renamed.
+ *
+ * A cluster that is short of memory needs more care:
+ *
+ * - If it may evict, it would reject only the last page, after evicting for the others. So the
+ *   writer holds back the rest of the key and measures it in a local store, and CASHE.ROOM returns
+ *   what the shard could free or borrow for it. A key that fits only without the 70 bytes of a
+ *   temporary name and its TTL is written in place, with a warning. Nodes before 0.9.0 lack the
+ *   command, so only a key well above `cache.max_bytes` is rejected early.
+ * - Under `noeviction`, the writer holds back as much of the new value as the old one occupies,
+ *   because a key's size is not known in advance. The cluster then accepts or rejects the growth
+ *   while the old value exists.
+ * - If the rest does not fit beside the old value, that is deleted first, because a full cluster
+ *   must accept its own backup. A key of up to TIGHT_PAGES_MAX takes one transaction instead,
+ *   unless its copy has begun. The run's other writes and the first signal wait for that step: they
+ *   could take the freed memory, or leave the key missing.
  */
 import { type Bytes, isArrayReply, type Reply, storedKeyOf, unitOf } from '@cashe/codec';
 import { placeOf } from '../key-place.js';

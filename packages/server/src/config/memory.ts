@@ -15,11 +15,17 @@ const MIB = 1024 * 1024;
 const RUNTIME_BYTES = 256 * MIB;
 /** The responses that sessions keep, and the watch history. */
 const HISTORY_BYTES = 64 * MIB;
-/** Per counted byte: fragmentation, or the ordered index where entries are too small for that. */
+/**
+ * Per counted byte: the recency hints, and fragmentation, or the ordered index where entries are
+ * too small for that.
+ */
 const STORED_PER_COUNTED = 1.15;
 /** Per counted byte: old versions that a snapshot has yet to write. */
 const COPIES_PER_COUNTED = 0.05;
-/** Per counted byte: client buffers, scripts, large commands and migrating keys. */
+/**
+ * Per counted byte: client buffers, scripts, large commands, idempotency keys, load tokens and
+ * migrating keys.
+ */
 const WORKING_PER_COUNTED = 0.175;
 const BYTES_PER_COUNTED = STORED_PER_COUNTED + COPIES_PER_COUNTED + WORKING_PER_COUNTED;
 /**
