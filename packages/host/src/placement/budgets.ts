@@ -42,7 +42,7 @@ interface KnownShard extends BudgetShard {
 
 /**
  * After this time, a shard that has not acknowledged a plan keeps its memory, and the rest go on.
- * They never lose memory to it. But a new leader of the meta group needs one current report from
+ * They never lose memory to it. A new leader of the meta group still needs one current report from
  * every shard.
  */
 const ACKNOWLEDGE_MS_MAX = 1_000;

@@ -11,8 +11,8 @@
  *   unit, so short units cannot displace it. Its last pass also finishes all other units that miss
  *   nothing, so they do not lose their place.
  * - If the span then exceeds the limit on bytes or time, only the favoured unit fails. A shard that
- *   is down, a stalled node and other nodes' pauses are not its fault, and count only up to
- *   ROUND_TRIP_SHARE_MAX.
+ *   is down, a stalled node and other nodes' pauses are not its fault, so a round trip counts only
+ *   up to ROUND_TRIP_SHARE_MAX.
  * - The span after a slow one skips a unit instead of favouring it, provided that another unit can
  *   finish. A transaction must not wait for two deep scripts in a row.
  * - A unit is postponed if it finds a new key in a slow long run, or after its span has taken

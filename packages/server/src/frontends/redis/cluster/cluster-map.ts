@@ -39,7 +39,7 @@ interface Leadership {
 
 /**
  * How long a new leader is in doubt, and gets no redirects. Nodes learn of it at different times,
- * and would send clients back and forth, which give up after a few redirects.
+ * and would send clients back and forth. Clients give up after a few redirects.
  */
 const DOUBT_MS = 500;
 /** How long the map is reused, unless a leader or the topology changes. */
