@@ -20,6 +20,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { addCommonJs } from './commonjs.mjs';
+import { embedParser } from './embed-parser.mjs';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -50,6 +51,7 @@ export function stage({ folder, manifest }, target) {
   if (defect !== undefined) {
     throw new Error(`${manifest.name} ${defect}: run npm run clean and npm run build, then retry`);
   }
+  if (manifest.name === '@cashe/postgres') embedParser();
   mkdirSync(target, { recursive: true });
   const filter = (path) => !/\.(map|tsbuildinfo|binpb)$/.test(path);
   for (const name of manifest.files) {

@@ -1,5 +1,4 @@
 // Finds the tags of the rows that a query can read. See docs/internals/postgres-queries.md.
-import { loadModule } from 'libpg-query';
 import type { Tags } from '../tags.js';
 import { bind } from './bind.js';
 import { Catalog, type Query, type Relation } from './catalog.js';
@@ -56,7 +55,6 @@ export class Analyzer {
   }
 
   async #plan(text: string, query: Query): Promise<Plan> {
-    await loadModule();
     try {
       const statements = parseStatements(text);
       const vocabulary = await this.#catalog.vocabulary(query);

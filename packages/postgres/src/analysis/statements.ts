@@ -1,7 +1,7 @@
 // Says from the syntax alone what each statement of a text can do.
-import { type FuncCall, loadModule, type Node, type TransactionStmt } from 'libpg-query';
+import type { FuncCall, Node, TransactionStmt } from 'libpg-query';
 import { readOnlyFunctions } from './functions.js';
-import { allNodesIn, namesOf, parseStatements, typeOf, words } from './syntax.js';
+import { allNodesIn, namesOf, parser, parseStatements, typeOf, words } from './syntax.js';
 import { textCache } from './text-cache.js';
 
 export type StatementKind =
@@ -44,7 +44,7 @@ export class Classifier {
   private constructor() {}
 
   static async create(): Promise<Classifier> {
-    await loadModule();
+    parser.load();
     return new Classifier();
   }
 

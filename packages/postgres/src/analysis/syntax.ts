@@ -1,5 +1,6 @@
 // Helpers for the trees of PostgreSQL's parser, in which a node is `{ [its type]: its fields }`.
-import { type Node, parseSync } from 'libpg-query';
+import type { Node } from 'libpg-query';
+import { Parser } from './parser/parser.js';
 
 /** Ends an analysis. Its message tells the user why the result is not cached. */
 export class Uncacheable extends Error {}
@@ -7,17 +8,19 @@ export class Uncacheable extends Error {}
 /** Parsing blocks the event loop, so a longer text counts as not understood. */
 const parsedCharactersMax = 1_000_000;
 
+/** All pools share it, so that V8 compiles it once. It keeps nothing from one text to the next. */
+export const parser: Parser = new Parser();
+
 export function parseStatements(text: string): Node[] {
   if (text.length > parsedCharactersMax) {
     throw new Uncacheable(`a query is longer than ${parsedCharactersMax} characters`);
   }
   if (text.trim() === '') return [];
-  try {
-    return (parseSync(text).stmts ?? []).flatMap(({ stmt }) => stmt ?? []);
-  } catch {
-    // The parser's message quotes the query, which may hold a secret.
-    throw new Uncacheable('a query could not be parsed');
-  }
+  const parsed = parser.parse(text);
+  // The parser's own message would quote the query, which may hold a secret.
+  if (parsed === 'invalid') throw new Uncacheable('a query could not be parsed');
+  if (parsed === 'too large') throw new Uncacheable('a query is too large to be parsed');
+  return (parsed.stmts ?? []).flatMap(({ stmt }) => stmt ?? []);
 }
 
 export function typeOf(node: object): string {
