@@ -44,7 +44,7 @@ export {
   tagged,
 } from './ops/ops.js';
 export type { RangeInput } from './ops/scan.js';
-export { withoutStalePeriod, withStalePeriod } from './ops/stale-period.js';
+export { withAssumedStalePeriod, withoutStalePeriod, withStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,
   type KeyCondition,

@@ -508,7 +508,7 @@ export {
   type ScanRange,
 } from './ops/scan.js';
 export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
-export { stalePeriodOf, withoutStalePeriod } from './ops/stale-period.js';
+export { hasAssumedStalePeriod, stalePeriodOf, withoutStalePeriod } from './ops/stale-period.js';
 export {
   encodeTransaction,
   encodeTransactionResult,

@@ -271,9 +271,14 @@ export class Namespace<T, Given = T> {
     entries: NamespaceEntries<Given>,
     options: Decoded<SetOptions> = {},
   ): Promise<SetResult<T>[]> {
+    const shared = checkedOptions(options, optionTables.setMany);
     const encoded = entriesOf(entries).map((entry) => {
       const full = this.#fullKey(entry.key);
-      const tags = entry.tags && this.#writtenTags(entry.tags);
+      const { keepTtl } = entry.ttlMs === undefined && !entry.keepTtl ? shared : entry;
+      const isOwn = entry.tags !== undefined || keepTtl !== shared.keepTtl;
+      const tags = isOwn
+        ? this.#writtenTags({ keepTtl, tags: entry.tags ?? shared.tags })
+        : undefined;
       return { ...entry, key: full, value: this.#encode(full, entry.value), tags };
     });
     const results = await this.#cashe.setMany(
@@ -394,7 +399,7 @@ export class Namespace<T, Given = T> {
       request,
       (key) => this.#fullKey(key),
       (key, value) => this.#encode(key, value as Given),
-      (tags) => this.#writtenTags(tags),
+      (step) => this.#writtenTags(step),
     );
     const done = await this.#cashe.transaction(full, asBytes(options, optionTables.transaction));
     const steps = (done.succeeded ? full.then : full.else) ?? [];
@@ -482,15 +487,16 @@ export class Namespace<T, Given = T> {
     const options = checkedOptions(given, table);
     const hasOwnExpiry = options.ttlMs !== undefined || options.keepTtl === true;
     const { ttlMs = hasOwnExpiry ? undefined : this.#ttlMs } = options;
-    return { ...options, ttlMs, tags: this.#writtenTags(options.tags), as: 'bytes' };
+    return { ...options, ttlMs, tags: this.#writtenTags(options), as: 'bytes' };
   }
 
-  /** A written value is fresh for its whole TTL, whatever the stale periods of loaded ones. */
-  #writtenTags(tags: readonly string[] | undefined): readonly string[] | undefined {
+  /** A written value is fresh for its whole TTL, unless it keeps that of a loaded one. */
+  #writtenTags({ keepTtl, tags }: Pick<SetOptions, 'keepTtl' | 'tags'>): SetOptions['tags'] {
     const full = tags && checkedTags(tags).map((tag) => this.#fullKey(tag));
     const { staleIfErrorMs, staleWhileRevalidateMs } = this.#options;
-    if (!staleIfErrorMs && !staleWhileRevalidateMs) return full;
-    return nativeSourceOf(this)!.caching.ops.freshTags(full ?? []);
+    const periodMs = Math.max(staleIfErrorMs || 0, staleWhileRevalidateMs || 0);
+    if (!periodMs) return full;
+    return nativeSourceOf(this)!.caching.ops.writtenTags(full ?? [], keepTtl ? periodMs : 0);
   }
 
   #decodeSetResult(key: string, result: SetResult<Uint8Array>): SetResult<T> {

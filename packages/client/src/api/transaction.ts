@@ -162,14 +162,14 @@ export function transactionWithin<V>(
   input: TransactionRequest<V>,
   keyOf: (key: string) => string,
   encode: (key: string, value: V) => string | Uint8Array,
-  tagsOf: (tags: readonly string[] | undefined) => readonly string[] | undefined,
+  tagsOf: (step: Tagged & Expiry) => readonly string[] | undefined,
 ): TransactionRequest {
   const request = checkedOptions(input, transactionTables.request);
   const within = (given: TransactionStep<V>): Step => {
     const opName = opNameOf(given);
     const step = checkedOptions(given, transactionTables[opName]);
     const key = keyOf(Reflect.get(step, opName));
-    const tags = 'set' in step ? { tags: tagsOf(step.tags) } : {};
+    const tags = 'set' in step ? { tags: tagsOf(step) } : {};
     const value = 'set' in step ? { value: encode(key, step.value) } : {};
     return { ...step, [opName]: key, ...value, ...tags } as Step;
   };

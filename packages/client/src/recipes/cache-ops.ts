@@ -13,6 +13,7 @@ import {
   type Op,
   opFor,
   tagged,
+  withAssumedStalePeriod,
   withStalePeriod,
 } from '@cashe/codec/api';
 import type { CallPolicy, Conversion } from '../api/callers.js';
@@ -148,14 +149,15 @@ export class CacheOps {
   }
 
   /**
-   * Adds a stale period of 0 to the tags of a write. An older cluster takes that for an ordinary
-   * tag, so it is left out where one more tag could exceed that cluster's limits.
+   * Adds a stale period to the tags of a write: 0, or the one that a kept TTL may include. An older
+   * cluster takes that for an ordinary tag, so it is left out where one more tag could exceed that
+   * cluster's limits.
    */
-  freshTags(tags: readonly string[]): readonly string[] {
-    const fresh = withStalePeriod(tags, 0);
-    if (this.#hasLateTags) return fresh;
-    const needsManyTags = exceedsOldTagLimits(fresh) && !exceedsOldTagLimits(tags);
-    return needsManyTags || needsRoomForStalePeriod(fresh) ? tags : fresh;
+  writtenTags(tags: readonly string[], keptMs: number): readonly string[] {
+    const all = keptMs > 0 ? withAssumedStalePeriod(tags, keptMs) : withStalePeriod(tags, 0);
+    if (this.#hasLateTags) return all;
+    const needsManyTags = exceedsOldTagLimits(all) && !exceedsOldTagLimits(tags);
+    return needsManyTags || needsRoomForStalePeriod(all) ? tags : all;
   }
 
   /** Cancels the syncs, which would keep a closing client waiting for a shard that is down. */

@@ -12,6 +12,7 @@ import {
   encodeNearState,
   FeatureFormat,
   HIDDEN_TAG,
+  hasAssumedStalePeriod,
   isNearSync,
   type KeyView,
   missedRead,
@@ -95,7 +96,7 @@ export class CacheReads {
     const stored = view.lookup(keyOf(op), false);
     if (stored === undefined) return true;
     const { expireAtMs } = stored;
-    const periodMs = this.#isExact(query) ? periodOf(stored, tagsOf(stored)) : undefined;
+    const periodMs = this.#isExact(query) ? periodOf(stored, tagsOf(stored), query) : undefined;
     return expireAtMs > 0 && expireAtMs - view.nowMs <= (periodMs ?? query.staleWithinMs);
   }
 
@@ -125,7 +126,7 @@ export class CacheReads {
     const isExact = this.#isExact(query);
     const stored = plain.found && (isExact || query.near) ? this.#lookup(op) : undefined;
     const storedTags = tagsOf(stored);
-    const stalePeriodMs = isExact ? periodOf(stored, storedTags) : undefined;
+    const stalePeriodMs = isExact ? periodOf(stored, storedTags, query) : undefined;
     let result = stalePeriodMs === undefined ? plain : { ...plain, stalePeriodMs };
     const isFresh =
       plain.found && (plain.ttlMs ?? Infinity) > (stalePeriodMs ?? query.staleWithinMs);
@@ -225,10 +226,16 @@ function tagsOf(stored: Stored): readonly string[] {
   return stored?.metadata?.().tags ?? [];
 }
 
-/** A new TTL that leaves no time before the stale period cancels that period. */
-function periodOf(stored: Stored, tags: readonly string[]): number | undefined {
+/**
+ * A new TTL that leaves no time before the stale period cancels that period. Of an assumed period
+ * and the reader's, the longer one that the TTL can include applies.
+ */
+function periodOf(stored: Stored, tags: readonly string[], query: CacheRead): number | undefined {
   const periodMs = stalePeriodOf(tags);
-  return periodMs && periodMs >= (stored?.fullTtlMs?.() ?? 0) ? undefined : periodMs;
+  if (!periodMs) return periodMs;
+  const ttlMs = stored?.fullTtlMs?.() ?? 0;
+  if (!hasAssumedStalePeriod(tags)) return periodMs < ttlMs ? periodMs : undefined;
+  return Math.max(0, ...[periodMs, query.staleWithinMs].filter((ms) => ms < ttlMs));
 }
 
 function hasPrefix(key: Bytes, prefixes: readonly Bytes[]): boolean {
