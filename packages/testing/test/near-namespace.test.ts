@@ -3,6 +3,7 @@ import { bytesCodec, nearCache } from '@cashe/client';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 import { TestNode } from '../src/node.js';
+import { gated } from './support/gated.js';
 import { stopRealTime } from './support/real-time.js';
 
 stopRealTime();
@@ -92,6 +93,18 @@ it.each([true, { maxStaleMs: 60_000 }])('gives a loader current values with %j',
     const load = async () => `${await rows.get('a')} ${await view.get('a')}`;
     expect(await cashe.getOrSet('page', load)).toBe('undefined undefined');
   });
+});
+
+it.each([(rows) => rows, nearCache])('serves a hit while a loader runs', async (viewOf) => {
+  const view = viewOf(await warm({ maxStaleMs: 60_000 }));
+  await view.ready;
+  await view.get('a');
+  const { finish, load } = gated();
+  const report = cashe.getOrSet('report', load);
+  await cluster.advance(0);
+  expect([finish.length, await requestsOf(() => cashe.scope(() => view.get('a')))]).toEqual([1, 0]);
+  finish[0]('text');
+  expect([await report, await other.get('report')]).toEqual(['text', 'text']);
 });
 
 it('keeps maxStaleMs in an outage', async () => {

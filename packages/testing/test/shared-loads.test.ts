@@ -219,6 +219,53 @@ describe('a stale period', () => {
     expect(onRefreshError.mock.calls).toEqual([['down', 'k']]);
   });
 
+  const updates = {
+    set: (rows) => rows.set('k', 'patched', { keepTtl: true }),
+    setMany: (rows) => rows.setMany({ k: 'patched' }, { keepTtl: true }),
+    'an entry': (rows) => rows.setMany([{ key: 'k', value: 'patched', keepTtl: true }]),
+    'an entry with tags': (rows) =>
+      rows.setMany([{ key: 'k', value: 'patched', tags: ['t'] }], { keepTtl: true }),
+    'a transaction': (rows) =>
+      rows.transaction({ then: [{ set: 'k', value: 'patched', keepTtl: true }] }),
+  };
+  const firstWrites = [
+    (rows) => rows.getOrSet('k', () => 'loaded'),
+    (rows) => rows.getOrSet('k', () => 'loaded', { staleIfErrorMs: 90_000 }),
+    (rows) => rows.setMany([{ key: 'k', value: 'set', ttlMs: 1_000 }], { keepTtl: true }),
+    (rows) => rows.set('k', 'set'),
+  ];
+
+  it.each(Object.keys(updates))('begins at the same time after keepTtl in %s', async (name) => {
+    const rows = cashe.namespace('rows', { ttlMs: 1_000, staleIfErrorMs: 60_000 });
+    for (const [at, write] of firstWrites.entries()) {
+      const read = () =>
+        rows.getOrSet('k', () => 'new', at === 1 ? { staleIfErrorMs: 90_000 } : {});
+      await rows.delete('k');
+      await write(rows);
+      await updates[name](rows);
+      await cluster.advance(900);
+      expect([at, await read()]).toEqual([at, 'patched']);
+      await cluster.advance(101);
+      expect([at, await read()]).toEqual([at, 'new']);
+    }
+  });
+
+  it.each(['staleWhileRevalidateMs', 'staleIfErrorMs'])(
+    'reports a new value that cannot be stored, with %s',
+    async (period) => {
+      const onRefreshError = jest.fn();
+      const options = { ttlMs: 100, [period]: 60_000, onRefreshError };
+      await cashe.getOrSet('k', () => 'old', options);
+      await cluster.advance(100);
+      const invalid = { ...options, ttlMs: undefined, ttlMsOf: () => 1e30 };
+      expect(await cashe.getOrSet('k', () => 'new', invalid)).toBe('old');
+      await cluster.advance(0);
+      expect(onRefreshError.mock.calls).toEqual([
+        [expect.objectContaining({ code: 'INVALID_ARGUMENT' }), 'k'],
+      ]);
+    },
+  );
+
   it('ends when a refresh finds no row', async () => {
     const rows = cashe.namespace('rows', { ttlMs: 100, staleWhileRevalidateMs: 60_000 });
     await rows.getOrSet('k', () => 'old');

@@ -53,8 +53,9 @@ export class KeyReader {
     const { scopes } = this.#caching;
     const sinceMs = Math.max(scopes.sinceMs(this.#maxStaleMs), sinceMsMin);
     if (this.#maxStaleMs !== undefined) near.keepWithin(this.#maxStaleMs);
+    const { loadMs } = scopes;
     const local = (key: string): Found => {
-      const kept = near.lookUp(key, sinceMs);
+      const kept = near.lookUp(key, sinceMs, loadMs);
       return usable(kept, reading.graceMs) && kept;
     };
     const found = keys.map(local);

@@ -27,6 +27,8 @@ const NO_VALUE_TTL_MS = 2_000;
 const CONTENDED_MS_MIN = 100;
 /** A waiter reads the key at least this often within its timeout, to notice invalidations. */
 const READS_MIN = 8;
+/** A waiter keeps this many times a holder's query time for its last requests and its query. */
+const QUERY_MARGIN = 1.5;
 
 const LOCK_HELD = 'another process holds the lock and is still loading the value';
 
@@ -48,6 +50,8 @@ export class LoadLock {
   #lock: Lock | undefined;
   #blockedBy: string | undefined;
   #hasWaited = false;
+  /** The duration of the last query whose result the cluster has rejected. */
+  #rejectedMs = 0;
 
   constructor(
     { locks, time, waitQueues }: LoadPorts['loads'],
@@ -82,6 +86,10 @@ export class LoadLock {
     return this.#beganMs + this.#timeoutMs - this.#time.nowMs();
   }
 
+  get #spareMs(): number {
+    return this.#leftMs - QUERY_MARGIN * this.#rejectedMs;
+  }
+
   /**
    * Returns whether this process should load: it has the lock, or a holder had nothing to store, in
    * which case the waiters would only repeat that load in turn.
@@ -102,7 +110,9 @@ export class LoadLock {
   }
 
   async #hasNoValue(deadlineMs: number): Promise<boolean> {
-    return (await this.#read(`${this.#lockKey}:no-value`, deadlineMs, undefined)) !== undefined;
+    const mark = await this.#read(`${this.#lockKey}:no-value`, deadlineMs, undefined);
+    this.#rejectedMs = Number(mark) || this.#rejectedMs;
+    return mark === '';
   }
 
   /** The result is only a hint, which a role may not be allowed to read. */
@@ -138,12 +148,14 @@ export class LoadLock {
 
   /**
    * While a key is invalidated again and again, no holder can store it. A waiter that has seen two
-   * invalidations therefore keeps half of its time for its own query.
+   * invalidations therefore keeps half of its time for its own query. After a rejected store, it
+   * knows how long that takes, and waits only while it still fits.
    */
   isFutile(found: Found): boolean {
     if (this.#generations.size < 3) this.#generations.add(found?.generation);
     const isLate = this.#leftMs - this.#timeoutMs / READS_MIN < this.#timeoutMs / 2;
-    if (this.#generations.size < 3 || !isLate) return false;
+    const isLastChance = this.#spareMs <= 0 && this.#leftMs > this.#rejectedMs;
+    if (!isLastChance && (this.#generations.size < 3 || !isLate)) return false;
     this.#waiter.end();
     return true;
   }
@@ -153,17 +165,27 @@ export class LoadLock {
     this.#hasWaited = true;
     // No event reports that the lock quota has room again.
     const delays = this.#blockedBy === LOCK_HELD ? this.#waiter : this.#delays;
-    await delays.next(Math.ceil(Math.min(this.#leftMs, this.#timeoutMs / READS_MIN)));
+    const dueMs = this.#spareMs > 0 ? this.#spareMs : this.#leftMs;
+    await delays.next(Math.ceil(Math.min(dueMs, this.#timeoutMs / READS_MIN)));
     return this.#leftMs > 0 && !this.#signal?.aborted;
   }
 
   /** Notifies the waiters that the load has found nothing that the cluster could store. */
   markNoValue(): void {
+    this.#mark('');
+  }
+
+  /** Notifies the waiters that a query of this duration was in vain, as the next one may be. */
+  markRejected(queryMs: number): void {
+    this.#mark(`${Math.ceil(queryMs)}`);
+  }
+
+  #mark(text: string): void {
     const isBrief = this.#time.nowMs() - this.#beganMs < CONTENDED_MS_MIN;
     if (this.#lock === undefined || !this.#hasToken || (isBrief && !this.#hasWaited)) return;
     // Without the mark, the next holder loads and tries to write it.
     this.#client
-      .set(`${this.#lockKey}:no-value`, '', { ttlMs: NO_VALUE_TTL_MS })
+      .set(`${this.#lockKey}:no-value`, text, { ttlMs: NO_VALUE_TTL_MS })
       .catch(() => false);
   }
 

@@ -59,12 +59,15 @@ export class Load {
   /** The latest read of each key, which has its token. */
   readonly #keys: Map<string, Found>;
   readonly #limits: WaitLimits;
+  readonly #isRefresh: boolean;
   /** The keys that the client itself has written during the query. */
   readonly #outdated = new Set<string>();
   #phase: 'waiting' | 'querying' | 'storing' = 'waiting';
   #began = { tick: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY };
   #progressMs = Number.POSITIVE_INFINITY;
   #lock: LoadLock | undefined;
+  /** The query may have read an outdated value from memory, which no token shows. */
+  #isInDoubt = false;
 
   constructor(
     loads: ClientLoads,
@@ -79,6 +82,7 @@ export class Load {
     // A refresh outlives its call, whose signal is often aborted right after the response.
     this.#limits = { deadlineMs, signal: isRefresh ? undefined : owner.options.signal };
     this.#keys = keys;
+    this.#isRefresh = isRefresh;
     const { loadTimeoutMs, lock } = owner.options;
     const defaultMs = lock ? SHARED_MS_MAX : Math.min(owner.timeoutMs, SHARED_MS_MAX);
     this.limitMs = Math.max(loadTimeoutMs ?? defaultMs, isRefresh ? SHARED_MS_MAX : SHARED_MS_MIN);
@@ -151,7 +155,7 @@ export class Load {
   }
 
   #isOutdated(key: string, tags: readonly string[]): boolean {
-    if (this.#outdated.has(key)) return true;
+    if (this.#isInDoubt || this.#outdated.has(key)) return true;
     return this.#loads.ownTags.hasOneSince(this.#began.tick, tags, this.#keys.get(key)?.token);
   }
 
@@ -237,7 +241,10 @@ export class Load {
     const cancel = lock && time.after(this.limitMs, () => void lock.release());
     try {
       const query = (): ReturnType<Call['query']> => this.#owner.query(keys, storable?.group);
-      return await (storable === undefined ? scopes.run(query) : scopes.runLoad(query));
+      if (storable === undefined) return await scopes.run(query);
+      return await scopes.runLoad(query, () => {
+        this.#isInDoubt = true;
+      });
     } finally {
       cancel?.();
       this.#phase = 'storing';
@@ -254,17 +261,23 @@ export class Load {
 
   /** Others share only an error of the query, and not one that the owner's signal has caused. */
   #failure(key: string, error: unknown): Outcome {
-    const { graceMs, options, source } = this.#owner;
+    const { options, source } = this.#owner;
     // A retry must not join this load while it releases its lock.
     this.outdate(key);
     const isClosed = error instanceof CasheError && error.code === 'CLOSED';
-    if (!isClosed && usable(this.#keys.get(key), graceMs, graceMs)) {
+    if (!isClosed && this.#hidesErrors(key)) {
       this.#pauseRefreshes(key);
       this.#owner.report(error, key);
     }
     if (options.signal?.aborted) return { tick: 0, error };
     if (this.#phase === 'waiting') return { tick: 0, error };
     return { tick: this.#began.tick, servesJoined: source.sharing === undefined, error };
+  }
+
+  /** Whether the key's callers get, or have got, its stale value instead of an error. */
+  #hidesErrors(key: string): boolean {
+    const { graceMs } = this.#owner;
+    return this.#isRefresh || usable(this.#keys.get(key), graceMs, graceMs) !== undefined;
   }
 
   #pauseRefreshes(key: string): void {
@@ -309,7 +322,8 @@ export class Load {
     const isConfirmed =
       result.tags.every((tag) => named.includes(tag)) ||
       !(this.#keys.get(key)?.coversLateTags || this.#isOutdated(key, result.tags));
-    const servesJoined = isConfirmed && this.#owner.source.sharing === undefined;
+    const isShared = !this.#isInDoubt && this.#owner.source.sharing === undefined;
+    const servesJoined = isConfirmed && isShared;
     return { tick: this.#began.tick, servesJoined, result };
   }
 
@@ -328,13 +342,14 @@ export class Load {
     } catch (error) {
       this.#owner.source.storeFailed?.(error);
       const isReported = error instanceof CasheError && REPORTED_ERRORS.has(error.code);
-      if (isReported && this.#owner.options.storeInBackground) this.#owner.report(error, key);
-      else if (isReported) ends.push({ tick: 0, error });
+      const isBehind = this.#owner.options.storeInBackground;
+      if (isReported && (isBehind || this.#hidesErrors(key))) this.#owner.report(error, key);
+      if (isReported && !isBehind) ends.push({ tick: 0, error });
     }
     this.#pauseRefreshes(key);
     this.#lock?.markNoValue();
     const hasLaterCalls = this.#waitersFor(key).some(({ call }) => call.tick > this.#began.tick);
-    if (!hasLaterCalls || this.#outcomeOf(key, result).servesJoined) return ends;
+    if (!hasLaterCalls || this.#isInDoubt || this.#outcomeOf(key, result).servesJoined) return ends;
     const tick = this.#loads.tick();
     return (await this.#owner.confirm(key, found, result)) ? [...ends, { tick, result }] : ends;
   }
@@ -352,6 +367,7 @@ export class Load {
       // The store has confirmed the result for all calls that began before it was sent.
       if (applied) return found.coversLateTags ? [{ tick, result }] : [];
     }
+    this.#lock?.markRejected(this.#progressMs - this.#began.ms);
     if (this.#waitersFor(key).length === 0) return [];
     // A value that was written during the load is newer.
     const [read] = await owner.readAgain([key]).catch(() => []);

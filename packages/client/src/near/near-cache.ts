@@ -128,7 +128,8 @@ export class NearCache<V> {
     const native = this.#native;
     const fullKey = (native?.prefix ?? '') + key;
     const sinceMs = Math.max(this.#scopes.sinceMs(this.#staleMsMax), this.#gapMs);
-    const cached = this.#isServing ? this.#store.get(fullKey, sinceMs) : undefined;
+    const { loadMs } = this.#scopes;
+    const cached = this.#isServing ? this.#store.get(fullKey, sinceMs, loadMs) : undefined;
     if (native !== undefined) this.#store.keepWithin(this.#staleMsMax);
     if (cached !== undefined) {
       if (native !== undefined) native.caching.counts.localHits += 1;

@@ -65,6 +65,11 @@ export class NearShard {
     return true;
   }
 
+  /** When the oldest sync in flight was sent. */
+  get askedMs(): number | undefined {
+    return this.#inFlight.values().next().value?.sentMs;
+  }
+
   /** Resolves when a sync that was sent at or after `sinceMs` has succeeded or failed. */
   sync(sinceMs: number): Promise<void> {
     for (const { done, sentMs } of this.#inFlight) if (sentMs >= sinceMs) return done;

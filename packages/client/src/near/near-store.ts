@@ -104,15 +104,23 @@ export class NearStore<V> {
     this.#prefixes = isFull ? [''] : [...this.#prefixes, prefix];
   }
 
-  /** Returns the key's entry if it is known to have been current at `sinceMs`. */
-  get(key: string, sinceMs: number): Entry<V> | undefined {
+  /**
+   * Returns the key's entry if it is known to have been current at `sinceMs`. `loadMs` is
+   * `Scopes.loadMs` at the start of the read.
+   */
+  get(key: string, sinceMs: number, loadMs: number): Entry<V> | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;
     const nowMs = this.#ports.scopes.nowMs();
     const { expiryMs, read, readMs, shard } = entry;
     if (nowMs >= expiryMs) return void this.#entries.remove(key);
     const confirmedMs = shard?.confirmedMs ?? nowMs - this.#ports.watchSilentMs!();
-    if (Math.max(readMs, confirmedMs) < sinceMs) return undefined;
+    const currentMs = Math.max(readMs, confirmedMs);
+    if (currentMs < sinceMs) return undefined;
+    if (currentMs < loadMs) {
+      if (shard === undefined) return undefined;
+      this.#ports.scopes.doubt(entry, currentMs, (atMs) => this.#isCurrent(entry, atMs));
+    }
     this.#entries.use(entry);
     if (nowMs - entry.usedMs >= USE_MS && shard?.used(key)) entry.usedMs = nowMs;
     const { revision, ttlMs, value, version } = read;
@@ -120,9 +128,15 @@ export class NearStore<V> {
     return { value, revision, version, ttlMs: Math.ceil(expiryMs - nowMs) };
   }
 
+  #isCurrent({ key, read }: NearEntry<V>, atMs: number): boolean {
+    const entry = this.#entries.get(key);
+    if (entry?.shard === undefined || entry.read.revision !== read.revision) return false;
+    return Math.max(entry.readMs, entry.shard.confirmedMs) >= atMs;
+  }
+
   /** Like `get`, with what the entry's read has returned about it. */
-  lookUp(key: string, sinceMs: number): LocalLookup<V> | undefined {
-    const entry = this.get(key, sinceMs);
+  lookUp(key: string, sinceMs: number, loadMs: number): LocalLookup<V> | undefined {
+    const entry = this.get(key, sinceMs, loadMs);
     if (entry === undefined) return undefined;
     const near = this.#entries.get(key)!;
     return { entry, near, graceMs: near.graceMs, group: near.shard?.group, isLocal: true };
@@ -154,8 +168,21 @@ export class NearStore<V> {
     }
   }
 
+  /** Like `syncAll`, and waits for each shard until one of its syncs is `overdueMs` old. */
+  catchUp(sinceMs: number, overdueMs: number): Promise<unknown> {
+    const { scopes, time } = this.#ports;
+    const nowMs = scopes.nowMs();
+    const waits = Array.from(this.#shards.values(), (shard) => {
+      const leftMs = Math.ceil((shard.askedMs ?? nowMs) + overdueMs - nowMs);
+      if (shard.confirmedMs >= sinceMs || leftMs <= 0) return undefined;
+      return sleep(time, leftMs, undefined, (end) => void shard.sync(sinceMs).then(end));
+    });
+    return Promise.all(waits);
+  }
+
   /** Syncs in the background for a while, so that reads with this bound need not wait. */
   keepWithin(maxStaleMs: number): void {
+    if (!this.#isClosed) this.#ports.scopes.boundedCaches.add(this);
     const ms = Math.min(maxStaleMs / 2, REFRESH_MS_MAX);
     const currentMs = this.#refresh?.ms ?? Number.POSITIVE_INFINITY;
     if (ms < REFRESH_MS_MIN || ms > currentMs || this.#isClosed) return;
@@ -291,6 +318,7 @@ export class NearStore<V> {
 
   close(): void {
     this.#isClosed = true;
+    this.#ports.scopes.boundedCaches.delete(this);
     this.#refresh?.cancel();
     this.#shards.clear();
     this.written('prefix', '');

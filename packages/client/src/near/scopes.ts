@@ -14,15 +14,36 @@ const SCOPE_MS_MAX = 1_000;
 const INSTANT_MS = 0.0001;
 /** If the wall clock gains this much on the monotonic one, the machine may have been suspended. */
 const SUSPENDED_MS_MIN = 10;
+/** A load waits for a shard's syncs until one is this old: before its query, and after it. */
+const SYNC_MS_MAX_BEFORE = 250;
+const SYNC_MS_MAX_AFTER = 1_000;
 
 interface Scope {
   sinceMs: number;
+  /** When the load began that the scope is a part of. */
+  readonly loadMs: number;
   isOver: boolean;
+}
+
+/** A near cache that is read with `maxStaleMs`. */
+interface BoundedCache {
+  /** Resolves when its shards are confirmed as of `sinceMs`, or their syncs are overdue. */
+  catchUp(sinceMs: number, overdueMs: number): Promise<unknown>;
+}
+
+/** Returns whether a value that was served from memory is now known to be current at that time. */
+type Check = (sinceMs: number) => boolean;
+
+interface RunningLoad {
+  readonly beganMs: number;
+  /** The values from before its start that were served while it ran. */
+  doubts: Map<object, Check> | undefined;
 }
 
 export class Scopes {
   /** Set once there is a near cache. Before Node.js 24, a scope slows all promises of a process. */
   isNeeded = false;
+  readonly boundedCaches: Set<BoundedCache> = new Set();
   readonly #time: Time;
   readonly #storage = new AsyncLocalStorage<Scope>();
   #lastMs = Number.NEGATIVE_INFINITY;
@@ -31,8 +52,8 @@ export class Scopes {
   /** When the client last acquired a lock, and last ran a write whose keys it does not know. */
   #lockedMs = Number.NEGATIVE_INFINITY;
   #wroteMs = Number.NEGATIVE_INFINITY;
-  /** When each running load began, oldest first. */
-  readonly #loadsMs: number[] = [];
+  /** Oldest first. */
+  readonly #loads: RunningLoad[] = [];
 
   constructor(time: Time) {
     this.#time = time;
@@ -61,7 +82,7 @@ export class Scopes {
   /** If `run` returns a promise, the scope ends when that settles. */
   run<T>(run: () => T): T {
     if (!this.isNeeded) return run();
-    const scope = { sinceMs: this.nowMs(), isOver: false };
+    const scope = { sinceMs: this.nowMs(), loadMs: this.#ownLoadMs, isOver: false };
     const result = this.#storage.run(scope, run);
     if (!isPromise(result)) return result;
     return result.finally(() => {
@@ -70,17 +91,53 @@ export class Scopes {
   }
 
   /**
-   * Runs a query whose result will be stored. Until it ends, no read of this client has an earlier
-   * time, because a promise queue can run the query's reads in the scope of another request.
+   * Runs a query whose result will be stored, so it must read nothing from before its start. Any
+   * read of this client may be one of the query's, because a promise queue can run it in the scope
+   * of another request. But a read with `maxStaleMs` must not wait for a query that it has no part
+   * in. So the load syncs first, and calls `onDoubt` if an older value was served nevertheless.
    */
-  async runLoad<T>(query: () => Promise<T>): Promise<T> {
-    if (!this.isNeeded) return query();
+  runLoad<T>(query: () => Promise<T>, onDoubt: () => void): Promise<T> {
+    return this.isNeeded ? this.#runLoad(query, onDoubt) : query();
+  }
+
+  async #runLoad<T>(query: () => Promise<T>, onDoubt: () => void): Promise<T> {
     const beganMs = this.nowMs();
-    this.#loadsMs.push(beganMs);
+    const load: RunningLoad = { beganMs, doubts: undefined };
+    if (this.boundedCaches.size > 0) await this.#catchUp(beganMs, SYNC_MS_MAX_BEFORE);
+    const scope = { sinceMs: beganMs, loadMs: beganMs, isOver: false };
+    this.#loads.splice(this.#loads.findLastIndex((one) => one.beganMs < beganMs) + 1, 0, load);
+    let result: T;
     try {
-      return await this.run(query);
+      result = await (this.isNeeded ? this.#storage.run(scope, query) : query());
     } finally {
-      this.#loadsMs.splice(this.#loadsMs.indexOf(beganMs), 1);
+      scope.isOver = true;
+      this.#loads.splice(this.#loads.indexOf(load), 1);
+    }
+    if (load.doubts === undefined) return result;
+    await this.#catchUp(beganMs, SYNC_MS_MAX_AFTER);
+    if (![...load.doubts.values()].every((isCurrent) => isCurrent(beganMs))) onDoubt();
+    return result;
+  }
+
+  #catchUp(sinceMs: number, overdueMs: number): Promise<unknown> {
+    return Promise.all(Array.from(this.boundedCaches, (one) => one.catchUp(sinceMs, overdueMs)));
+  }
+
+  /** When the latest of the running loads began. */
+  get loadMs(): number {
+    return this.#loads.at(-1)?.beganMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  get #ownLoadMs(): number {
+    return this.#current?.loadMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Notes that a value was served which is known to have been current only at `currentMs`. */
+  doubt(value: object, currentMs: number, check: Check): void {
+    for (const load of this.#loads) {
+      if (load.beganMs <= currentMs) continue;
+      load.doubts ??= new Map();
+      load.doubts.set(value, check);
     }
   }
 
@@ -97,9 +154,9 @@ export class Scopes {
   sinceMs(maxStaleMs: number | undefined): number {
     const ownMs =
       maxStaleMs === undefined
-        ? Math.max(this.beganMs(), this.#wroteMs)
-        : this.nowMs() - maxStaleMs;
-    return Math.max(ownMs, this.#lockedMs, this.#loadsMs.at(-1) ?? ownMs);
+        ? Math.max(this.beganMs(), this.#wroteMs, this.loadMs)
+        : Math.max(this.nowMs() - maxStaleMs, this.#ownLoadMs);
+    return Math.max(ownMs, this.#lockedMs);
   }
 
   /** A lock's holder must see the writes of the previous one. */

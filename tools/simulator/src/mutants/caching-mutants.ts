@@ -131,9 +131,16 @@ export const cachingMutants: readonly Mutant[] = [
   {
     name: 'loader-keeps-bound',
     breaks: 'a loader builds its value from an outdated one in memory',
-    test: 'a loader and the holder of a lock read current values',
-    find: 'this.#loadsMs.at(-1) ?? ownMs',
-    put: 'ownMs',
+    test: 'is not given to the loader itself',
+    find: 'sinceMs: beganMs, loadMs: beganMs,',
+    put: 'sinceMs: beganMs, loadMs: 0,',
+  },
+  {
+    name: 'doubted-load-stored',
+    breaks: 'a value is stored although a queue has read an outdated one for its loader',
+    test: 'is served at once, and the load is stored only if it was current',
+    find: 'this.#isInDoubt = true;',
+    put: ';',
   },
   {
     name: 'batch-loader-keeps-bound',

@@ -174,6 +174,32 @@ const stampedes: Script = async (deployment, audit, random) => {
   }
 };
 
+/** No holder can store its result, so each waiter has to run its own query in time. */
+const callsOnABusyKey: Script = async (deployment, audit, random) => {
+  const { instances } = deployment;
+  const queryMs = random.pick([400, 1_000, 3_000]);
+  const style = anyStyle(random);
+  const limits = { timeoutMs: 1_000, loadTimeoutMs: 2.5 * queryMs };
+  const options = { ...style.options, ...limits, lock: 'cluster' } as const;
+  let isBusy = true;
+  const updates = async (): Promise<void> => {
+    while (isBusy) {
+      await deployment.sleep(random.between(0.7 * queryMs, 0.95 * queryMs));
+      await audit.update(random.pick(instances), 'a', anyWay(random));
+    }
+  };
+  const updating = updates();
+  const calls = instances.map(async (instance) => {
+    await deployment.sleep(random.between(0, random.pick([10, queryMs])));
+    await audit.call({ ...style, instance, ids: ['a'], queryMs, options });
+  });
+  await Promise.all(calls);
+  isBusy = false;
+  await updating;
+  const { failures } = audit.counts;
+  if (failures > 0) audit.violations.push(`${failures} calls failed with a query of ${queryMs} ms`);
+};
+
 const callsInAnOutage: Script = async (deployment, audit, random) => {
   const writer = deployment.instances[0]!;
   const instance = await deployment.connect('leader', undefined, BREAK_AFTER_MS);
@@ -219,6 +245,8 @@ describe.each(seeds(4))('with seed %i, the loader', (seed) => {
   it('runs once for a call, which fails only for its own reasons', () => run(seed, 1, mixedCalls));
   it('costs one query under the cluster lock, and one more for each event', () =>
     run(seed, 5, stampedes));
+  it('needs no more time than for two queries under the lock of a busy key', () =>
+    run(seed, 5, callsOnABusyKey));
   it('replaces a query that has outlasted its time', () => run(seed, 2, callsAfterAHang));
   it('gives fresh values in time to calls that fail open', () => run(seed, 1, callsInAnOutage));
 });

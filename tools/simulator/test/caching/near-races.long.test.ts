@@ -113,6 +113,52 @@ describe.each([undefined, 60_000])('in a scope, with a bound of %s,', (maxStaleM
   );
 });
 
+describe('while the sync before a load is overdue, a value within its bound', () => {
+  /** Begins the load of a page. Resolves with the call, and a function that delivers its sync. */
+  async function beginLoad(reader: Instance, load: () => Promise<string>) {
+    const call = reader.cashe.getOrSet('page', load);
+    const deliverMiss = await reader.holdNextRead();
+    const held = reader.holdNextRead();
+    deliverMiss();
+    return { call, deliverSync: await held };
+  }
+
+  it.each([
+    ['row:other', '1'],
+    ['row:k', undefined],
+  ])('is served at once, and the load is stored only if it was current: %s', (written, page) =>
+    scripted(single, async (reader, { cashe }, { simulation }) => {
+      const rows = rowsOf(reader, 60_000);
+      await warm(rows, ['k']);
+      await cashe.set(written, '2');
+      const finish: ((page: string) => void)[] = [];
+      const load = () => new Promise<string>((resolve) => finish.push(resolve));
+      const { call, deliverSync } = await beginLoad(reader, load);
+      while (finish.length === 0) await reader.sleep(10);
+      const { nowMs } = simulation.time;
+      finish[0]!(`${await rows.get('k')}`);
+      expect(simulation.time.nowMs).toBe(nowMs);
+      await reader.sleep(10);
+      deliverSync();
+      expect([await call, await cashe.get('page')]).toEqual(['1', page]);
+    })(),
+  );
+
+  it(
+    'is not given to the loader itself',
+    scripted(single, async (reader, { cashe }) => {
+      const rows = rowsOf(reader, 60_000);
+      await warm(rows, ['k']);
+      await cashe.set('row:k', '2');
+      const load = () => reader.cashe.scope(async () => `${await rows.get('k')}`);
+      const { call, deliverSync } = await beginLoad(reader, load);
+      await reader.sleep(300);
+      deliverSync();
+      expect([await call, await cashe.get('page')]).toEqual(['2', '2']);
+    }),
+  );
+});
+
 describe('a late response', () => {
   describe.each(['delete', 'a tag'])('after %s', (way) => {
     it(

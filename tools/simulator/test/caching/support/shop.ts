@@ -2,6 +2,7 @@
 //
 // A value is a row's version. `row:N` is loaded from the database, and `page:N` from the cached
 // row. `stock:N` is never loaded: one writer at a time sets it, so it must behave as a register.
+import { AsyncResource } from 'node:async_hooks';
 import { CasheError, type Namespace } from '@cashe/client';
 import type { SeededRandom } from '../../../src/environment/random.js';
 import type { Deployment } from './deployment.js';
@@ -40,6 +41,8 @@ export class Shop {
   /** The keys with a `set` that may still apply, and so bring back its version. */
   readonly #setting = new Set<string>();
   readonly #namespaces = new Map<string, Namespace<number>>();
+  /** Like a promise queue, it runs a loader's reads outside of the loader's context. */
+  readonly #queue = new AsyncResource('queue');
 
   constructor(deployment: Deployment) {
     this.#deployment = deployment;
@@ -122,9 +125,10 @@ export class Shop {
     const load = async (missing: string[]): Promise<(number | undefined)[]> => {
       if (hasLoaded) this.violations.push(`a call for ${table} ${ids} ran its loader again`);
       hasLoaded = true;
+      const readRows = () => this.#getOrSet(request, 'row', missing);
       const versions =
         table === 'page'
-          ? await this.#getOrSet(request, 'row', missing)
+          ? await (random.chance(0.3) ? this.#queue.runInAsyncScope(readRows) : readRows())
           : missing.map((id) => this.#versions.get(`row:${id}`) ?? 0);
       await request.instance.sleep(random.between(0, random.pick([1, 10, 10, 120])));
       if (isOver) this.counts.refreshes += 1;
