@@ -16,6 +16,7 @@ import {
   MOVED_BYTES_PER_STEP,
 } from './limits.js';
 import { ScriptLru } from './lru.js';
+import { onlyReads } from './only-reads.js';
 import { ScriptLog, type ScriptLogLine } from './script-log.js';
 import type { NodeCommands } from './script-run.js';
 import { compileLua, type LuaModule, readLua } from './wasm/instantiate.js';
@@ -81,6 +82,10 @@ export class LuaEngine implements ScriptEngine {
 
   sourceOf(digest: Bytes): Bytes | undefined {
     return this.#scripts.use(digest)?.source;
+  }
+
+  onlyReads(source: Bytes): boolean {
+    return onlyReads(source);
   }
 
   flush(): void {

@@ -48,7 +48,7 @@ import { Speculation } from '../scripts/speculation.js';
 import { commandNamed, resolveCommand, watchCommand } from '../table.js';
 import { runOnAllShards } from './all-shards.js';
 import type { Authorizer, Environment, ShardView } from './environment.js';
-import { invalidatedBy } from './invalidations.js';
+import { invalidatedBy, runsWritingScript } from './invalidations.js';
 import { KeyScope } from './key-scope.js';
 import { OverlayKeyspace } from './keyspace.js';
 import { MemoryRoom } from './memory-room.js';
@@ -143,6 +143,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
    */
   #isPerShard = false;
   #isReading = false;
+  /** Set only while loads are registered. */
+  #isInWritingScript = false;
   /**
    * A script of the current unit has met this. It gets an error reply instead, because an exception
    * would make the interpreter start afresh.
@@ -444,7 +446,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (rejection !== undefined) return errorReply(rejection);
     const savepoint = this.overlay.savepoint();
     this.#isReading = command.access === 'read';
-    if (!this.#isReading && this.environment.loads?.hasLoads) this.#voidLoads(command, args);
+    if (this.environment.loads?.hasLoads) this.#voidLoads(command, args);
     if (this.environment.wantsEvents && !this.#isReading) {
       this.#absent = new Set(keysOf(command, args).filter((key) => !this.#exists(key)));
     }
@@ -470,14 +472,29 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       this.overlay.rollBack(savepoint);
       return errorReply(error.message);
     } finally {
+      if (command.group === 'scripting') this.#isInWritingScript = false;
       if (this.#checkedMs !== undefined) this.#limit.ran?.(args, this.#checkedMs);
       this.#checkedMs = scriptCheckedMs ?? this.#checkedMs;
     }
   }
 
+  /**
+   * A key that is being loaded is usually missing, so a script may skip the write that would have
+   * invalidated it. A script that may write therefore voids the keys that it lists or finds missing.
+   */
   #voidLoads(command: Command, args: CommandArgs): void {
-    if (this.#caller.isReadOnly || !isWrite(command, args)) return;
-    for (const key of invalidatedBy(command, args, this)) this.environment.loads?.written(key);
+    const { authorizer, isReadOnly } = this.#caller;
+    const writes = isWrite(command, args);
+    if (isReadOnly || !(writes || this.#isInWritingScript)) return;
+    if (command.group === 'scripting') {
+      this.#isInWritingScript = runsWritingScript(command, args, this);
+      if (!this.#isInWritingScript) return;
+    }
+    for (const key of invalidatedBy(command, args, this)) {
+      // Only the keys of a command that writes them itself have been checked.
+      if (authorizer?.allows('write', key) === false) continue;
+      if (writes || !this.#exists(key)) this.environment.loads?.written(key);
+    }
   }
 
   #exists(key: Bytes): boolean {

@@ -22,7 +22,7 @@ const WRITES_FIRST = /^(bitop|pfmerge|([sz](union|inter|diff)|zrange|geosearch)s
 /** These only read their first key. */
 const READS_FIRST = /^(copy|sort|georadius|georadiusbymember)$/;
 
-/** Returns the keys whose value a writing command may change or delete. */
+/** Returns the keys of database 0 that a command names, except those that a write only reads. */
 export function invalidatedBy(
   command: Command,
   args: CommandArgs,
@@ -33,12 +33,29 @@ export function invalidatedBy(
   if (name === 'flushall' || (name === 'flushdb' && database === 0)) return [''];
   if (name === 'swapdb') return args.includes('0') ? [''] : [];
   if (database !== 0 && name !== 'move' && name !== 'copy') return [];
-  // The commands that a script calls are reported one by one.
-  if (group === 'scripting' || group === 'pubsub') return [];
+  if (group === 'pubsub') return [];
   if (onlySetsTtl(name, args, nowMs)) return [];
   return keysOf(command, args)
     .slice(READS_FIRST.test(name) ? 1 : 0, WRITES_FIRST.test(name) ? 1 : undefined)
     .filter((key) => key !== '');
+}
+
+/** Whether this command of the group `scripting` runs code that may write. */
+export function runsWritingScript(
+  command: Command,
+  args: CommandArgs,
+  context: Pick<CommandContext, 'libraries' | 'scripts'>,
+): boolean {
+  const { scripts } = context;
+  let source: Bytes | undefined;
+  if (command.name === 'eval') source = args[1];
+  else if (command.name === 'evalsha') source = scripts?.sourceOf?.(command.scriptOf!(args));
+  else if (command.name === 'fcall') {
+    const [library, found] = context.libraries.find(args[1]!) ?? [];
+    if (found?.flags.includes('no-writes')) return false;
+    source = library?.code;
+  } else return false;
+  return source === undefined || scripts?.onlyReads?.(source) !== true;
 }
 
 /** A time that has passed deletes the key. */

@@ -40,6 +40,21 @@ describe.each([1, 3])('with %i shards', (shardCount) => {
       }
     }),
   );
+
+  // Such a script deletes a key only if it exists, or if an index has it.
+  it.each<[string, (keys: string[]) => [listed: string[], calls: string[][]]]>([
+    ['lists', (keys) => [keys, []]],
+    ['finds missing', (keys) => [[], keys.map((key) => ['EXISTS', key])]],
+  ])('a script voids the loads of the keys that it only %s', (_name, scriptFor) =>
+    scripted({ shardCount }, async (reader, { cashe }) => {
+      const keys = [...'abcdef'];
+      const loads = await Promise.all(keys.map((key) => beginLoad(reader, key)));
+      const [listed, calls] = scriptFor(keys);
+      await cashe.commands.defineScript('s')(listed, [JSON.stringify(calls)]);
+      await Promise.all(loads.map((finish) => finish('old')));
+      expect(reader.stores).toEqual({ stored: 0, rejected: keys.length });
+    })(),
+  );
 });
 
 describe('while a write is proposed but not applied', () => {

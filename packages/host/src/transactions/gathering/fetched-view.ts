@@ -17,6 +17,7 @@ import {
   type Reply,
   SLOT_COUNT,
   type StoredValue,
+  storedKeyOf,
   textOfBinary,
   valueTypes,
 } from '@cashe/codec';
@@ -186,6 +187,13 @@ export class FetchedView implements KeyView {
   /** Returns the shard that has served the key, or undefined if none has yet. */
   groupOf(key: Bytes): number | undefined {
     return this.#find(key)?.group;
+  }
+
+  /** The key's shard must take part to void its load, even if a script has only listed the key. */
+  name(key: Bytes): void {
+    this.footprint.named.add(key);
+    const group = key === '' ? undefined : this.#ownerOf(storedKeyOf(0, key));
+    if (group !== undefined && this.#fetches.frozen.has(group)) this.footprint.groups.add(group);
   }
 
   lookup(key: Bytes): StoredValue | undefined {

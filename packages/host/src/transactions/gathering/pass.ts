@@ -133,7 +133,7 @@ export class Pass {
         register: () => 'stale',
         isUnchanged: (key, stamp) => view.isUnchanged(key, stamp),
       },
-      loads: { hasLoads: true, written: (key) => void view.footprint.named.add(key) },
+      loads: { hasLoads: true, written: (key) => view.name(key) },
       random: () => (this.#current!.randoms[this.#drawn++] ??= ports.random()),
       looked: (found) => void (found ? this.#lookups.hits++ : this.#lookups.misses++),
       keyObserver: {
