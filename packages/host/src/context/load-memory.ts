@@ -14,6 +14,13 @@ const HOLDER_BYTES = 400;
 /** A load that finds nothing never reports back, so its registration ends after this long. */
 const IDLE_MS = 3_600_000;
 const SWEEP_MS = 60_000;
+/** Registrations may exceed their budget up to this size: about 340,000 keys of 13 bytes. */
+const BORROWING_BYTES_MAX: number = 96 * 1024 * 1024;
+/** They do so only while this many budgets of memory stay free, which is a quarter of the node. */
+const FREE_BUDGETS_MIN = 8;
+/** Free memory is slow to measure, so that is done after this much growth or time. */
+const BORROWING_STEP_BYTES: number = 4 * 1024 * 1024;
+const BORROWING_CHECK_MS = 1_000;
 
 /** A key that has had a miss, and no write since. */
 export interface Registration {
@@ -41,14 +48,20 @@ export class LoadMemory {
   readonly history: TagHistory;
   /** The number of the latest registration, generation or invalidation of a tag. */
   count = 0;
-  readonly #bytesMax: number;
+  readonly #ownBytes: number;
+  readonly #spareBytes: () => number;
+  /** `#ownBytes`, and what is borrowed from the node's free memory. */
+  #bytesMax: number;
   readonly #holders = new Map<string, Holder>();
   #bytes = 0;
   #sweptAtMs = 0;
+  #checkedAtMs = 0;
 
-  constructor(bytesMax: number, random: () => number) {
-    this.history = new TagHistory(bytesMax * HISTORY_PART, random);
-    this.#bytesMax = bytesMax * (1 - HISTORY_PART);
+  constructor(budgetBytes: number, random: () => number, freeBytes: () => number = () => 0) {
+    this.history = new TagHistory(budgetBytes * HISTORY_PART, random);
+    this.#ownBytes = budgetBytes * (1 - HISTORY_PART);
+    this.#bytesMax = this.#ownBytes;
+    this.#spareBytes = () => freeBytes() - FREE_BUDGETS_MIN * budgetBytes;
   }
 
   get bytes(): number {
@@ -71,7 +84,7 @@ export class LoadMemory {
     holder.registrations.add(registration);
     holder.bytes += registration.bytes;
     this.#bytes += registration.bytes;
-    if (this.#registeredBytes > this.#bytesMax) this.#shrink();
+    if (this.#registeredBytes > this.#bytesMax) this.#resize();
   }
 
   end(registration: Registration): void {
@@ -80,6 +93,10 @@ export class LoadMemory {
   }
 
   expire(nowMs: number): void {
+    if (this.#bytesMax > this.#ownBytes && nowMs - this.#checkedAtMs >= BORROWING_CHECK_MS) {
+      this.#checkedAtMs = nowMs;
+      this.#resize();
+    }
     if (nowMs - this.#sweptAtMs < SWEEP_MS) return;
     this.#sweptAtMs = nowMs;
     for (const { registrations } of this.#holders.values()) {
@@ -97,6 +114,13 @@ export class LoadMemory {
     holder.bytes -= bytes;
     this.#bytes -= bytes;
     if (holder.registrations.size === 0) this.#holders.delete(holder.name);
+  }
+
+  /** One large batch can need more than the budget of a small node, and frees it when it is stored. */
+  #resize(): void {
+    const wantedBytes = this.#registeredBytes + Math.min(BORROWING_STEP_BYTES, this.#spareBytes());
+    this.#bytesMax = Math.max(this.#ownBytes, Math.min(BORROWING_BYTES_MAX, wantedBytes));
+    if (this.#registeredBytes > this.#bytesMax) this.#shrink();
   }
 
   /** Frees a 64th of the limit. The clients that hold the most lose their oldest loads. */

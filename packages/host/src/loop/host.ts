@@ -166,7 +166,11 @@ export class Host {
       commit: this.commit,
       pauses: this.pauses,
       longRuns: this.#longRuns,
-      loadMemory: new LoadMemory(ports.config.loadTokenBytesMax ?? 128 * 1024 * 1024, ports.random),
+      loadMemory: new LoadMemory(
+        ports.config.loadTokenBytesMax ?? 128 * 1024 * 1024,
+        ports.random,
+        ports.commands?.freeBytes,
+      ),
       access: ports.access,
       commands: ports.commands ?? {},
       random: ports.random,

@@ -28,6 +28,24 @@ it('shares one limit among the shards', () => {
   expect(memory.bytes).toBe(0);
 });
 
+it('borrows free memory for a large batch, and returns it when the node needs it', () => {
+  const budgetBytes = 64 * 1024;
+  let otherBytes = 0;
+  const freeBytes = () => 32 * budgetBytes - otherBytes - memory.bytes;
+  const memory: LoadMemory = new LoadMemory(budgetBytes, () => 0.3, freeBytes);
+  const tokens = new LoadTokens(memory);
+  const issued = Array.from({ length: 2_000 }, (_, at) => tokens.issue(`${at}`, [], 'client', 0));
+  const validCount = () => issued.filter((token, at) => tokens.isValid(token, `${at}`, [])).length;
+  memory.expire(1_000);
+  expect(validCount()).toBe(2_000);
+  for (let at = 0; at < 10_000; at++) tokens.issue(`further ${at}`, [], 'another', 1_000);
+  expect(freeBytes()).toBeGreaterThanOrEqual(8 * budgetBytes);
+  otherBytes = 30 * budgetBytes;
+  memory.expire(2_000);
+  expect(memory.bytes).toBeLessThan(budgetBytes);
+  expect(memory.bytes).toBeGreaterThan(budgetBytes / 2);
+});
+
 it('keeps a load while a third of the tag history is newer, and revives no void one', () => {
   const tokens = new LoadTokens(memoryOf(48 * 30_000));
   const rows = (first: number, length: number) =>
