@@ -195,6 +195,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       client: {
         failOpen: settings.failOpen,
         invalidateTags: (tags: string[]) => this.invalidateTags(tags),
+        groupOf: (key: string) => core.groupOf(key),
       },
     };
     const caching = settings.createCaching?.(parts, settings.nearMaxBytes);

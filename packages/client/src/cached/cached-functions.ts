@@ -8,11 +8,15 @@ import { checkedOptions, invalid, optionTables } from '../options/known-options.
 import { warnerOf } from '../platform/warnings.js';
 import { CatchUps } from './catch-ups.js';
 import type { Dependencies } from './dependencies.js';
+import { Namesakes } from './namesakes.js';
 
 /** After this many different warnings, a client gives no more. `explain` still has the reasons. */
 const WARNINGS_MAX = 1_024;
 /** Only this many names are checked for being used twice. */
 const NAMES_MAX = 4_096;
+
+/** The clients of this process that have a run in flight. */
+const busyClients = new Set<CachedFunctions>();
 
 export class CachedFunctions {
   readonly sources: Map<string, CatchUps> = new Map();
@@ -20,7 +24,7 @@ export class CachedFunctions {
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
   readonly #warnings = new Set<string>();
-  readonly #texts = new Map<string, string>();
+  readonly #names = new Map<string, Namesakes>();
   readonly #warnOfName = warnerOf('CASHE_NAME_REUSED');
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
 
@@ -28,13 +32,11 @@ export class CachedFunctions {
     this.#caching = caching;
   }
 
-  /** Only warns, because a development server defines an edited function again. */
-  claim(name: string, run: object): void {
-    const text = String(run);
-    if ((this.#texts.get(name) ?? text) !== text) {
-      this.#warnOfName(`two cached functions have the name ${quoted(name)}, so they share results`);
-    }
-    if (this.#texts.size < NAMES_MAX) this.#texts.set(name, text);
+  claim(name: string, run: object): Namesakes {
+    const namesakes = this.#names.get(name) ?? new Namesakes(name, this.#warnOfName);
+    if (this.#names.size < NAMES_MAX) this.#names.set(name, namesakes);
+    namesakes.add(run);
+    return namesakes;
   }
 
   /** What a finished run has left running belongs to the run around it. */
@@ -46,6 +48,7 @@ export class CachedFunctions {
 
   async track<T>(dependencies: Dependencies, run: () => T | PromiseLike<T>): Promise<T> {
     this.#running.add(dependencies);
+    busyClients.add(this);
     try {
       // The query builders of ORMs start only when they are awaited, which must be in the context.
       return await this.#context.run(dependencies, async () => await run());
@@ -55,6 +58,21 @@ export class CachedFunctions {
       dependencies.reruns = new Map();
       dependencies.shared = undefined;
       this.#running.delete(dependencies);
+      if (this.#running.size === 0) busyClients.delete(this);
+    }
+  }
+
+  /**
+   * Keeps the calling runs of other clients from being cached. Their cluster and data sources may
+   * be others, so the invalidations of this function might never reach them.
+   */
+  excludeFromOtherClients(name: string, sharing: 'earlier' | 'none'): void {
+    for (const client of busyClients) {
+      const run = client === this ? undefined : client.current;
+      if (run === undefined) continue;
+      const reason = `it calls ${quoted(name)} of another client; define both on one client`;
+      run.doNotCache(reason, sharing);
+      client.warn(run.name, reason);
     }
   }
 
@@ -69,10 +87,20 @@ export class CachedFunctions {
   }
 
   warn(name: string, reason: string): void {
-    const message = `the cached function ${quoted(name)} ran uncached: ${printable(reason)}`;
+    this.#warnOnce(name, `ran uncached: ${printable(reason)}`, 'CASHE_NOT_CACHED');
+  }
+
+  warnOfStalePeriod(name: string, inner: string): void {
+    const effect = `loses its stale period when the result of ${quoted(inner)} expires`;
+    const advice = 'give that function a stale period that is at least as long';
+    this.#warnOnce(name, `${effect}: ${advice}`, 'CASHE_STALE_PERIOD_SHORTENED');
+  }
+
+  #warnOnce(name: string, text: string, code: string): void {
+    const message = `the cached function ${quoted(name)} ${text}`;
     if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
     this.#warnings.add(message);
-    process.emitWarning(message, { code: 'CASHE_NOT_CACHED' });
+    process.emitWarning(message, { code });
   }
 
   addSource(given: DataSourceOptions): DataSource {
@@ -130,6 +158,7 @@ export class CachedFunctions {
   }
 
   close(): void {
+    busyClients.delete(this);
     this.#context.disable();
   }
 }

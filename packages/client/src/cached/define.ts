@@ -31,6 +31,10 @@ export function define<Args extends unknown[], Value>(
     invalidateAll: () => invalidateTags([definition.allTag]),
     tagOf: taking((args) => tagsOf(args).own[0]!),
     explain: taking((args) => definition.explain(args)),
-    stats: () => ({ ...definition.keys.counts, loadMs: definition.loadMs }),
+    stats: () => ({
+      ...definition.keys.counts,
+      loadMs: definition.loadMs,
+      ...definition.payoff.stats,
+    }),
   });
 }

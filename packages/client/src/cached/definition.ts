@@ -14,6 +14,8 @@ import { argumentKey, copyOfArgument } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
 import { allTagOf, CallTags, withWiderTags } from './function-tags.js';
 import { mapTestFor } from './mapped-calls.js';
+import type { Namesakes } from './namesakes.js';
+import { Payoff } from './payoff.js';
 
 const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
 /** `explain` has the reasons for this many of a function's latest keys. */
@@ -24,6 +26,7 @@ export interface FunctionPorts extends LoadPorts {
   readonly functions: CachedFunctions;
   readonly client: {
     invalidateTags(tags: string[]): Promise<void>;
+    groupOf(key: string): number;
     /** The option of `connect`. */
     readonly failOpen: boolean | undefined;
   };
@@ -48,6 +51,8 @@ export class Definition<Args extends unknown[], Value> {
   readonly hasOwnTimeout: boolean;
   /** The data sources that its results were seen to depend on. */
   readonly sources: Set<string> = new Set();
+  readonly namesakes: Namesakes;
+  readonly payoff: Payoff = new Payoff();
   loadMs = 0;
   readonly #caching: FunctionPorts;
   readonly #keyOf: CachedOptions<Args, Value>['key'];
@@ -78,7 +83,7 @@ export class Definition<Args extends unknown[], Value> {
     this.#keyOf = key;
     this.#isByMap = mapTestFor(run);
     this.#version = version === undefined ? '' : `@${argumentKey([version])}`;
-    caching.functions.claim(name + this.#version, run);
+    this.namesakes = caching.functions.claim(name + this.#version, run);
     // An application's codec may return views of the bytes, which the near cache still holds.
     this.#codec = codec
       ? {

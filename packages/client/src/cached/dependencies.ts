@@ -25,6 +25,8 @@ export class Dependencies {
   /** The inner functions that this load has run without their cache, by key. */
   reruns: Map<string, { readonly tick: number; readonly result: Promise<Result | undefined> }> =
     new Map();
+  /** The inner result that limits the TTL. */
+  firstToExpire: { readonly name: string; readonly graceMs: number } | undefined;
   #tags = new Set<string>();
   #staleAtMs = Number.POSITIVE_INFINITY;
   #expiryMs = Number.POSITIVE_INFINITY;
@@ -46,8 +48,9 @@ export class Dependencies {
     }
   }
 
-  addLifetime({ graceMs, ttlMs }: Lifetime, nowMs: number): void {
+  addLifetime(name: string, { graceMs, ttlMs }: Lifetime, nowMs: number): void {
     const expiryMs = nowMs + (ttlMs ?? Number.POSITIVE_INFINITY);
+    if (expiryMs < this.#expiryMs) this.firstToExpire = { name, graceMs };
     this.#expiryMs = Math.min(this.#expiryMs, expiryMs);
     this.#staleAtMs = Math.min(this.#staleAtMs, expiryMs - graceMs);
   }

@@ -16,6 +16,7 @@ import type { GetOrSetOptions } from '../options/options.js';
 import { releaseBeforeTimeout } from './blocked-runs.js';
 import type { Definition, FunctionPorts, Identity } from './definition.js';
 import { Dependencies } from './dependencies.js';
+import { keyOnShard } from './shard-copies.js';
 
 const OLD_CLUSTER =
   'cached functions run uncached, because the cluster cannot track their dependencies; ' +
@@ -47,15 +48,19 @@ export async function invoke<Args extends unknown[], Value>(
   definition: Definition<Args, Value>,
   args: Args,
 ): Promise<Value> {
+  const beganMs = caching.time.nowMs();
   const outer = caching.functions.current;
   const invocation = new Invocation(caching, definition, definition.identify(args), outer);
   try {
     const { result, value } = await invocation.answer();
+    const nowMs = caching.time.nowMs();
+    definition.payoff.returned(nowMs - beganMs, invocation.runMs);
+    if (definition.namesakes.areInDoubt) invocation.compareWithNamesakes(result);
     if (outer === undefined) return value;
     if (result.tags.includes(HIDDEN_TAG)) {
       outer.doNotCache(`the client may not read all tags of ${quoted(definition.name)}`, 'earlier');
     } else outer.addTags(result.tags);
-    outer.addLifetime(result, caching.time.nowMs());
+    outer.addLifetime(definition.name, result, nowMs);
     // A shared result that was not stored may not list all that it depends on.
     if (result.ttlMs === 0)
       outer.doNotCache(`${quoted(definition.name)} was not cached`, 'earlier');
@@ -66,12 +71,15 @@ export async function invoke<Args extends unknown[], Value>(
   } finally {
     const { obstacle } = invocation;
     if (obstacle?.sharing === 'none') outer?.doNotCache(obstacle.reason, 'none');
+    caching.functions.excludeFromOtherClients(definition.name, obstacle?.sharing ?? 'earlier');
   }
 }
 
 class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>> {
   readonly findsTags = true;
   readonly options: GetOrSetOptions;
+  /** Set once this call's run has returned. */
+  runMs: number | undefined;
   readonly #caching: FunctionPorts;
   readonly #definition: Definition<Args, Value>;
   readonly #identity: Identity<Args>;
@@ -107,12 +115,11 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   /** It reads again at most once for each data source of the client. */
   async answer(): Promise<Answer<Value>> {
     const { keys, sources } = this.#definition;
-    const { key } = this.#identity;
     try {
       if (this.#outer?.group === NO_GROUP) throw otherShard;
       const sinceMs =
         sources.size === 0 ? undefined : await this.#catchUp(this.#caching.scopes.beganMs());
-      const answers = keys.getOrLoad([key], this, sinceMs);
+      const answers = keys.getOrLoad([this.#storedKey()], this, sinceMs);
       if (Array.isArray(answers)) return answers[0]!;
       const answer = (await answers)[0]!;
       if (this.#run === undefined) this.#requireUsable(answer.result);
@@ -124,6 +131,11 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       if (!(error instanceof Bypass)) throw error;
       return this.#runUncached(error.reason);
     }
+  }
+
+  #storedKey(): string {
+    const [{ key }, group] = [this.#identity, this.#outer?.group];
+    return group === undefined ? key : keyOnShard(key, group, this.#caching.client.groupOf);
   }
 
   /** Equal calls within one outer load share a run, until this client invalidates a tag. */
@@ -237,6 +249,9 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       const value = await functions.track(run, () =>
         definition.run.apply(undefined, original ?? args),
       );
+      this.runMs = time.nowMs() - beganMs;
+      definition.payoff.ran(this.runMs);
+      if (group !== NO_GROUP) definition.namesakes.noteRun(key, definition);
       const result = this.#resultOf(run, value);
       return () => result;
     } catch (error) {
@@ -263,12 +278,17 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       { ttlMs: freshMs && freshMs + graceMs, graceMs },
       this.#caching.time.nowMs(),
     );
+    const inner = run.firstToExpire;
+    if (inner && inner.graceMs < graceMs && lifetime.ttlMs !== 0 && lifetime.graceMs < graceMs) {
+      this.#caching.functions.warnOfStalePeriod(definition.name, inner.name);
+    }
     const tags = run.tags(this.tagsOf());
     const result = { ...lifetime, ...(run.obstacle && { ttlMs: 0 }), tags, group: run.group };
     const noTtl = 'its TTL is 0, or an inner result is no longer fresh';
     definition.noteReason(key, run.obstacle?.reason ?? (result.ttlMs === 0 ? noTtl : undefined));
     try {
-      if (this.sharing !== 'none')
+      // `verify` compares even a result that nobody else may get.
+      if (this.sharing !== 'none' || run.group === NO_GROUP)
         return { ...result, bytes: definition.encode(key, value, result.ttlMs ?? 0) };
     } catch (error) {
       definition.notEncoded(key, messageOf(error));
@@ -280,11 +300,27 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     this.#definition.noteReason(this.#identity.key, `its store failed: ${messageOf(error)}`);
   }
 
+  compareWithNamesakes(result: Result): void {
+    if (this.#run !== undefined) return;
+    const [caching, own, identity] = [this.#caching, this.#definition, this.#identity];
+    const verificationOf = (definition: object): Verification =>
+      new Invocation(caching, definition as typeof own, identity, undefined).verification();
+    const compared = own.namesakes.compare(own, { key: identity.key, result }, verificationOf);
+    // A run that fails shows nothing.
+    caching.loads.inBackground(
+      compared.catch(() => false),
+      0,
+    );
+  }
+
   verification(): Verification {
     const [caching, definition] = [this.#caching, this.#definition];
     const copy = new Invocation(caching, definition, this.#identity, undefined);
     return {
-      query: (keys) => copy.query(keys, NO_GROUP),
+      query: async (keys) => {
+        if (definition.originalArgs(this.#identity)) return copy.query(keys, NO_GROUP);
+        throw new Error('its arguments changed after the call');
+      },
       decode: (_key, { bytes }) => definition.decode(bytes!),
       firstTtlMsOf: ({ bytes }) => definition.firstTtlMsOf(bytes!),
       catchUp: () =>

@@ -111,13 +111,13 @@ export class Verifier {
   }
 }
 
-function differenceOf(
+export function differenceOf(
   key: string,
   cached: Result,
   loaded: Result,
   { decode }: Verification,
 ): string | undefined {
-  if (loaded.unencoded !== undefined) return undefined;
+  if (loaded.unencoded) return firstDifference(decode(key, cached), loaded.unencoded.value);
   if (loaded.bytes === undefined) return '';
   if (Buffer.compare(cached.bytes!, loaded.bytes) === 0) return undefined;
   return firstDifference(decode(key, cached), decode(key, loaded));

@@ -54,6 +54,13 @@ export interface CachedFunction<Args extends unknown[], Value> {
 export interface CachedStats extends CacheStats {
   /** The time spent in the function, including that of its inner functions. */
   readonly loadMs: number;
+  /**
+   * An estimate of the time that the calls without a run of their own would have spent in the
+   * function. It is missing until the function has run in this process.
+   */
+  readonly savedMs?: number | undefined;
+  /** The time that calls have spent outside a run of their own. Caching pays if it is smaller. */
+  readonly addedMs?: number | undefined;
 }
 
 export interface CachedExplanation {

@@ -81,6 +81,31 @@ async function invalidateUnevenly(deployment: Deployment): Promise<void> {
   expect(site.counts.nestedHits).toBeGreaterThan(20);
 }
 
+async function shareAnInnerResult(deployment: Deployment): Promise<void> {
+  const instances = [await deployment.connect('leader'), await deployment.connect('leader')];
+  let [revenue, runCount] = [1, 0];
+  const sites = instances.map(({ cashe }) => {
+    const select = () => {
+      runCount += 1;
+      return revenue;
+    };
+    const total = cashe.cached('revenue', select, { storeInBackground: false });
+    return { total, page: cashe.cached('page', (_id: number) => total()) };
+  });
+  for (; revenue <= 2; revenue++) {
+    for (const [at, { page }] of sites.entries()) {
+      const ids = Array.from({ length: 30 }, (_, id) => 30 * at + id);
+      expect(new Set(await Promise.all(ids.map(page)))).toEqual(new Set([revenue]));
+    }
+    expect(runCount).toBe(3 * revenue);
+    await deployment.sleep(100);
+    await sites[0]!.total.invalidate();
+  }
+}
+
+it('runs an inner function once for each shard, for all instances', () =>
+  Deployment.run({ shardCount: 3 }, 1, shareAnInnerResult));
+
 describe.each(seeds(1))('with seed %i', (seed) => {
   it.each(cases)('one invalidation is final for nested functions on %s', (_name, fixed, faults) =>
     run(seed, { fixed, faults, ttlsMs: [HOUR_MS], updateShare: 0.06 }),

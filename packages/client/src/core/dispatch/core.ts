@@ -72,6 +72,8 @@ export interface Core {
    * group. It is not retried. `done` is called once, possibly synchronously.
    */
   poll(routingKey: string, wait: CommandWait, done: (response: PollResponse) => void): number;
+  /** The group to which a call on this key would be sent now. */
+  groupOf(key: string): number;
   /** Whether some nodes are connected, and all of them can hold long polls. */
   servesWaits(): boolean;
   /** Calls `run` when `close` is first called, while requests can still be sent. */
@@ -265,6 +267,10 @@ class ClientCore implements Core {
           }
         : { code: 'ABORTED', message: reason, outcome: 'notCommitted' },
     );
+  }
+
+  groupOf(key: string): number {
+    return this.#lanes.routes?.groupOfSlot(this.keyGroups.current.slotOfText(key)) ?? 0;
   }
 
   poll(routingKey: string, wait: CommandWait, done: (response: PollResponse) => void): number {
