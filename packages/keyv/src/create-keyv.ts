@@ -12,11 +12,30 @@ export function createKeyv<Value = unknown>(
   const { keyPrefix, loadTokens, loadMsMax, fillsOnly, ...keyvOptions } = options;
   // `throwOnErrors` and `useKeyPrefix` make Keyv 5 behave like Keyv 6, which ignores them. The
   // explicit namespace makes both versions use the same keys.
-  return new Keyv<Value>({
+  const keyv = new Keyv<Value>({
     throwOnErrors: true,
     useKeyPrefix: false,
     ...keyvOptions,
     namespace: keyvOptions.namespace ?? 'keyv',
     store: new KeyvCashe(connection, { keyPrefix, loadTokens, loadMsMax, fillsOnly }),
   });
+  explainWrapping(keyv);
+  return keyv;
+}
+
+/**
+ * Before 3.1.3, @nestjs/cache-manager recognizes only instances of Keyv's CommonJS copy, and makes
+ * any other the store of a new one. That constructor fails when it calls `opts.url.includes`, so
+ * this call is the place to name the cause.
+ */
+function explainWrapping(keyv: object): void {
+  const opts: unknown = Reflect.get(keyv, 'opts');
+  if (typeof opts !== 'object' || opts === null || 'url' in opts) return;
+  const includes = (): never => {
+    throw new TypeError(
+      'the result of createKeyv is a Keyv instance, and cannot be the store of another: ' +
+        'with NestJS, upgrade @nestjs/cache-manager to 3.1.3 or later',
+    );
+  };
+  Object.defineProperty(opts, 'url', { value: { includes }, writable: true, configurable: true });
 }

@@ -1,5 +1,5 @@
 /** The reads and writes of a store with `loadTokens`. See docs/internals/caching.md#keyv. */
-import type { Cashe } from '@cashe/client';
+import type { Cashe, CasheError } from '@cashe/client';
 import { contentOf, isEmpty, unexpired } from './entries.js';
 import type { KeyLoads } from './key-loads.js';
 import { digestOf, RecentLoads } from './recent-loads.js';
@@ -7,6 +7,7 @@ import { digestOf, RecentLoads } from './recent-loads.js';
 /** Keeps a large `getMany` within the client's queue. */
 const READS_MAX = 1_000;
 const readText = { failOpen: false, as: 'string' } as const;
+const OUTAGE_CODES: readonly string[] = ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'RESOURCE_EXHAUSTED'];
 
 const warnings = {
   CASHE_KEYV_NO_TOKENS:
@@ -56,16 +57,20 @@ export class GuardedEntries {
     return values;
   }
 
-  async set(client: Cashe, write: Write): Promise<void> {
+  /**
+   * Returns the error instead of throwing it if an outage stops the `set` after a miss, because
+   * cache-manager's `wrap` would fail although its query has succeeded.
+   */
+  async set(client: Cashe, write: Write): Promise<CasheError | undefined> {
     const loads = this.#recent.of(write.key);
-    if (loads?.expectsSet) {
-      await this.#fill(client, write, loads);
-    } else if (loads !== undefined || this.#recent.isIncomplete) {
+    if (loads?.expectsSet) return this.#fill(client, write, loads).then(() => undefined, ifOutage);
+    if (loads !== undefined || this.#recent.isIncomplete) {
       // With more sets than misses, one was an update, and this one may be the load that it passed.
       if ((await renewIfEqual(client, write)) !== 'equal') await client.delete(write.key);
     } else {
       await client.set(write.key, write.value, { ttlMs: write.ttlMs });
     }
+    return undefined;
   }
 
   async #fill(client: Cashe, write: Write, loads: KeyLoads): Promise<void> {
@@ -91,6 +96,11 @@ export class GuardedEntries {
     if (!this.#warned.has(code)) process.emitWarning(warnings[code], { code });
     this.#warned.add(code);
   }
+}
+
+function ifOutage(error: unknown): CasheError {
+  if (OUTAGE_CODES.includes((error as CasheError).code)) return error as CasheError;
+  throw error;
 }
 
 /** Compares the stored value with the write's, and gives an equal one the write's expiry. */

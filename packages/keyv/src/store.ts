@@ -110,7 +110,7 @@ export class KeyvCashe extends EventEmitter {
     return Promise.all(keys.map((key) => this.has(key)));
   }
 
-  /** `ttl` is in milliseconds. */
+  /** `ttl` is in milliseconds. Resolves to false if an outage keeps a load from being stored. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     if (typeof value !== 'string') {
       throw invalid('Keyv must serialize values to strings: do not disable its serializer');
@@ -119,9 +119,12 @@ export class KeyvCashe extends EventEmitter {
     const client = await this.#connect();
     // A negative TTL means that the entry has expired already.
     if (ttl !== undefined && ttl < 0) await client.delete(stored);
-    else if (this.#guarded)
-      await this.#guarded.set(client, { key: stored, value, ttlMs: toTtlMs(ttl) });
-    else await client.set(stored, value, { ttlMs: toTtlMs(ttl) });
+    else if (this.#guarded) {
+      const outage = await this.#guarded.set(client, { key: stored, value, ttlMs: toTtlMs(ttl) });
+      // Keyv 6 would throw the error again, and so would an emitter without a listener.
+      if (outage && !this.#isKeyv6 && this.listenerCount('error') > 0) this.emit('error', outage);
+      return outage === undefined;
+    } else await client.set(stored, value, { ttlMs: toTtlMs(ttl) });
     return true;
   }
 

@@ -69,6 +69,37 @@ it('stores no load whose read has failed', async () => {
   expect(await stored()).toBeUndefined();
 });
 
+async function settled(call: Promise<unknown>): Promise<unknown> {
+  const results: unknown[] = [];
+  call.then(
+    (value) => results.push(value),
+    () => results.push('rejected'),
+  );
+  while (results.length === 0) await cluster.advance(10_000);
+  return results[0];
+}
+
+// cache-manager's `wrap` ignores a failed `get`, but rejects if its `set` does.
+it.each(['before', 'after'])('fails no load if an outage begins %s its miss', async (when) => {
+  if (when === 'before') cluster.stop();
+  await settled(a.get('k'));
+  if (when === 'after') cluster.stop();
+  const errors: unknown[] = [];
+  a.on('error', (error) => errors.push(error));
+  expect(await settled(a.set('k', 'loaded'))).toBe(false);
+  expect(errors).toHaveLength(1);
+  expect(await settled(a.set('k', 'updated'))).toBe('rejected');
+  expect(await settled(a.set('never read', 'updated'))).toBe('rejected');
+});
+
+it('rejects a load that fails for another reason', async () => {
+  const client = cluster.connect();
+  const keyv = createKeyv(client, { loadTokens: true });
+  await keyv.get('k');
+  await client.close();
+  await expect(keyv.set('k', 'loaded')).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
 it.each(['stored', 'loading'])(
   'lets a rejected update remove a value that is %s',
   async (state) => {

@@ -106,6 +106,11 @@ it('never reports success for a write or removal that an outage has stopped', as
   expect(value.map(({ status }) => status)).toEqual(calls.map(() => 'rejected'));
 });
 
+it('names the NestJS version that it needs, if another Keyv takes it for a store', () => {
+  const keyv = createKeyv(client);
+  expect(() => new keyv.constructor({ store: keyv })).toThrow('@nestjs/cache-manager to 3.1.3');
+});
+
 it('applies overlapping calls on a key in their order', async () => {
   const store = new KeyvCashe(client);
   await Promise.all([store.set('cleared', 'old'), store.clear()]);
