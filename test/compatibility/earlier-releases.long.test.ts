@@ -172,6 +172,12 @@ it('runs the examples of all releases', async () => {
   });
 });
 
+/** The first releases had no such tables. */
+function optionTablesOf(checkout: string) {
+  const file = join(checkout, 'packages/client/dist/options/known-options.js');
+  return fs.existsSync(file) ? packageOf(checkout, file).optionTables : {};
+}
+
 describe.each(releases)('release %s', (release) => {
   let home = '';
   beforeAll(() => {
@@ -185,6 +191,17 @@ describe.each(releases)('release %s', (release) => {
     // The files in configs/ have lists of initial members.
     expect(untried).toEqual(['cluster.genesis']);
     for (const options of smallest) await startsWithOptions(options);
+  });
+
+  it('ignored no property that a call now rejects as an invalid option', () => {
+    const [before, now] = [home, current].map(optionTablesOf);
+    const rejected = Object.entries(before).flatMap(([call, { rules, unsupported }]) =>
+      Object.keys(now[call].rules)
+        .filter((name) => !(name in rules || unsupported?.test(name)))
+        .filter((name) => !now[call].addedLater?.includes(name))
+        .map((name) => `${name} of ${call}`),
+    );
+    expect(rejected).toEqual([]);
   });
 
   it('has no use of its declarations that no longer compiles', async () => {

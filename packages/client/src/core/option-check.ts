@@ -36,7 +36,10 @@ export interface OptionTable {
   /** Unknown properties that are rejected, because ignoring them would change the result. */
   readonly unsupported?: RegExp;
   readonly translate?: Translator;
-  /** Options that a release lacked. It ignored similar names, so those never count as typos. */
+  /**
+   * Options that a release lacked, and so ignored. Its programs may have properties of their own
+   * with these or similar names, so an invalid value only warns, and no name counts as their typo.
+   */
   readonly addedLater?: readonly string[];
 }
 
@@ -121,11 +124,20 @@ function checkedCopy<O extends object>(
     const given: unknown = Reflect.get(options, name);
     const value = given === undefined ? undefined : read(given);
     if (value === REJECTED) {
-      throw invalid(`${name} of ${table.name} must be ${expected}, not ${described(given)}`, key);
-    }
-    if (value !== undefined) copy[name] = value;
+      const option = `${name} of ${table.name}`;
+      const error = `${option} must be ${expected}, not ${described(given)}`;
+      if (!table.addedLater?.includes(name)) throw invalid(error, key);
+      warnOnce(option, `${error}, so it is ignored`);
+    } else if (value !== undefined) copy[name] = value;
   }
   return copy as O;
+}
+
+const warnedOptions = new Set<string>();
+
+function warnOnce(option: string, message: string): void {
+  if (!warnedOptions.has(option)) process.emitWarning(message, { code: 'CASHE_IGNORED_OPTION' });
+  warnedOptions.add(option);
 }
 
 /**

@@ -14,6 +14,8 @@ export interface CachedOptions<Args extends unknown[], Value>
   readonly ttlMs?: number | null | undefined;
   /** The limit on each request to the cluster, in ms. Default: as given to `connect`. */
   readonly timeoutMs?: number | undefined;
+  /** The share of the hits, from 0 to 1, that run again to find forgotten invalidations. */
+  readonly verify?: number | undefined;
   /** Tags that all of the function's results depend on. */
   readonly tags?: readonly string[] | undefined;
   /** Also keeps results in the memory of this process. */

@@ -1,4 +1,5 @@
 /** The public types of read-through caching and of near namespaces. */
+import type { Untyped } from '../compat/inference.js';
 
 /** The options of `getOrSet` for which a namespace holds defaults. */
 export interface LoadOptions {
@@ -46,9 +47,9 @@ export interface LoadOptions {
   readonly onRefreshError?: ((error: unknown, key: string) => void) | undefined;
   /**
    * The share of the hits, from 0 to 1, that are loaded again in the background to find forgotten
-   * invalidations.
+   * invalidations. Other values are ignored, because programs have a `verify` of their own.
    */
-  readonly verify?: number | undefined;
+  readonly verify?: Untyped;
   /** Gets the findings of `verify`. Default: a process warning for each name and field. */
   readonly onMismatch?: ((mismatch: Mismatch) => void) | undefined;
 }

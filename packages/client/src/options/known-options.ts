@@ -300,7 +300,7 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   setLoaded: table('setLoaded', { ttlMs: ttl, tags, ...call }, expires, anything),
   getForLoad: table('getForLoad', { tags, failOpen: flag, as: format, ...call }, waits, anything),
   get: table('get', get, waits),
-  getEntry: table('getEntry', { ...get, withTags: flag }, waits),
+  getEntry: { ...table('getEntry', { ...get, withTags: flag }, waits), addedLater: ['withTags'] },
   getOrSet: {
     ...table('getOrSet', getOrSet, expires, onWrite),
     addedLater: ['loadTimeoutMs', 'onRefreshError', 'ttlMsOf', 'tagsOf', ...newerLoadOptions],
@@ -336,7 +336,7 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   invalidateTags: table('invalidateTags', call, waits),
   namespace: {
     ...table('namespace', namespace, expires, onWrite),
-    addedLater: [...Object.keys(loading), 'lock', 'near'],
+    addedLater: [...Object.keys(loading), 'lock', 'near', 'onNotCached'],
   },
   entry: table('an entry of setMany', entry, "{ key: 'k', value: 'v' }", undefined, ofSet),
   deleteEntry: table('a key of deleteMany', deleteEntry, "{ key: 'k' }", onRemoval),

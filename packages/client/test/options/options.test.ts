@@ -1,9 +1,10 @@
 // An option with a wrong value, or a property that cannot safely be ignored, is rejected by name
 // before anything is sent. The client runs over a core that only counts what is submitted.
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { Cashe } from '../../src/api/cashe.js';
 import type { Core } from '../../src/core/index.js';
 import { type CasheError, connect } from '../../src/index.js';
+import { checkedOptions, optionTables } from '../../src/options/known-options.js';
 import { createCaching } from '../../src/recipes/caching.js';
 import { globalTime } from '../support/global-time.js';
 
@@ -139,6 +140,25 @@ describe('a call rejects', () => {
       delete prototype['added'];
     }
   });
+});
+
+it('ignores an invalid value of an option that a release lacked, and warns once', () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  for (const table of Object.values(optionTables)) {
+    for (const name of table.addedLater ?? []) {
+      const own = { [name]: 'of the application' };
+      expect([checkedOptions(own, table), checkedOptions(own, table)]).toEqual([{}, {}]);
+      expect(warn.mock.calls.splice(0)).toEqual([
+        [
+          expect.stringContaining(`${name} of ${table.name} must`),
+          { code: 'CASHE_IGNORED_OPTION' },
+        ],
+      ]);
+    }
+  }
+  warn.mockRestore();
+  expect(checkedOptions({ ttlMs: 5, verify: true }, optionTables.getOrSet)).toEqual({ ttlMs: 5 });
+  expect(() => checkedOptions({ verify: true }, optionTables.cached)).toThrow('verify of cached');
 });
 
 describe('connect rejects', () => {
