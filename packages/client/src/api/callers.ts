@@ -32,6 +32,8 @@ export interface CallPolicy {
   readonly isStale: boolean;
   /** If the cluster is unavailable, the call returns a cache miss instead of failing. */
   readonly failsOpen: boolean;
+  /** The call does not wait for the client's earlier writes. */
+  readonly isUnordered?: boolean | undefined;
 }
 
 /**
@@ -50,6 +52,7 @@ export class SingleCaller<T> implements Caller {
   readonly #deadlineMs: number;
   readonly #pauses: AnnouncedPauses | undefined;
   readonly isStale: boolean;
+  readonly isUnordered: boolean | undefined;
   readonly trace: CallSpan | undefined;
   readonly #key: string;
   readonly #failsOpen: boolean;
@@ -69,6 +72,7 @@ export class SingleCaller<T> implements Caller {
     this.#deadlineMs = policy.deadlineMs;
     this.#pauses = policy.pauses;
     this.isStale = policy.isStale;
+    this.isUnordered = policy.isUnordered;
     this.#failsOpen = policy.failsOpen;
     this.trace = span;
     this.#key = key;

@@ -77,6 +77,7 @@ export async function invoke<Args extends unknown[], Value>(
 
 class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>> {
   readonly findsTags = true;
+  readonly servesUnstored = true;
   readonly options: GetOrSetOptions;
   /** Set once this call's run has returned. */
   runMs: number | undefined;

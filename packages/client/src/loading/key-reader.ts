@@ -1,12 +1,12 @@
 /** Reads keys from the memory of this process if they are near, and otherwise from the cluster. */
 import type { CacheRead } from '@cashe/codec/api';
 import type { CallPolicy } from '../api/callers.js';
-import type { NearStore } from '../near/near-store.js';
+import type { NearStore, Unstored } from '../near/near-store.js';
 import type { NearOptions } from '../options/caching-options.js';
 import type { Lookup } from '../recipes/cache-ops.js';
 import type { LoadPorts } from './ports.js';
 import { withSharedSignal } from './shared-signal.js';
-import { type Found, usable } from './source.js';
+import { type Found, type Result, usable } from './source.js';
 
 /** A call reads this many keys from the cluster at a time, so that it fits the client's queue. */
 const KEYS_AT_ONCE = 4096;
@@ -83,6 +83,10 @@ export class KeyReader {
   fetch(key: string, query: CacheRead, policy: CallPolicy, signal?: AbortSignal): Promise<Lookup> {
     const read = (): Promise<Lookup> => this.#caching.ops.read(key, query, policy, signal);
     return this.#near?.fetch(key, read) ?? read();
+  }
+
+  keepUnstored(key: string, { bytes, ttlMs }: Result, unstored: Unstored): void {
+    this.#near?.keepUnstored(key, bytes!, ttlMs ?? undefined, unstored);
   }
 }
 

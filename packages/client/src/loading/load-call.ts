@@ -14,6 +14,7 @@ import type { GetOrSetOptions, SetResult } from '../options/options.js';
 import { type KeyReader, type Reading, readAll } from './key-reader.js';
 import type { LoadPorts } from './ports.js';
 import { type Found, graceMsOf, type Read, type Result, type Source, usable } from './source.js';
+import { UnstoredResult } from './unstored-result.js';
 
 /** The client, namespace or cached function that the call belongs to. */
 interface Keys {
@@ -126,7 +127,8 @@ export class LoadCall<T> implements Reading {
     return this.#keys.counted(keys.length, () => this.source.query(keys, group));
   }
 
-  async store(key: string, found: Read, result: Result): Promise<SetResult> {
+  /** With `currentMs`, the process serves the result meanwhile, as current at that time. */
+  async store(key: string, found: Read, result: Result, currentMs?: number): Promise<SetResult> {
     const { loads, ops } = this.#caching;
     const { reader } = this.#keys;
     const options = {
@@ -140,16 +142,22 @@ export class LoadCall<T> implements Reading {
       ops.store(key, result.bytes!, options, found.token, graceMs),
     );
     if (!reader.isNear || found.token === undefined) return stored;
+    if (currentMs !== undefined) {
+      const miss = { key, found, result: { ...result, tags: options.tags } };
+      reader.keepUnstored(key, result, new UnstoredResult(this.#caching, this, miss, currentMs, stored));
+    }
     // Only a read returns the value's position. If it fails, the next call reads again.
     await Promise.allSettled([stored, reader.fetch(key, nearRead, this.#requestPolicy)]);
     return stored;
   }
 
   /** Whether the cluster confirms that nothing has invalidated a result that it has not stored. */
-  async confirm(key: string, { coversLateTags, token }: Read, result: Result): Promise<boolean> {
+  async confirm(key: string, found: Read, result: Result, isUnordered?: true): Promise<boolean> {
+    const { coversLateTags, token } = found;
     if (!coversLateTags || token === undefined || this.source.sharing !== undefined) return false;
     const tags = coarsenTags(result.tags, TAGS_MAX);
-    return this.#caching.ops.confirm(key, token, tags, this.#requestPolicy).catch(() => false);
+    const policy = { ...this.#requestPolicy, isUnordered };
+    return this.#caching.ops.confirm(key, token, tags, policy).catch(() => false);
   }
 
   async tokenFor(key: string, tags: readonly string[]): Promise<string | undefined> {

@@ -3,6 +3,7 @@
  * stores the results, and offers them to the callers that wait for those keys. See
  * docs/internals/caching.md#sharing-loads.
  */
+import { isWildcardTag } from '@cashe/codec/api';
 import { CasheError, type CasheErrorCode } from '../core/error.js';
 import { isLockQuotaError, type WaitLimits } from '../recipes/lock.js';
 import type { LoadCall } from './load-call.js';
@@ -68,6 +69,10 @@ export class Load {
   #lock: LoadLock | undefined;
   /** The query may have read an outdated value from memory, which no token shows. */
   #isInDoubt = false;
+  /** When the query began, on the clock of near reads, if its result is served until it is stored. */
+  #servedFromMs: number | undefined;
+  /** Whether its stores are in the background. */
+  #isBehind = false;
 
   constructor(
     loads: ClientLoads,
@@ -238,6 +243,8 @@ export class Load {
     this.#began = { tick: this.#loads.tick(), ms: time.nowMs() };
     for (const key of keys) this.#loads.wakeWaiters(key);
     this.#owner.source.sharedAs?.(this, !overlaps.includes(true));
+    const { options, source } = this.#owner;
+    if (source.servesUnstored && options.storeInBackground) this.#servedFromMs = scopes.nowMs();
     const cancel = lock && time.after(this.limitMs, () => void lock.release());
     try {
       const query = (): ReturnType<Call['query']> => this.#owner.query(keys, storable?.group);
@@ -309,11 +316,15 @@ export class Load {
 
   /** Offers the query's outcomes ahead of the stores and the lock's release, which can hang. */
   #offerBefore(ended: Promise<void>, loaded: Outcomes, bytes: number): Promise<void> {
-    const isBehind =
-      this.#owner.options.storeInBackground && this.#loads.inBackground(ended, bytes);
-    const waitsForStore = ({ options }: Call): boolean => !(isBehind && options.storeInBackground);
-    for (const [key, outcome] of loaded) this.#offer(key, { waitsForStore, ...outcome });
+    if (this.#owner.options.storeInBackground) this.#isBehind = this.#loads.inBackground(ended, bytes);
+    for (const [key, outcome] of loaded) this.#offerEarly(key, outcome);
     return ended;
+  }
+
+  #offerEarly(key: string, outcome: Outcome): void {
+    const waitsForStore = ({ options }: Call): boolean =>
+      !(this.#isBehind && options.storeInBackground);
+    this.#offer(key, { waitsForStore, ...outcome });
   }
 
   #outcomeOf(key: string, result: Result): Loaded {
@@ -348,10 +359,23 @@ export class Load {
     }
     this.#pauseRefreshes(key);
     this.#lock?.markNoValue();
-    const hasLaterCalls = this.#waitersFor(key).some(({ call }) => call.tick > this.#began.tick);
-    if (!hasLaterCalls || this.#isInDoubt || this.#outcomeOf(key, result).servesJoined) return ends;
+    if (!this.#needsConfirmation(key, result)) return ends;
     const tick = this.#loads.tick();
     return (await this.#owner.confirm(key, found, result)) ? [...ends, { tick, result }] : ends;
+  }
+
+  /** Whether calls wait that began during the query, and whose reads have not confirmed its tags. */
+  #needsConfirmation(key: string, result: Result): boolean {
+    const hasLaterCalls = this.#waitersFor(key).some(({ call }) => call.tick > this.#began.tick);
+    return hasLaterCalls && !this.#isInDoubt && !this.#outcomeOf(key, result).servesJoined;
+  }
+
+  /** Returns `#servedFromMs`, unless this client may have invalidated one of the tags since. */
+  #currentMsOf(tags: readonly string[]): number | undefined {
+    const [{ ownTags }, { tick }] = [this.#loads, this.#began];
+    if (this.#servedFromMs === undefined || !ownTags.hasAnySince(tick)) return this.#servedFromMs;
+    const isHit = tags.some(isWildcardTag) || ownTags.hasOneSince(tick, tags, undefined);
+    return isHit ? undefined : this.#servedFromMs;
   }
 
   async #set(key: string, found: Read, result: Result): Promise<Outcome[]> {
@@ -360,8 +384,14 @@ export class Load {
     if (!this.#isOutdated(key, result.tags)) {
       const tags = [...result.tags];
       for (const { call } of this.#waitersFor(key)) tags.push(...call.tagsOf(key));
+      if (this.#servedFromMs !== undefined && this.#needsConfirmation(key, result)) {
+        // The store confirms the result too, but only after a commit.
+        void owner.confirm(key, found, result).then((isCurrent) => {
+          if (isCurrent) this.#offerEarly(key, { tick, result });
+        });
+      }
       const { applied } = found.coversLateTags
-        ? await owner.store(key, found, { ...result, tags })
+        ? await owner.store(key, found, { ...result, tags }, this.#currentMsOf(tags))
         : await storeInOldCluster(owner, { key, found, result }, this.#lock);
       if (applied) this.#loads.backoff.succeeded(key);
       // The store has confirmed the result for all calls that began before it was sent.

@@ -33,6 +33,8 @@ export interface Source<T> {
    * or only the one that ran it.
    */
   readonly sharing?: 'earlier' | 'none' | undefined;
+  /** Whether the process may serve a result while it is being stored in the background. */
+  readonly servesUnstored?: boolean;
   /** The tags that are known before the query. */
   tagsOf(key: string): readonly string[];
   /** Runs the application's loader. Returns a function that encodes each key's value. */

@@ -78,7 +78,10 @@ export class Verifier {
       await sleep(time, SETTLE_MS, this.#closing.signal);
       await verification.catchUp?.();
       const policy = calls.policy({ failOpen: false }, key, optionTables.get);
-      return (await ops.read(key, nearRead, policy)).entry?.revision === hit?.entry?.revision;
+      const [{ entry }, { revision, value }] = [await ops.read(key, nearRead, policy), hit!.entry!];
+      // A result that was served before it was stored has no revision.
+      if (revision === 0) return entry !== undefined && Buffer.compare(entry.value, value) === 0;
+      return entry?.revision === revision;
     } finally {
       this.#suspects.delete(key);
     }

@@ -33,15 +33,32 @@ interface NearEntry<V> {
   readonly read: Entry<V>;
   readonly tags: readonly string[];
   bytes: number;
-  /** When its read was sent. */
-  readonly readMs: number;
+  /** When its read was sent. For an unstored value, when it was last known to be current. */
+  readMs: number;
   readonly expiryMs: number;
   readonly graceMs: number | undefined;
   /** Undefined if the source has no syncs, so that only a watch can confirm the value. */
   readonly shard: NearShard | undefined;
+  readonly unstored: Unstored | undefined;
   /** The value includes the shard's changes before this offset. */
   readonly offset: number;
   usedMs: number;
+}
+
+/**
+ * A value that this client has loaded, but not yet read back from the cluster. It has no revision
+ * or position, so its load token confirms it in place of a sync.
+ */
+export interface Unstored {
+  readonly group: number | undefined;
+  readonly tags: readonly string[];
+  readonly graceMs: number | undefined;
+  /** When its query began, or its token was last confirmed. */
+  readonly currentMs: number;
+  /** Never rejects. Returns undefined if the store has used up the token. */
+  confirm(): Promise<boolean> | undefined;
+  /** Called if the value is still in memory then. */
+  confirmed(currentMs: number): void;
 }
 
 /** A read from memory has no position, but only the entry's tags. */
@@ -114,7 +131,7 @@ export class NearStore<V> {
     const nowMs = this.#ports.scopes.nowMs();
     const { expiryMs, read, readMs, shard } = entry;
     if (nowMs >= expiryMs) return void this.#entries.remove(key);
-    const confirmedMs = shard?.confirmedMs ?? nowMs - this.#ports.watchSilentMs!();
+    const confirmedMs = shard?.confirmedMs ?? nowMs - (this.#ports.watchSilentMs?.() ?? Infinity);
     const currentMs = Math.max(readMs, confirmedMs);
     if (currentMs < sinceMs) return undefined;
     if (currentMs < loadMs) {
@@ -139,26 +156,40 @@ export class NearStore<V> {
     const entry = this.get(key, sinceMs, loadMs);
     if (entry === undefined) return undefined;
     const near = this.#entries.get(key)!;
-    return { entry, near, graceMs: near.graceMs, group: near.shard?.group, isLocal: true };
+    const group = (near.shard ?? near.unstored)?.group;
+    return { entry, near, graceMs: near.graceMs, group, isLocal: true };
   }
 
   /**
-   * Returns a function that syncs a key's shard, if the key has an entry that is not confirmed as
-   * of `sinceMs`. Its promise also resolves if the sync fails, at the deadline, and on an abort.
+   * Returns a function that confirms a key's entry, if that is not known to be current at `sinceMs`.
+   * Its promise also resolves if the request fails, at the deadline, and on an abort.
    */
   confirmer(sinceMs: number, limits: WaitLimits): (key: string) => Promise<void> | undefined {
     const { time } = this.#ports;
     const waits = new Map<NearShard, Promise<void>>();
-    return (key) => {
-      const { readMs = 0, shard } = this.#entries.get(key) ?? {};
-      if (shard === undefined || Math.max(readMs, shard.confirmedMs) >= sinceMs) return undefined;
+    const limited = (work: Promise<void>): Promise<void> => {
       const leftMs = Math.ceil(limits.deadlineMs - time.nowMs());
-      const wait =
-        waits.get(shard) ??
-        sleep(time, leftMs, limits.signal, (end) => void shard.sync(sinceMs).then(end));
+      return sleep(time, leftMs, limits.signal, (end) => void work.then(end));
+    };
+    return (key) => {
+      const entry = this.#entries.get(key);
+      const asked = entry?.unstored && this.#confirmUnstored(entry, entry.unstored);
+      if (asked !== undefined) return limited(asked);
+      const { readMs = 0, shard } = entry ?? {};
+      if (shard === undefined || Math.max(readMs, shard.confirmedMs) >= sinceMs) return undefined;
+      const wait = waits.get(shard) ?? limited(shard.sync(sinceMs));
       waits.set(shard, wait);
       return wait;
     };
+  }
+
+  #confirmUnstored(entry: NearEntry<V>, unstored: Unstored): Promise<void> | undefined {
+    const sentMs = this.#ports.scopes.nowMs();
+    return unstored.confirm()?.then((isCurrent) => {
+      if (!isCurrent || this.#entries.get(entry.key) !== entry) return;
+      entry.readMs = Math.max(entry.readMs, sentMs);
+      unstored.confirmed(entry.readMs);
+    });
   }
 
   /** Starts a sync of each shard that is not confirmed as of `sinceMs`. */
@@ -221,7 +252,8 @@ export class NearStore<V> {
   }
 
   #keep(key: string, { entry, graceMs, near }: Lookup<V>, readMs: number, reading: Reading): void {
-    if (this.#isClosed || (this.#entries.get(key)?.readMs ?? -Infinity) > readMs) return;
+    const known = this.#entries.get(key);
+    if (this.#isClosed || (known && !known.unstored && known.readMs > readMs)) return;
     this.#entries.remove(key);
     if (entry === undefined || entry.revision < reading.revisionMin) return;
     if (near === undefined && this.#ports.watchSilentMs === undefined) return;
@@ -235,24 +267,43 @@ export class NearStore<V> {
     // The mark may be from another epoch, and would last as long as the key's reads overlap.
     if (offset < reading.offsetMin) return void this.#reading.delete(key);
     if (offset < (shard?.offsetMin ?? 0)) return;
-    let bytes = 2 * key.length + ENTRY_BYTES;
-    for (const tag of near?.tags ?? []) bytes += 2 * tag.length + TAG_BYTES;
-    const expiryMs = readMs + (entry.ttlMs ?? Number.POSITIVE_INFINITY);
-    const usedMs = readMs;
-    const kept = {
+    this.#add({
       key,
       read: entry,
       tags,
-      bytes,
+      bytes: overheadOf(key, near?.tags ?? []),
       readMs,
-      expiryMs,
+      expiryMs: readMs + (entry.ttlMs ?? Number.POSITIVE_INFINITY),
       graceMs,
       shard,
+      unstored: undefined,
       offset,
-      usedMs,
-    };
-    kept.bytes += this.#ports.sizeOf(entry.value, (more) => this.#entries.grow(kept, more));
-    this.#entries.add(kept);
+      usedMs: readMs,
+    });
+  }
+
+  /** Call it after submitting the store, which drops the key's entry and its reads in flight. */
+  keepUnstored(key: string, value: V, ttlMs: number | undefined, unstored: Unstored): void {
+    if (this.#isClosed) return;
+    const { currentMs, graceMs, tags } = unstored;
+    this.#add({
+      key,
+      read: { value, revision: 0, version: 0, ttlMs },
+      tags,
+      bytes: overheadOf(key, tags),
+      readMs: currentMs,
+      expiryMs: this.#ports.scopes.nowMs() + (ttlMs ?? Number.POSITIVE_INFINITY),
+      graceMs,
+      shard: undefined,
+      unstored,
+      offset: 0,
+      usedMs: currentMs,
+    });
+  }
+
+  #add(entry: NearEntry<V>): void {
+    entry.bytes += this.#ports.sizeOf(entry.read.value, (more) => this.#entries.grow(entry, more));
+    this.#entries.add(entry);
   }
 
   #apply(shard: NearShard, { isTag, name, offset }: NearChange): void {
@@ -323,4 +374,10 @@ export class NearStore<V> {
     this.#shards.clear();
     this.written('prefix', '');
   }
+}
+
+function overheadOf(key: string, tags: readonly string[]): number {
+  let bytes = 2 * key.length + ENTRY_BYTES;
+  for (const tag of tags) bytes += 2 * tag.length + TAG_BYTES;
+  return bytes;
 }
