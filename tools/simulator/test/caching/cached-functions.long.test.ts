@@ -33,7 +33,7 @@ function run(seed: number, { faults, fixed, ttlsMs, updateShare }: Plan): Promis
     let [isOpen, running] = [true, 0];
     const start = async (): Promise<void> => {
       running += 1;
-      const call = random.chance(updateShare) ? site.update() : site.request();
+      const call = random.chance(updateShare) ? site.update() : site.request(updateShare > 0);
       await call.catch((error) => site.violations.push(String(error)));
       running -= 1;
     };

@@ -41,6 +41,8 @@ interface Floor {
   readonly atMs: number;
   readonly version: number;
   readonly cause: string;
+  /** This server must see it at once, whatever its scope or bound. */
+  readonly writer: number;
 }
 
 export class Site {
@@ -126,13 +128,17 @@ export class Site {
     return { facts, expiryMs: Math.min(...expiries) + STORE_MS, computedMs: this.#nowMs };
   }
 
-  /** Calls one function, or two in a scope. */
-  request(): Promise<void> {
+  /** Calls one function, or two in a scope, which may have an update between them. */
+  request(updates: boolean): Promise<void> {
     const random = this.#random;
     const [server, beganMs] = [random.below(this.#servers.length), this.#nowMs];
     const read = () => this.#read(server, [random.pick(LEVELS), random.pick(IDS)], beganMs);
     if (random.chance(0.7)) return read();
-    return this.#servers[server]!.instance.cashe.scope(() => read().then(read));
+    return this.#servers[server]!.instance.cashe.scope(async () => {
+      await read();
+      if (updates && random.chance(0.05)) await this.update(server);
+      await read();
+    });
   }
 
   async #readAll(server: number): Promise<void> {
@@ -155,10 +161,13 @@ export class Site {
 
   async #read(server: number, [level, id]: Place, beganMs: number): Promise<void> {
     const { boundedLevel, functions, instance, release } = this.#servers[server]!;
+    const callMs = this.#nowMs;
     const result = await functions[level]!(id);
     const sinceMs = beganMs - (level === boundedLevel ? MAX_STALE_MS : 0);
     const call = `${instance.name} called level${level}(${id}) from ${beganMs} to ${this.#nowMs}`;
-    const problems = this.#outdatedIn(result, sinceMs);
+    const problems = this.#outdatedIn(result, ({ atMs, writer }) =>
+      writer === server ? atMs <= callMs : atMs < sinceMs,
+    );
     if (result.release !== release) problems.push(`a result of ${result.release}`);
     // A call that shares a running load gets the inner results that the load has read.
     const isHit = result.computedMs + STORE_MS < beganMs;
@@ -171,11 +180,11 @@ export class Site {
     if (isHit && this.#recipes[level]![id]!.unreadTags.length > 0) this.counts.coarseHits += 1;
   }
 
-  #outdatedIn({ facts }: Result, sinceMs: number): string[] {
+  #outdatedIn({ facts }: Result, isKnown: (floor: Floor) => boolean): string[] {
     return Object.entries(facts).flatMap(([fact, version]) => {
       const floor = this.#floors
         .get(fact)
-        ?.find((one) => one.atMs < sinceMs && one.version > version);
+        ?.find((one) => isKnown(one) && one.version > version);
       return floor ? [`${fact} from before ${floor.cause} at ${floor.atMs}`] : [];
     });
   }
@@ -198,7 +207,7 @@ export class Site {
     const cause = `${way} by ${instance.name}, sent at ${this.#nowMs} and acknowledged`;
     await invalidate();
     for (const [fact, version] of changes) {
-      const floor = { atMs: this.#nowMs, version, cause };
+      const floor = { atMs: this.#nowMs, version, cause, writer: server };
       this.#floors.set(fact, [...(this.#floors.get(fact) ?? []), floor]);
     }
     this.counts.updates += 1;
