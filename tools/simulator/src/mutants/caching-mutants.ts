@@ -143,6 +143,20 @@ export const cachingMutants: readonly Mutant[] = [
     put: ';',
   },
   {
+    name: 'unstored-result-unconfirmed',
+    breaks: 'a process serves its own result although its token is void',
+    test: 'from another process',
+    find: 'if (!isCurrent || this.#entries.get(entry.key) !== entry) return;',
+    put: '',
+  },
+  {
+    name: 'unstored-result-ignores-wildcard',
+    breaks: 'a scope is served a result whose wildcard tag it has invalidated during the run',
+    test: 'from its own scope, during its run or after it',
+    find: 'tags.some(isWildcardTag) || ',
+    put: '',
+  },
+  {
     name: 'batch-loader-keeps-bound',
     breaks: 'a shared query reads within a bound if its first key has no token',
     test: 'stores nothing that it has built within a bound',
