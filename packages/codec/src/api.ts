@@ -7,6 +7,7 @@ export {
   type CacheRead,
   cacheGet,
   groupOfToken,
+  loadedSet,
   HIDDEN_TAG,
   NEAR_PREFIXES_MAX,
   NEAR_USED_KEYS_MAX,

@@ -156,7 +156,7 @@ export class LoadCall<T> implements Reading {
     const { coversLateTags, token } = found;
     if (!coversLateTags || token === undefined || this.source.sharing !== undefined) return false;
     const tags = coarsenTags(result.tags, TAGS_MAX);
-    const policy = { ...this.#requestPolicy, isUnordered };
+    const policy = { isUnordered, ...this.#requestPolicy };
     return this.#caching.ops.confirm(key, token, tags, policy).catch(() => false);
   }
 

@@ -6,6 +6,7 @@ import {
   decodeNearState,
   exceedsOldTagLimits,
   groupOfToken,
+  loadedSet,
   type NearState,
   type NearSync,
   nearSync,
@@ -135,9 +136,8 @@ export class CacheOps {
   ): Promise<SetResult> {
     const makeOp = (checked: SetOptions): Op => {
       const plain = withWriteOptions(setOp({ key, value }, checked), checked);
-      const op =
-        graceMs === undefined ? plain : tagged(plain, withStalePeriod(plain.tags, graceMs));
-      return token === undefined ? op : { ...op, loadToken: token };
+      const tags = graceMs === undefined ? plain.tags : withStalePeriod(plain.tags, graceMs);
+      return token === undefined ? tagged(plain, tags) : loadedSet(plain, tags, token);
     };
     const { set } = conversions.bytes;
     if (token === undefined || this.#calls.hasRoom(value.length + 3 * key.length + OP_BYTES)) {

@@ -53,6 +53,29 @@ export function groupOfToken(token: string): number {
   return Number.parseInt(token, 10);
 }
 
+/**
+ * Returns a copy of the `set` with these tags and a load token. On Node.js 20, a spread that adds a
+ * field gives each op a shape of its own, which slows every function that handles ops.
+ */
+export function loadedSet(op: Op, tags: readonly string[], loadToken: string): Op {
+  return {
+    kind: op.kind,
+    key: op.key,
+    value: op.value,
+    ttlMs: op.ttlMs,
+    keepTtl: op.keepTtl,
+    noTtl: op.noTtl,
+    ifAbsent: op.ifAbsent,
+    ifPresent: op.ifPresent,
+    ifRevision: op.ifRevision,
+    returnPrevious: op.returnPrevious,
+    clearing: op.clearing,
+    lock: op.lock,
+    tags,
+    loadToken,
+  };
+}
+
 /** `routingKey` selects the shard, and is not read. */
 export function nearSync(routingKey: string, sync: NearSync): Op {
   const read = { load: false, tags: [], staleWithinMs: 0, near: true, sync };

@@ -115,7 +115,9 @@ export class CacheReads {
     const query = queryOf(op);
     if (query === undefined) return malformed;
     if (query.sync !== undefined) {
-      return { ...missedRead, near: encodeNearState(this.#changesFor(query.sync, origin)) };
+      const synced = extensible(missedRead);
+      synced.near = encodeNearState(this.#changesFor(query.sync, origin));
+      return synced;
     }
     if (!query.confirm) return this.#completeGet(op, query, result, origin);
     const isValid = this.loads.accepts(query.confirm, keyOf(op), query.tags);
@@ -127,21 +129,23 @@ export class CacheReads {
     const stored = plain.found && (isExact || query.near) ? this.#lookup(op) : undefined;
     const storedTags = tagsOf(stored);
     const stalePeriodMs = isExact ? periodOf(stored, storedTags, query) : undefined;
-    let result = stalePeriodMs === undefined ? plain : { ...plain, stalePeriodMs };
+    const result = extensible(plain);
+    result.stalePeriodMs = stalePeriodMs;
     const isFresh =
       plain.found && (plain.ttlMs ?? Infinity) > (stalePeriodMs ?? query.staleWithinMs);
     if (query.load && !isFresh && this.#ports.hasFormat(FeatureFormat.loadTokens)) {
       const client = `${origin.principal} ${origin.address}`;
-      const loadToken = this.loads.issue(keyOf(op), query.tags, client, this.#ports.nowMs());
-      if (!isExact) return { ...result, loadToken };
-      result = { ...result, loadToken, exactToken: this.loads.latest() };
+      result.loadToken = this.loads.issue(keyOf(op), query.tags, client, this.#ports.nowMs());
+      if (!isExact) return result;
+      result.exactToken = this.loads.latest();
     }
     if (!query.near || !result.found) return result;
     const reader = this.#shard.access.authorizer(origin);
     const tags = withoutStalePeriod(storedTags).map((tag) =>
       reader?.allows('read', binaryOfText(tag)) === false ? HIDDEN_TAG : tag,
     );
-    return { ...result, near: encodeNearState({ ...this.#head(origin), tags }) };
+    result.near = encodeNearState({ ...this.#head(origin), tags });
+    return result;
   }
 
   /** An older node that forwards the result would drop the fields that it does not know. */
@@ -220,6 +224,23 @@ export class CacheReads {
 /** Whether this is the result of `CacheRead.confirm`, which is neither a hit nor a miss. */
 export function isConfirmation({ exactToken, loadToken }: ReadResult): boolean {
   return exactToken !== undefined && loadToken === undefined;
+}
+
+/** Node.js 20 gives each result a shape of its own if a spread adds the fields, which is slow. */
+function extensible(plain: ReadResult): { -readonly [Name in keyof ReadResult]: ReadResult[Name] } {
+  return {
+    found: plain.found,
+    value: plain.value,
+    revision: plain.revision,
+    version: plain.version,
+    ttlMs: plain.ttlMs,
+    code: plain.code,
+    message: plain.message,
+    loadToken: undefined,
+    near: undefined,
+    exactToken: undefined,
+    stalePeriodMs: undefined,
+  };
 }
 
 function tagsOf(stored: Stored): readonly string[] {
