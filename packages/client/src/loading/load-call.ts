@@ -144,7 +144,11 @@ export class LoadCall<T> implements Reading {
     if (!reader.isNear || found.token === undefined) return stored;
     if (currentMs !== undefined) {
       const miss = { key, found, result: { ...result, tags: options.tags } };
-      reader.keepUnstored(key, result, new UnstoredResult(this.#caching, this, miss, currentMs, stored));
+      reader.keepUnstored(
+        key,
+        result,
+        new UnstoredResult(this.#caching, this, miss, currentMs, stored),
+      );
     }
     // Only a read returns the value's position. If it fails, the next call reads again.
     await Promise.allSettled([stored, reader.fetch(key, nearRead, this.#requestPolicy)]);

@@ -316,7 +316,8 @@ export class Load {
 
   /** Offers the query's outcomes ahead of the stores and the lock's release, which can hang. */
   #offerBefore(ended: Promise<void>, loaded: Outcomes, bytes: number): Promise<void> {
-    if (this.#owner.options.storeInBackground) this.#isBehind = this.#loads.inBackground(ended, bytes);
+    if (this.#owner.options.storeInBackground)
+      this.#isBehind = this.#loads.inBackground(ended, bytes);
     for (const [key, outcome] of loaded) this.#offerEarly(key, outcome);
     return ended;
   }

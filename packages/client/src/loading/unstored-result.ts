@@ -65,7 +65,9 @@ export class UnstoredResult implements Unstored {
     const { loads, scopes } = this.#caching;
     const ttlMs = result.ttlMs && Math.floor(result.ttlMs - (scopes.nowMs() - this.#sentMs));
     if (typeof ttlMs === 'number' && ttlMs <= result.graceMs) return;
-    const stored = this.#owner.store(key, found, { ...result, ttlMs }, currentMs).catch(() => false);
+    const stored = this.#owner
+      .store(key, found, { ...result, ttlMs }, currentMs)
+      .catch(() => false);
     loads.inBackground(stored, result.bytes!.length);
   }
 }

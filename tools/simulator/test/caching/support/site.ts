@@ -182,9 +182,7 @@ export class Site {
 
   #outdatedIn({ facts }: Result, isKnown: (floor: Floor) => boolean): string[] {
     return Object.entries(facts).flatMap(([fact, version]) => {
-      const floor = this.#floors
-        .get(fact)
-        ?.find((one) => isKnown(one) && one.version > version);
+      const floor = this.#floors.get(fact)?.find((one) => isKnown(one) && one.version > version);
       return floor ? [`${fact} from before ${floor.cause} at ${floor.atMs}`] : [];
     });
   }
