@@ -215,6 +215,10 @@ describe('on a control plane', () => {
   slow('keeps the certificates across an upgrade, and adds a new client', async () => {
     const before = await secrets();
     expect(Object.keys(before)).toHaveLength(12);
+    // The name that the manual tells gRPC clients to check.
+    for (const node of ['cashe-node-0', 'cashe-node-8']) {
+      expect(new X509Certificate(pemOf(before[node])).checkHost('localhost')).toBe('localhost');
+    }
     await helm('upgrade --reuse-values', 'replicas=4', 'tls.clients={app,web}');
     const { 'cashe-client-web': added, ...kept } = await secrets();
     expect(kept).toEqual(before);

@@ -77,6 +77,33 @@ it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
   },
 );
 
+it('gives all nodes the names that a gRPC client may check, also a node that is added', async () => {
+  expect(await init('a=a.example b=10.0.0.2')).not.toContain('share no name');
+  await cashe('cert renew --add-host=lb.example');
+  await init('c=c.example');
+  const hosts = ['localhost', 'a.example', 'lb.example'].map((name) => `hostname ${name}`);
+  for (const id of ['a', 'b', 'c']) {
+    for (const name of [...hosts, 'ip 10.0.0.2']) verify(`hosts/${id}/node`, `-verify_${name}`);
+  }
+});
+
+it('says how to give a shared name to certificates that have none', async () => {
+  await cashe('cert create-ca');
+  for (const id of ['a', 'b']) await cashe(`cert issue node/${id}`);
+  const [, command] = /share no name.*run: cashe (.*)/.exec(await init('a b')) ?? [];
+  await cashe(command);
+  for (const id of ['a', 'b']) verify(`hosts/${id}/node`, '-verify_hostname localhost');
+  expect(await init('')).not.toContain('share no name');
+});
+
+it("adds no name that the constraints of the operator's CA forbid", async () => {
+  sh(`mkdir cluster; openssl req -x509 -newkey ed25519 -nodes -days 999 -subj /CN=Own \
+    -addext keyUsage=critical,keyCertSign -addext 'nameConstraints=critical,permitted;DNS:.example' \
+    -keyout cluster/ca.key -out cluster/ca.crt`);
+  await init('a.example b.example');
+  verify('hosts/b.example/node', '-verify_hostname a.example');
+});
+
 it('says so if the CA ends before the certificates that init issues', async () => {
   expect(await init('a')).not.toContain('Warning');
   expect(await init('b --days=3650')).toContain('expire with their CA');

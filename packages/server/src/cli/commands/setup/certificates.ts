@@ -49,10 +49,29 @@ export function issuedIn(directory: string): Issued[] {
     const [certificate] = file.endsWith('.crt') ? readCertificates(file) : [];
     const identity = identityOfNames(certificate?.subjectAltName);
     if (certificate === undefined || identity === undefined) return [];
-    const names = certificate.subjectAltName?.split(', ') ?? [];
-    const hosts = names.flatMap((name) => /^(?:DNS|IP Address):(.*)/.exec(name)?.[1] ?? []);
-    return { principal: principalName(identity), hosts, file, certificate };
+    return { principal: principalName(identity), hosts: hostsOf(certificate), file, certificate };
   });
+}
+
+/**
+ * The names that all nodes' certificates have, or undefined if none is issued yet. A gRPC client
+ * checks one name for all its addresses, so it needs such a name to fail over.
+ */
+export function sharedNames(nodes: readonly Wanted[]): string[] | undefined {
+  const [first, ...others] = nodes.flatMap(({ file }) => {
+    try {
+      return [hostsOf(readCertificates(file)[0]!)];
+    } catch {
+      // The file is missing, or a placeholder that the operator replaces on the host.
+      return [];
+    }
+  });
+  return first?.filter((name) => others.every((names) => names.includes(name)));
+}
+
+function hostsOf({ subjectAltName }: X509Certificate): string[] {
+  const names = subjectAltName?.split(', ') ?? [];
+  return names.flatMap((name) => /^(?:DNS|IP Address):(.*)/.exec(name)?.[1] ?? []);
 }
 
 /** Returns a line for the user if the CA's end shortens new certificates, and otherwise ''. */

@@ -7,7 +7,13 @@ import { join } from 'node:path';
 import { parseConfig, readConfigText } from '../../../config/index.js';
 import { newToken } from '../../../operator.js';
 import { Authority } from './authority.js';
-import { lifetimeWarning, wantedIn, writeCertificate } from './certificates.js';
+import {
+  lifetimeWarning,
+  sharedNames,
+  type Wanted,
+  wantedIn,
+  writeCertificate,
+} from './certificates.js';
 import { type Host, hostNamed, hostWarnings, namedHosts, planHosts } from './hosts.js';
 import {
   ADMIN,
@@ -28,10 +34,13 @@ import {
   readText,
   replaceFile,
 } from './setup-files.js';
+import { hasNameConstraints } from './x509.js';
 
 /** What `cashe cert` or the operator may put into the directory before the first run. */
 const PREPARED_NAME = /^(ca\..+|cashe\.yaml|backup\.token|admin|client|hosts|retired)$/;
 const STICKY_BIT = 0o1000;
+/** Also in the certificates of `gen.sh` and the Helm chart, so one client setup fits them all. */
+const SHARED_NAME = 'localhost';
 
 interface Plan {
   readonly hosts: readonly Host[];
@@ -50,8 +59,10 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   if (!authority.exists) await authority.create();
   let warning = plan.warnings.map((line) => `${line}\n`).join('') + makePrivate(flags.dir);
   const nodes = hosts.map(({ id, name }) => wantedIn(flags.dir, `node/${id}`, [name]));
+  // One name outside a CA's constraints would make a whole certificate invalid.
+  const sharedName = authority.trusted().some(hasNameConstraints) ? hosts[0]!.name : SHARED_NAME;
   let shortened = '';
-  for (const wanted of [...nodes, wantedIn(flags.dir, ADMIN, [])]) {
+  for (const wanted of [...withSharedNames(nodes, sharedName), wantedIn(flags.dir, ADMIN, [])]) {
     if (existsSync(wanted.file)) continue;
     if (!existsSync(at('ca.key'))) {
       const problem = `${wanted.file} is missing, and so is ca.key to issue it`;
@@ -64,6 +75,11 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
     await writeCertificate(wanted, flags.days, signer);
     shortened = lifetimeWarning(flags.days, signer);
   }
+  if (sharedNames(nodes)?.length === 0) {
+    warning +=
+      "Note: the nodes' certificates share no name, which plain gRPC clients need to fail over. " +
+      `To add one, run: cashe cert renew --add-host=${sharedName} --dir=${shellWord(flags.dir)}\n`;
+  }
   if (backupToken && !existsSync(at('backup.token')))
     createFile(at('backup.token'), `${backupToken}\n`);
   if (!existsSync(at('cashe.yaml'))) createFile(at('cashe.yaml'), config);
@@ -74,6 +90,12 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   replaceFile(at('prometheus/alerts.yaml'), readText(packaged('deploy/alerts.yaml')), PUBLIC_MODE);
   authority.distribute();
   return summaryOf(plan, flags.dir) + warning + shortened;
+}
+
+/** The first certificates name all hosts, and later ones get the names that the others share. */
+function withSharedNames(nodes: readonly Wanted[], added: string): Wanted[] {
+  const shared = [...(sharedNames(nodes) ?? nodes.flatMap(({ hosts }) => hosts)), added];
+  return nodes.map((node) => ({ ...node, hosts: [...new Set([...node.hosts, ...shared])] }));
 }
 
 /**

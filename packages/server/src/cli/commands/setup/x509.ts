@@ -9,6 +9,7 @@ export const DAY_MS = 86_400_000;
 const CA_DAYS = 3_650;
 /** A certificate is valid from an hour ago, in case another machine's clock is behind. */
 const BACKDATE_MS = 3_600_000;
+const NAME_CONSTRAINTS_OID = '2.5.29.30';
 
 interface Algorithm {
   readonly name: string;
@@ -71,6 +72,11 @@ export function newCertificate(
     ]),
   ];
   return create(name, notAfterMs, extensions, signer);
+}
+
+/** Whether the CA may sign only certain names. */
+export function hasNameConstraints(ca: X509Certificate): boolean {
+  return new x509.X509Certificate(ca.toString()).getExtension(NAME_CONSTRAINTS_OID) !== null;
 }
 
 /** The library misreads an IPv6 address that ends in dotted form. A URL has it in hexadecimal. */
