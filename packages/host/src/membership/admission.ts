@@ -149,6 +149,8 @@ export class Admission {
       return rejection(Code.INVALID_ARGUMENT, message);
     }
     if (same?.leaving === true) {
+      // The node has learned of its removal, whose last step is to delete this record.
+      if (call.rejoin) return rejection(Code.BUSY, `node ${same.nodeId} is still leaving: retry`);
       const remedy = 'wait until it has been removed, then start it with --rejoin';
       const message = `node ${same.nodeId} is leaving: ${remedy}`;
       return rejection(Code.INVALID_ARGUMENT, message);

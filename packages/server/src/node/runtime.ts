@@ -16,6 +16,11 @@ export class NodeRuntime implements RunningNode {
   readonly id: string;
   readonly closed: Promise<ExitReason>;
   isLeaving = false;
+  /**
+   * Whether a removal would be one that began before this start. That holds until the leader has
+   * confirmed the membership, or the node is asked to stop or leave.
+   */
+  isRemovalInherited: boolean;
   readonly started: Promise<void>;
   readonly ready: Promise<void>;
   readonly #node: NodeServices;
@@ -25,8 +30,9 @@ export class NodeRuntime implements RunningNode {
   #resolveReady: () => void = () => undefined;
   #ending: Promise<void> | undefined;
 
-  private constructor(node: NodeServices, config: HostConfig) {
+  private constructor(node: NodeServices, config: HostConfig, wasMember: boolean) {
     this.id = node.options.id;
+    this.isRemovalInherited = wasMember;
     this.#node = node;
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
@@ -42,6 +48,9 @@ export class NodeRuntime implements RunningNode {
       closed: this.closed,
       onStarted: this.#resolveStarted,
       onServing: this.#resolveReady,
+      onStaying: () => {
+        this.isRemovalInherited = false;
+      },
       onRemoved: () => void this.#end('removed'),
       fail: (error) => this.#fail(error),
     });
@@ -59,7 +68,7 @@ export class NodeRuntime implements RunningNode {
       node = new NodeServices(options, log, tuning, { storage, material });
       await node.bind();
       await node.bindRedis(tuning.redis);
-      const runtime = new NodeRuntime(node, config);
+      const runtime = new NodeRuntime(node, config, admission !== undefined);
       void runtime.#startup.enter(admission);
       return runtime;
     } catch (error) {
@@ -97,6 +106,7 @@ export class NodeRuntime implements RunningNode {
   }
 
   async stop(): Promise<void> {
+    this.isRemovalInherited = false;
     if (
       this.#node.options.leaveOnExit &&
       this.#node.state.cluster !== undefined &&
@@ -116,6 +126,7 @@ export class NodeRuntime implements RunningNode {
 
   async leave(): Promise<void> {
     const relay: Relay = (...args) => this.#node.transport.relay(...args);
+    this.isRemovalInherited = false;
     this.isLeaving = true;
     try {
       await leaveCluster(this.#node.calls, this.id, this.closed, () =>

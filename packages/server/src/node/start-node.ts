@@ -3,6 +3,7 @@
 import type { Logger } from '@cashe/host';
 import type { NodeOptions, RunningNode } from '../config/options.js';
 import { createLogger } from '../telemetry/log.js';
+import { RejoiningNode } from './rejoining-node.js';
 import { NodeRuntime } from './runtime.js';
 import type { NodeTuning } from './wiring/tuning.js';
 
@@ -17,5 +18,6 @@ export async function startNode(
   tuning?: NodeTuning,
 ): Promise<RunningNode> {
   const log = logger ?? createLogger({ ...options.log, nodeId: options.id });
-  return NodeRuntime.start(options, log, tuning ?? {});
+  const start = (): Promise<NodeRuntime> => NodeRuntime.start(options, log, tuning ?? {});
+  return options.rejoin ? new RejoiningNode(await start(), start, log) : start();
 }

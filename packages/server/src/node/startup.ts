@@ -25,6 +25,7 @@ import {
   notifyFormerMembers,
   secondClusterText,
 } from './bootstrap/former-members.js';
+import { queryLeader } from './bootstrap/leader-query.js';
 import { contactAt, memberAt } from './bootstrap/member-client.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
@@ -42,6 +43,8 @@ interface Lifecycle {
   readonly closed: Promise<unknown>;
   readonly onStarted: () => void;
   readonly onServing: () => void;
+  /** Called with `--rejoin`, once the leader has confirmed that this member is not leaving. */
+  readonly onStaying: () => void;
   readonly onRemoved: () => void;
   readonly fail: (error: Error) => void;
 }
@@ -189,6 +192,7 @@ export class Startup {
       warnOfSmallHeap(log, cluster.settings().bytesMax, getHeapStatistics().heap_size_limit);
     void this.#life.ready.then(checkHeap, () => undefined);
     checkSettings(calls, options, this.#pausing, log, this.#node.suggestion());
+    if (options.rejoin) this.#watchStaying();
     cluster.start();
     activity.start();
     keepRecordCurrent(calls, addresses, log, this.#pausing, cluster);
@@ -259,6 +263,17 @@ export class Startup {
       this.#state.waitingFor = serving ? '' : 'a leader';
       if (serving) this.#life.onServing();
       this.#node.log.info(serving ? 'serving' : 'not serving: timed out waiting for a leader');
+    });
+  }
+
+  #watchStaying(): void {
+    const { addresses, calls, log } = this.#node;
+    queryLeader(calls, addresses.nodeId, { kind: 'listMembers' }, this.#pausing, (response) => {
+      const members = response.result === 'members' ? response.members : [];
+      const own = members.find(({ nodeUid }) => nodeUid === addresses.nodeUid);
+      if (own?.leaving !== false) return;
+      this.#life.onStaying();
+      log.info('membership confirmed by the leader');
     });
   }
 
