@@ -8,6 +8,7 @@ const optional = {
   ClusterServer: ['cancelReshard'],
   EntryHeader: ['span', 'premises'],
   EntryPayload: ['part'],
+  FoundResponse: ['settingHashes'],
   GroupStatus: ['voterMatchIndexes'],
   OpOutcome: ['omitted'],
   Samples: ['clients', 'prefixes', 'longCommands'],

@@ -284,7 +284,9 @@ const peerMessages = {
     GroupNotice: { fields: { state: view } },
     // The genesis record stays encoded, so that the fields of a newer release are not dropped.
     FoundRequest: { fields: { genesis: { ...view, decode: 'ownCopy' } } },
-    FoundResponse: { fields: { genesis: { ...view, decode: 'ownCopy' } } },
+    FoundResponse: {
+      fields: { genesis: { ...view, decode: 'ownCopy' }, settingHashes: omittedIfZero },
+    },
   },
 };
 

@@ -37,13 +37,16 @@ describe('initial members', () => {
     const other = hand.founders('other.json', founders, { capacity: 501 });
     const wrong = hand.start('n1', other);
     await waitsFor('n1', 'configuration differs');
-    expect(await waitsFor('n0', 'configuration differs')).toContain('initial member n1');
+    expect(await waitsFor('n0', 'configuration differs')).toContain(
+      'initial member n1 to be started with the same cache.capacity as this node',
+    );
     expect(await wrong.stop()).toEqual({ code: 0, signal: null });
   });
 
-  it('form one cluster once all use the same file, in any start order', async () => {
+  it('form one cluster once their files differ only in order, in any start order', async () => {
     await nodes.get('n0')?.kill();
-    nodes.set('n1', hand.start('n1', file));
+    const reordered = hand.founders('reordered.json', founders.toReversed(), { capacity: 500 });
+    nodes.set('n1', hand.start('n1', reordered));
     nodes.set('n0', hand.start('n0', file));
     await Promise.all([...nodes.values()].map((node) => node.serves()));
     const all = await Promise.all(founders.map((id) => hand.status(id)));

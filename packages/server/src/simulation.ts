@@ -16,7 +16,8 @@ export {
   type Pausing,
 } from './node/bootstrap/admission.js';
 export { type AdmissionPorts, admit, existingAdmission } from './node/bootstrap/admit.js';
-export { BootstrapResponder, foundersHash } from './node/bootstrap/bootstrap.js';
+export { BootstrapResponder } from './node/bootstrap/bootstrap.js';
+export { foundersHash } from './node/bootstrap/configuration-hashes.js';
 export { JoinRejectedError, type MemberClient } from './node/bootstrap/join.js';
 export { type Genesis, newGenesisRecord, readGenesis } from './node/bootstrap/records.js';
 export { keepRecordCurrent } from './node/membership.js';

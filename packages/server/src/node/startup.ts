@@ -17,7 +17,8 @@ import {
   type Pausing,
 } from './bootstrap/admission.js';
 import { admit } from './bootstrap/admit.js';
-import { BootstrapResponder, foundersHash } from './bootstrap/bootstrap.js';
+import { BootstrapResponder } from './bootstrap/bootstrap.js';
+import { foundersHash } from './bootstrap/configuration-hashes.js';
 import {
   isNewCluster,
   isRecovered,

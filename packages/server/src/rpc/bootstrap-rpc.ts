@@ -49,6 +49,8 @@ export interface BootstrapResponse {
   readonly zone: string;
   /** Releases before 0.6.0 do not report it. */
   readonly formatVersionMax?: number | undefined;
+  /** Reported during the bootstrap, from 0.11.0 on. */
+  readonly settingHashes?: readonly string[] | undefined;
 }
 
 /** Handles bootstrap requests, both before and after the node belongs to a cluster. */

@@ -1,12 +1,10 @@
 /**
  * Cluster bootstrap. The initial members listed in the configuration poll each other. Once all are
- * running with empty data directories, the first in the list creates and distributes the genesis
+ * running with empty data directories, one of them creates and distributes the genesis
  * record (the cluster's id, initial members and settings). A node whose uid (the random id of its
  * data directory) is in the record adopts it, no matter how late it arrives. Any other node joins
  * as a new member. See docs/internals/membership.md.
  */
-import { createHash } from 'node:crypto';
-import { type Settings, settingNames, settingRules, settingsInUse } from '@cashe/codec';
 import { memoryBudgetError, type Room } from '@cashe/host';
 import type { Founder } from '../../config/options.js';
 import type {
@@ -17,6 +15,12 @@ import type {
   RecoveryNotice,
 } from '../../rpc/index.js';
 import { type Admission, type AdmissionContext, AdmissionError, pause } from './admission.js';
+import {
+  differingSettings,
+  foundersHash,
+  RELEASE_050_FORMAT,
+  settingHashes,
+} from './configuration-hashes.js';
 import {
   type DiscoveredMember,
   fittingTerms,
@@ -34,11 +38,6 @@ const ROUND_MS = 200;
  * it a flood of requests would cause a flood of polls.
  */
 const ROUND_MS_MIN = 20;
-/**
- * The log format of release 0.5.0. A member that reports no format runs that release, because the
- * configuration hash of an earlier one never matches.
- */
-const RELEASE_050_FORMAT = 18;
 
 type BootstrapResult =
   | { readonly kind: 'bootstrapped'; readonly admission: Admission }
@@ -55,32 +54,6 @@ interface BootstrapOptions {
   send(address: string, request: FoundRequest, timeoutMs: number): Promise<BootstrapResponse>;
 }
 
-/** A hash of the bootstrap configuration, on which all initial members must agree. */
-export function foundersHash(founders: readonly Founder[], terms: GenesisTerms): string {
-  const list = founders.map(({ id, client, raft }) => [id, client, raft]);
-  const { roles, bindings, tokens } = terms.access;
-  // Omit a group count of 1, so that the hash matches releases that predate sharding.
-  const groups = terms.groupCount === 1 ? [] : [terms.groupCount];
-  const text = JSON.stringify([
-    list,
-    hashedSettings(terms.settings),
-    roles,
-    bindings,
-    tokens,
-    ...groups,
-  ]);
-  return createHash('sha256').update(text).digest('hex').slice(0, 16);
-}
-
-/** Omits the settings added after 0.5.0 while they are unused, so that its hash matches. */
-function hashedSettings(settings: Settings): Partial<Settings> {
-  const inUse = settingsInUse(settings);
-  const names = settingNames.filter(
-    (name) => (settingRules[name].format ?? 1) <= RELEASE_050_FORMAT || inUse.includes(name),
-  );
-  return Object.fromEntries(names.map((name) => [name, settings[name]]));
-}
-
 /** The fields that an initial member reports when polled. The others come from the config. */
 type ReportedFields = Pick<BootstrapResponse, 'nodeUid' | 'zone' | 'formatVersionMax'>;
 
@@ -94,6 +67,7 @@ export class Bootstrap implements BootstrapHandler {
   readonly #context: AdmissionContext;
   readonly #options: BootstrapOptions;
   readonly #hash: string;
+  readonly #settingHashes: readonly string[];
   readonly #others: readonly Founder[];
   #genesis: Genesis | undefined;
   /** A genesis record that includes this node, received from the first initial member. */
@@ -117,6 +91,7 @@ export class Bootstrap implements BootstrapHandler {
     this.#context = context;
     this.#options = options;
     this.#hash = foundersHash(options.founders, options.terms);
+    this.#settingHashes = settingHashes(options.founders, options.terms);
     this.#others = options.founders.filter((member) => member.id !== context.nodeId);
   }
 
@@ -128,6 +103,7 @@ export class Bootstrap implements BootstrapHandler {
       nodeUid,
       blank: this.#genesis === undefined,
       foundersHash: this.#hash,
+      settingHashes: this.#settingHashes,
       genesis: this.#genesis?.bytes,
       joining: this.#recoveredAt !== undefined,
       roomBytes: this.#context.roomBytes,
@@ -173,12 +149,21 @@ export class Bootstrap implements BootstrapHandler {
     }
     const found = this.#discoveredMembers(polls);
     if (found === undefined) return undefined;
-    const first = this.#options.founders[0];
-    if (first?.id !== this.#context.nodeId) {
-      this.#context.waitFor(`initial member ${first?.id} to bootstrap the cluster`);
+    const creator = this.#creatorId(polls);
+    if (creator !== this.#context.nodeId) {
+      this.#context.waitFor(`initial member ${creator} to bootstrap the cluster`);
       return undefined;
     }
     return this.#createCluster(found, this.#memoryBudgets(polls));
+  }
+
+  /** The first member listed or, if the files list things in different orders, the lowest id. */
+  #creatorId(polls: readonly PollResult[]): string | undefined {
+    const ids = this.#options.founders.map(({ id }) => id);
+    const isSameOrder = polls.every(
+      (one) => 'response' in one && one.response.foundersHash === this.#hash,
+    );
+    return (isSameOrder ? ids : ids.sort())[0];
   }
 
   /**
@@ -247,11 +232,19 @@ export class Bootstrap implements BootstrapHandler {
       } else if (one.response.joining) {
         return `initial member ${id} to join the recovered cluster that it belonged to`;
       } else if (one.response.foundersHash !== this.#hash) {
-        const what = `initial member ${id} to be started with the same members, settings and`;
-        return `${what} access policy as this node; its configuration differs`;
+        const what = this.#differenceFrom(one.response);
+        if (what === '') continue;
+        const same = `initial member ${id} to be started with the same ${what} as this node`;
+        return `${same}; its configuration differs`;
       }
     }
     return silent.length === 0 ? undefined : silent.join(', ');
+  }
+
+  /** Names the settings that differ from this node's, or returns '' if only an order does. */
+  #differenceFrom({ settingHashes: theirs = [] }: BootstrapResponse): string {
+    if (theirs.length === 0) return 'members, settings and access policy, in the same order,';
+    return differingSettings(this.#settingHashes, theirs).join(', ');
   }
 
   #memoryBudgets(polls: readonly PollResult[]): readonly Room[] {

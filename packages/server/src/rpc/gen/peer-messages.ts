@@ -508,6 +508,7 @@ export function decodeFoundResponse(bytes: Uint8Array): FoundResponse {
   let roomBytes$: number = 0;
   let zone$: string = '';
   let formatVersionMax$: number | undefined;
+  const settingHashes$: string[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -537,11 +538,14 @@ export function decodeFoundResponse(bytes: Uint8Array): FoundResponse {
       case 72:
         formatVersionMax$ = reader.uint32();
         break;
+      case 82:
+        settingHashes$.push(reader.string());
+        break;
       default:
         reader.skip(tag);
     }
   }
-  return {
+  const message: FoundResponse = {
     nodeId: nodeId$,
     nodeUid: nodeUid$,
     blank: blank$,
@@ -552,10 +556,12 @@ export function decodeFoundResponse(bytes: Uint8Array): FoundResponse {
     zone: zone$,
     formatVersionMax: formatVersionMax$,
   };
+  if (settingHashes$.length > 0) message.settingHashes = settingHashes$;
+  return message;
 }
 
 export function encodeFoundResponse(message: FoundResponseInput): Uint8Array {
-  const writer = createWriter(216 + message.nodeId.length + message.nodeUid.length + message.foundersHash.length + (message.genesis?.length ?? 0) + message.zone.length);
+  const writer = createWriter(240 + message.nodeId.length + message.nodeUid.length + message.foundersHash.length + (message.genesis?.length ?? 0) + message.zone.length);
   writeFoundResponse(writer, message);
   return writer.finish();
 }
@@ -900,6 +906,7 @@ interface FoundResponse {
   readonly roomBytes: number;
   readonly zone: string;
   readonly formatVersionMax: number | undefined;
+  settingHashes?: string[];
 }
 
 interface FoundResponseInput {
@@ -912,6 +919,7 @@ interface FoundResponseInput {
   readonly roomBytes: number;
   readonly zone: string;
   readonly formatVersionMax?: number | undefined;
+  readonly settingHashes?: readonly string[] | undefined;
 }
 
 function writeFoundResponse(writer: WireWriter, message: FoundResponseInput): void {
@@ -927,6 +935,11 @@ function writeFoundResponse(writer: WireWriter, message: FoundResponseInput): vo
   writer.string(8, message.zone);
   if (message.formatVersionMax !== undefined) {
     writer.uintAlways(9, message.formatVersionMax);
+  }
+  if (message.settingHashes !== undefined) {
+    for (const item of message.settingHashes) {
+      writer.stringAlways(10, item);
+    }
   }
 }
 

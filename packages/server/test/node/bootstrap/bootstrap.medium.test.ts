@@ -5,7 +5,8 @@ import { FORMAT_VERSION, openPolicy } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Founder } from '../../../src/config/options.js';
 import type { AdmissionContext } from '../../../src/node/bootstrap/admission.js';
-import { Bootstrap, foundersHash } from '../../../src/node/bootstrap/bootstrap.js';
+import { Bootstrap } from '../../../src/node/bootstrap/bootstrap.js';
+import { foundersHash } from '../../../src/node/bootstrap/configuration-hashes.js';
 import { genesisTerms, newGenesisRecord } from '../../../src/node/bootstrap/records.js';
 import type { BootstrapResponse, FoundRequest } from '../../../src/rpc/index.js';
 import { realScheduler } from '../../../src/system/real-time.js';
@@ -43,7 +44,7 @@ class Lone {
   slowMs = 0;
   readonly bootstrapping: Bootstrap;
 
-  constructor(nodeId: string, own = terms) {
+  constructor(nodeId: string, own = terms, listed = founders) {
     const context: AdmissionContext = {
       nodeId,
       nodeUid: `uid-${nodeId}`,
@@ -58,7 +59,7 @@ class Lone {
       random: Math.random,
     };
     this.bootstrapping = new Bootstrap(context, {
-      founders,
+      founders: listed,
       terms: own,
       randomBytes,
       persist: async ({ genesis }) => {
@@ -244,5 +245,92 @@ describe('an initial member', () => {
     await jest.advanceTimersByTimeAsync(30);
     expect(await end).toMatchObject({ kind: 'bootstrapped' });
     expect(two.requested).toEqual(['n1', 'n3']);
+  });
+});
+
+describe('initial members with different files', () => {
+  const grants = [
+    { verb: 'read', prefix: '' },
+    { verb: 'write', prefix: 'a' },
+  ] as const;
+  const roles = ['one', 'two'].map((name) => ({ name, grants }));
+  const bindings = roles.map(({ name }) => ({ principal: 'anonymous', role: name }));
+  const tokens = ['a', 'b'].map((name) => ({ name, sha256: name.repeat(64) }));
+  const access = { roles, bindings, tokens };
+  const termsWith = (changes: object) =>
+    genesisTerms({ settings: {}, access, keyGroups: 1, ...changes }, 2 ** 30);
+
+  /** Lets each member poll the others, none of which has heard of a genesis record. */
+  async function poll(members: Lone[], edit = (response: BootstrapResponse) => response) {
+    const responses = members.map(({ bootstrapping }) => edit(bootstrapping.onFound(query('n9'))));
+    for (const member of members) {
+      member.responses = new Map(responses.map((one) => [one.nodeId, one]));
+      void member.bootstrapping.run();
+    }
+    await jest.advanceTimersByTimeAsync(30);
+    for (const member of members) member.stop.abort();
+    return members.map(({ persisted }) => persisted.length);
+  }
+
+  it('agree on one creator, in whatever order they list the members', async () => {
+    const orders = ['012', '021', '102', '120', '201', '210'];
+    for (const chosen of orders.flatMap((a) =>
+      orders.flatMap((b) => orders.map((c) => [a, b, c])),
+    )) {
+      const members = chosen.map((order, at) => {
+        const listed = [...order].map((index) => founders[Number(index)]);
+        return new Lone(founders[at].id, terms, listed);
+      });
+      // Earlier releases expect the first member of a list that all have in the same order.
+      const creator = new Set(chosen).size === 1 ? Number(chosen[0][0]) : 0;
+      expect([chosen, await poll(members)]).toEqual([chosen, [0, 0, 0].with(creator, 1)]);
+    }
+  });
+
+  it('ignore the order of roles, grants, bindings and tokens', async () => {
+    const reversed = {
+      roles: roles.toReversed().map(({ name }) => ({ grants: grants.toReversed(), name })),
+      bindings: bindings.toReversed(),
+      tokens: tokens.toReversed(),
+    };
+    const all = [termsWith({}), termsWith({ access: reversed }), termsWith({})];
+    expect(await poll(all.map((own, at) => new Lone(founders[at].id, own)))).toEqual([1, 0, 0]);
+  });
+
+  it.each(
+    [
+      ['cache.capacity', { settings: { entriesMax: 7 } }],
+      ['cluster.pipeline_order', { settings: { pipelineOrder: 'key' } }],
+      ['cluster.groups', { keyGroups: 2 }],
+      [
+        'access.roles',
+        { access: { ...access, roles: roles.with(0, { name: 'one', grants: [] }) } },
+      ],
+      ['access.bindings, access.tokens', { access: { roles, bindings: [], tokens: [] } }],
+      ['cluster.genesis', {}, founders.with(2, { ...founders[2], client: '127.0.0.1:1' })],
+    ].map(([name, changes, listed = founders]) => [name, changes, listed]),
+  )('wait, and both name %s', async (name, changes, listed) => {
+    const [same, other] = [termsWith({}), termsWith(changes)];
+    const members = [new Lone('n1', same), new Lone('n2', other, listed), new Lone('n3', same)];
+    expect(await poll(members)).toEqual([0, 0, 0]);
+    for (const { waits } of members) expect(waits[0]).toContain(`the same ${name} as this node`);
+  });
+
+  it('need the same order if they run an earlier release', async () => {
+    const listed = [founders, founders.toReversed(), founders];
+    const members = listed.map((list, at) => new Lone(founders[at].id, terms, list));
+    const older = (one: BootstrapResponse) => ({ ...one, settingHashes: undefined });
+    expect(await poll(members, older)).toEqual([0, 0, 0]);
+    expect(members[0].waits[0]).toContain('in the same order');
+  });
+
+  it('wait for a member with a setting that they do not know, and do not quote it', async () => {
+    const members = founders.map(({ id }) => new Lone(id));
+    const newer = (one: BootstrapResponse) => {
+      const settingHashes = [...(one.settingHashes ?? []), 'cache.\u001b[2J=1'];
+      return { ...one, foundersHash: 'other', settingHashes };
+    };
+    expect(await poll(members, newer)).toEqual([0, 0, 0]);
+    expect(members[0].waits[0]).toContain('the same settings of a newer release as this node');
   });
 });

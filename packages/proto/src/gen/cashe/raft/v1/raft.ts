@@ -795,7 +795,14 @@ export interface FoundResponse {
   /** The node's zone, or empty. */
   zone: string;
   /** The newest log format that the node can apply. Releases before 0.6.0 do not report it. */
-  formatVersionMax?: number | undefined;
+  formatVersionMax?:
+    | number
+    | undefined;
+  /**
+   * KEY=HASH for each setting in founders_hash, regardless of the order of its items. Reported
+   * during the bootstrap, from release 0.11.0 on.
+   */
+  settingHashes?: string[];
 }
 
 /** IntroduceRequest describes the cluster that wants to add the receiver. */
@@ -7603,6 +7610,7 @@ function createBaseFoundResponse(): FoundResponse {
     roomBytes: 0,
     zone: "",
     formatVersionMax: undefined,
+    settingHashes: [],
   };
 }
 
@@ -7634,6 +7642,9 @@ export const FoundResponse: MessageFns<FoundResponse> = {
     }
     if (message.formatVersionMax !== undefined) {
       writer.uint32(72).uint32(message.formatVersionMax);
+    }
+    for (const v of message.settingHashes ?? []) {
+      writer.uint32(82).string(v!);
     }
     return writer;
   },
@@ -7723,6 +7734,14 @@ export const FoundResponse: MessageFns<FoundResponse> = {
             message.formatVersionMax = reader.uint32();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.settingHashes!.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7766,6 +7785,11 @@ export const FoundResponse: MessageFns<FoundResponse> = {
         : isSet(object.format_version_max)
         ? globalThis.Number(object.format_version_max)
         : undefined,
+      settingHashes: globalThis.Array.isArray(object?.settingHashes)
+        ? object.settingHashes.map((e: any) => globalThis.String(e))
+        : globalThis.Array.isArray(object?.setting_hashes)
+        ? object.setting_hashes.map((e: any) => globalThis.String(e))
+        : [],
     };
   },
 
@@ -7798,6 +7822,9 @@ export const FoundResponse: MessageFns<FoundResponse> = {
     if (message.formatVersionMax !== undefined) {
       obj.formatVersionMax = Math.round(message.formatVersionMax);
     }
+    if (message.settingHashes?.length) {
+      obj.settingHashes = message.settingHashes;
+    }
     return obj;
   },
 
@@ -7817,6 +7844,7 @@ export const FoundResponse: MessageFns<FoundResponse> = {
     message.roomBytes = object.roomBytes ?? 0;
     message.zone = object.zone ?? "";
     message.formatVersionMax = object.formatVersionMax ?? undefined;
+    message.settingHashes = object.settingHashes?.map((e) => e) || [];
     return message;
   },
 };
