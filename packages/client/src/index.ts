@@ -83,8 +83,10 @@ export type {
   CachedFunction,
   CachedOptions,
   CachedStats,
+  ChangeLog,
   DataSource,
   DataSourceOptions,
+  Stamp,
   TrackedLoad,
 } from './options/cached-options.js';
 export type {

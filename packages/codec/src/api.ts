@@ -4,6 +4,7 @@ export { hashTag } from './cluster/slot.js';
 export { Code } from './code.js';
 export { BATCH_BYTES_TARGET, CLIENT_NAME_BYTES_MAX, TAGS_MAX, transferMs } from './limits.js';
 export {
+  ALWAYS_STALE_MS,
   type CacheRead,
   cacheGet,
   groupOfToken,

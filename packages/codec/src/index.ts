@@ -370,6 +370,7 @@ export {
 } from './log/span.js';
 export { type BatchSurveyor, surveyBatch } from './ops/batch-survey.js';
 export {
+  ALWAYS_STALE_MS,
   type CacheRead,
   cacheGet,
   HIDDEN_TAG,

@@ -7,6 +7,7 @@ import type { DataSource, DataSourceOptions, TrackedLoad } from '../options/cach
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import { warnerOf } from '../platform/warnings.js';
 import { CatchUps } from './catch-ups.js';
+import { ChangeLogs, type FollowedLog } from './change-logs.js';
 import type { Dependencies } from './dependencies.js';
 import { Namesakes } from './namesakes.js';
 
@@ -20,6 +21,7 @@ const busyClients = new Set<CachedFunctions>();
 
 export class CachedFunctions {
   readonly sources: Map<string, CatchUps> = new Map();
+  readonly logs: ChangeLogs = new ChangeLogs();
   readonly #caching: LoadPorts;
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
@@ -105,35 +107,42 @@ export class CachedFunctions {
 
   addSource(given: DataSourceOptions): DataSource {
     const options = checkedOptions(given, optionTables.addSource);
-    const { maxLagMs, name, waitMs } = options;
+    const { changeLog, maxLagMs, name, waitMs } = options;
     if (!name || maxLagMs === undefined || given.catchUp === undefined) {
       throw invalid('addSource needs the options name, maxLagMs and catchUp');
     }
-    const catchUp = (): Promise<unknown> =>
-      this.#context.run(undefined, async () => given.catchUp());
-    const provider = { name, maxLagMs, waitMs, catchUp };
-    const catchUps =
-      this.sources.get(name) ?? new CatchUps(this.#caching.time, this.#caching.scopes);
-    this.sources.set(name, catchUps);
+    const { scopes, time } = this.#caching;
+    const catchUp = (nowMs?: number): Promise<unknown> =>
+      this.#context.run(undefined, async () => given.catchUp(nowMs));
+    const provider = { name, maxLagMs, waitMs, catchUp, changeLog };
+    // Each change log has a position of its own, so their names may be equal.
+    const catchUps = (changeLog ? undefined : this.sources.get(name)) ?? new CatchUps(time, scopes);
+    const followed = changeLog && { name, log: changeLog, catchUps };
+    if (followed) this.logs.all.add(followed);
+    else this.sources.set(name, catchUps);
     catchUps.providers.add(provider);
-    this.#caching.scopes.isNeeded = true;
+    scopes.isNeeded = true;
     const views = new WeakMap<Dependencies, TrackedLoad>();
     const viewOf = (run: Dependencies): TrackedLoad =>
-      views.get(run) ?? views.set(run, this.#viewOf(run, name)).get(run)!;
+      views.get(run) ?? views.set(run, this.#viewOf(run, followed ?? name)).get(run)!;
     return {
       currentLoad: () => {
         const run = this.current ?? this.#context.getStore();
         return run && viewOf(run);
       },
       runningLoads: () => Array.from(this.#running, viewOf),
+      changed: () => {
+        this.logs.changedMs = scopes.nowMs();
+      },
       remove: () => {
-        if (catchUps.providers.delete(provider) && catchUps.providers.size === 0)
+        if (followed) this.logs.all.delete(followed);
+        else if (catchUps.providers.delete(provider) && catchUps.providers.size === 0)
           this.sources.delete(name);
       },
     };
   }
 
-  #viewOf(run: Dependencies, source: string): TrackedLoad {
+  #viewOf(run: Dependencies, source: string | FollowedLog): TrackedLoad {
     return {
       name: run.name,
       get isRunning() {
@@ -141,6 +150,7 @@ export class CachedFunctions {
       },
       dependOn: (tags) => {
         if (!run.isRunning) return;
+        if (typeof source !== 'string') return run.addLoggedTags(source, tags);
         run.sources.add(source);
         run.addTags(fullTags('', [...tags]));
       },
@@ -149,6 +159,7 @@ export class CachedFunctions {
         run.doNotCache(reason, 'none');
         this.warn(run.name, reason);
       },
+      hint: (text) => run.hint(text),
       releaseWaiters: () => run.releaseWaiters(),
     };
   }

@@ -1,4 +1,5 @@
 /** Calls a data source's `catchUp`, one at a time, and knows how recent the last ones are. */
+import { setImmediate } from 'node:timers/promises';
 import { DELAY_MS_MAX } from '../core/option-check.js';
 import type { Scopes } from '../near/scopes.js';
 import type { DataSourceOptions } from '../options/cached-options.js';
@@ -34,16 +35,22 @@ export class CatchUps {
 
   /**
    * Returns the end of a catch-up that is recent enough for a call at `callMs`. The call must see
-   * all writes before that, because another process may have sent the invalidations.
+   * all writes before that, because another process may have sent the invalidations. No lag is
+   * allowed before `floorMs`. `staleMs` is the lag that the caller has already put into `callMs`.
    */
-  endMsFor(callMs: number): number | Promise<number> {
+  endMsFor(
+    callMs: number,
+    floorMs: number = Number.NEGATIVE_INFINITY,
+    staleMs = 0,
+  ): number | Promise<number> {
     let [provider] = this.providers;
     for (const other of this.providers) if (other.maxLagMs < provider!.maxLagMs) provider = other;
     const { maxLagMs } = provider!;
-    const endedMs = this.#endMsSince(callMs - maxLagMs);
-    if (endedMs === undefined) return this.#await(provider!, callMs - maxLagMs);
+    const sinceMs = Math.max(callMs - maxLagMs, floorMs);
+    const endedMs = this.#endMsSince(sinceMs);
+    if (endedMs === undefined) return this.#await(provider!, sinceMs);
     // The next one starts ahead of time, so that steady calls never wait.
-    if (this.#endMsSince(callMs - maxLagMs / 2) === undefined) this.#attempt(provider!);
+    if (this.#endMsSince(callMs + (staleMs - maxLagMs) / 2) === undefined) this.#attempt(provider!);
     return endedMs;
   }
 
@@ -77,10 +84,10 @@ export class CatchUps {
     const isPaused = this.#failure !== undefined && beganMs < this.#failure.atMs + RETRY_MS;
     if (this.#running !== undefined || isPaused) return this.#running;
     const succeeded = this.#succeeded;
-    const caughtUp = provider.catchUp().then(
-      () => {
-        if (beganMs < (succeeded.at(-1)?.beganMs ?? beganMs)) return;
-        if (succeeded.push({ beganMs, endedMs: this.#scopes.nowMs() }) > KEPT_MAX)
+    const caughtUp = this.#catchUp(provider).then(
+      (sentMs) => {
+        if (sentMs < (succeeded.at(-1)?.beganMs ?? sentMs)) return;
+        if (succeeded.push({ beganMs: sentMs, endedMs: this.#scopes.nowMs() }) > KEPT_MAX)
           succeeded.shift();
       },
       (error: unknown) => {
@@ -93,6 +100,14 @@ export class CatchUps {
     });
     this.#running = { beganMs, ended };
     return this.#running;
+  }
+
+  /** Resolves with its start. A read of a change log waits for the other calls of this loop turn. */
+  async #catchUp(provider: DataSourceOptions): Promise<number> {
+    if (provider.changeLog !== undefined) await setImmediate();
+    const sentMs = this.#scopes.nowMs();
+    await provider.catchUp(sentMs);
+    return sentMs;
   }
 
   #within(limitMs: number, work: Promise<void>): Promise<void> {

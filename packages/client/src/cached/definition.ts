@@ -1,26 +1,28 @@
 /** One cached function: its options, the names of its keys and tags, and its stored form. */
 import { nearRead, sourceIn } from '@cashe/codec/api';
 import { checkedTags } from '../api/set-entries.js';
-import { bytesOf } from '../api/values.js';
 import { exactJsonCodec } from '../codecs/exact-json.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
 import type { LoaderOptions } from '../loading/loader-source.js';
 import type { LoadPorts } from '../loading/ports.js';
-import type { CachedExplanation, CachedOptions } from '../options/cached-options.js';
+import { usable } from '../loading/source.js';
+import type { CachedExplanation, CachedOptions, Stamp } from '../options/cached-options.js';
 import type { NearOptions } from '../options/caching-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type { ValueCodec } from '../options/options.js';
 import { argumentKey, copyOfArgument } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
+import type { FollowedLog } from './change-logs.js';
 import { allTagOf, CallTags, withWiderTags } from './function-tags.js';
+import { LogView } from './log-view.js';
 import { mapTestFor } from './mapped-calls.js';
 import type { Namesakes } from './namesakes.js';
 import { Payoff } from './payoff.js';
+import { storedForm, valueIn } from './stored-form.js';
 
 const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
 /** `explain` has the reasons for this many of a function's latest keys. */
 const REASONS_MAX = 1_024;
-const SPACE = 0x20;
 
 export interface FunctionPorts extends LoadPorts {
   readonly functions: CachedFunctions;
@@ -51,6 +53,10 @@ export class Definition<Args extends unknown[], Value> {
   readonly hasOwnTimeout: boolean;
   /** The data sources that its results were seen to depend on. */
   readonly sources: Set<string> = new Set();
+  /** Likewise for change logs. Undefined until it has had a result. */
+  logs: Set<FollowedLog> | undefined;
+  readonly maxStaleMs: number | undefined;
+  readonly hints: Set<string> = new Set();
   readonly namesakes: Namesakes;
   readonly payoff: Payoff = new Payoff();
   loadMs = 0;
@@ -79,6 +85,7 @@ export class Definition<Args extends unknown[], Value> {
     this.options = { ...options, loadTimeoutMs, storeInBackground, tags };
     const nearOptions = near && checkedOptions(near === true ? {} : near, optionTables.near);
     this.keys = caching.keysWith(`${name}:`, nearOptions || undefined);
+    this.maxStaleMs = nearOptions ? nearOptions.maxStaleMs : undefined;
     this.#caching = caching;
     this.#keyOf = key;
     this.#isByMap = mapTestFor(run);
@@ -125,19 +132,12 @@ export class Definition<Args extends unknown[], Value> {
     return this.identify(args).key === key ? args : undefined;
   }
 
-  /** The value follows its first TTL and a space, so that `verify` can report its age. */
-  encode(key: string, value: Value, ttlMs: number): Uint8Array {
-    const encoded = this.#codec.encode(value);
-    if (typeof encoded === 'string') return bytesOf(key, `${ttlMs} ${encoded}`);
-    return Buffer.concat([Buffer.from(`${ttlMs} `), bytesOf(key, encoded)]);
+  encode(key: string, value: Value, ttlMs: number, stamps: readonly Stamp[]): Uint8Array {
+    return storedForm(key, this.#codec.encode(value), ttlMs, stamps);
   }
 
   decode(bytes: Uint8Array): Value {
-    return this.#codec.decode(bytes.subarray(bytes.indexOf(SPACE) + 1));
-  }
-
-  firstTtlMsOf(bytes: Uint8Array): number {
-    return Number(Buffer.from(bytes.subarray(0, bytes.indexOf(SPACE))).toString());
+    return this.#codec.decode(valueIn(bytes));
   }
 
   noteReason(key: string, reason: string | undefined): void {
@@ -155,19 +155,25 @@ export class Definition<Args extends unknown[], Value> {
 
   async explain(args: Args): Promise<CachedExplanation> {
     const { key } = this.identify(args);
-    const { calls, ops } = this.#caching;
+    const { calls, functions, ops, scopes } = this.#caching;
     const policy = calls.policy(
       { timeoutMs: this.options.timeoutMs, failOpen: false },
       key,
       optionTables.get,
     );
-    const { entry, near } = await ops.read(key, nearRead, policy);
-    const tags = (near?.tags ?? []).filter((tag) => tag !== '' && sourceIn(tag) === undefined);
+    const found = await ops.read(key, nearRead, policy);
+    const result = usable(found, 0, Number.POSITIVE_INFINITY);
+    const stamps = result === undefined ? [] : functions.logs.stampsOf(result);
+    const view = new LogView(functions.logs, scopes, this, undefined);
+    if (stamps.length > 0) await view.catchUpNow();
+    const isCached = result !== undefined && (await view.isCurrent(result));
+    const tags = (found.near?.tags ?? []).filter((tag) => tag && sourceIn(tag) === undefined);
     return {
       key,
-      isCached: entry !== undefined,
-      tags,
-      ttlMs: entry?.ttlMs,
+      isCached,
+      tags: isCached ? [...tags, ...stamps.flatMap(({ stamp }) => stamp.tags)] : [],
+      ttlMs: isCached ? (result.ttlMs ?? undefined) : undefined,
+      ...(this.hints.size > 0 && { hints: [...this.hints] }),
       reason: this.#reasons.get(key),
     };
   }

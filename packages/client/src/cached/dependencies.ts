@@ -2,12 +2,19 @@
  * What one run of a cached function has used: tags, data sources, and the results of inner
  * functions. See docs/internals/caching.md#cached-functions.
  */
-import { coarsenTags, sourceIn, sourceTag, TAGS_MAX, tagsError } from '@cashe/codec/api';
+import { coarsenTags, quoted, sourceIn, sourceTag, TAGS_MAX, tagsError } from '@cashe/codec/api';
 import type { Result, SharedLoad } from '../loading/source.js';
+import {
+  COLLECTED_TAGS_MAX,
+  type FollowedLog,
+  STAMPED_SOURCE,
+  type Stamping,
+} from './change-logs.js';
 import { withWiderTags } from './function-tags.js';
+import type { LogView } from './log-view.js';
 
-/** A run that has collected this many tags replaces them with coarser ones before it goes on. */
-const COLLECTED_TAGS_MAX = 16_384;
+/** `explain` has this many hints for a function. */
+const HINTS_MAX = 16;
 
 type Lifetime = Pick<Result, 'ttlMs' | 'graceMs'>;
 
@@ -22,6 +29,10 @@ export class Dependencies {
   /** Why the result is not stored, and who besides its own caller may still get it. */
   obstacle: { readonly reason: string; readonly sharing: 'earlier' | 'none' } | undefined;
   readonly sources: Set<string> = new Set();
+  /** Set if the client had change logs when the run began. */
+  logs: { readonly view: LogView; readonly stamping: Stamping } | undefined;
+  /** Those of the function, which all its runs share. */
+  hints: Set<string> | undefined;
   /** The inner functions that this load has run without their cache, by key. */
   reruns: Map<string, { readonly tick: number; readonly result: Promise<Result | undefined> }> =
     new Map();
@@ -40,11 +51,23 @@ export class Dependencies {
   addTags(tags: Iterable<string>): void {
     for (const tag of tags) {
       const source = sourceIn(tag);
+      if (source === STAMPED_SOURCE) continue;
       if (source !== undefined) this.sources.add(source);
       else for (const one of withWiderTags(tag)) this.#tags.add(one);
       if (this.#tags.size > COLLECTED_TAGS_MAX) {
         this.#tags = new Set(coarsenTags(this.#tags, TAGS_MAX));
       }
+    }
+  }
+
+  addLoggedTags(followed: FollowedLog, tags: Iterable<string>): void {
+    if (this.logs?.stamping.add(followed, tags)) return;
+    this.doNotCache(`it began before the changes of ${quoted(followed.name)} were read`, 'earlier');
+  }
+
+  hint(text: string): void {
+    for (let run: Dependencies | undefined = this; run?.isRunning; run = run.outer) {
+      if (run.hints !== undefined && run.hints.size < HINTS_MAX) run.hints.add(text);
     }
   }
 

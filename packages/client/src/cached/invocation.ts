@@ -2,7 +2,7 @@
  * One call of a cached function. It is a source for the loader, and passes what its result depends
  * on to the outer function. See docs/internals/caching.md#cached-functions.
  */
-import { HIDDEN_TAG, quoted, sourceIn } from '@cashe/codec/api';
+import { HIDDEN_TAG, quoted, sourceIn, sourceTag } from '@cashe/codec/api';
 import { freshMsOf, fullTags } from '../loading/loader-source.js';
 import {
   type Found,
@@ -14,9 +14,12 @@ import {
 } from '../loading/source.js';
 import type { GetOrSetOptions } from '../options/options.js';
 import { releaseBeforeTimeout } from './blocked-runs.js';
+import { type OwnedStamp, STAMPED_SOURCE, Stamping } from './change-logs.js';
 import type { Definition, FunctionPorts, Identity } from './definition.js';
 import { Dependencies } from './dependencies.js';
+import { LogView } from './log-view.js';
 import { keyOnShard } from './shard-copies.js';
+import { firstTtlMsIn } from './stored-form.js';
 
 const OLD_CLUSTER =
   'cached functions run uncached, because the cluster cannot track their dependencies; ' +
@@ -60,6 +63,9 @@ export async function invoke<Args extends unknown[], Value>(
     if (result.tags.includes(HIDDEN_TAG)) {
       outer.doNotCache(`the client may not read all tags of ${quoted(definition.name)}`, 'earlier');
     } else outer.addTags(result.tags);
+    for (const { owner, stamp } of caching.functions.logs.stampsOf(result)) {
+      outer.addLoggedTags(owner!, stamp.tags);
+    }
     outer.addLifetime(definition.name, result, nowMs);
     // A shared result that was not stored may not list all that it depends on.
     if (result.ttlMs === 0)
@@ -87,6 +93,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   readonly #outer: Dependencies | undefined;
   /** The data sources that have caught up for this call. */
   #sources: readonly string[] = [];
+  #view: LogView | undefined;
   /** Set once this call runs the function. */
   #run: Dependencies | undefined;
   #shared: SharedLoad | undefined;
@@ -105,6 +112,12 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     this.#outer = outer;
   }
 
+  get #logView(): LogView {
+    const { functions, scopes } = this.#caching;
+    this.#view ??= new LogView(functions.logs, scopes, this.#definition, this.#outer?.logs?.view);
+    return this.#view;
+  }
+
   get obstacle(): Dependencies['obstacle'] {
     return this.#run?.obstacle;
   }
@@ -120,7 +133,12 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       if (this.#outer?.group === NO_GROUP) throw otherShard;
       const sinceMs =
         sources.size === 0 ? undefined : await this.#catchUp(this.#caching.scopes.beganMs());
-      const answers = keys.getOrLoad([this.#storedKey()], this, sinceMs);
+      const storedKey = this.#storedKey();
+      const logsRead = this.#readLogs();
+      // The near cache syncs meanwhile, as of the call's start.
+      const nearMs = logsRead && keys.reader.syncAhead(storedKey);
+      if (logsRead !== undefined) await logsRead;
+      const answers = keys.getOrLoad([storedKey], this, sinceMs, nearMs);
       if (Array.isArray(answers)) return answers[0]!;
       const answer = (await answers)[0]!;
       if (this.#run === undefined) this.#requireUsable(answer.result);
@@ -148,7 +166,9 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     keys.count('misses', 1);
     const earlier = reruns?.get(key);
     const shared = earlier && !loads.ownTags.hasAnySince(earlier.tick) && (await earlier.result);
-    if (shared && shared.ttlMs !== 0) return this.decode(key, shared);
+    if (shared && shared.ttlMs !== 0 && (await this.isCurrent(shared))) {
+      return this.decode(key, shared);
+    }
     const tick = loads.tick();
     let share: (result?: Result) => void;
     const result = new Promise<Result | undefined>((resolve) => {
@@ -165,6 +185,24 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const resultOf = await query;
     if (reason !== undefined) this.#definition.noteReason(key, reason);
     return this.decode(key, resultOf());
+  }
+
+  #readLogs(): Promise<unknown> | undefined {
+    const { functions } = this.#caching;
+    if (functions.logs.all.size === 0) return undefined;
+    return this.#logView.catchUp()?.catch(({ cause, message }: Error) => {
+      const reason = `${message}: ${messageOf(cause)}`;
+      functions.warn(this.#definition.name, reason);
+      throw new Bypass(reason);
+    });
+  }
+
+  isCurrent(result: Result): boolean | Promise<boolean> {
+    if (this.#caching.functions.logs.stampsOf(result).length > 0) {
+      return this.#logView.isCurrent(result);
+    }
+    this.#definition.logs ??= new Set();
+    return true;
   }
 
   /** Returns the time from which the call must see all writes. */
@@ -212,7 +250,10 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   }
 
   tagsOf(): readonly string[] {
-    return [...this.#definition.tagsOf(this.#identity).ofResult, ...this.options.tags!];
+    const tags = [...this.#definition.tagsOf(this.#identity).ofResult, ...this.options.tags!];
+    // Named in advance, so that the callers who share the load need not wait for its store.
+    if (this.#definition.logs?.size) tags.push(sourceTag(this.#definition.name, STAMPED_SOURCE));
+    return tags;
   }
 
   decode(_key: string, result: Result): Answer<Value> {
@@ -241,6 +282,10 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const run = new Dependencies(definition.name, group, this.#outer);
     if (reruns !== undefined) run.reruns = reruns;
     this.#run = run;
+    run.hints = definition.hints;
+    if (functions.logs.all.size > 0) {
+      run.logs = { view: this.#logView, stamping: new Stamping(functions.logs) };
+    }
     run.shared = this.#shared;
     const cancel = this.#mayRelease ? releaseBeforeTimeout(time, this.#shared!) : undefined;
     const beganMs = time.nowMs();
@@ -279,6 +324,8 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       { ttlMs: freshMs && freshMs + graceMs, graceMs },
       this.#caching.time.nowMs(),
     );
+    const stamps = run.logs?.stamping.stamps() ?? [];
+    run.logs?.view.learn(run.logs.stamping.logs);
     const inner = run.firstToExpire;
     if (inner && inner.graceMs < graceMs && lifetime.ttlMs !== 0 && lifetime.graceMs < graceMs) {
       this.#caching.functions.warnOfStalePeriod(definition.name, inner.name);
@@ -287,14 +334,28 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const result = { ...lifetime, ...(run.obstacle && { ttlMs: 0 }), tags, group: run.group };
     const noTtl = 'its TTL is 0, or an inner result is no longer fresh';
     definition.noteReason(key, run.obstacle?.reason ?? (result.ttlMs === 0 ? noTtl : undefined));
+    const { logs } = this.#caching.functions;
+    const encoded = logs.remember({ ...result, ...this.#encoded(value, result, stamps) }, stamps);
+    // Its store would only make that of the next load fail. A lock's waiters can still use it.
+    const isFutile = !options.lock && run.logs?.view.isOutdatedNow(encoded);
+    return isFutile ? { ...encoded, ttlMs: 0 } : encoded;
+  }
+
+  #encoded(
+    value: Value,
+    { ttlMs }: Pick<Result, 'ttlMs'>,
+    owned: readonly OwnedStamp[],
+  ): Pick<Result, 'bytes' | 'unencoded'> {
+    const { key } = this.#identity;
     try {
+      const stamps = owned.map(({ stamp }) => stamp);
       // `verify` compares even a result that nobody else may get.
-      if (this.sharing !== 'none' || run.group === NO_GROUP)
-        return { ...result, bytes: definition.encode(key, value, result.ttlMs ?? 0) };
+      if (this.sharing !== 'none' || this.#run?.group === NO_GROUP)
+        return { bytes: this.#definition.encode(key, value, ttlMs ?? 0, stamps) };
     } catch (error) {
-      definition.notEncoded(key, messageOf(error));
+      this.#definition.notEncoded(key, messageOf(error));
     }
-    return { ...result, bytes: undefined, unencoded: { value } };
+    return { bytes: undefined, unencoded: { value } };
   }
 
   storeFailed(error: unknown): void {
@@ -323,7 +384,12 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
         throw new Error('its arguments changed after the call');
       },
       decode: (_key, { bytes }) => definition.decode(bytes!),
-      firstTtlMsOf: ({ bytes }) => definition.firstTtlMsOf(bytes!),
+      firstTtlMsOf: ({ bytes }) => firstTtlMsIn(bytes!),
+      isCurrent: async (result) => {
+        if (caching.functions.logs.stampsOf(result).length === 0) return true;
+        await copy.#logView.catchUpNow();
+        return copy.isCurrent(result);
+      },
       catchUp: () =>
         Promise.all(
           Array.from(definition.sources, (name) => caching.functions.sources.get(name)?.now()),
@@ -336,7 +402,7 @@ function sourcesIn(tags: readonly string[]): string[] {
   const names: string[] = [];
   for (const tag of tags) {
     const name = sourceIn(tag);
-    if (name !== undefined) names.push(name);
+    if (name !== undefined && name !== STAMPED_SOURCE) names.push(name);
   }
   return names;
 }

@@ -61,21 +61,29 @@ export class CachedKeys {
     return this.getOrLoad(keys, new LoaderSource(this.prefix, loader));
   }
 
-  /** Returns at once if all the values are in memory. See `KeyReader.find` for `sinceMsMin`. */
+  /** Returns at once if all the values are in memory. See `KeyReader.find` for the times. */
   getOrLoad<T>(
     keys: readonly string[],
     source: Source<T>,
     sinceMsMin?: number,
+    callMs?: number,
   ): T[] | Promise<T[]> {
     const call = new LoadCall(this.#caching, this, source, keys[0]);
-    const reads = this.reader.find(keys, call, sinceMsMin);
-    if (Array.isArray(reads)) return this.#answer(keys, reads, call);
-    return reads.then((found) => this.#answer(keys, found, call));
+    const reads = this.reader.find(keys, call, sinceMsMin, callMs);
+    if (Array.isArray(reads)) return this.#screen(keys, reads, call);
+    return reads.then((found) => this.#screen(keys, found, call));
+  }
+
+  #screen<T>(keys: readonly string[], reads: Found[], call: LoadCall<T>): T[] | Promise<T[]> {
+    for (const found of reads) call.source.check?.(found);
+    if (reads.every((found) => call.isCurrent(found) === true))
+      return this.#answer(keys, reads, call);
+    const screened = keys.map((key, at) => call.replaceIfOutdated(key, reads[at]));
+    return Promise.all(screened).then((found) => this.#answer(keys, found, call));
   }
 
   #answer<T>(keys: readonly string[], reads: Found[], call: LoadCall<T>): T[] | Promise<T[]> {
     const values: T[] = [];
-    for (const found of reads) call.source.check?.(found);
     for (const key of keys) {
       const fresh = usable(reads[values.length], call.graceMs);
       const answer = fresh && call.decoded(key, fresh);

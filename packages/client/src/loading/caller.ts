@@ -22,6 +22,8 @@ interface Miss {
   readonly joined: Set<Load>;
   /** The outcome of a load that is still storing, or releasing its lock. */
   unstored?: Outcome;
+  /** The loads whose results the call's source has rejected. */
+  declined?: Set<Load>;
 }
 
 export class Caller<T> {
@@ -101,10 +103,11 @@ export class Caller<T> {
     const nowMs = this.#loads.time.nowMs();
     const keys = new Map(this.#refreshes);
     let startMs = keys.size > 0 ? nowMs : Number.POSITIVE_INFINITY;
-    for (const [key, { found, joined, unstored }] of this.#misses) {
+    for (const [key, { declined, found, joined, unstored }] of this.#misses) {
       if (unstored !== undefined) continue;
       const shared = this.#loadsOf(key).findLast(
-        (load) => joined.has(load) || load.mayServe(key, this.call, found),
+        (load) =>
+          joined.has(load) || (!declined?.has(load) && load.mayServe(key, this.call, found)),
       );
       if (shared !== undefined) joined.add(shared);
       const waitedMs =
@@ -176,11 +179,23 @@ export class Caller<T> {
       this.call.tick < outcome.tick || (outcome.servesJoined && miss.joined.has(load));
     if (!isOwn && load.isPrivate) this.goAlone();
     else if (!isOwn && !isCurrent) return;
+    else if (!isOwn && !this.#accepts(outcome)) this.#decline(miss, load);
     else if (outcome.waitsForStore?.(this.call)) {
       miss.unstored = outcome;
       miss.joined.add(load);
     } else if ('error' in outcome) this.#settle(key, this.#failed(key, outcome.error));
     else this.#take(key, load, outcome.result);
+  }
+
+  #accepts(outcome: Outcome): boolean {
+    return 'error' in outcome || (this.call.source.isCurrent?.(outcome.result) ?? true) === true;
+  }
+
+  #decline(miss: Miss, load: Load): void {
+    miss.joined.delete(load);
+    miss.declined = (miss.declined ?? new Set()).add(load);
+    delete miss.unstored;
+    this.wake();
   }
 
   #take(key: string, load: Load, result: Result): void {

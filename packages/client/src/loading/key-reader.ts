@@ -37,12 +37,13 @@ export class KeyReader {
 
   /**
    * Returns at once if all the values are in memory, and need no sync. The reads see all writes
-   * before `sinceMsMin`, even if their scope is older.
+   * before `sinceMsMin`, even if their scope is older. `callMs` is the result of `syncAhead`.
    */
   find(
     keys: readonly string[],
     reading: Reading,
     sinceMsMin: number = Number.NEGATIVE_INFINITY,
+    callMs?: number,
   ): Found[] | Promise<Found[]> {
     const near = this.#near;
     if (near === undefined) {
@@ -51,7 +52,7 @@ export class KeyReader {
       );
     }
     const { scopes } = this.#caching;
-    const sinceMs = Math.max(scopes.sinceMs(this.#maxStaleMs), sinceMsMin);
+    const sinceMs = Math.max(callMs ?? scopes.sinceMs(this.#maxStaleMs), sinceMsMin);
     if (this.#maxStaleMs !== undefined) near.keepWithin(this.#maxStaleMs);
     const { loadMs } = scopes;
     const local = (key: string): Found => {
@@ -70,6 +71,16 @@ export class KeyReader {
         return found[at] ?? confirm(key)?.then(afterSync) ?? afterSync();
       });
     });
+  }
+
+  /** Starts the sync that a read of the key would need, and returns that read's time. */
+  syncAhead(key: string): number | undefined {
+    if (this.#near === undefined || this.#maxStaleMs !== undefined) return undefined;
+    const { scopes } = this.#caching;
+    const sinceMs = scopes.sinceMs(undefined);
+    if (scopes.isInside) this.#near.syncAll(sinceMs);
+    else this.#near.syncFor(key, sinceMs);
+    return sinceMs;
   }
 
   #read(key: string, reading: Reading, signal: AbortSignal | undefined): Promise<Found> {

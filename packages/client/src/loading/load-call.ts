@@ -1,5 +1,6 @@
 /** The limits of one `getOrSet` call, and the requests to the cluster that are made for it. */
 import {
+  ALWAYS_STALE_MS,
   type CacheRead,
   coarsenTags,
   nearRead,
@@ -37,6 +38,8 @@ export class LoadCall<T> implements Reading {
   readonly #caching: LoadPorts;
   readonly #keys: Keys;
   #tags: Map<string, readonly string[]> | undefined;
+  /** Set once the source has rejected an entry. Reads then ask for a token in any case. */
+  #hasRejected = false;
 
   constructor(caching: LoadPorts, keys: Keys, source: Source<T>, key: string | undefined) {
     const { options } = source;
@@ -69,7 +72,25 @@ export class LoadCall<T> implements Reading {
   queryOf(key: string): CacheRead {
     // Only the response to a near read has the shard and the tags, which a check needs.
     const near = this.#keys.reader.isNear || this.source.check !== undefined;
-    return { load: true, tags: this.tagsOf(key), staleWithinMs: this.graceMs, near };
+    const staleWithinMs = this.#hasRejected ? ALWAYS_STALE_MS : this.graceMs;
+    return { load: true, tags: this.tagsOf(key), staleWithinMs, near };
+  }
+
+  isCurrent(found: Found): boolean | Promise<boolean> {
+    if (this.source.isCurrent === undefined) return true;
+    const result = usable(found, 0, Number.POSITIVE_INFINITY);
+    return result === undefined || this.source.isCurrent(result);
+  }
+
+  /** Takes a first read. In place of an outdated entry, returns a newer one, or a token. */
+  async replaceIfOutdated(key: string, found: Found): Promise<Found> {
+    if (await this.isCurrent(found)) return found;
+    this.#hasRejected = true;
+    if (found!.token !== undefined) return { ...found!, isOutdated: true };
+    return this.#read(key, this.policy).catch((error: unknown) => {
+      if (this.failsOpenOn(error)) return undefined;
+      throw error;
+    });
   }
 
   failsOpenOn(error: unknown): boolean {
@@ -107,20 +128,27 @@ export class LoadCall<T> implements Reading {
       this.failsOpen && loadDeadlineMs !== undefined
         ? { ...this.policy, deadlineMs: this.requestDeadlineMs(loadDeadlineMs) }
         : this.#requestPolicy;
-    const read = async (key: string): Promise<[Read, isReadable: boolean]> => {
-      const found = await this.#keys.reader.fetch(key, this.queryOf(key), policy);
-      this.source.check?.(found);
-      const result = usable(found, 0, Number.POSITIVE_INFINITY);
-      return [found, result === undefined || this.decoded(key, result).status === 'fulfilled'];
-    };
-    return readAll(keys, async (key) => {
-      const [found, isReadable] = await read(key);
-      if (isReadable) return found;
-      await this.remove(key, found.entry!.revision);
-      const [next, isNextReadable] = await read(key);
-      // If another version of the application has written the key again, nothing is stored.
-      return isNextReadable ? next : undefined;
-    });
+    return readAll(keys, (key) => this.#read(key, policy));
+  }
+
+  async #read(key: string, policy: CallPolicy, mayRemove = true): Promise<Found> {
+    const hasAskedForToken = this.#hasRejected;
+    const found = await this.#keys.reader.fetch(key, this.queryOf(key), policy);
+    this.source.check?.(found);
+    const result = usable(found, 0, Number.POSITIVE_INFINITY);
+    if (result === undefined) return found;
+    if (this.source.isCurrent === undefined || (await this.source.isCurrent(result))) {
+      if (this.decoded(key, result).status === 'fulfilled') return found;
+    } else {
+      this.#hasRejected = true;
+      if (found.token !== undefined) return { ...found, isOutdated: true };
+      // A node of 0.10.0 may give no token even so.
+      if (!hasAskedForToken) return this.#read(key, policy, mayRemove);
+    }
+    // If another version of the application has written the key again, nothing is stored.
+    if (!mayRemove) return undefined;
+    await this.remove(key, found.entry!.revision);
+    return this.#read(key, policy, false);
   }
 
   query(keys: readonly string[], group: number | undefined): Promise<(key: string) => Result> {

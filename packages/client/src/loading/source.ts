@@ -21,7 +21,10 @@ export interface Result {
 
 /** The response to a read. Undefined if it has failed open, in which case nothing is stored. */
 export type Found = Read | undefined;
-export type Read = LocalLookup;
+export interface Read extends LocalLookup {
+  /** The source has rejected the entry, which counts as a miss that the store must replace. */
+  readonly isOutdated?: true;
+}
 
 /** Keys and tags are complete here, including a namespace's prefix. */
 export interface Source<T> {
@@ -43,6 +46,8 @@ export interface Source<T> {
   decode(key: string, result: Result): T;
   /** Sees each response before it is used, and can end the call by throwing. */
   check?(found: Found): void;
+  /** Whether the call may use a value that it has not loaded itself. It never rejects. */
+  isCurrent?(result: Result): boolean | Promise<boolean>;
   storeFailed?(error: unknown): void;
   /** Called before `query`, if other calls may wait for it. */
   sharedAs?(load: SharedLoad, isOnlyQuery: boolean): void;
@@ -62,6 +67,8 @@ export interface Verification {
   firstTtlMsOf(result: Result): number | undefined;
   /** Resolves once the invalidations that a data source still owes have been sent. */
   catchUp?(): Promise<unknown>;
+  /** False if the source knows of a change, which the cluster does not. */
+  isCurrent?(result: Result): Promise<boolean>;
 }
 
 /** The stale period that a call gives to the values that it stores. */
@@ -75,7 +82,7 @@ export function graceMsOf(options: GetOrSetOptions): number {
  * applies only to a value that was stored without one.
  */
 export function usable(found: Found, readerGraceMs: number, staleMs = 0): Result | undefined {
-  if (found?.entry === undefined) return undefined;
+  if (found?.entry === undefined || found.isOutdated) return undefined;
   const { entry, graceMs = readerGraceMs, group, near } = found;
   if ((entry.ttlMs ?? Number.POSITIVE_INFINITY) <= graceMs - staleMs) return undefined;
   return { bytes: entry.value, ttlMs: entry.ttlMs, graceMs, tags: near?.tags ?? noTags, group };

@@ -63,6 +63,7 @@ export class Verifier {
       const cached = usable(hit, call.graceMs)!;
       const field = differenceOf(key, cached, resultOf(key), verification);
       if (field === undefined || !(await this.#staysCached(key, hit, verification))) return;
+      if ((await verification.isCurrent?.(cached)) === false) return;
       const ageMs =
         (verification.firstTtlMsOf(cached) ?? Number.NaN) - (cached.ttlMs ?? Number.NaN);
       await this.#report({ name, key, ageMs: ageMs >= 0 ? ageMs : undefined, field }, call);

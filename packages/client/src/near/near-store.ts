@@ -192,6 +192,12 @@ export class NearStore<V> {
     });
   }
 
+  /** Starts a sync of the key's shard, if its entry is not confirmed as of `sinceMs`. */
+  syncFor(key: string, sinceMs: number): void {
+    const { readMs = 0, shard } = this.#entries.get(key) ?? {};
+    if (shard && Math.max(readMs, shard.confirmedMs) < sinceMs) void shard.sync(sinceMs);
+  }
+
   /** Starts a sync of each shard that is not confirmed as of `sinceMs`. */
   syncAll(sinceMs: number): void {
     for (const shard of this.#shards.values()) {

@@ -150,6 +150,18 @@ export class Scopes {
     return scope.sinceMs;
   }
 
+  /** The time of a call for a change log. That of an outer call applies as long as a scope's. */
+  callMs(maxStaleMs: number | undefined, outerMs: number | undefined): number {
+    if (maxStaleMs !== undefined) return this.nowMs() - maxStaleMs;
+    return outerMs !== undefined && this.nowMs() - outerMs <= SCOPE_MS_MAX
+      ? outerMs
+      : this.beganMs();
+  }
+
+  get lockedMs(): number {
+    return this.#lockedMs;
+  }
+
   /** Returns the time of a read that begins now. */
   sinceMs(maxStaleMs: number | undefined): number {
     const ownMs =

@@ -68,15 +68,17 @@ export interface CachedStats extends CacheStats {
 export interface CachedExplanation {
   readonly key: string;
   readonly isCached: boolean;
-  /** Invalidating any of these removes the result. Empty if it is not cached. */
+  /** What the result depends on, including the tags of change logs. Empty if it is not cached. */
   readonly tags: string[];
   /** The remaining TTL, if the result is cached and expires. */
   readonly ttlMs: number | undefined;
   /** Why the last run for these arguments in this process bypassed the cache, if it did. */
   readonly reason: string | undefined;
+  /** What would let the function keep more of its hits, if its runs in this process have shown that. */
+  readonly hints?: readonly string[] | undefined;
 }
 
-/** A database whose changes an integration, such as `@cashe/postgres`, turns into invalidations. */
+/** A database whose changes an integration, such as `@cashe/postgres`, follows. */
 export interface DataSourceOptions {
   /** Identifies the database in all processes. */
   readonly name: string;
@@ -84,8 +86,31 @@ export interface DataSourceOptions {
   readonly maxLagMs: number;
   /** A call waits this long for `catchUp`, and then runs uncached. Default: 1,000. */
   readonly waitMs?: number | undefined;
-  /** Resolves once all changes that were committed before this call have been invalidated. */
-  catchUp(): Promise<unknown>;
+  /**
+   * Resolves once all changes that were committed before this call have been invalidated, or with
+   * `changeLog` have been read. It gets the time of the client's monotonic clock.
+   */
+  catchUp(nowMs?: number): Promise<unknown>;
+  /** With it, the source's tags are stored inside results, and the cluster does not know them. */
+  readonly changeLog?: ChangeLog | undefined;
+}
+
+/** What a process has read of a data source's changes. */
+export interface ChangeLog {
+  /** Names the database, and how far its changes have been read. Undefined if they cannot be. */
+  position(): string | undefined;
+  /**
+   * Whether a result lacks no change to its tags up to the position `asOf`. Returns undefined for
+   * the stamp of another database. A promise must settle within a bounded time.
+   */
+  isCurrent(stamp: Stamp, asOf: string): boolean | undefined | Promise<boolean>;
+}
+
+export interface Stamp {
+  /** The log's position, in any process, before the result was loaded. */
+  readonly position: string;
+  /** If there were too many, wildcard tags stand for some. */
+  readonly tags: readonly string[];
 }
 
 export interface DataSource {
@@ -93,6 +118,8 @@ export interface DataSource {
   currentLoad(): TrackedLoad | undefined;
   /** All of the client's runs in flight, for a query that could belong to any of them. */
   runningLoads(): TrackedLoad[];
+  /** Reports a commit of this process, so that even open scopes read the change log again. */
+  changed?(): void;
   remove(): void;
 }
 
@@ -104,6 +131,8 @@ export interface TrackedLoad {
   dependOn(tags: Iterable<string>): void;
   /** Keeps the result and all outer ones from being stored or shared, and warns once. */
   doNotCache(reason: string): void;
+  /** Adds a line to the `hints` of `explain`, for this function and the outer ones. */
+  hint?(text: string): void;
   /**
    * Has the calls that now wait for this run, or for an outer one, run the function themselves.
    * Call it repeatedly while the run waits for something that they may hold, such as a connection.

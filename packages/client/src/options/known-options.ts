@@ -211,6 +211,10 @@ const addSource: OptionRules<DataSourceOptions> = {
   maxLagMs: wholeNumber,
   waitMs: timeoutRule,
   catchUp: callback,
+  changeLog: rule(
+    'an object with the methods position and isCurrent',
+    (value) => hasMethod(value, 'position') && hasMethod(value, 'isCurrent'),
+  ),
 };
 const entry: OptionRules<SetEntry> = {
   key: payload,

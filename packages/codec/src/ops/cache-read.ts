@@ -42,6 +42,9 @@ export const HIDDEN_TAG = '';
 export const NEAR_PREFIXES_MAX = 64;
 export const NEAR_USED_KEYS_MAX = 1024;
 
+/** As `staleWithinMs`, asks for a load token even if the entry is fresh. */
+export const ALWAYS_STALE_MS: number = Number.MAX_SAFE_INTEGER;
+
 export const nearRead: CacheRead = { load: false, tags: [], staleWithinMs: 0, near: true };
 
 export function cacheGet(key: string, read: CacheRead): Op {

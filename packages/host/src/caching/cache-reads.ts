@@ -3,6 +3,7 @@
  * to a hit, and lists the changes after a position. See docs/internals/caching.md.
  */
 import {
+  ALWAYS_STALE_MS,
   type Bytes,
   binaryOfText,
   type CacheRead,
@@ -94,7 +95,7 @@ export class CacheReads {
     if (query === undefined || query.near || query.confirm || isNearSync(op)) return true;
     const view = this.#shard.store.keyView(clusterTimeMs, undefined);
     const stored = view.lookup(keyOf(op), false);
-    if (stored === undefined) return true;
+    if (stored === undefined || query.staleWithinMs >= ALWAYS_STALE_MS) return true;
     const { expireAtMs } = stored;
     const periodMs = this.#isExact(query) ? periodOf(stored, tagsOf(stored), query) : undefined;
     return expireAtMs > 0 && expireAtMs - view.nowMs <= (periodMs ?? query.staleWithinMs);
@@ -133,7 +134,8 @@ export class CacheReads {
     result.stalePeriodMs = stalePeriodMs;
     const isFresh =
       plain.found && (plain.ttlMs ?? Infinity) > (stalePeriodMs ?? query.staleWithinMs);
-    if (query.load && !isFresh && this.#ports.hasFormat(FeatureFormat.loadTokens)) {
+    const needsToken = query.load && (!isFresh || query.staleWithinMs >= ALWAYS_STALE_MS);
+    if (needsToken && this.#ports.hasFormat(FeatureFormat.loadTokens)) {
       const client = `${origin.principal} ${origin.address}`;
       result.loadToken = this.loads.issue(keyOf(op), query.tags, client, this.#ports.nowMs());
       if (!isExact) return result;

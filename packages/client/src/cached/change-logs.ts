@@ -1,0 +1,79 @@
+/**
+ * Data sources with a change log. They send no invalidations: a result carries a stamp, which each
+ * call checks against the log. See docs/internals/caching.md#change-logs.
+ */
+import { coarsenTags, TAGS_MAX } from '@cashe/codec/api';
+import type { Result } from '../loading/source.js';
+import type { ChangeLog, Stamp } from '../options/cached-options.js';
+import type { CatchUps } from './catch-ups.js';
+import { stampsIn } from './stored-form.js';
+
+/** A stamped result names this data source in a tag, so that release 0.10.0 does not serve it. */
+export const STAMPED_SOURCE = '<change-log>';
+/** A run that has collected this many tags replaces them with coarser ones before it goes on. */
+export const COLLECTED_TAGS_MAX = 16_384;
+
+export interface FollowedLog {
+  readonly name: string;
+  readonly log: ChangeLog;
+  readonly catchUps: CatchUps;
+}
+
+export interface OwnedStamp {
+  readonly stamp: Stamp;
+  /** Known once this process has made the stamp, or has found it current. */
+  owner: FollowedLog | undefined;
+}
+
+/** The change logs of one client. */
+export class ChangeLogs {
+  readonly all: Set<FollowedLog> = new Set();
+  /** When the process has last committed to one of them. Later calls must see that commit. */
+  changedMs: number = Number.NEGATIVE_INFINITY;
+  readonly #stamps = new WeakMap<object, readonly OwnedStamp[]>();
+
+  /** Returns the same objects for the same result, so that a log can remember its verdicts. */
+  stampsOf({ bytes, unencoded }: Result): readonly OwnedStamp[] {
+    const known = this.#stamps.get(bytes ?? unencoded!);
+    if (known !== undefined || bytes === undefined) return known ?? [];
+    const stamps = stampsIn(bytes).map((stamp) => ({ stamp, owner: undefined }));
+    if (stamps.length > 0) this.#stamps.set(bytes, stamps);
+    return stamps;
+  }
+
+  remember(result: Result, stamps: readonly OwnedStamp[]): Result {
+    if (stamps.length > 0) this.#stamps.set(result.bytes ?? result.unencoded!, stamps);
+    return result;
+  }
+}
+
+/** What one run has read from sources with a change log. */
+export class Stamping {
+  /** Whatever the run reads, also through inner functions, is at least as recent as these. */
+  readonly #positions = new Map<FollowedLog, string | undefined>();
+  readonly #tags = new Map<FollowedLog, Set<string>>();
+
+  constructor(logs: ChangeLogs) {
+    for (const followed of logs.all) this.#positions.set(followed, followed.log.position());
+  }
+
+  get logs(): Iterable<FollowedLog> {
+    return this.#tags.keys();
+  }
+
+  /** Returns false if the log had no position when the run began. */
+  add(followed: FollowedLog, tags: Iterable<string>): boolean {
+    const all = this.#tags.get(followed) ?? new Set();
+    for (const tag of tags) all.add(tag);
+    const isFull = all.size > COLLECTED_TAGS_MAX;
+    this.#tags.set(followed, isFull ? new Set(coarsenTags(all, TAGS_MAX)) : all);
+    return this.#positions.get(followed) !== undefined;
+  }
+
+  stamps(): OwnedStamp[] {
+    return Array.from(this.#tags, ([owner, tags]) => ({
+      stamp: { position: this.#positions.get(owner) ?? '', tags: coarsenTags(tags, TAGS_MAX) },
+      owner,
+    }));
+  }
+}
