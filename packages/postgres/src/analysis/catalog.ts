@@ -57,7 +57,7 @@ family AS (SELECT oid, relpages, relispartition FROM pg_class
   WHERE oid = ANY (ARRAY(TABLE descendants))),
 members AS MATERIALIZED (
   SELECT oid, name, columns FROM family
-  LEFT JOIN LATERAL (SELECT * FROM cashe.tables WHERE relid = family.oid LIMIT 1) tracked ON true
+  LEFT JOIN LATERAL (SELECT * FROM cashe.tracked WHERE relid = family.oid LIMIT 1) tracked ON true
   WHERE NOT relispartition OR oid = (SELECT oid FROM own)),
 indexes AS (
   SELECT indkey[0] AS first, indisunique AND indnkeyatts = 1 AS is_unique

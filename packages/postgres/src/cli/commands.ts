@@ -1,16 +1,27 @@
 /** What the commands of `cashe-postgres` do in the database. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from 'pg';
+import { HAS_FORMAT_1 } from '../schema/format-1.js';
+import { type KeyChange, keyChangesOf } from '../schema/keys.js';
 import {
-  literal,
-  lockTimeoutSql,
+  blockSql,
+  FINISH_SQL,
   type MigrationOptions,
-  migrationSql,
+  setUpSql,
+  tablesToTrackSql,
+  trackSql,
 } from '../schema/migration.js';
+import { isOwnFunctionSql, literal, OWN_SCHEMAS } from '../schema/sql.js';
 
 const LOCK_ATTEMPTS_MAX = 3;
 /** Lets the writes through that have queued up behind a failed attempt. */
 const LOCK_PAUSE_MS = 500;
+const NOT_INSTALLED = 'The database has no Cashe triggers.';
+const OUTDATED = 'The database has the triggers of release 0.10.0, which have serious faults.';
+const REPAIR = 'To repair this, run: npx cashe-postgres install';
+/** Found through the catalog alone, so that this works for any format, and without `cashe`. */
+const TRIGGERS = `pg_trigger JOIN pg_proc p ON p.oid = tgfoid
+  WHERE ${isOwnFunctionSql('p')} AND proname ~ '^(log|record)_' AND tgparentid = 0`;
 
 /** Each command resolves to whether all went well. */
 export class Commands {
@@ -25,39 +36,76 @@ export class Commands {
   }
 
   async install(): Promise<boolean> {
+    const { roles, keys, forgetKeys } = this.#options;
+    const changes = new Map<string, KeyChange>();
+    for (const { table: spelling, added, removed } of keyChangesOf(keys, forgetKeys)) {
+      const [table = spelling] = await this.#tablesIn('unnest($1::regclass[]) relid', [[spelling]]);
+      const earlier = changes.get(table) ?? { added: [], removed: [] };
+      changes.set(table, {
+        table,
+        added: [...earlier.added, ...added],
+        removed: [...earlier.removed, ...removed],
+      });
+    }
     const chosen = await this.#chosenTables();
-    await this.#client.query(migrationSql({ ...this.#options, tables: [] }));
-    const tables = chosen ?? (await this.#tablesIn('cashe.candidates'));
+    const source = tablesToTrackSql(chosen && [...chosen, ...changes.keys()]);
+    // The trigger functions of one transaction share a schema.
+    await this.#withLocks(`${setUpSql(roles)} PERFORM cashe.prepare(relid, NULL, NULL)
+      FROM ${source} JOIN cashe.trackable USING (relid)
+      WHERE is_owned AND cashe.recorder_of(relid) IS NULL;`);
+    const tables = [...new Set([...(await this.#tablesIn(source)), ...changes.keys()])];
     if (tables.length === 0)
       this.#print('This role owns no tables. Run install again when it does.');
-    return this.#forEach(tables, 'track');
+    const isComplete = await this.#forEach(tables, 'tracked', (table) =>
+      trackSql(changes.get(table) ?? { table, added: [], removed: [] }),
+    );
+    await this.#withLocks(FINISH_SQL);
+    return isComplete;
   }
 
   async uninstall(): Promise<boolean> {
-    if (!(await this.#isInstalled())) return true;
+    const tracked = await this.#tablesIn(`(SELECT tgrelid AS relid FROM ${TRIGGERS}) tracked`);
+    const isInstalled = (await this.#format()) !== undefined;
+    if (!isInstalled && tracked.length === 0) {
+      this.#print(NOT_INSTALLED);
+      return true;
+    }
     const chosen = await this.#chosenTables();
-    const tables = chosen ?? (await this.#tablesIn('cashe.triggers WHERE NOT is_clone'));
-    if (!(await this.#forEach(tables, 'untrack'))) return false;
+    const untrack = (table: string): string =>
+      isInstalled
+        ? `PERFORM cashe.untrack(${literal(table)});`
+        : `EXECUTE coalesce((SELECT string_agg(format('DROP TRIGGER %I ON %s', tgname,
+            tgrelid::regclass), ';') FROM ${TRIGGERS} AND tgrelid = ${literal(table)}::regclass), '');`;
+    if (!(await this.#forEach(chosen ?? tracked, 'untracked', untrack))) return false;
     if (chosen !== undefined) return true;
+    const schemas = `pg_namespace WHERE nspname ~ ${OWN_SCHEMAS}
+      AND (nspname <> 'cashe' OR ${isInstalled})`;
     const [foreign] = await this.#tablesIn(`(SELECT oid AS relid FROM pg_class
-      WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'p')
-        AND relname NOT IN ('installation', 'state', 'outbox')) others`);
+      WHERE relnamespace IN (SELECT oid FROM ${schemas}) AND relkind IN ('r', 'p') AND relname
+        NOT IN ('log', 'log_marks', 'log_state', 'installation', 'state', 'outbox')) others`);
     if (foreign !== undefined) throw new Error(`move ${foreign} to another schema, and try again`);
-    await this.#withLocks('DROP SCHEMA cashe CASCADE');
+    await this.#withLocks(`EXECUTE (SELECT format('DROP SCHEMA %s CASCADE',
+      string_agg(nspname, ', ')) FROM ${schemas});`);
     this.#print('Removed the schema "cashe".');
     return true;
   }
 
   async check(): Promise<boolean> {
-    if (!(await this.#isInstalled())) return false;
-    const tables = (await this.#chosenTables()) ?? (await this.#tablesIn('cashe.candidates'));
+    const format = await this.#format();
+    if (format !== 2) {
+      this.#print(format === undefined ? NOT_INSTALLED : `${OUTDATED} ${REPAIR}`);
+      return false;
+    }
+    const tables =
+      (await this.#chosenTables()) ??
+      (await this.#tablesIn('cashe.trackable WHERE is_owned AND is_default'));
     const { rows } = await this.#client.query<{
       target: string;
       recorded: string[] | null;
       is_current: boolean;
     }>(
-      `SELECT target::text, cashe.is_current(target),
-         (SELECT recorded FROM cashe.tables WHERE relid = target)
+      `SELECT target::text, cashe.is_up_to_date(target) AS is_current,
+         (SELECT recorded FROM cashe.tracked WHERE relid = target)
        FROM unnest($1::regclass[]) target`,
       [tables],
     );
@@ -66,31 +114,30 @@ export class Commands {
       else if (!is_current) this.#print(`${target}: its triggers are outdated, which costs hits`);
       else this.#print(`${target}: tracked by ${recorded.join(', ') || 'table only'}`);
     }
-    const state = await this.#client.query<{ cluster: string | null; count: string }>(
-      'SELECT cluster, (SELECT count(*) FROM cashe.outbox) FROM cashe.installation',
-    );
-    for (const { cluster, count } of state.rows) {
-      this.#print(`Cashe cluster: ${cluster ?? 'none yet'}. Changes in the outbox: ${count}.`);
-    }
-    if (state.rows.length === 0) this.#print('The table cashe.installation is empty.');
-    const isComplete = state.rows.length > 0 && rows.every(({ is_current }) => is_current);
-    if (!isComplete) this.#print('To repair this, run: npx cashe-postgres install');
+    const log = await this.#client.query<{ size: string }>('SELECT cashe.log_size() AS size');
+    this.#print(`Changes in the log: ${log.rows[0]?.size}.`);
+    const isComplete = rows.every(({ is_current }) => is_current);
+    if (!isComplete) this.#print(REPAIR);
     return isComplete;
   }
 
   async release(): Promise<boolean> {
-    if (!(await this.#isInstalled())) return false;
-    await this.#client.query('SELECT cashe.assign(NULL)');
-    this.#print('The next Cashe cluster that reads the outbox gets it, and drops its old results.');
+    const format = await this.#format();
+    if (format === undefined) {
+      this.#print(NOT_INSTALLED);
+      return false;
+    }
+    await this.#client.query(`SELECT cashe.${format === 1 ? 'assign(NULL)' : 'end_epoch()'}`);
+    this.#print('All cached results of this database are invalid now.');
     return true;
   }
 
-  async #isInstalled(): Promise<boolean> {
-    const { rowCount } = await this.#client.query(
-      "SELECT WHERE to_regclass('cashe.installation') IS NOT NULL",
+  async #format(): Promise<number | undefined> {
+    const { rows } = await this.#client.query<{ format: number }>(
+      `SELECT CASE WHEN ${HAS_FORMAT_1} THEN 1 ELSE 2 END AS format
+       WHERE to_regclass('cashe.installation') IS NOT NULL`,
     );
-    if (rowCount === 0) this.#print('The database has no Cashe triggers.');
-    return rowCount !== 0;
+    return rows[0]?.format;
   }
 
   /** Rejects an unknown name before anything is changed. */
@@ -106,12 +153,16 @@ export class Commands {
   }
 
   /** One transaction per table, so that no table stays locked while another is awaited. */
-  async #forEach(tables: readonly string[], action: 'track' | 'untrack'): Promise<boolean> {
+  async #forEach(
+    tables: readonly string[],
+    done: string,
+    statementFor: (table: string) => string,
+  ): Promise<boolean> {
     let isComplete = true;
     for (const table of tables) {
       try {
-        await this.#withLocks(`SELECT cashe.${action}(${literal(table)})`);
-        this.#print(`${table}: ${action}ed`);
+        await this.#withLocks(statementFor(table));
+        this.#print(`${table}: ${done}`);
       } catch (error) {
         this.#print(`${table}: failed: ${(error as Error).message}`);
         isComplete = false;
@@ -124,7 +175,7 @@ export class Commands {
     for (let attempt = 1; attempt <= LOCK_ATTEMPTS_MAX; attempt++) {
       if (attempt > 1) await sleep(LOCK_PAUSE_MS);
       try {
-        return await this.#client.query(lockTimeoutSql(this.#options.lockTimeoutMs) + statement);
+        return await this.#client.query(blockSql(statement, this.#options.lockTimeoutMs));
       } catch (error) {
         if ((error as { code?: string }).code !== '55P03') throw error;
       }

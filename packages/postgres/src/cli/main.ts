@@ -10,13 +10,15 @@ Commands:
   install     Add or update the triggers that record changed rows
   check       List the tables, and fail if one lacks its triggers
   uninstall   Remove the triggers of the named tables, or everything
-  release     Let another Cashe cluster have the outbox
+  release     Invalidate every cached result of this database
 
 The default is every table that the role owns. Spell names as in SQL: shop.orders '"User"'
 
 Options:
   --url URL              The database (default: DATABASE_URL, or the PG* variables)
-  --role NAME            With install: let this role use trackPool; can be repeated
+  --role NAME            With install: let this role use trackPool and install; can be repeated
+  --key TABLE.COLUMN     With install: add a key column, and remember it; can be repeated
+  --forget-key T.COLUMN  With install: remove a column that was added with --key
   --print                With install: print a migration, and do not connect
   --lock-timeout-ms MS   How long to wait for a table's lock (default: ${LOCK_TIMEOUT_MS})
   -h, --help             Show this help`;
@@ -30,6 +32,8 @@ async function main(): Promise<boolean> {
     options: {
       url: { type: 'string' },
       role: { type: 'string', multiple: true },
+      key: { type: 'string', multiple: true },
+      'forget-key': { type: 'string', multiple: true },
       print: { type: 'boolean' },
       'lock-timeout-ms': { type: 'string' },
       help: { type: 'boolean', short: 'h' },
@@ -42,13 +46,18 @@ async function main(): Promise<boolean> {
   }
   const command = (['install', 'check', 'uninstall', 'release'] as const).find((c) => c === name);
   if (command === undefined) throw new Error(`there is no command "${name}": see --help`);
-  if (command !== 'install' && (values.print || values.role)) {
-    throw new Error('--print and --role are options of install');
+  if (
+    command !== 'install' &&
+    (values.print || values.role || values.key || values['forget-key'])
+  ) {
+    throw new Error('--print, --role, --key and --forget-key are options of install');
   }
   if (command === 'release' && tables.length > 0) throw new Error('release takes no tables');
   const options = {
     tables: tables.length > 0 ? tables : undefined,
     roles: values.role,
+    keys: values.key,
+    forgetKeys: values['forget-key'],
     lockTimeoutMs: Number(values['lock-timeout-ms'] ?? LOCK_TIMEOUT_MS),
   };
   if (values.print) {

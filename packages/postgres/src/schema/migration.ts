@@ -1,9 +1,19 @@
 /** The schema `cashe` as SQL that can be run any number of times. */
-import { outboxSql } from './outbox.js';
-import { SAFE_PATH, triggersSql } from './triggers.js';
+import { digestSql } from './digest.js';
+import { fingerprintSql } from './fingerprint.js';
+import { HAS_FORMAT_1, retireFormat1Sql } from './format-1.js';
+import { type KeyChange, keyChangesOf } from './keys.js';
+import { logSql, logTablesSql } from './log.js';
+import { recordingSql } from './recording.js';
+import { ON_SEARCH_PATH, revokeSql, rightsSql } from './rights.js';
+import { ADVISORY_CLASS, arrayLiteral, INSTALLING, literal } from './sql.js';
+import { trackingSql, trackingViewsSql } from './tracking.js';
 
-/** Raised when the functions that pools call change incompatibly. */
-export const SCHEMA_FORMAT = 1;
+export { SCHEMA_FORMAT } from './log.js';
+export { isOwnFunctionSql, literal } from './sql.js';
+
+/** Raise this with each release that changes a function, or `install` will not replace it. */
+const REVISION = 1;
 /** Below PostgreSQL's default `deadlock_timeout`, so that we give up before a writer has to. */
 export const LOCK_TIMEOUT_MS = 500;
 
@@ -12,22 +22,42 @@ export interface MigrationOptions {
   readonly tables?: readonly string[] | undefined;
   /** Further roles whose pools are tracked. Roles that only write need no rights. */
   readonly roles?: readonly string[] | undefined;
+  /** Further key columns, as `TABLE.COLUMN`. Later migrations remember them. */
+  readonly keys?: readonly string[] | undefined;
+  /** Columns that an earlier migration has named in `keys`, and that are no longer needed. */
+  readonly forgetKeys?: readonly string[] | undefined;
   /** How long to wait for a table's lock, while writes to it queue up. The default is 500. */
   readonly lockTimeoutMs?: number | undefined;
 }
 
-const forPools = 'cashe.identity, cashe.assign, cashe.poll, cashe.acknowledge';
+const OWNER = `(SELECT relowner FROM pg_class
+  WHERE relname = 'installation' AND relnamespace = to_regnamespace('cashe'))`;
 
-/** By default, a schema comes first on the search path of the role that has its name. */
-const ON_SEARCH_PATH =
-  'the schema "cashe" must not be on the search path: run ALTER ROLE % SET search_path = public';
+const isCurrentSql = `
+IF ${OWNER} IS NOT NULL AND NOT has_schema_privilege('cashe', 'USAGE') THEN
+  RAISE insufficient_privilege USING MESSAGE = format(
+    'the schema "cashe" belongs to %s, who must run: npx cashe-postgres install --role %s',
+    ${OWNER}::regrole, current_user);
+END IF;
+IF to_regproc('cashe.revision') IS NOT NULL AND NOT ${HAS_FORMAT_1} THEN
+  EXIT schema WHEN cashe.revision() >= ${REVISION};
+END IF;`;
 
 const schemaSql = `
-DO $$ BEGIN
-  IF current_setting('server_version_num')::integer < 150000 THEN
-    RAISE 'Cashe needs PostgreSQL 15 or later';
-  END IF;
-  IF to_regclass('cashe.installation') IS NOT NULL THEN RETURN; END IF;
+IF current_setting('server_version_num')::integer < 150000 THEN
+  RAISE 'Cashe needs PostgreSQL 15 or later';
+END IF;
+<<schema>> DECLARE
+  caller_path text := current_setting('search_path');
+  caller_role text := current_setting('role');
+  allowed text[];
+  one text;
+BEGIN
+${isCurrentSql}
+PERFORM pg_advisory_xact_lock(${ADVISORY_CLASS}, ${INSTALLING});
+-- Another migration may have held that lock.
+${isCurrentSql}
+IF ${OWNER} IS NULL THEN
   IF to_regnamespace('cashe') IS NULL THEN
     CREATE SCHEMA cashe;
   ELSIF EXISTS (SELECT FROM pg_depend WHERE refclassid = 'pg_namespace'::regclass
@@ -37,88 +67,71 @@ DO $$ BEGIN
   IF 'cashe' = ANY (current_schemas(false)) THEN
     RAISE '${ON_SEARCH_PATH}', quote_ident(current_user);
   END IF;
-  CREATE TABLE cashe.installation (
-    is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only),
-    format integer NOT NULL DEFAULT ${SCHEMA_FORMAT},
-    id text NOT NULL DEFAULT right(gen_random_uuid()::text, 8),
-    secret text NOT NULL DEFAULT gen_random_uuid()::text || gen_random_uuid()::text,
-    cluster text
-  );
-  -- A crash or a failover empties both unlogged tables, and a new state invalidates everything.
-  CREATE UNLOGGED TABLE cashe.state (
-    is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only),
-    id text NOT NULL,
-    epoch uuid NOT NULL DEFAULT gen_random_uuid(),
-    is_flushed boolean NOT NULL DEFAULT false,
-    fingerprint text,
-    skipped bigint NOT NULL DEFAULT 0,
-    horizon xid8
-  );
-  -- Truncation by vacuum would lock out writers.
-  CREATE UNLOGGED TABLE cashe.outbox (xid xid8 NOT NULL, relid oid NOT NULL, digests text[])
-    WITH (vacuum_truncate = false);
-  CREATE INDEX ON cashe.outbox (xid);
-  CREATE SEQUENCE cashe.pending;
-  CREATE SEQUENCE cashe.skipped;
-END $$;
-INSERT INTO cashe.installation DEFAULT VALUES ON CONFLICT DO NOTHING;
-${triggersSql}${outboxSql}
-REVOKE ALL ON FUNCTION ${forPools} FROM PUBLIC;
-
--- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours.
-DO $$
-DECLARE
-  reader regrole;
-BEGIN
-  FOR reader IN SELECT r.oid FROM pg_roles r
-    WHERE r.oid >= 16384 AND NOT has_schema_privilege(r.oid, 'cashe', 'CREATE') AND (
-      SELECT bool_and(has_schema_privilege(r.oid, n.oid, 'USAGE')
-        AND has_table_privilege(r.oid, c.oid, 'SELECT'))
-      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-      WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|(cashe|information_schema)$)')
-    -- The schema would enter the search path of a role with its name.
-    AND rolname <> 'cashe' AND NOT pg_has_role(r.oid, 'pg_read_all_data', 'USAGE')
-  LOOP
-    EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON cashe.installation,
-      cashe.state, cashe.outbox, cashe.pending, cashe.skipped TO %1$s', reader);
-  END LOOP;
-END $$;
-
-CREATE OR REPLACE FUNCTION cashe.allow(role_name text) RETURNS void
-LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
-  IF role_name = 'cashe' AND NOT EXISTS (
-    SELECT FROM pg_roles WHERE rolname = role_name AND rolconfig::text ~ 'search_path=') THEN
-    RAISE '${ON_SEARCH_PATH}', role_name;
-  END IF;
-  EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$I;
-    GRANT SELECT ON cashe.state, cashe.tables TO %1$I;
-    GRANT EXECUTE ON FUNCTION ${forPools},
-      cashe.session, cashe.tag_name TO %1$I', role_name);
-END $$;
+ELSIF NOT pg_has_role(${OWNER}, 'USAGE') THEN
+  RAISE insufficient_privilege USING MESSAGE = format(
+    'the schema "cashe" is outdated: run npx cashe-postgres install as %s first', ${OWNER}::regrole);
+ELSIF pg_get_userbyid(${OWNER}) <> current_user THEN
+  -- All objects have one owner, no matter which role upgrades them.
+  PERFORM set_config('role', pg_get_userbyid(${OWNER}), true);
+END IF;
+PERFORM set_config('search_path', 'pg_catalog, pg_temp', true);
+allowed := ARRAY(SELECT CASE grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(grantee) END
+  FROM pg_proc, aclexplode(proacl)
+  WHERE pronamespace = 'cashe'::regnamespace AND proname = 'poll' AND grantee <> proowner);
+${retireFormat1Sql}
+IF to_regclass('cashe.log') IS NULL THEN
+${logTablesSql}${trackingViewsSql}
+END IF;
+${digestSql}${recordingSql}${fingerprintSql}${logSql}${trackingSql}${rightsSql}
+CREATE OR REPLACE FUNCTION cashe.revision() RETURNS integer LANGUAGE sql RETURN ${REVISION};
+${revokeSql}
+PERFORM cashe.allow(name) FROM unnest(allowed) name;
+PERFORM set_config('search_path', caller_path, true);
+IF current_setting('role') <> caller_role THEN PERFORM set_config('role', caller_role, true); END IF;
+END schema;
 `;
 
-/** Quotes text for SQL, under any value of `standard_conforming_strings`. */
-export function literal(text: string | undefined): string {
-  if (text === undefined) return 'NULL';
-  return `${text.includes('\\') ? 'E' : ''}'${text.replace(/['\\]/g, '$&$&')}'`;
-}
-
-export function lockTimeoutSql(lockTimeoutMs: number = LOCK_TIMEOUT_MS): string {
+/** Runs PL/pgSQL statements under a lock timeout, and then restores the caller's. */
+export function blockSql(statements: string, lockTimeoutMs: number = LOCK_TIMEOUT_MS): string {
   if (!Number.isInteger(lockTimeoutMs) || lockTimeoutMs < 1) {
     throw new RangeError('the lock timeout must be a positive whole number of milliseconds');
   }
-  return `SET LOCAL lock_timeout = ${lockTimeoutMs};`;
+  let tag = '$cashe$';
+  while (statements.includes(tag)) tag = `${tag.slice(0, -1)}_$`;
+  return `DO ${tag}
+DECLARE
+  caller_timeout text := current_setting('lock_timeout');
+BEGIN
+PERFORM set_config('lock_timeout', '${lockTimeoutMs}', true);
+${statements}
+PERFORM set_config('lock_timeout', caller_timeout, true);
+END ${tag};`;
 }
 
+/** The statements that come before those for the tables. */
+export function setUpSql(roles: readonly string[] = []): string {
+  return schemaSql + roles.map((role) => `PERFORM cashe.allow(${literal(role)});\n`).join('');
+}
+
+export function trackSql({ table, added, removed }: KeyChange): string {
+  const lists = [added, removed].map(arrayLiteral).join(', ');
+  return `PERFORM cashe.track_keys(${literal(table)}, ${lists});`;
+}
+
+export function tablesToTrackSql(tables: readonly string[] | undefined): string {
+  return `cashe.tables_to_track(${tables ? `${arrayLiteral(tables)}::regclass[]` : 'NULL'}) relid`;
+}
+
+export const FINISH_SQL = 'PERFORM cashe.tidy(), cashe.secure();';
+
 /** Returns SQL that installs the schema and the triggers. Run it in one transaction. */
-export function migrationSql({ tables, roles = [], lockTimeoutMs }: MigrationOptions = {}): string {
-  return [
-    '-- Records changed rows for @cashe/postgres. Run this in one transaction.',
-    lockTimeoutSql(lockTimeoutMs),
-    schemaSql,
-    ...roles.map((role) => `SELECT cashe.allow(${literal(role)});`),
-    ...(tables?.map((table) => `SELECT cashe.track(${literal(table)});`) ?? [
-      'SELECT cashe.track(relid) FROM cashe.candidates;',
-    ]),
-  ].join('\n');
+export function migrationSql(options: MigrationOptions = {}): string {
+  const statements = [
+    setUpSql(options.roles),
+    ...keyChangesOf(options.keys, options.forgetKeys).map(trackSql),
+    `PERFORM cashe.track(relid) FROM ${tablesToTrackSql(options.tables)};`,
+    FINISH_SQL,
+  ];
+  return `-- Records changed rows for @cashe/postgres.
+${blockSql(statements.join('\n'), options.lockTimeoutMs)}`;
 }

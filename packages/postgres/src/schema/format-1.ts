@@ -1,0 +1,75 @@
+/**
+ * What remains of format 1, so that the pools of release 0.10.0 still start and run uncached, and
+ * its migration still succeeds. See docs/internals/postgres-schema.md.
+ */
+import { SAFE_PATH } from './sql.js';
+
+/** True before the migration, and after the migration of format 1 has run again. */
+export const HAS_FORMAT_1 = `EXISTS (SELECT FROM pg_proc WHERE proname = 'poll'
+  AND pronamespace = to_regnamespace('cashe') AND prosrc LIKE '%cashe.outbox%')`;
+
+const tablesSql = `
+IF to_regclass('cashe.installation') IS NULL THEN
+  CREATE UNLOGGED TABLE cashe.installation (
+    is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only), format integer NOT NULL DEFAULT 1,
+    id text NOT NULL DEFAULT '', secret text NOT NULL DEFAULT '', cluster text);
+  CREATE UNLOGGED TABLE cashe.state (
+    is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only), id text NOT NULL,
+    epoch uuid NOT NULL DEFAULT gen_random_uuid(), is_flushed boolean NOT NULL DEFAULT false,
+    fingerprint text, skipped bigint NOT NULL DEFAULT 0, horizon xid8);
+  CREATE UNLOGGED TABLE cashe.outbox (xid xid8 NOT NULL, relid oid NOT NULL, digests text[])
+    WITH (vacuum_truncate = false);
+  CREATE UNLOGGED SEQUENCE cashe.pending;
+  CREATE UNLOGGED SEQUENCE cashe.skipped;
+ELSIF (SELECT relpersistence FROM pg_class WHERE oid = 'cashe.installation'::regclass) = 'p' THEN
+  -- It is kept, because a publisher of format 1 may still send its changes.
+  BEGIN
+    ALTER TABLE cashe.installation SET UNLOGGED;
+  EXCEPTION WHEN lock_not_available OR object_not_in_prerequisite_state THEN
+    RAISE WARNING 'cashe.installation is still a logged table: %', SQLERRM;
+  END;
+END IF;
+
+-- Keeps the pools of format 1 uncached even if their migration replaces the functions below.
+CREATE OR REPLACE FUNCTION cashe.keep_flushing() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  NEW.id := 'retired';
+  NEW.is_flushed := false;
+  RETURN NEW;
+END $$;
+CREATE OR REPLACE TRIGGER keep_flushing BEFORE INSERT OR UPDATE ON cashe.state
+FOR EACH ROW EXECUTE FUNCTION cashe.keep_flushing();
+UPDATE cashe.state SET is_flushed = false WHERE is_only;
+`;
+
+/** Statements for a block that has declared `one text`. */
+export const retireFormat1Sql: string = `${tablesSql}
+-- This repairs all tables at once, without a lock on any.
+FOR one IN SELECT oid::regprocedure FROM pg_proc
+  WHERE pronamespace = 'cashe'::regnamespace AND starts_with(proname, 'record_')
+LOOP
+  EXECUTE format(
+    'CREATE OR REPLACE FUNCTION %s RETURNS trigger LANGUAGE plpgsql AS ''BEGIN RETURN NULL; END''', one);
+END LOOP;
+
+-- With the same id, each drain of those pools invalidates what they had cached.
+EXECUTE format($$CREATE OR REPLACE FUNCTION cashe.identity() RETURNS json LANGUAGE sql
+  RETURN json_build_object('id', %L, 'secret', '', 'format', 1, 'isReplica', pg_is_in_recovery())$$,
+  coalesce((SELECT nullif(id, '') FROM cashe.installation), 'retired'));
+
+CREATE OR REPLACE FUNCTION cashe.poll(
+  cluster_id text, checks_schema boolean, last_epoch uuid, last_snapshot pg_snapshot, checked text
+) RETURNS json LANGUAGE sql ${SAFE_PATH} AS $$
+  SELECT json_build_object('id', cashe.identity() ->> 'id', 'epoch', gen_random_uuid(),
+    'snapshot', '1:1:', 'checked', NULL, 'mustFlush', true, 'transactions', '{}', 'tables', '[]'::json)
+$$;
+
+-- A setting that differs at each call keeps results from being cached, and appears in the warning.
+CREATE OR REPLACE FUNCTION cashe.session() RETURNS json LANGUAGE sql ${SAFE_PATH} AS $$
+  SELECT json_build_object('hasTemporary', false, 'settings', json_build_object(
+    'schema "cashe", which needs @cashe/postgres 0.11 or later', gen_random_uuid()))
+$$;
+
+CREATE OR REPLACE FUNCTION cashe.assign(cluster_id text) RETURNS void LANGUAGE sql AS '';
+CREATE OR REPLACE FUNCTION cashe.acknowledge(cluster_id text, seen_epoch uuid, transactions xid8[])
+RETURNS void LANGUAGE sql AS '';
+`;

@@ -1,0 +1,112 @@
+/** Which roles may use the schema. See docs/internals/postgres-schema.md. */
+import { AS_OWNER, SAFE_PATH } from './sql.js';
+
+/** By default, a schema comes first on the search path of the role that has its name. */
+export const ON_SEARCH_PATH =
+  'the schema "cashe" must not be on the search path: run ALTER ROLE % SET search_path = public';
+
+/** For pools, for owners who track their own tables, and for the pools of format 1. */
+const GRANTED_FUNCTIONS = `'{read,maintain,describe,end_epoch,revision,allow,secure,log_size,
+  track,untrack,track_keys,tables_to_track,prepare,tidy,recorder_of,recorder_source,keys_of,
+  is_up_to_date,identity,assign,poll,acknowledge,session}'::name[]`;
+const GRANTED_VIEWS =
+  'cashe.recorders, cashe.log_triggers, cashe.possible_keys, cashe.tracked, cashe.trackable';
+const OWNER = "(SELECT relowner FROM pg_class WHERE oid = 'cashe.log'::regclass)";
+const READ = "'cashe.read(pg_snapshot, xid8, oid[], boolean)'::regprocedure";
+const IS_READABLE = `(has_schema_privilege(r.oid, relnamespace, 'USAGE')
+  AND has_table_privilege(r.oid, t.oid, 'SELECT'))`;
+
+/** Takes back what default privileges or format 1 have granted. The views show only the catalog. */
+export const revokeSql = `
+PERFORM cashe.revoke_all('TABLE', oid::regclass::text, relowner, relacl) FROM pg_class
+WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'm', 'S');
+PERFORM cashe.revoke_all('FUNCTION', oid::regprocedure::text, proowner,
+  coalesce(proacl, acldefault('f', proowner))) FROM pg_proc
+WHERE pronamespace = 'cashe'::regnamespace AND prorettype <> 'trigger'::regtype;
+`;
+
+export const rightsSql: string = `
+CREATE OR REPLACE FUNCTION cashe.revoke_all(kind text, object text, owner oid, acl aclitem[])
+RETURNS void LANGUAGE plpgsql ${SAFE_PATH} AS $$
+DECLARE
+  holder text;
+BEGIN
+  FOR holder IN SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END
+    FROM aclexplode(acl) WHERE grantee <> owner
+  LOOP
+    EXECUTE format('REVOKE ALL ON %s %s FROM %s CASCADE', kind, object, holder);
+  END LOOP;
+END $$;
+
+CREATE OR REPLACE FUNCTION cashe.allow(role_name text) RETURNS void
+LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
+  IF role_name = 'cashe' AND NOT EXISTS (
+    SELECT FROM pg_roles WHERE rolname = role_name AND rolconfig::text ~ 'search_path=') THEN
+    RAISE '${ON_SEARCH_PATH}', role_name;
+  END IF;
+  IF has_schema_privilege(role_name, 'cashe', 'USAGE') AND EXISTS (
+    SELECT FROM pg_proc, aclexplode(proacl) WHERE oid = ${READ}
+      AND grantee = CASE role_name WHEN 'public' THEN 0 ELSE to_regrole(quote_ident(role_name)) END)
+  THEN
+    RETURN;
+  END IF;
+  IF NOT pg_has_role(${OWNER}, 'USAGE') THEN
+    RAISE insufficient_privilege USING MESSAGE =
+      format('only the role %s can let %I use the schema "cashe"', ${OWNER}::regrole, role_name);
+  END IF;
+  EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$I; GRANT SELECT ON ${GRANTED_VIEWS} TO %1$I;
+    GRANT EXECUTE ON FUNCTION %2$s TO %1$I', role_name, (
+      SELECT string_agg(oid::regprocedure::text, ', ') FROM pg_proc
+      WHERE pronamespace = 'cashe'::regnamespace AND proname = ANY (${GRANTED_FUNCTIONS})));
+  PERFORM cashe.secure();
+END $$;
+
+-- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours,
+-- unless they could test guesses of hidden values: with the secret, or by writing them.
+CREATE OR REPLACE FUNCTION cashe.secure() RETURNS void ${AS_OWNER} SET jit = off AS $$
+DECLARE
+  stored text := (SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
+    WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'S') AND relowner = ${OWNER});
+  one record;
+BEGIN
+  -- A restore without privileges makes functions public.
+  PERFORM cashe.revoke_all('FUNCTION', oid::regprocedure::text, proowner, acldefault('f', proowner))
+  FROM pg_proc WHERE pronamespace = 'cashe'::regnamespace AND prorettype <> 'trigger'::regtype
+    AND proacl IS NULL AND proowner = ${OWNER};
+  FOR one IN
+    WITH tables AS MATERIALIZED (
+      SELECT c.oid, relnamespace, relowner, relrowsecurity, relforcerowsecurity
+      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+      WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|(cashe|information_schema)$)')
+    SELECT r.oid::regrole AS role, has_table_privilege(r.oid, 'cashe.log', 'SELECT')
+        AND has_schema_privilege(r.oid, 'cashe', 'USAGE') AS reads_log,
+      EXISTS (TABLE tables) AND NOT EXISTS (SELECT FROM tables t WHERE NOT ${IS_READABLE}) AS reads_all,
+      EXISTS (SELECT FROM tables t
+        WHERE (NOT ${IS_READABLE} OR relrowsecurity AND NOT rolbypassrls
+            AND (relforcerowsecurity OR NOT pg_has_role(r.oid, relowner, 'USAGE')))
+          AND (has_function_privilege(r.oid, ${READ}, 'EXECUTE')
+            OR has_any_column_privilege(r.oid, t.oid, 'INSERT, UPDATE'))) AS could_guess
+    FROM pg_roles r WHERE r.oid >= 16384 AND NOT pg_has_role(r.oid, ${OWNER}, 'USAGE')
+      -- The schema would enter the search path of a role with its name.
+      AND rolname <> 'cashe' AND NOT pg_has_role(r.oid, 'pg_read_all_data', 'USAGE')
+  LOOP
+    IF one.reads_all AND NOT one.could_guess AND NOT one.reads_log THEN
+      EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON %2$s TO %1$s',
+        one.role, stored);
+    ELSIF one.could_guess AND EXISTS (SELECT FROM pg_class, aclexplode(relacl)
+      WHERE oid = 'cashe.log'::regclass AND grantee = one.role)
+    THEN
+      EXECUTE format('REVOKE SELECT ON %s FROM %s', stored, one.role);
+    END IF;
+  END LOOP;
+  -- Writers of format 1 that were running during the migration may have added digests without a key.
+  IF EXISTS (TABLE cashe.outbox) THEN
+    DELETE FROM cashe.outbox WHERE ctid = ANY (ARRAY(SELECT ctid FROM cashe.outbox FOR UPDATE SKIP LOCKED));
+  END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION cashe.log_size() RETURNS bigint STABLE ${AS_OWNER} AS $$ BEGIN
+  IF pg_is_in_recovery() THEN RETURN 0; END IF;
+  RETURN (SELECT count(*) FROM cashe.log);
+END $$;
+`;

@@ -1,0 +1,34 @@
+/** Pieces of SQL that the parts of the schema share. */
+
+/** Keeps the caller's objects out of our functions. */
+export const SAFE_PATH = 'SET search_path = pg_catalog, pg_temp';
+export const AS_OWNER: string = `LANGUAGE plpgsql SECURITY DEFINER ${SAFE_PATH}`;
+
+/** The role that has called a function that runs as its owner. */
+export const CALLER = "coalesce(nullif(current_setting('role'), 'none'), session_user)::name";
+
+/** Our advisory locks have two keys, of which this is the first: "cash" in ASCII. */
+export const ADVISORY_CLASS = 1_667_330_920;
+/** Held by a transaction that changes the schema or a trigger function. */
+export const INSTALLING = 1;
+/** Shared by the transactions that have written while there was no log. */
+export const WRITING_WITHOUT_LOG = 2;
+
+/** Matches the name of `cashe`, and of the schemas that hold later tables' trigger functions. */
+export const OWN_SCHEMAS = "'^cashe(_[0-9a-f]{12})?$'";
+
+/** A condition on a row of `pg_proc`, which is true for Cashe's own functions. */
+export function isOwnFunctionSql(alias: string): string {
+  return `(${alias}.pronamespace IN (
+    SELECT own.oid FROM pg_catalog.pg_namespace own WHERE own.nspname ~ ${OWN_SCHEMAS}))`;
+}
+
+/** Quotes text for SQL, under any value of `standard_conforming_strings`. */
+export function literal(text: string | undefined): string {
+  if (text === undefined) return 'NULL';
+  return `${text.includes('\\') ? 'E' : ''}'${text.replace(/['\\]/g, '$&$&')}'`;
+}
+
+export function arrayLiteral(texts: readonly string[]): string {
+  return `ARRAY[${texts.map(literal).join(', ')}]::text[]`;
+}

@@ -1,0 +1,267 @@
+/** The SQL that puts triggers on tables, and that says which tables have them. */
+import {
+  ADVISORY_CLASS,
+  AS_OWNER,
+  INSTALLING,
+  isOwnFunctionSql,
+  OWN_SCHEMAS,
+  SAFE_PATH,
+} from './sql.js';
+
+/** Of the columns of indexes and foreign keys. As many again may be named. */
+const COLUMNS_MAX = 16;
+
+const LOCK_INSTALLATION = `PERFORM pg_advisory_xact_lock(${ADVISORY_CLASS}, ${INSTALLING})`;
+const namesIn = (list: string): string =>
+  `ARRAY(SELECT jsonb_array_elements_text(header -> '${list}'))`;
+
+export const trackingViewsSql: string = `
+-- The trigger functions. One that belongs to another role cannot write to the log.
+CREATE VIEW cashe.recorders AS
+SELECT p.oid AS function, proname AS name, prosrc AS source,
+  CASE WHEN starts_with(prosrc, '-- {') THEN substr(split_part(prosrc, chr(10), 1), 4)::jsonb END
+    AS header,
+  proowner = (SELECT relowner FROM pg_class WHERE oid = 'cashe.log'::regclass) AS is_working
+FROM pg_proc p
+WHERE p.oid >= 16384 AND prorettype = 'trigger'::regtype AND ${isOwnFunctionSql('p')};
+
+-- Their triggers, including those of format 1.
+CREATE VIEW cashe.log_triggers AS
+SELECT t.oid, t.xmin AS version, tgrelid AS relid, tgname AS name, function, header,
+  tgtype & 1 = 1 AS is_row, tgparentid <> 0 AS is_clone, starts_with(r.name, 'record_') AS is_old,
+  tgenabled = 'A' AND is_working AND starts_with(source, '-- {') AS is_enabled
+FROM pg_trigger t JOIN cashe.recorders r ON function = tgfoid
+WHERE r.name ~ '^(log|record)_';
+
+-- The columns whose equal values have one spelling.
+CREATE VIEW cashe.possible_keys AS
+SELECT attrelid AS relid, attnum, attname::text AS name,
+  CASE atttypid WHEN 'uuid'::regtype THEN 'uuid' WHEN 'text'::regtype THEN 'text'
+    WHEN 'varchar'::regtype THEN 'text' ELSE 'integer' END AS kind
+FROM pg_attribute LEFT JOIN pg_collation c ON c.oid = attcollation
+WHERE attnum > 0 AND NOT attisdropped AND attgenerated <> 'v' AND collisdeterministic IS NOT FALSE
+  AND atttypid = ANY ('{int2,int4,int8,text,varchar,uuid}'::regtype[]);
+
+-- The tables and partitions in which every change is recorded, with their names in tags and their
+-- tagged columns. A partition has the name of its root.
+CREATE VIEW cashe.tracked AS
+SELECT c.oid AS relid, recorded, named,
+  (SELECT nspname || '.' || relname FROM pg_class root JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE root.oid = coalesce(pg_partition_root(c.oid)::oid, c.oid)) AS name,
+  (SELECT coalesce(jsonb_object_agg(name, kind), '{}') FROM cashe.possible_keys
+    WHERE relid = c.oid AND name = ANY (recorded)) AS columns
+FROM pg_class c, LATERAL (
+  SELECT function, ${namesIn('recorded')} AS recorded, ${namesIn('named')} AS named
+  FROM cashe.log_triggers WHERE relid = c.oid AND is_row AND is_enabled ORDER BY oid LIMIT 1) own
+WHERE NOT EXISTS (
+  SELECT FROM pg_partition_tree(c.oid) part JOIN pg_class leaf ON leaf.oid = part.relid
+  WHERE isleaf AND (leaf.relkind <> 'r' OR NOT EXISTS (
+    SELECT FROM pg_trigger WHERE tgrelid = leaf.oid AND tgfoid = own.function
+      AND tgtype & 1 = 1 AND tgenabled = 'A')));
+
+-- The current role's tables that can have triggers. Those of extensions get them only by name.
+CREATE VIEW cashe.trackable AS
+SELECT c.oid::regclass AS relid, nspname !~ '^(pg_|information_schema$)' AND NOT EXISTS (
+    SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+  AS is_default, pg_has_role(relowner, 'USAGE') AS is_owned
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND nspname <> 'cashe';
+`;
+
+const recordersSql = `
+-- A table's trigger function, which may have been prepared and not be in use yet.
+CREATE OR REPLACE FUNCTION cashe.recorder_of(target regclass) RETURNS oid
+LANGUAGE plpgsql STABLE ${SAFE_PATH} SET jit = off AS $$
+DECLARE
+  prefix text := format('log_%s_', target::oid);
+BEGIN
+  RETURN (SELECT function FROM cashe.recorders r
+    WHERE function = ANY (ARRAY(SELECT tgfoid FROM pg_trigger WHERE tgrelid = target)
+        || ARRAY(SELECT oid FROM pg_proc WHERE proname BETWEEN prefix::name AND (prefix || 'g')::name))
+      AND is_working AND starts_with(name, 'log_') AND NOT EXISTS (
+        SELECT FROM pg_depend JOIN pg_trigger t ON classid = t.tableoid AND objid = t.oid
+        WHERE refclassid = 'pg_proc'::regclass AND refobjid = function AND tgrelid <> target
+          AND tgparentid = 0)
+    ORDER BY EXISTS (SELECT FROM pg_trigger WHERE tgrelid = target AND tgfoid = function) DESC, 1
+    LIMIT 1);
+END $$;
+
+-- Creates a table's trigger function if it has none. With columns, also writes its body.
+CREATE OR REPLACE FUNCTION cashe.prepare(target regclass, recorded text[], named text[])
+RETURNS regproc ${AS_OWNER} AS $$
+DECLARE
+  definition text := 'CREATE OR REPLACE FUNCTION %s() RETURNS trigger ${AS_OWNER} AS %L';
+  wanted text := CASE WHEN recorded IS NOT NULL THEN cashe.recorder_source(target, recorded, named) END;
+  recorder regproc := cashe.recorder_of(target);
+  owner regrole;
+  is_partitioned boolean;
+  home text;
+BEGIN
+  SELECT relowner, relkind = 'p' INTO owner, is_partitioned FROM pg_class
+  WHERE oid = target AND oid IN (SELECT relid FROM cashe.trackable);
+  IF pg_has_role(session_user, owner::oid, 'MEMBER') IS NOT TRUE
+    AND NOT pg_has_role(session_user, current_user, 'MEMBER') OR owner IS NULL
+  THEN
+    RAISE insufficient_privilege USING MESSAGE = format('must be owner of table %s', target);
+  END IF;
+  IF recorder IS NULL THEN
+    -- pg_restore --clean drops each schema and function of its dump, and fails if the trigger of a
+    -- later table needs one. So a schema never gains a function after its first transaction.
+    home := CASE WHEN NOT has_database_privilege(current_database(), 'CREATE')
+        OR (SELECT xmin FROM pg_type WHERE oid = 'cashe.log'::regtype) = pg_current_xact_id()::xid
+      THEN 'cashe' ELSE 'cashe_' || left(encode(sha256(
+        timestamptz_send(now()) || xid8send(pg_current_xact_id())), 'hex'), 12) END;
+    IF to_regnamespace(home) IS NULL THEN
+      EXECUTE format('CREATE SCHEMA %I', home);
+    ELSIF home <> 'cashe' AND NOT EXISTS (
+      SELECT FROM pg_namespace WHERE nspname = home AND nspowner = to_regrole(quote_ident(current_user)))
+    THEN
+      RAISE 'the schema "%" belongs to another role', home;
+    END IF;
+    home := format('%I.log_%s_%s', home, target::oid, left(gen_random_uuid()::text, 8));
+    EXECUTE format(definition, home, 'BEGIN RETURN NULL; END');
+    recorder := home::regproc;
+    PERFORM cashe.revoke_all('FUNCTION', recorder::text || '()', proowner,
+      coalesce(proacl, acldefault('f', proowner))) FROM pg_proc WHERE oid = recorder;
+    -- Whichever role adds a partition needs this right.
+    IF is_partitioned THEN EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO PUBLIC', recorder); END IF;
+  END IF;
+  IF wanted <> (SELECT prosrc FROM pg_proc WHERE oid = recorder) THEN
+    ${LOCK_INSTALLATION};
+    EXECUTE format(definition, recorder, wanted);
+  END IF;
+  IF NOT has_function_privilege(owner::oid, recorder::oid, 'EXECUTE') THEN
+    EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO %s', recorder, owner);
+  END IF;
+  SELECT pronamespace::regnamespace INTO home FROM pg_proc WHERE oid = recorder;
+  IF home <> 'cashe' AND NOT has_schema_privilege(owner::oid, home, 'USAGE') THEN
+    EXECUTE format('GRANT USAGE ON SCHEMA %s TO %s', home, owner);
+  END IF;
+  RETURN recorder;
+END $$;
+
+-- Drops the unused functions of format 1 and of tables that are gone, and their empty schemas.
+CREATE OR REPLACE FUNCTION cashe.tidy() RETURNS void ${AS_OWNER} SET jit = off AS $$
+DECLARE
+  unused text;
+BEGIN
+  FOR unused IN SELECT function::regprocedure FROM cashe.recorders
+    WHERE name ~ '^(log|record)_' AND is_working
+      AND function NOT IN (SELECT tgfoid FROM pg_trigger)
+      AND split_part(name, '_', 2) NOT IN (SELECT oid::text FROM pg_class WHERE relkind IN ('r', 'p'))
+  LOOP
+    EXECUTE format('DROP FUNCTION IF EXISTS %s', unused);
+  END LOOP;
+  FOR unused IN SELECT nspname FROM pg_namespace n
+    WHERE nspname ~ ${OWN_SCHEMAS} AND nspowner = to_regrole(quote_ident(current_user))
+      AND NOT EXISTS (
+        SELECT FROM pg_depend WHERE refclassid = n.tableoid AND refobjid = n.oid)
+  LOOP
+    EXECUTE format('DROP SCHEMA IF EXISTS %I', unused);
+  END LOOP;
+END $$;
+`;
+
+const triggersSql = `
+-- The columns that are worth a tag: those of indexes and foreign keys, and those that were named.
+CREATE OR REPLACE FUNCTION cashe.keys_of(target regclass, named text[]) RETURNS text[]
+LANGUAGE plpgsql STABLE ${SAFE_PATH} AS $$ BEGIN
+  RETURN ARRAY(SELECT name FROM cashe.possible_keys WHERE relid = target AND (
+    name = ANY (named) OR attnum IN (
+      SELECT attnum FROM cashe.possible_keys WHERE relid = target AND (
+        EXISTS (SELECT FROM pg_index WHERE indrelid = target AND attnum = ANY (indkey)) OR
+        EXISTS (SELECT FROM pg_constraint
+          WHERE contype = 'f' AND conrelid = target AND attnum = ANY (conkey)))
+      ORDER BY attnum LIMIT ${COLUMNS_MAX}))
+    ORDER BY attnum);
+END $$;
+
+CREATE OR REPLACE FUNCTION cashe.is_up_to_date(target regclass) RETURNS boolean
+LANGUAGE plpgsql STABLE ${SAFE_PATH} SET jit = off AS $$ BEGIN
+  RETURN EXISTS (SELECT FROM cashe.tracked
+      WHERE relid = target AND recorded = cashe.keys_of(target, named))
+    AND EXISTS (SELECT FROM cashe.log_triggers WHERE relid = target AND NOT is_row AND is_enabled);
+END $$;
+
+-- Tracks a table, and adds to or removes from the key columns that were named for it.
+CREATE OR REPLACE FUNCTION cashe.track_keys(target regclass, added text[], removed text[])
+RETURNS void LANGUAGE plpgsql ${SAFE_PATH} SET jit = off AS $$
+DECLARE
+  recorder regproc := cashe.recorder_of(target);
+  header jsonb := (SELECT header FROM cashe.recorders WHERE function = recorder);
+  named text[] := ARRAY(SELECT name FROM cashe.possible_keys WHERE relid = target
+    AND name = ANY (${namesIn('named')} || added) AND name <> ALL (removed) ORDER BY attnum);
+  recorded text[] := cashe.keys_of(target, named);
+  for_rows boolean;
+  one text;
+BEGIN
+  IF NOT EXISTS (SELECT FROM cashe.trackable WHERE relid = target) THEN
+    RAISE '% cannot be tracked: name an ordinary table, or the root of a partitioned one', target;
+  END IF;
+  FOREACH one IN ARRAY added LOOP
+    CONTINUE WHEN one = ANY (named || removed);
+    RAISE '%.% cannot be a key: %', target, quote_ident(one), CASE
+      WHEN EXISTS (SELECT FROM pg_attribute WHERE attrelid = target AND attname = one AND attnum > 0)
+      THEN 'it must be a stored integer, uuid, text or varchar, with a deterministic collation'
+      ELSE 'the table has no such column' END;
+  END LOOP;
+  IF cardinality(named) > ${COLUMNS_MAX} THEN
+    RAISE 'at most ${COLUMNS_MAX} key columns can be named for %', target;
+  END IF;
+  IF recorded = ${namesIn('recorded')} AND cashe.is_up_to_date(target) AND NOT EXISTS (
+    SELECT FROM cashe.log_triggers WHERE relid = target AND function <> recorder)
+  THEN
+    -- Running writers record the same columns, so they need not be waited for.
+    IF cashe.recorder_source(target, recorded, named) <> (SELECT prosrc FROM pg_proc WHERE oid = recorder)
+    THEN
+      PERFORM cashe.prepare(target, recorded, named);
+    END IF;
+    RETURN;
+  END IF;
+  EXECUTE format('LOCK %s %s IN SHARE ROW EXCLUSIVE MODE',
+    (SELECT CASE relkind WHEN 'r' THEN 'ONLY' END FROM pg_class WHERE oid = target), target);
+  recorder := cashe.prepare(target, recorded, named);
+  FOREACH for_rows IN ARRAY ARRAY[true, false] LOOP
+    -- The names differ between tables, so that one can be attached to another as a partition.
+    FOREACH one IN ARRAY coalesce(
+      (SELECT array_agg(name::text) FROM cashe.log_triggers WHERE relid = target AND is_row = for_rows),
+      ARRAY[CASE WHEN for_rows THEN 'cashe_rows_' ELSE 'cashe_truncate_' END || target::oid])
+    LOOP
+      -- The migration of format 1 expects an array as the argument.
+      EXECUTE format(
+        'CREATE OR REPLACE TRIGGER %I AFTER %s ON %s FOR EACH %s EXECUTE FUNCTION %s(''{}'')',
+        one, CASE WHEN for_rows THEN 'INSERT OR UPDATE OR DELETE' ELSE 'TRUNCATE' END,
+        target, CASE WHEN for_rows THEN 'ROW' ELSE 'STATEMENT' END, recorder);
+      -- Without ALWAYS, logical replication would skip the trigger.
+      EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER %I', target, one);
+    END LOOP;
+  END LOOP;
+  PERFORM cashe.end_epoch();
+END $$;
+
+CREATE OR REPLACE FUNCTION cashe.track(target regclass) RETURNS void
+LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
+  PERFORM cashe.track_keys(target, '{}', '{}');
+END $$;
+
+CREATE OR REPLACE FUNCTION cashe.untrack(target regclass) RETURNS void
+LANGUAGE plpgsql ${SAFE_PATH} AS $$
+DECLARE
+  trigger_name text;
+BEGIN
+  FOR trigger_name IN SELECT name FROM cashe.log_triggers WHERE relid = target AND NOT is_clone LOOP
+    EXECUTE format('DROP TRIGGER %I ON %s', trigger_name, target);
+  END LOOP;
+  IF FOUND THEN PERFORM cashe.end_epoch(); END IF;
+END $$;
+
+-- The chosen tables or the default ones, and those that still have the triggers of format 1.
+CREATE OR REPLACE FUNCTION cashe.tables_to_track(chosen regclass[]) RETURNS SETOF regclass
+LANGUAGE plpgsql STABLE ${SAFE_PATH} SET jit = off AS $$ BEGIN
+  RETURN QUERY SELECT unnest(chosen) UNION
+    SELECT relid FROM cashe.trackable WHERE is_owned AND (is_default AND chosen IS NULL
+      OR relid IN (SELECT relid FROM cashe.log_triggers WHERE is_old)) ORDER BY 1;
+END $$;
+`;
+
+export const trackingSql: string = recordersSql + triggersSql;
