@@ -1,13 +1,14 @@
 /**
- * The tags that connect cached results to rows.
+ * The tags that connect cached results to rows. ID names the epoch.
  *
- *     pg:ID:all                   every result; invalidated after DDL, a restart or an overflow
- *     pg:ID:TABLE:all             every result that read the table; invalidated by bulk changes
+ *     pg:ID:all                   every result
+ *     pg:ID:TABLE:all             every result that read the table; affected by bulk changes
  *     pg:ID:TABLE:COLUMN:HASH     the rows in which the column has, or had, one value
  *     pg:ID:TABLE:<cashe-any>     any row of the table
  */
 import { createHash, createHmac } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
+import { digestOf } from './schema/digest.js';
 
 /** What a query read: the rows whose `column` has one of `values`, or else the whole table. */
 export type Dependency =
@@ -22,14 +23,13 @@ export type Dependency =
 /** The types in which equal values have one spelling. */
 export type ColumnKind = 'integer' | 'text' | 'uuid';
 
-/** In the outbox, a column's name follows this many characters of its value's digest. */
-export const DIGEST_CHARACTERS = 16;
+const ANY = '<cashe-any>';
 /** Hashing is the main cost of a query's analysis, so the tags of short values are kept. */
 const RECENT_TAGS_MAX = 10_000;
 const RECENT_VALUE_CHARACTERS_MAX = 64;
 const NAME_CHARACTERS_MAX = 80;
 /** A collision only invalidates too much. */
-const HASH_CHARACTERS = 12;
+const HASH_BYTES = 9;
 
 /**
  * Returns what PostgreSQL prints for a column that equals this parameter or literal, or undefined
@@ -49,8 +49,8 @@ export class Tags {
   readonly #secret: string;
   readonly #recent = new LRUCache<string, string>({ max: RECENT_TAGS_MAX });
 
-  constructor(installationId: string, secret: string) {
-    this.#prefix = `pg:${installationId}:`;
+  constructor(epochId: string, secret: string) {
+    this.#prefix = `pg:${epochId}:`;
     this.#secret = secret;
     this.everything = `${this.#prefix}all`;
   }
@@ -58,36 +58,49 @@ export class Tags {
   /** The tags that a result with this dependency carries. Its values must be canonical. */
   ofDependency(dependency: Dependency): string[] {
     const { table } = dependency;
-    if (dependency.column === undefined) return [`${this.#prefix}${escaped(table)}:<cashe-any>`];
+    if (dependency.column === undefined) return [this.familyOf(table) + ANY];
     const { column, values } = dependency;
-    return [this.ofTable(table), ...values.map((one) => this.#ofValue(table, column, one))];
+    return [
+      `${this.familyOf(table)}all`,
+      ...values.map((one) => this.#ofValue(table, column, one)),
+    ];
   }
 
   #ofValue(table: string, column: string, value: string): string {
     const key = `${table}\0${column}\0${value}`;
-    const tag = this.#recent.get(key) ?? this.ofRows(table, column, digest(value));
+    const known = this.#recent.get(key);
+    if (known !== undefined) return known;
+    const hash = this.hashOf(table, column, digestOf(value, this.#secret));
+    const tag = `${this.familyOf(table)}${escaped(column)}:${hash}`;
     if (value.length <= RECENT_VALUE_CHARACTERS_MAX) this.#recent.set(key, tag);
     return tag;
   }
 
-  ofTable(table: string): string {
-    return `${this.#prefix}${escaped(table)}:all`;
+  /** The start of all tags of the table. */
+  familyOf(table: string): string {
+    return `${this.#prefix}${escaped(table)}:`;
   }
 
-  /** The hash is keyed, so that someone who can read tags cannot test guesses of a value. */
-  ofRows(table: string, column: string, valueDigest: string): string {
-    const family = `${this.#prefix}${escaped(table)}:${escaped(column)}:`;
-    const hash = createHmac('sha256', this.#secret).update(family + valueDigest);
-    return family + hash.digest('base64url').slice(0, HASH_CHARACTERS);
+  /** It is keyed, so that someone who can read tags cannot test guesses of a value. */
+  hashOf(table: string, column: string, valueDigest: string): string {
+    const hash = createHmac('sha256', this.#secret).update(`${table}\0${column}\0${valueDigest}`);
+    return hash.digest().toString('base64url', 0, HASH_BYTES);
+  }
+
+  /** The SDK replaces too many tags with wildcards, which count as any row of their table. */
+  parse(tag: string): { readonly family: string; readonly rows: 'none' | 'some' | 'any' } {
+    const end = tag.indexOf(':', this.#prefix.length) + 1;
+    const rows = tag.endsWith(ANY) ? 'any' : tag.includes(':', end) ? 'some' : 'none';
+    return { family: tag.slice(0, end), rows };
   }
 }
 
-/** What the triggers write to the outbox in place of a value. */
-function digest(value: string): string {
-  return createHash('sha256').update(value).digest('hex').slice(0, DIGEST_CHARACTERS);
+export function hashIn(tag: string): string {
+  return tag.slice(tag.lastIndexOf(':') + 1);
 }
 
 function escaped(name: string): string {
   const plain = name.replace(/[^\w.]/g, '_').slice(0, NAME_CHARACTERS_MAX);
-  return plain === name ? name : `${plain}-${digest(name).slice(0, 8)}`;
+  if (plain === name) return name;
+  return `${plain}-${createHash('sha256').update(name).digest('hex').slice(0, 8)}`;
 }

@@ -1,16 +1,18 @@
 /** Passes every form of a `pg` client's `query` through a Connection. */
+import { AsyncResource } from 'node:async_hooks';
 import type { Client } from 'pg';
 import type { Classifier, StatementKind } from '../analysis/statements.js';
-import type { Drain } from '../drain/drain.js';
+import type { LogReader } from '../log/reader.js';
 import type { Attribution } from './attribution.js';
 import { Connection } from './connection.js';
-import type { Sessions } from './sessions.js';
+import type { Session } from './sessions.js';
 
 export interface Tracking {
   readonly attribution: Attribution;
   readonly classifier: Classifier;
-  readonly drain: Drain;
-  readonly sessions: Sessions;
+  readonly log: LogReader;
+  /** The session at the time of `trackPool`. */
+  readonly initial: Session;
 }
 
 interface Config {
@@ -32,11 +34,12 @@ interface Submittable extends Config {
 
 type Callback = (error: Error | null, result?: unknown) => void;
 
-export function trackClient(client: Client, tracking: Tracking): void {
-  const { attribution, classifier, drain, sessions } = tracking;
+export function trackClient(client: Client, tracking: Tracking, isNew: boolean): void {
+  const { attribution, classifier, log, initial } = tracking;
   const untracked = client.query.bind(client);
   const send = (...args: unknown[]): unknown => Reflect.apply(untracked, client, args);
-  const connection = new Connection(untracked, drain, sessions);
+  const connection = new Connection(untracked, log, initial, isNew);
+  client.connection.on('parameterStatus', () => connection.onSettingChanged());
   client.connection.prependListener('readyForQuery', ({ status }) => connection.onReady(status));
   // A prepared statement can be run by its name alone.
   const kindsOf = (text: unknown): readonly StatementKind[] =>
@@ -46,52 +49,46 @@ export function trackClient(client: Client, tracking: Tracking): void {
     attribution.currentLoad()?.doNotCache('it uses a cursor, a stream or COPY');
     const text = stream.text ?? stream.cursor?.text;
     const kinds = kindsOf(text);
-    const finished = connection.run({ text: text ?? '', values: [], kinds, loads: [] }, (done) => {
+    let deliver = (): void => {};
+    const begin = (done: (hasFailed: boolean) => void): void => {
       const { handleError, handleReadyForQuery } = stream;
       stream.handleError = (...args) => {
+        deliver = () => handleError.apply(stream, args);
         done(true);
-        handleError.apply(stream, args);
       };
       stream.handleReadyForQuery = (...args) => {
         Object.assign(stream, { handleError, handleReadyForQuery });
+        deliver = () => stream.handleReadyForQuery(...args);
         done(false);
-        // This is what ends a COPY stream, so it waits for the invalidation.
-        if (kinds.includes('write')) void finished.then(() => stream.handleReadyForQuery(...args));
-        else stream.handleReadyForQuery(...args);
       };
       send(stream, ...rest);
-    });
+    };
+    connection.run({ text: text ?? '', values: [], kinds, loads: [] }, begin, () => deliver());
     return stream;
   }
 
-  async function run(config: Config, given: unknown): Promise<unknown> {
+  function run(config: Config, given: unknown, deliver: Callback): void {
     // These may be getters of a class.
     const { text, name, rowMode, types } = config;
     const kinds = kindsOf(text);
     const loads = attribution.loadsOf(config, kinds, connection.isInTransaction);
     const values = Array.isArray(given) ? [...given] : [];
     const copy = { ...config, text, name, rowMode, types, values: values.length ? values : given };
-    let outcome: Parameters<Callback> = [null];
-    await connection.run({ text: text ?? '', values, kinds, loads }, (done) => {
-      let hasEnded = false;
+    let outcome: Parameters<Callback> | undefined;
+    const begin = (done: (hasFailed: boolean) => void): void => {
       const callback: Callback = (...args) => {
         // After a parameter that cannot be serialized, pg may call back twice.
-        if (hasEnded) return;
-        hasEnded = true;
+        if (outcome !== undefined) return;
         outcome = args;
         done(Boolean(args[0]));
       };
       try {
         send(copy, undefined, callback);
       } catch (error) {
-        callback(error as Error);
+        process.nextTick(callback, error);
       }
-    });
-    const [error, result] = outcome;
-    if (!error) return result;
-    // As in pg, the stack leads to the application and not to the socket.
-    Error.captureStackTrace(error);
-    throw error;
+    };
+    connection.run({ text: text ?? '', values, kinds, loads }, begin, () => deliver(...outcome!));
   }
 
   function query(first: string | Config | Submittable, second?: unknown, third?: unknown): unknown {
@@ -99,15 +96,33 @@ export function trackClient(client: Client, tracking: Tracking): void {
     if (typeof config !== 'object' || config === null) return send(first, second, third);
     if ('submit' in config) return submit(config as Submittable, [second, third]);
     const callback = [third, second, config.callback].find((one) => typeof one === 'function');
-    const result = run(config, (typeof second !== 'function' && second) || config.values);
-    if (callback === undefined) return result;
-    // The promise carries the caller's load to the callback.
-    result.then(
-      (value) => process.nextTick(callback, null, value),
-      (error) => process.nextTick(callback, error),
-    );
-    return undefined;
+    const values = (typeof second !== 'function' && second) || config.values;
+    // The callback belongs to the caller's load and scope, and not to those of the socket.
+    if (callback !== undefined) return run(config, values, inCallersContext(callback as Callback));
+    return new Promise((resolve, reject) => {
+      run(config, values, (error, result) => (error ? reject(error) : resolve(result)));
+    }).catch((error) => {
+      // As in pg, the stack leads to the application and not to the socket.
+      Error.captureStackTrace(error);
+      throw error;
+    });
   }
 
-  Object.assign(client, { query });
+  // A connection that breaks after a statement has succeeded must not make that statement fail.
+  const emit = client.emit.bind(client);
+  function emitInOrder(event: string, ...args: unknown[]): boolean {
+    if (event !== 'error' || connection.held === undefined) return emit(event, ...args);
+    void connection.held.then(() => process.nextTick(emitInOrder, event, ...args));
+    return true;
+  }
+
+  Object.assign(client, { query, emit: emitInOrder });
+}
+
+/** Like `AsyncResource.bind`, which takes several times as long. */
+export function inCallersContext<Args extends unknown[]>(
+  callback: (...args: Args) => void,
+): (...args: Args) => void {
+  const context = new AsyncResource('CashePostgres');
+  return (...args) => context.runInAsyncScope(callback, undefined, ...args);
 }

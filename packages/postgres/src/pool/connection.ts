@@ -1,8 +1,10 @@
 /** Follows one connection: what its statements read for loads, and when they commit writes. */
 import type { TrackedLoad } from '@cashe/client';
 import type { StatementKind } from '../analysis/statements.js';
-import type { Drain } from '../drain/drain.js';
-import type { Epoch, Query, Sessions } from './sessions.js';
+import type { Epoch } from '../log/epoch.js';
+import type { LogReader } from '../log/reader.js';
+import { effectsOf } from './effects.js';
+import { obstacleIn, type Query, readSession, type Session } from './sessions.js';
 
 interface Statement {
   readonly text: string;
@@ -12,7 +14,7 @@ interface Statement {
   readonly loads: readonly TrackedLoad[];
 }
 
-/** Sends a statement, and calls `done` as soon as it has ended. */
+/** Sends a statement, and calls `done` as soon as it has ended, but not before it returns. */
 type Send = (done: (hasFailed: boolean) => void) => void;
 
 const reasons: Readonly<Partial<Record<StatementKind, string>>> = {
@@ -24,29 +26,33 @@ const reasons: Readonly<Partial<Record<StatementKind, string>>> = {
   other: 'it runs a statement other than SELECT',
 };
 const EARLIER_TRANSACTION = 'it uses a transaction that began earlier, or that has written';
-const changesOnlyRows = /^\s*(insert|update|delete|merge|with|copy)\b/i;
 
 const isRead = (kind: StatementKind): boolean => kind === 'read' || kind === 'call';
 
 export class Connection {
+  /** Resolves when the outcomes that wait for a new epoch have been delivered. */
+  held: Promise<void> | undefined;
   readonly #query: Query;
-  readonly #drain: Drain;
-  readonly #sessions: Sessions;
+  readonly #log: LogReader;
+  readonly #initial: Session;
+  /** It has yet to report its server. */
+  #isNew: boolean;
   #isInTransaction = false;
   /** The loads that began the open transaction, as long as it has only read. */
   #transactionLoads: readonly TrackedLoad[] = [];
-  /** From the last check of the session, unless a statement may have changed it since. */
-  #epoch: Epoch | undefined;
+  /** The epoch in which the session was found in order, unless it may have changed since. */
+  #checkedIn: Epoch | undefined;
   /** What the next commit may change. */
   #changes: 'rows' | 'schema' | undefined;
   /** Resolves when all statements so far have finished. */
   #tail: Promise<void> = Promise.resolve();
   #unsent = 0;
 
-  constructor(query: Query, drain: Drain, sessions: Sessions) {
+  constructor(query: Query, log: LogReader, initial: Session, isNew: boolean) {
     this.#query = query;
-    this.#drain = drain;
-    this.#sessions = sessions;
+    this.#log = log;
+    this.#initial = initial;
+    this.#isNew = isNew;
   }
 
   get isInTransaction(): boolean {
@@ -59,43 +65,95 @@ export class Connection {
     if (status === 'I') this.#transactionLoads = [];
   }
 
-  /** Resolves when the application may learn the outcome. Statements keep their order. */
-  run(statement: Statement, send: Send): Promise<void> {
-    this.#tail = this.#run(statement, send, this.#tail);
-    return this.#tail;
+  /** PostgreSQL reports some settings whenever they change, such as the time zone. */
+  onSettingChanged(): void {
+    this.#checkedIn = undefined;
   }
 
-  async #run(statement: Statement, send: Send, earlier: Promise<void>): Promise<void> {
-    const { kinds, loads } = statement;
-    let isHarmless = kinds.every((kind) => kind !== 'call' && reasons[kind] === undefined);
-    if (loads.length > 0 || this.#unsent > 0) {
+  /** Calls `deliver` when the application may learn the outcome. Statements keep their order. */
+  run(statement: Statement, send: Send, deliver: () => void): void {
+    const earlier = this.#tail;
+    this.#tail = new Promise((finish) => {
+      const start = (isAnalyzed: boolean): void =>
+        send((hasFailed) => {
+          const wait = this.#onEnd(statement, isAnalyzed, hasFailed);
+          if (wait !== undefined || this.held !== undefined) this.#hold(wait, deliver, finish);
+          else {
+            finish();
+            deliver();
+          }
+        });
+      if (statement.loads.length === 0 && this.#unsent === 0 && !this.#isNew) return start(false);
       this.#unsent++;
-      await earlier;
-      if (loads.length > 0) {
-        const reason = await this.#addDependencies(statement).catch(({ message }) => `${message}`);
-        if (reason === undefined) isHarmless = true;
-        else for (const load of loads) load.doNotCache(reason);
-      }
-      this.#unsent--;
-    }
-    await new Promise<void>((resolve) => {
-      send((hasFailed) => resolve(this.#onEnd(statement, isHarmless, hasFailed)));
+      void this.#prepare(statement, earlier).then((isAnalyzed) => {
+        this.#unsent--;
+        start(isAnalyzed);
+      });
     });
-    await earlier;
   }
 
-  /** Returns, or rejects with, the reason if the loads must not be cached. */
+  #hold(wait: Promise<unknown> | undefined, deliver: () => void, finish: () => void): void {
+    const held: Promise<void> = Promise.all([this.held, wait]).then(
+      () =>
+        new Promise((resolve) => {
+          // The application's callback may throw, which must not reject this promise.
+          process.nextTick(() => {
+            if (this.held === held) this.held = undefined;
+            resolve(finish());
+            deliver();
+          });
+        }),
+    );
+    this.held = held;
+  }
+
+  /** Returns whether the statement only reads what its loads now depend on. */
+  async #prepare(statement: Statement, earlier: Promise<void>): Promise<boolean> {
+    await earlier;
+    // If the connection is broken, the statement itself reports that.
+    if (this.#isNew) await this.#check().catch(() => {});
+    if (statement.loads.length === 0) return false;
+    const reason = await this.#addDependencies(statement).catch(
+      ({ message }) => `its connection could not be checked: ${message}`,
+    );
+    if (reason !== undefined) for (const load of statement.loads) load.doNotCache(reason);
+    return reason === undefined;
+  }
+
+  /** Returns the reason if the session's results must not be cached. */
+  async #check(): Promise<string | undefined> {
+    const [log, isNew] = [this.#log, this.#isNew];
+    this.#isNew = false;
+    this.#checkedIn = undefined;
+    const session = await readSession(this.#query);
+    if (isNew && !session.isReplica) log.noteNewConnection(session.server);
+    const obstacle = obstacleIn(session, this.#initial);
+    if (obstacle !== undefined) return obstacle;
+    if (session.server === log.epoch?.server) this.#checkedIn = log.epoch;
+    return undefined;
+  }
+
+  /** Returns the reason if the loads must not be cached. */
   async #addDependencies({ text, values, kinds, loads }: Statement): Promise<string | undefined> {
     for (const kind of kinds) if (reasons[kind] !== undefined) return reasons[kind];
     const reads = kinds.some(isRead);
     if (reads && kinds.length > 1) return 'it sends several statements in one query';
     if (!reads && !kinds.includes('begin')) return undefined;
-    // The check comes before BEGIN, because its failure would abort a transaction.
-    if (!this.#isInTransaction && !loads.every((load) => this.#epoch?.loads.has(load))) {
-      this.#epoch = undefined;
-      this.#epoch = await this.#sessions.check(this.#query, loads);
+    const log = this.#log;
+    if (log.failure !== undefined) {
+      log.recheckSchema();
+      return log.failure.message;
     }
-    const epoch = this.#epoch;
+    // The check comes before BEGIN, because its failure would abort a transaction.
+    if (!this.#isInTransaction && this.#checkedIn !== log.epoch) {
+      const obstacle = await this.#check();
+      if (obstacle !== undefined) return obstacle;
+      if (this.#checkedIn === undefined) {
+        log.recheckSchema();
+        return 'its connection is to another server than that of the change log';
+      }
+    }
+    const epoch = this.#checkedIn;
     const isOwn = !this.#isInTransaction || loads.every((l) => this.#transactionLoads.includes(l));
     if (epoch === undefined || !isOwn) return EARLIER_TRANSACTION;
     if (!reads) {
@@ -105,22 +163,26 @@ export class Connection {
     const owner = loads.length === 1 ? loads[0] : undefined;
     const found = await epoch.analyzer.dependencies(text, values, this.#query, owner);
     if ('reason' in found) {
-      this.#drain.recheckSchema();
+      log.recheckSchema();
       return found.reason;
     }
-    for (const load of loads) load.dependOn([epoch.everything, ...found.tags]);
+    for (const load of loads) load.dependOn([epoch.tags.everything, ...found.tags]);
     return undefined;
   }
 
-  #onEnd(statement: Statement, isHarmless: boolean, hasFailed: boolean): Promise<void> | undefined {
+  #onEnd(
+    statement: Statement,
+    isAnalyzed: boolean,
+    hasFailed: boolean,
+  ): Promise<unknown> | undefined {
     const { text, kinds, loads } = statement;
     // The function may catch the error and return a fallback.
     if (hasFailed) for (const load of loads) load.doNotCache('one of its queries failed');
-    const only = kinds.length === 1 ? kinds[0] : undefined;
-    if (!isHarmless) {
-      this.#epoch = undefined;
-      const keepsSchema = only === 'local' || (only === 'write' && changesOnlyRows.test(text));
-      this.#changes = keepsSchema ? (this.#changes ?? 'rows') : 'schema';
+    if (!isAnalyzed) {
+      const { data, changesSession } = effectsOf(text, kinds, this.#log.hasActiveCode);
+      if (changesSession) this.#checkedIn = undefined;
+      if (data !== undefined) this.#transactionLoads = [];
+      if (this.#changes !== 'schema') this.#changes = data ?? this.#changes;
     }
     const changes = this.#changes;
     // An error arrives before the status, which is then still that of the previous statement.
@@ -129,7 +191,9 @@ export class Connection {
       kinds.includes('commit') ||
       kinds.includes('chain') ||
       (hasFailed && kinds.length > 1) ||
-      (!this.#isInTransaction && only !== 'rollback');
-    return changes && mayHaveCommitted ? this.#drain.wait(changes === 'schema') : undefined;
+      (!this.#isInTransaction && !(kinds.length === 1 && kinds[0] === 'rollback'));
+    if (changes === undefined || !mayHaveCommitted) return undefined;
+    this.#log.changed();
+    return changes === 'schema' ? this.#log.schemaChanged() : undefined;
   }
 }

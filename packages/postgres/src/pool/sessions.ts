@@ -1,73 +1,64 @@
-/** Checks that a connection sees what every other instance would see, and under which schema. */
-import type { TrackedLoad } from '@cashe/client';
-import { Analyzer } from '../analysis/analyzer.js';
-import type { Drain } from '../drain/drain.js';
+/** Checks that a connection sees what every other instance would see. */
+import { serverSql } from '../log/description.js';
 
 export type Query = (
   text: string,
   values: unknown[],
 ) => Promise<{ rows: Record<string, unknown>[] }>;
 
-/** What `cashe.session()` returns. On a replica, it returns null. */
-interface Session {
-  readonly id: string | null;
-  readonly epoch: string;
+/** What a query's result depends on besides its text and the tables. */
+export interface Session {
+  readonly server: string;
+  readonly isReplica: boolean;
   readonly hasTemporary: boolean;
   readonly settings: Readonly<Record<string, string>>;
 }
 
-/** The time between two changes of the schema. Its end invalidates all results. */
-export interface Epoch {
-  readonly id: string;
-  readonly everything: string;
-  readonly analyzer: Analyzer;
-  /** The loads that began before the epoch's end, and so may use what its analyzer knows. */
-  readonly loads: WeakSet<TrackedLoad>;
-}
+/** The analysis reads a query as PostgreSQL does only with these values. */
+const required = {
+  standard_conforming_strings: 'on',
+  transform_null_equals: 'off',
+  array_nulls: 'on',
+};
+const settings = [
+  'search_path',
+  'TimeZone',
+  'DateStyle',
+  'IntervalStyle',
+  'extra_float_digits',
+  'bytea_output',
+  'client_encoding',
+  'default_text_search_config',
+  'lc_monetary',
+  'lc_numeric',
+  'lc_time',
+  ...Object.keys(required),
+];
 
-export async function readSession(query: Query): Promise<Session | null> {
-  const { rows } = await query('SELECT cashe.session()::text AS session', []);
+/** It needs no right and nothing of the schema `cashe`, so it cannot fail where others work. */
+const sessionSql = `SELECT pg_catalog.json_build_object(
+  'server', ${serverSql}, 'isReplica', pg_catalog.pg_is_in_recovery(),
+  'hasTemporary', pg_catalog.pg_my_temp_schema() <> 0 AND EXISTS (SELECT FROM pg_catalog.pg_depend
+    WHERE refclassid = 'pg_catalog.pg_namespace'::regclass
+      AND refobjid = pg_catalog.pg_my_temp_schema()),
+  'settings', pg_catalog.json_build_object('role', current_user,
+    ${settings.map((name) => `'${name}', pg_catalog.current_setting('${name}')`).join(', ')})
+)::text AS session`;
+
+export async function readSession(query: Query): Promise<Session> {
+  const { rows } = await query(sessionSql, []);
   return JSON.parse(String(rows[0]?.['session']));
 }
 
-export class Sessions {
-  readonly #drain: Drain;
-  readonly #initial: Session | null;
-  #epoch: Epoch | undefined;
-
-  constructor(drain: Drain, initial: Session | null) {
-    this.#drain = drain;
-    this.#initial = initial;
+/** Why what this connection reads must not be cached, if there is a reason. */
+export function obstacleIn(session: Session, initial: Session): string | undefined {
+  if (session.isReplica) return 'it reads from a replica';
+  if (session.hasTemporary) return 'its connection has temporary tables';
+  for (const [name, value] of Object.entries(initial.settings)) {
+    if (session.settings[name] !== value) return `its connection has a changed ${name}`;
   }
-
-  /** Rejects with the reason if what this connection reads must not be cached. */
-  async check(query: Query, loads: readonly TrackedLoad[]): Promise<Epoch> {
-    const initial = this.#initial;
-    const session = initial && (await readSession(query).catch(unreadable));
-    if (initial === null || session === null) throw new Error('it reads from a replica');
-    if (session.hasTemporary) throw new Error('its connection has temporary tables');
-    for (const [name, value] of Object.entries(initial.settings)) {
-      if (session.settings[name] !== value) throw new Error(`its connection has a changed ${name}`);
-    }
-    const { id, tags } = this.#drain.installation;
-    if (session.id !== id) {
-      this.#drain.recheckSchema();
-      throw new Error('the outbox has not been drained since the database was set up or recovered');
-    }
-    if (this.#epoch?.id !== session.epoch) {
-      this.#epoch = {
-        id: session.epoch,
-        everything: tags.everything,
-        analyzer: new Analyzer(tags),
-        loads: new WeakSet(),
-      };
-    }
-    for (const load of loads) this.#epoch.loads.add(load);
-    return this.#epoch;
+  for (const [name, value] of Object.entries(required)) {
+    if (session.settings[name] !== value) return `its connection needs ${name} = ${value}`;
   }
-}
-
-function unreadable({ code, message }: Error & { code?: string }): never {
-  if (code === '42501') throw new Error('its connection has a changed role');
-  throw new Error(`its connection could not be checked: ${message}`);
+  return undefined;
 }

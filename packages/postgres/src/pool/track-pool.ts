@@ -1,28 +1,36 @@
-import { AsyncResource } from 'node:async_hooks';
+import type { Cashe } from '@cashe/client';
 import type { Client, Pool } from 'pg';
 import { Classifier } from '../analysis/statements.js';
-import { type CasheClient, Drain, type DrainSettings } from '../drain/drain.js';
-import { Outbox } from '../drain/outbox.js';
+import { LogConnection } from '../log/connection.js';
+import { LogReader, type ReaderSettings } from '../log/reader.js';
 import { Attribution } from './attribution.js';
-import { type Tracking, trackClient } from './client.js';
-import { readSession, Sessions } from './sessions.js';
+import { inCallersContext, type Tracking, trackClient } from './client.js';
+import { readSession, type Session } from './sessions.js';
 import { watchForStalls } from './stalls.js';
 
 export interface TrackPoolOptions {
-  /**
-   * How long a commit from outside the tracked pools may go unnoticed. With 0, each call or request
-   * scope queries the outbox. The default is 1,000.
-   */
+  /** How long DDL from outside the tracked pools may go unnoticed. The default is 1,000. */
   readonly maxLagMs?: number | undefined;
   /**
-   * How long a commit waits for its invalidation, and a cached call for a look at the outbox. The
-   * default is 1,000.
+   * How long a cached call waits for the change log before it runs uncached, and DDL for the next
+   * epoch. The default is 1,000.
    */
   readonly waitMs?: number | undefined;
-  /** Takes the outbox from another Cashe cluster. For tests, which start a new one each time. */
+  /**
+   * With false, a database without triggers is no error: functions run uncached until `install`
+   * has run. For applications that create their tables at their first start.
+   */
+  readonly requireInstall?: boolean | undefined;
+  /** @deprecated Has no effect, because any number of clusters may follow one database. */
   readonly takeOver?: boolean | undefined;
-  /** Called when invalidations begin to fail. The default emits a process warning. */
+  /** Called when reads of the change log begin to fail. The default emits a process warning. */
   readonly onError?: ((error: Error) => void) | undefined;
+}
+
+type CasheClient = Pick<Cashe, 'addSource'>;
+
+interface Settings extends ReaderSettings {
+  readonly requireInstall: boolean;
 }
 
 /** Shared by all copies of this module, which a development server may load repeatedly. */
@@ -36,9 +44,8 @@ interface Tracked {
 }
 
 /**
- * Makes cached functions depend on the rows that they read through this pool, and makes its commits
- * wait for their invalidation. Changes the pool in place and returns it. `pool.end()` ends the
- * tracking too.
+ * Makes cached functions depend on the rows that they read through this pool. Changes the pool in
+ * place and returns it. `pool.end()` ends the tracking too.
  */
 export async function trackPool<P extends Pool>(
   cashe: CasheClient,
@@ -88,8 +95,15 @@ export function trackPrisma<C extends object>(pool: Pool, prisma: C): C {
   return prisma;
 }
 
-function settingsOf(options: TrackPoolOptions): DrainSettings {
-  const { maxLagMs = 1_000, waitMs = 1_000, takeOver = false, onError = warn, ...rest } = options;
+function settingsOf(options: TrackPoolOptions): Settings {
+  const {
+    maxLagMs = 1_000,
+    waitMs = 1_000,
+    requireInstall = true,
+    takeOver = false,
+    onError = warn,
+    ...rest
+  } = options;
   for (const name of Object.keys(rest)) throw new TypeError(`trackPool has no option "${name}"`);
   for (const [name, value, min] of [
     ['maxLagMs', maxLagMs, 0],
@@ -99,37 +113,33 @@ function settingsOf(options: TrackPoolOptions): DrainSettings {
       throw new RangeError(`${name} must be an integer from ${min} to ${TIMER_MS_MAX}`);
     }
   }
-  if (typeof takeOver !== 'boolean') throw new TypeError('takeOver must be true or false');
+  for (const [name, value] of Object.entries({ requireInstall, takeOver })) {
+    if (typeof value !== 'boolean') throw new TypeError(`${name} must be true or false`);
+  }
   if (typeof onError !== 'function') throw new TypeError('onError must be a function');
-  return { maxLagMs, waitMs, takeOver, onError };
+  return { maxLagMs, waitMs, requireInstall, onError };
 }
 
 function warn({ message }: Error): void {
-  const effect = 'cached functions read PostgreSQL until its changes can be invalidated again';
+  const effect = 'cached functions read PostgreSQL until its changes can be followed';
   process.emitWarning(`${effect}: ${message}`, { code: 'CASHE_POSTGRES' });
 }
 
-async function start(
-  cashe: CasheClient,
-  pool: Pool,
-  settings: DrainSettings,
-): Promise<Attribution> {
-  const outbox = new Outbox(pool);
+async function start(cashe: CasheClient, pool: Pool, settings: Settings): Promise<Attribution> {
+  const [classifier, initial] = await Promise.all([Classifier.create(), initialSession(pool)]);
+  const log = new LogReader(cashe, new LogConnection(pool), settings);
   try {
-    const [classifier, identity] = await Promise.all([Classifier.create(), outbox.identity()]);
-    const initial = await initialSession(pool);
-    const drain = new Drain(cashe, outbox, identity, settings);
-    const attribution = new Attribution(() => drain.installation.source);
-    intercept(pool, { attribution, classifier, drain, sessions: new Sessions(drain, initial) });
-    await drain.wait(true);
-    return attribution;
+    await log.start(settings.requireInstall);
   } catch (error) {
-    await outbox.close();
+    await log.close();
     throw error;
   }
+  const attribution = new Attribution(() => log.source);
+  intercept(pool, { attribution, classifier, log, initial });
+  return attribution;
 }
 
-async function initialSession(pool: Pool): ReturnType<typeof readSession> {
+async function initialSession(pool: Pool): Promise<Session> {
   const client = await pool.connect();
   client.on('error', () => {}); // The query rejects too.
   try {
@@ -143,22 +153,23 @@ async function initialSession(pool: Pool): ReturnType<typeof readSession> {
 
 function intercept(pool: Pool, tracking: Tracking): void {
   const known = new WeakSet<Client>();
-  const track = (client: Client): void => {
-    if (!known.has(client)) trackClient(client, tracking);
+  const track = (client: Client, isNew = true): void => {
+    if (!known.has(client)) trackClient(client, tracking, isNew);
     known.add(client);
   };
   pool.on('acquire', track);
-  // Clients that are checked out already.
-  for (const client of Reflect.get(pool, '_clients') ?? []) if (client.release) track(client);
+  // These may be checked out, and in a transaction.
+  for (const client of Reflect.get(pool, '_clients') ?? [])
+    if (client.release) track(client, false);
   watchForStalls(pool, () => tracking.attribution.connectingLoads());
   const [connect, end] = [pool.connect.bind(pool), pool.end.bind(pool)];
   Object.assign(pool, {
     // The pool would call back in the context of the call that released the client. Its `query`
     // comes through here too.
     connect: (callback?: () => void) =>
-      callback ? connect(AsyncResource.bind(callback)) : connect(),
+      callback ? connect(inCallersContext(callback)) : connect(),
     end(callback?: (error?: Error) => void) {
-      const ended = end().then(() => tracking.drain.close());
+      const ended = end().then(() => tracking.log.close());
       return callback ? void ended.then(() => callback(), callback) : ended;
     },
   });

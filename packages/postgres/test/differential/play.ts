@@ -56,7 +56,7 @@ export async function play(url: string, seed: number, { canCopy = true } = {}): 
   try {
     await outside.connect();
     await install(outside, history);
-    // Only the writer's drain protects the lagging instance.
+    // The lagging instance looks for no DDL, but must see every change of a row at once.
     const [strict, lagging] = [await instance(0), await instance(hourMs)];
     const uses = (n: number, table?: string) => queries[n]?.text.includes(`${table} r`);
 
@@ -93,7 +93,9 @@ export async function play(url: string, seed: number, { canCopy = true } = {}): 
         await lagging.read.invalidate(reader);
         await lagging.read(reader);
       }
-      const next = isTracked ? lagging : strict;
+      // The truncation of a single partition fires no trigger, and so counts as DDL.
+      const isDdl = write.kind === 'ddl' || write.statements[0]?.startsWith('TRUNCATE low');
+      const next = isDdl && !isTracked ? strict : lagging;
       await next.cashe.scope(() => compare(next, table));
     }
     expect(narrowHits).toBeGreaterThan(10);

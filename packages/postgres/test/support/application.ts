@@ -5,7 +5,7 @@ import { expect } from '@jest/globals';
 import { Client, Pool, type PoolConfig } from 'pg';
 import { migrationSql, type TrackPoolOptions, trackPool } from '../../src/index.js';
 
-/** Longer than any test. As `maxLagMs`, it leaves all invalidation to the writers. */
+/** Longer than any test. As `maxLagMs`, it keeps DDL from outside unnoticed. */
 export const NEVER_MS = 3_600_000;
 export const PRICE = 'SELECT price FROM products WHERE id = $1';
 export const PRODUCTS = `
@@ -44,7 +44,7 @@ export class Application {
     const cashe = cluster.connect({ timeoutMs: 120_000 });
     const errors: string[] = [];
     const pool = new Pool({ connectionString: this.url, ...config }).on('error', () => {});
-    this.#closers.push(() => pool.end());
+    this.#closers.push(async () => pool.ending || pool.end());
     const onError = ({ message }) => errors.push(message);
     await trackPool(cashe, pool, { maxLagMs: NEVER_MS, waitMs: NEVER_MS, onError, ...options });
     const cached = (name: string, load) => {
@@ -63,7 +63,7 @@ export class Application {
         /** Returns the result, and checks that it is in the cache. */
         async warm(...args) {
           const value = await call(...args);
-          // Two instances may both invalidate one change, and so cause another miss.
+          // The first load may have begun in an epoch that has ended.
           await eventually(async () => expect(await this.isHit(...args)).toBe(true));
           return value;
         },

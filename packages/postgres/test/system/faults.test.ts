@@ -16,18 +16,19 @@ const acknowledged = new Map<number, number>();
 let seed = Number(process.env.TEST_SEED) + 1;
 let server: Server;
 let cluster: ClusterProcess;
-/** These rely on the writers' invalidations alone. */
-let lazy: Instance[];
-/** This one has a `maxLagMs` of 0. */
-let strict: Instance;
+let instances: Instance[];
 
 function pick<T>(list: readonly T[]): T {
   seed = (seed * 48_271) % 2_147_483_647;
   return list[seed % list.length];
 }
 
-async function startInstance(maxLagMs: number): Promise<Instance> {
-  const settings = { endpoints: cluster.endpoints, connectionString: server.url, maxLagMs };
+async function startInstance(): Promise<Instance> {
+  const settings = {
+    endpoints: cluster.endpoints,
+    connectionString: server.url,
+    maxLagMs: NEVER_MS,
+  };
   const child = fork(join(__dirname, 'instance.mjs'), [JSON.stringify(settings)], { execArgv: [] });
   children.push(child);
   const died = once(child, 'exit').then(() => ({ error: 'the instance died' }));
@@ -45,14 +46,15 @@ async function startInstance(maxLagMs: number): Promise<Instance> {
 }
 
 /** Makes 100 calls before the fault, any number during it, and 300 after it. */
-async function traffic(readers: Instance[], fault: () => Promise<unknown>) {
+async function traffic(fault: () => Promise<unknown>) {
   const [stale, errors] = [[], []];
   let [calls, callsMax] = [0, Number.POSITIVE_INFINITY];
   const call = async (id: number, action: string) => {
     const least = acknowledged.get(id) ?? 0;
-    const price = await pick(action === 'write' ? lazy : readers)(action, id);
+    const price = await pick(instances)(action, id);
     if (price < least) stale.push({ action, id, price, least });
-    if (action === 'write') acknowledged.set(id, Math.max(price, acknowledged.get(id) ?? 0));
+    if (action.startsWith('write'))
+      acknowledged.set(id, Math.max(price, acknowledged.get(id) ?? 0));
   };
   const caller = async () => {
     while (++calls < callsMax) {
@@ -61,7 +63,17 @@ async function traffic(readers: Instance[], fault: () => Promise<unknown>) {
           callsMax = calls + 300;
         });
       }
-      const action = pick(['write', 'price', 'price', 'price', 'page', 'page', 'page']);
+      const action = pick([
+        'write',
+        'writeOutside',
+        'price',
+        'price',
+        'price',
+        'price',
+        'page',
+        'page',
+        'page',
+      ]);
       await call(pick([1, 2, 3, 4, 5]), action).catch(({ message }) => errors.push(message));
     }
   };
@@ -80,7 +92,7 @@ beforeAll(async () => {
   server = await startPostgres(15);
   await server.query(PRODUCTS + migrationSql());
   cluster = await ClusterProcess.start({ size: 3, args: ['--groups=3'] });
-  [strict, ...lazy] = await Promise.all([0, NEVER_MS, NEVER_MS].map(startInstance));
+  instances = await Promise.all([1, 2, 3].map(startInstance));
 });
 
 afterAll(async () => {
@@ -88,25 +100,32 @@ afterAll(async () => {
   await Promise.all([cluster?.stop('kill'), server?.stop()]);
 });
 
-it('invalidates the commit of a writer that was killed', async () => {
-  const doomed = await startInstance(NEVER_MS);
-  await warm(strict, 9);
+it('sees the commit of a writer that was killed', async () => {
+  const doomed = await startInstance();
+  await warm(instances[0], 9);
   await expect(doomed('writeAndDie', 9)).rejects.toThrow('died');
-  expect(await strict('page', 9)).toBe(91);
+  expect(await instances[0]('page', 9)).toBe(91);
 });
 
 it('serves nothing stale, and fails no call, while a leader is killed', async () => {
-  const outcome = await traffic(lazy, async () => (await cluster.leader()).kill());
+  const outcome = await traffic(async () => (await cluster.leader()).kill());
   expect(outcome).toEqual({ stale: [], errors: [] });
-  await warm(lazy[0], 1);
+  await warm(instances[0], 1);
+});
+
+it('serves nothing stale while a process sleeps, and a new one starts', async () => {
+  const outcome = await traffic(async () => {
+    children[0].kill('SIGSTOP');
+    instances.push(await startInstance().finally(() => children[0].kill('SIGCONT')));
+  });
+  expect(outcome).toEqual({ stale: [], errors: [] });
 });
 
 it('serves nothing stale while PostgreSQL crashes, and caches again afterwards', async () => {
-  // A commit just before the crash cannot be invalidated, so only maxLagMs covers it.
-  const { stale } = await traffic([strict], async () => {
+  const { stale } = await traffic(async () => {
     await server.crash();
     await server.start();
   });
   expect(stale).toEqual([]);
-  await warm(strict, 1);
+  await warm(instances[0], 1);
 });

@@ -9,6 +9,8 @@ const cashe = await connect({ endpoints, timeoutMs: PATIENCE_MS });
 const pool = new pg.Pool({ connectionString }).on('error', () => {});
 await trackPool(cashe, pool, { maxLagMs, waitMs: PATIENCE_MS, onError() {} });
 
+const outside = new pg.Pool({ connectionString }).on('error', () => {});
+
 let loads = 0;
 const options = { ttlMs: 3_600_000 };
 const price = cashe.cached(
@@ -25,9 +27,11 @@ const actions = {
   page: cashe.cached('page', (id) => price(id), options),
   loads: async () => loads,
   write: async (id) => (await pool.query(raise, [id])).rows[0].price,
-  /** Dies between the commit and its invalidation. */
+  writeOutside: async (id) => (await outside.query(raise, [id])).rows[0].price,
+  /** Dies as soon as the commit is confirmed. */
   async writeAndDie(id) {
     const client = await pool.connect();
+    await client.query('SELECT 1');
     client.connection.prependListener('readyForQuery', () => process.kill(process.pid, 'SIGKILL'));
     await client.query(raise, [id]);
   },

@@ -1,8 +1,8 @@
 // What a tracked pool promises, with plain pg.
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Pool, Query } from 'pg';
-import { trackPool } from '../../src/index.js';
-import { Application, eventually, PRICE } from '../support/application.js';
+import { migrationSql, trackPool } from '../../src/index.js';
+import { Application, NEVER_MS, PRICE } from '../support/application.js';
 import { type Server, startPgBouncer, startPostgres } from '../support/servers.js';
 
 const UPDATE = 'UPDATE products SET price = 11 WHERE id = 1';
@@ -36,24 +36,32 @@ describe('a commit', () => {
     [[`DO $$ BEGIN ${UPDATE}; COMMIT; PERFORM 1 / 0; END $$`]],
     [['SELECT reprice()']],
     [[`WITH changed AS (${UPDATE}) SELECT 1`]],
-  ])('of %j invalidates its rows, and no others, before it returns', async (statements) => {
-    await Promise.all([b.price.warm(1), b.price.warm(2)]);
-    await a.withClient(async (client) => {
-      for (const text of statements) {
-        await client.query(text).catch(({ message }) => expect(message).toBe('division by zero'));
-      }
-      expect(await b.price(1)).toBe(11);
+  ])('of %j is seen at once, also by its own scope, and spares other rows', async (statements) => {
+    await Promise.all([a.price.warm(1), b.price.warm(1), b.price.warm(2)]);
+    await a.cashe.scope(async () => {
+      await a.price(1);
+      await a.withClient(async (client) => {
+        for (const text of statements) {
+          await client.query(text).catch(({ message }) => expect(message).toBe('division by zero'));
+        }
+        expect(await b.price(1)).toBe(11);
+      });
+      expect(await a.price(1)).toBe(11);
     });
     expect(await b.price.isHit(2)).toBe(true);
   });
 
   it('of DDL invalidates before it returns', async () => {
-    await b.price.warm(1);
-    await a.pool.query('ALTER TABLE products ALTER price TYPE int USING price + 1');
-    expect(await b.price(1)).toBe(11);
+    const alter = 'ALTER TABLE products ALTER price TYPE int USING price + 1';
+    await a.pool.query(`CREATE FUNCTION migrate() RETURNS void LANGUAGE sql AS '${alter}'`);
+    for (const text of [alter, 'SELECT migrate()', `BEGIN; ${alter}; COMMIT`]) {
+      const before = await b.price.warm(1);
+      await a.pool.query(text);
+      expect([text, await b.price(1)]).toEqual([text, before + 1]);
+    }
   });
 
-  it('is awaited with callbacks, Query objects and statement names', async () => {
+  it('is noticed with callbacks, Query objects and statement names', async () => {
     const text = 'UPDATE products SET price = price + $1 WHERE id = 1';
     const forms = [
       (client, done) => client.query(text, [1], done),
@@ -62,9 +70,12 @@ describe('a commit', () => {
       (client, done) => client.query(new Query(text, [1])).on('end', done),
     ];
     for (const form of forms) {
-      const before = await b.price.warm(1);
-      await a.withClient((client) => new Promise((resolve) => form(client, resolve)));
-      expect(await b.price(1)).toBe(before + 1);
+      await a.price.warm(1);
+      await a.cashe.scope(async () => {
+        const before = await a.price(1);
+        await a.withClient((client) => new Promise((resolve) => form(client, resolve)));
+        expect([await a.price(1), await b.price(1)]).toEqual([before + 1, before + 1]);
+      });
     }
   });
 
@@ -84,23 +95,37 @@ describe('a commit', () => {
     expect(await slow()).toBe(11);
   });
 
-  it('succeeds while Cashe is down, and is invalidated afterwards', async () => {
-    const writer = await app.instance({ waitMs: 50 });
+  it('succeeds while Cashe is down, and is seen afterwards', async () => {
     await b.price.warm(1);
     app.cluster.stop();
-    await writer.pool.query(UPDATE);
-    expect(writer.errors).not.toEqual([]);
+    await a.pool.query(UPDATE);
     app.cluster.start();
-    await eventually(async () => expect(await b.price(1)).toBe(11));
+    expect([await b.price(1), a.errors]).toEqual([11, []]);
   });
 
-  it('from outside counts after maxLagMs', async () => {
+  it('from outside counts at once, and its DDL after maxLagMs', async () => {
     const { price } = await app.instance({ maxLagMs: 60_000 });
     await price.warm(1);
     await app.sql(UPDATE);
-    await app.cluster.advance(60_001);
     expect(await price(1)).toBe(11);
+    await app.sql('ALTER TABLE products ALTER price TYPE int USING price + 1');
+    await app.cluster.advance(60_001);
+    expect(await price(1)).toBe(12);
   });
+
+  it.each([UPDATE, 'CREATE TABLE notes ()'])(
+    'of %s succeeds although its connection breaks right after it',
+    async (text) => {
+      const broken = new Promise((resolve) => a.pool.once('error', resolve));
+      await a.price.warm(1);
+      a.pool.once('acquire', ({ connection }) => {
+        const fatal = Object.assign(new Error('terminating connection'), { severity: 'FATAL' });
+        connection.once('readyForQuery', () => connection.emit('errorMessage', fatal));
+      });
+      await a.pool.query(text);
+      expect(await broken).toHaveProperty('message', 'terminating connection');
+    },
+  );
 });
 
 describe('a load', () => {
@@ -166,6 +191,24 @@ describe('a load', () => {
     await a.pool.query(undo);
     await a.price.warm(1);
   });
+
+  it('is not cached after a trigger has changed its connection', async () => {
+    await a.pool.query(`
+      CREATE FUNCTION travel() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN SET extra_float_digits = -3; RETURN NULL; END';
+      CREATE TRIGGER travel AFTER UPDATE ON products EXECUTE FUNCTION travel()`);
+    await a.price.warm(2);
+    await a.pool.query(UPDATE);
+    expect(await a.price.whyNotCached(1)).toMatch(/extra_float_digits/);
+  });
+
+  it.each(['standard_conforming_strings=off', 'transform_null_equals=on', 'array_nulls=off'])(
+    'is not cached with %s, which changes how a query is read',
+    async (setting) => {
+      const { price } = await app.instance({}, { options: `-c ${setting}` });
+      expect(await price.whyNotCached(1)).toContain(setting.split('=')[0]);
+    },
+  );
 
   it('uses the new definition of a view that another instance has replaced', async () => {
     const view = (id) => `CREATE OR REPLACE VIEW offer AS ${PRICE.replace('$1', id)}`;
@@ -237,4 +280,15 @@ it('can be called again for a pool, and explains wrong calls', async () => {
   await expect(trackPool(a.cashe, a.pool, { maxLagMs: -1 })).rejects.toThrow('maxLagMs must be');
   const bare = new Pool({ connectionString: server.url });
   await expect(trackPool(a.cashe, bare)).rejects.toThrow('npx cashe-postgres install');
+});
+
+it('starts without triggers if it may, and caches once they are there', async () => {
+  await app.sql('DROP SCHEMA cashe CASCADE');
+  const { price, errors } = await app.instance({ requireInstall: false });
+  expect(await price.whyNotCached(1)).toContain('npx cashe-postgres install');
+  expect(errors).toEqual([expect.stringContaining('npx cashe-postgres install')]);
+  await app.sql(migrationSql({ lockTimeoutMs: NEVER_MS }));
+  expect(await price.warm(1)).toBe(10);
+  await app.sql(UPDATE);
+  expect(await price(1)).toBe(11);
 });

@@ -1,0 +1,158 @@
+/** Calls the functions of the schema `cashe` on a connection of its own, one at a time. */
+import pg, { type Pool, type PoolClient } from 'pg';
+import { literal, SCHEMA_FORMAT } from '../schema/migration.js';
+import type { Page, Row } from './changes.js';
+import { type Description, describeSql } from './description.js';
+import { parseSnapshot } from './snapshot.js';
+
+const TIMEOUT_MS = 30_000;
+/** A longer list would cost more to send with each read than the rows that it saves. */
+const LISTED_TABLES_MAX = 500;
+
+export interface Request {
+  readonly since: string;
+  readonly before?: number | undefined;
+  readonly relids: readonly number[];
+  readonly checksSchema: boolean;
+}
+
+export interface Reply extends Page {
+  /** Null if the log needs maintenance before it can be trusted. */
+  readonly epoch: string | null;
+  readonly prune: boolean;
+}
+
+/** The database is reachable, but this pool cannot use its log. */
+export class Unusable extends Error {
+  readonly kind: 'missing' | 'outdated' | 'replica' | 'temporary';
+
+  constructor(kind: Unusable['kind'], message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.kind = kind;
+  }
+}
+
+export class LogConnection {
+  readonly #pool: Pool;
+  #client: PoolClient | undefined;
+  #isBusy = false;
+  #mustReconnect = false;
+  /** A serializable read could make writers fail. Other levels need no further statement. */
+  #isSerializable = true;
+
+  /** The application's pool will not do: requests that wait for the log may hold all of it. */
+  constructor({ options }: Pool) {
+    this.#pool = new pg.Pool({
+      ...options,
+      password: options.password, // It is not enumerable.
+      min: 0,
+      max: 1,
+      allowExitOnIdle: true,
+      connectionTimeoutMillis: TIMEOUT_MS,
+      query_timeout: TIMEOUT_MS,
+    });
+    // A connection that breaks fails its query, if any, and is replaced.
+    this.#pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}));
+  }
+
+  async read({ since, before, relids, checksSchema }: Request): Promise<Reply> {
+    const tables = relids.length > LISTED_TABLES_MAX ? 'NULL' : `'{${relids}}'`;
+    const end = before === undefined ? 'NULL' : `'${before}'`;
+    const call = `SELECT cashe.read(${literal(since)}, ${end}, ${tables}, ${checksSchema})`;
+    const text = await this.#query(this.#isSerializable ? readCommitted('') + call : call);
+    const reply: {
+      epoch: string | null;
+      snapshot: string;
+      prune: boolean;
+      rows: Row[] | null;
+      next: number | null;
+    } = JSON.parse(text!);
+    const { epoch, prune, rows, next } = reply;
+    const snapshot = parseSnapshot(reply.snapshot)!;
+    return { epoch, prune, snapshot, rows: rows ?? [], next: next ?? undefined };
+  }
+
+  /** Resolves with the reason if the log still cannot be trusted. */
+  maintain(checksSchema: boolean): Promise<string | null> {
+    // It writes even if the pool's transactions are read-only by default.
+    return this.#query(
+      `${readCommitted('READ WRITE')}SET LOCAL statement_timeout = ${TIMEOUT_MS};` +
+        `SELECT cashe.maintain(${checksSchema})`,
+    );
+  }
+
+  async describe(): Promise<Description> {
+    const found: Description = JSON.parse((await this.#query(readCommitted('') + describeSql))!);
+    if (found.log.format !== SCHEMA_FORMAT) {
+      throw new Unusable(
+        'outdated',
+        'the triggers are from a newer release: upgrade @cashe/postgres',
+      );
+    }
+    this.#isSerializable = found.isSerializable;
+    return found;
+  }
+
+  /** Fails the query in flight, whose server may never answer. */
+  reconnect(): void {
+    this.#mustReconnect = true;
+    if (this.#isBusy) void (this.#client as Partial<pg.Client> | undefined)?.end?.();
+  }
+
+  close(): Promise<void> {
+    this.reconnect();
+    return this.#pool.end();
+  }
+
+  /** One round trip, which leaves no state in the session. */
+  async #query(text: string): Promise<string | null> {
+    let client = await this.#pool.connect();
+    while (this.#mustReconnect) {
+      this.#mustReconnect = false;
+      client.release(true);
+      client = await this.#pool.connect();
+    }
+    let isBroken = false;
+    this.#client = client;
+    this.#isBusy = true;
+    try {
+      const results = await client.query<[string | null]>({ text, rowMode: 'array', types });
+      return [results].flat().at(-1)?.rows[0]?.[0] ?? null;
+    } catch (error) {
+      // Reconnecting after each rejected call would burden the database.
+      isBroken = !/^(P0|3F|42|0A)/.test(String((error as { code?: string }).code));
+      throw explained(error as Error);
+    } finally {
+      this.#isBusy = false;
+      client.release(isBroken);
+    }
+  }
+}
+
+/** The application may have its own parser for text. */
+const types = { getTypeParser: () => String } as unknown as pg.CustomTypesConfig;
+
+function readCommitted(mode: string): string {
+  return `SET TRANSACTION ISOLATION LEVEL READ COMMITTED ${mode};`;
+}
+
+function explained(cause: Error & { code?: string }): Error {
+  const install = 'run npx cashe-postgres install';
+  switch (cause.code) {
+    case '3F000':
+      return new Unusable('missing', `the database has no Cashe triggers: ${install}`, { cause });
+    case '42883':
+    case '42P01':
+      return new Unusable('outdated', `the triggers are outdated or incomplete: ${install}`, {
+        cause,
+      });
+    case '42501': {
+      const fix = `${install} --role NAME, with the name of the pool's role`;
+      return new Unusable('missing', `${cause.message}: ${fix}`, { cause });
+    }
+    case '0A000':
+      return new Unusable('replica', 'the database is a replica', { cause });
+    default:
+      return cause;
+  }
+}

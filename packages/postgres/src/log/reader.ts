@@ -1,0 +1,252 @@
+/**
+ * Reads the change log for one pool, and is its data source in the SDK. It sends a query only on
+ * behalf of a call. See docs/internals/postgres.md.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import type { Cashe, ChangeLog, DataSource, Stamp } from '@cashe/client';
+import type { Gap } from './changes.js';
+import { type LogConnection, type Reply, Unusable } from './connection.js';
+import { Epoch } from './epoch.js';
+
+/** After a failure, reads fail at once for this long. */
+const PAUSE_MS = 500;
+/** An uncached function looks for new triggers at this interval. */
+const RECHECK_MS = 1_000;
+
+export interface ReaderSettings {
+  readonly maxLagMs: number;
+  readonly waitMs: number;
+  readonly onError: (error: Error) => void;
+  /** How many changed tags the process remembers. */
+  readonly tagsMax?: number;
+}
+
+export class LogReader implements ChangeLog {
+  readonly source: DataSource;
+  /** Why the log cannot be used, until a read succeeds. */
+  failure: Error | undefined = new Error('the change log has not been read yet');
+  readonly #connection: LogConnection;
+  readonly #settings: ReaderSettings;
+  /** The connection's work must not inherit the load or the scope of the call that starts it. */
+  readonly #context = new AsyncResource('CashePostgres');
+  /** It outlasts a failure, after which the log may go on. */
+  #epoch: Epoch | undefined;
+  /** Resolves when the connection has done all its work so far. */
+  #tail: Promise<unknown> = Promise.resolve();
+  /** The read that has not begun yet, which all that ask meanwhile share. */
+  #nextRead: Promise<void> | undefined;
+  readonly #nextPages = new Map<Gap, Promise<void>>();
+  #mustCheckSchema = true;
+  /** On the SDK's clock. The other times are those of `performance`. */
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = 0;
+  #nextRecheckMs = 0;
+  #lastServer: string | undefined;
+  #mustReport = false;
+  #isPruning = false;
+  #isClosed = false;
+
+  constructor(
+    cashe: Pick<Cashe, 'addSource'>,
+    connection: LogConnection,
+    settings: ReaderSettings,
+  ) {
+    this.#connection = connection;
+    this.#settings = settings;
+    this.source = cashe.addSource({
+      name: 'PostgreSQL',
+      maxLagMs: 0,
+      waitMs: settings.waitMs,
+      catchUp: (nowMs) => this.#catchUp(nowMs!),
+      changeLog: this,
+    });
+  }
+
+  get epoch(): Epoch | undefined {
+    return this.failure === undefined ? this.#epoch : undefined;
+  }
+
+  /** Without a log, nothing is cached that a function's DDL could affect. */
+  get hasActiveCode(): boolean {
+    return this.#epoch?.hasActiveCode === true;
+  }
+
+  /** Rejects if the database is unreachable, or lacks required triggers. */
+  async start(requireInstall: boolean): Promise<void> {
+    await this.#read().catch((error: Error) => {
+      if (!(error instanceof Unusable) || (error.kind === 'missing' && requireInstall)) throw error;
+      if (error.kind !== 'replica') this.#report(error);
+    });
+  }
+
+  position(): string | undefined {
+    return this.epoch?.position;
+  }
+
+  isCurrent(stamp: Stamp, asOf: string): boolean | undefined | Promise<boolean> {
+    const epoch = this.#epoch;
+    const verdict = epoch?.judge(stamp, asOf);
+    if (typeof verdict !== 'object') return verdict;
+    // The call waits for one page of each gap. The others are read for the calls after it.
+    const pages = Promise.all(verdict.gaps().map((gap) => this.#readPage(epoch!, gap)));
+    const judge = (): boolean => {
+      const next = epoch === this.epoch && epoch!.judge(stamp, asOf);
+      if (typeof next === 'object') this.#fill(epoch!, next.gaps);
+      return next === true;
+    };
+    return this.#withinWaitMs(pages.then(judge)).then((isCurrent) => isCurrent === true);
+  }
+
+  /** Notes that a statement of this process may have committed rows. */
+  changed(): void {
+    this.source.changed?.();
+  }
+
+  /** Waits a bounded time for the epoch that follows DDL, and never rejects. */
+  schemaChanged(): Promise<unknown> {
+    this.#mustCheckSchema = true;
+    // The commit shows that the database is back, and may have been `install`.
+    this.#pausedUntilMs = 0;
+    return this.#withinWaitMs(this.#read());
+  }
+
+  /** A function that is not cached reads no log, but must notice when its table gets triggers. */
+  recheckSchema(): void {
+    if (performance.now() < this.#nextRecheckMs) return;
+    this.#nextRecheckMs = performance.now() + RECHECK_MS;
+    this.#mustCheckSchema = true;
+    this.#read().catch(ignore);
+  }
+
+  /** After a switchover, the old primary may go on answering the connections that it has. */
+  noteNewConnection(server: string): void {
+    const known = this.epoch?.server ?? this.#lastServer ?? server;
+    this.#lastServer = server;
+    if (server === known) return;
+    this.failure = new Error('the pool has moved to another server');
+    this.#pausedUntilMs = 0;
+    this.#connection.reconnect();
+    this.changed();
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    this.source.remove();
+    return this.#connection.close();
+  }
+
+  #catchUp(nowMs: number): Promise<void> {
+    if (nowMs - this.#checkedMs >= this.#settings.maxLagMs) {
+      this.#checkedMs = nowMs;
+      this.#mustCheckSchema = true;
+    }
+    return this.#read();
+  }
+
+  #read(): Promise<void> {
+    this.#nextRead ??= this.#enqueue(async () => {
+      this.#nextRead = undefined;
+      if (performance.now() < this.#pausedUntilMs) throw this.failure;
+      const checksSchema = this.#mustCheckSchema;
+      this.#mustCheckSchema = false;
+      try {
+        // The second attempt covers a connection that broke while it was idle.
+        await this.#advance(checksSchema).catch((error) => {
+          if (error instanceof Unusable) throw error;
+          return this.#advance(true);
+        });
+        this.failure = undefined;
+        this.#mustReport = true;
+      } catch (error) {
+        this.#fail(error as Error);
+        throw error;
+      }
+    });
+    return this.#nextRead;
+  }
+
+  async #advance(checksSchema: boolean): Promise<void> {
+    const [connection, epoch] = [this.#connection, this.#epoch];
+    const relids = epoch?.changes.followed.slice() ?? [];
+    const request = { since: epoch?.changes.snapshot.text ?? '1:1:', relids, checksSchema };
+    let reply = await connection.read(request);
+    if (reply.epoch === null) {
+      const reason = await connection.maintain(true);
+      if (reason !== null) throw new Unusable('temporary', reason);
+      reply = await connection.read({ ...request, checksSchema: false });
+    }
+    if (reply.epoch === epoch?.id) epoch.changes.advance(reply, relids);
+    else await this.#beginEpoch(reply);
+    if (reply.prune) this.#prune();
+  }
+
+  async #beginEpoch({ epoch: id, snapshot }: Reply): Promise<void> {
+    const description = await this.#connection.describe();
+    if (id === null || id !== description.log.epoch) {
+      throw new Error('the schema keeps changing');
+    }
+    this.#epoch = new Epoch(id, description, snapshot, this.#settings.tagsMax);
+  }
+
+  #fail(error: Error): void {
+    this.failure = error;
+    this.#mustCheckSchema = true;
+    this.#pausedUntilMs = performance.now() + PAUSE_MS;
+    if (this.#mustReport && !this.#isClosed) this.#report(error);
+  }
+
+  #report(error: Error): void {
+    this.#mustReport = false;
+    queueMicrotask(() => this.#settings.onError(error));
+  }
+
+  /** If this fails, the next read asks for it again. */
+  #prune(): void {
+    if (this.#isPruning) return;
+    this.#isPruning = true;
+    void this.#enqueue(() => this.#connection.maintain(false))
+      .catch(ignore)
+      .then(() => {
+        this.#isPruning = false;
+      });
+  }
+
+  /** Reads pages until no gap is left. The reads of calls take turns with them. */
+  #fill(epoch: Epoch, gaps: () => Gap[]): void {
+    const [gap] = gaps();
+    if (gap === undefined || epoch !== this.epoch || this.#nextPages.has(gap)) return;
+    this.#readPage(epoch, gap).then(() => this.#fill(epoch, gaps), ignore);
+  }
+
+  #readPage(epoch: Epoch, gap: Gap): Promise<void> {
+    const read = async (relids: number[]): Promise<Reply> => {
+      const { since, before } = gap;
+      const reply = await this.#connection.read({ since, before, relids, checksSchema: false });
+      if (reply.epoch !== epoch.id) throw new Error('the epoch has ended');
+      return reply;
+    };
+    const page =
+      this.#nextPages.get(gap) ??
+      this.#enqueue(() => epoch.changes.fill(gap, read).finally(() => this.#nextPages.delete(gap)));
+    this.#nextPages.set(gap, page);
+    return page;
+  }
+
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    return this.#context.runInAsyncScope(() => {
+      const done = this.#tail.then(work);
+      this.#tail = done.catch(ignore);
+      return done;
+    });
+  }
+
+  /** Resolves with undefined if the work fails or takes too long. */
+  #withinWaitMs<T>(work: Promise<T>): Promise<T | undefined> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, this.#settings.waitMs, undefined);
+      void work.then(resolve, () => resolve(undefined)).then(() => clearTimeout(timer));
+    });
+  }
+}
+
+function ignore(): void {}
