@@ -72,7 +72,7 @@ it('releases equal inner calls that share a run without the cache', async () => 
   await expectReleased(blocked, [both]);
 });
 
-it('releases waiters before they time out, if nothing reports that the run is blocked', async () => {
+it('releases waiters before they time out, if nothing reports the blocked run', async () => {
   const { blocked, cashe, holding, price } = instance();
   const page = cashe.cached('page', () => price());
   const plain = page();

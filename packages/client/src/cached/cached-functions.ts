@@ -6,6 +6,7 @@ import type { LoadPorts } from '../loading/ports.js';
 import type { DataSource, DataSourceOptions, TrackedLoad } from '../options/cached-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import { warnerOf } from '../platform/warnings.js';
+import { busyClients, type ExcludeCaller } from './busy-clients.js';
 import { CatchUps } from './catch-ups.js';
 import { ChangeLogs, type FollowedLog } from './change-logs.js';
 import type { Dependencies } from './dependencies.js';
@@ -15,9 +16,6 @@ import { Namesakes } from './namesakes.js';
 const WARNINGS_MAX = 1_024;
 /** Only this many names are checked for being used twice. */
 const NAMES_MAX = 4_096;
-
-/** The clients of this process that have a run in flight. */
-const busyClients = new Set<CachedFunctions>();
 
 export class CachedFunctions {
   readonly sources: Map<string, CatchUps> = new Map();
@@ -29,6 +27,12 @@ export class CachedFunctions {
   readonly #names = new Map<string, Namesakes>();
   readonly #warnOfName = warnerOf('CASHE_NAME_REUSED');
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
+  readonly #busyClients = busyClients();
+  readonly #excludeCaller: ExcludeCaller = (reason, sharing) => {
+    const run = this.current;
+    run?.doNotCache(reason, sharing);
+    if (run !== undefined) this.warn(run.name, reason);
+  };
 
   constructor(caching: LoadPorts) {
     this.#caching = caching;
@@ -50,7 +54,7 @@ export class CachedFunctions {
 
   async track<T>(dependencies: Dependencies, run: () => T | PromiseLike<T>): Promise<T> {
     this.#running.add(dependencies);
-    busyClients.add(this);
+    this.#busyClients.add(this.#excludeCaller);
     try {
       // The query builders of ORMs start only when they are awaited, which must be in the context.
       return await this.#context.run(dependencies, async () => await run());
@@ -60,7 +64,7 @@ export class CachedFunctions {
       dependencies.reruns = new Map();
       dependencies.shared = undefined;
       this.#running.delete(dependencies);
-      if (this.#running.size === 0) busyClients.delete(this);
+      if (this.#running.size === 0) this.#busyClients.delete(this.#excludeCaller);
     }
   }
 
@@ -69,12 +73,9 @@ export class CachedFunctions {
    * be others, so the invalidations of this function might never reach them.
    */
   excludeFromOtherClients(name: string, sharing: 'earlier' | 'none'): void {
-    for (const client of busyClients) {
-      const run = client === this ? undefined : client.current;
-      if (run === undefined) continue;
-      const reason = `it calls ${quoted(name)} of another client; define both on one client`;
-      run.doNotCache(reason, sharing);
-      client.warn(run.name, reason);
+    for (const exclude of this.#busyClients) {
+      if (exclude === this.#excludeCaller) continue;
+      exclude(`it calls ${quoted(name)} of another client; define both on one client`, sharing);
     }
   }
 
@@ -169,7 +170,7 @@ export class CachedFunctions {
   }
 
   close(): void {
-    busyClients.delete(this);
+    this.#busyClients.delete(this.#excludeCaller);
     this.#context.disable();
   }
 }
