@@ -2,7 +2,7 @@
  * Data sources with a change log. They send no invalidations: a result carries a stamp, which each
  * call checks against the log. See docs/internals/caching.md#change-logs.
  */
-import { coarsenTags, TAGS_MAX } from '@cashe/codec/api';
+import { coarsenTags, TAGS_MAX, wildcardsOf } from '@cashe/codec/api';
 import type { Result } from '../loading/source.js';
 import type { ChangeLog, Stamp } from '../options/cached-options.js';
 import type { CatchUps } from './catch-ups.js';
@@ -23,6 +23,16 @@ export interface OwnedStamp {
   readonly stamp: Stamp;
   /** Known once this process has made the stamp, or has found it current. */
   owner: FollowedLog | undefined;
+}
+
+/** The narrowest wildcard tag that covers a stamp's tags. It stands for them in the cluster. */
+export function wildcardFor({ tags }: Stamp): string[] {
+  if (tags.length === 0) return [];
+  const coversAll = (wildcard: string): boolean => {
+    const prefix = wildcard.slice(0, wildcard.lastIndexOf(':') + 1);
+    return tags.every((tag) => tag.startsWith(prefix));
+  };
+  return [wildcardsOf(tags[0]!).findLast(coversAll)!];
 }
 
 /** The change logs of one client. */

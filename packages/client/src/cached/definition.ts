@@ -12,7 +12,7 @@ import { checkedOptions, invalid, optionTables } from '../options/known-options.
 import type { ValueCodec } from '../options/options.js';
 import { argumentKey, copyOfArgument } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
-import type { FollowedLog } from './change-logs.js';
+import { type FollowedLog, wildcardFor } from './change-logs.js';
 import { allTagOf, CallTags, withWiderTags } from './function-tags.js';
 import { LogView } from './log-view.js';
 import { mapTestFor } from './mapped-calls.js';
@@ -55,6 +55,8 @@ export class Definition<Args extends unknown[], Value> {
   readonly sources: Set<string> = new Set();
   /** Likewise for change logs. Undefined until it has had a result. */
   logs: Set<FollowedLog> | undefined;
+  /** What stood for the stamps of its last result in the cluster. */
+  stampTags: readonly string[] = [];
   readonly maxStaleMs: number | undefined;
   readonly hints: Set<string> = new Set();
   readonly namesakes: Namesakes;
@@ -167,7 +169,8 @@ export class Definition<Args extends unknown[], Value> {
     const view = new LogView(functions.logs, scopes, this, undefined);
     if (stamps.length > 0) await view.catchUpNow();
     const isCached = result !== undefined && (await view.isCurrent(result));
-    const tags = (found.near?.tags ?? []).filter((tag) => tag && sourceIn(tag) === undefined);
+    const hidden = ['', ...stamps.flatMap(({ stamp }) => wildcardFor(stamp))];
+    const tags = (found.near?.tags ?? []).filter((tag) => !hidden.includes(tag) && !sourceIn(tag));
     return {
       key,
       isCached,

@@ -14,7 +14,7 @@ import {
 } from '../loading/source.js';
 import type { GetOrSetOptions } from '../options/options.js';
 import { releaseBeforeTimeout } from './blocked-runs.js';
-import { type OwnedStamp, STAMPED_SOURCE, Stamping } from './change-logs.js';
+import { type OwnedStamp, STAMPED_SOURCE, Stamping, wildcardFor } from './change-logs.js';
 import type { Definition, FunctionPorts, Identity } from './definition.js';
 import { Dependencies } from './dependencies.js';
 import { LogView } from './log-view.js';
@@ -252,7 +252,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   tagsOf(): readonly string[] {
     const tags = [...this.#definition.tagsOf(this.#identity).ofResult, ...this.options.tags!];
     // Named in advance, so that the callers who share the load need not wait for its store.
-    if (this.#definition.logs?.size) tags.push(sourceTag(this.#definition.name, STAMPED_SOURCE));
+    tags.push(...this.#definition.stampTags);
     return tags;
   }
 
@@ -326,6 +326,10 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     );
     const stamps = run.logs?.stamping.stamps() ?? [];
     run.logs?.view.learn(run.logs.stamping.logs);
+    if (stamps.length > 0) {
+      const wildcards = stamps.flatMap(({ stamp }) => wildcardFor(stamp));
+      definition.stampTags = [sourceTag(definition.name, STAMPED_SOURCE), ...wildcards];
+    }
     const inner = run.firstToExpire;
     if (inner && inner.graceMs < graceMs && lifetime.ttlMs !== 0 && lifetime.graceMs < graceMs) {
       this.#caching.functions.warnOfStalePeriod(definition.name, inner.name);

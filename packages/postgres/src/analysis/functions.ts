@@ -13,7 +13,7 @@ export const repeatableFunctions: ReadonlySet<string> = words(`
   quote_nullable row_to_json timezone to_char to_date to_json to_jsonb to_number to_timestamp
   to_tsquery to_tsvector ts_headline unaccent websearch_to_tsquery`);
 
-/** Common functions that write nothing. A query that calls any other is followed by a drain. */
+/** Common functions that write nothing. A query that calls any other counts as a write. */
 export const readOnlyFunctions: ReadonlySet<string> = new Set([
   ...repeatableFunctions,
   ...words(`

@@ -250,6 +250,16 @@ describe('a result', () => {
     expect(await app.page.explain('1')).toMatchObject({ isCached: false, tags: [] });
   });
 
+  it('is removed by an invalidation of any tag that explain lists', async () => {
+    const app = await instance(AWAITED);
+    await page(app);
+    for (const tag of (await app.page.explain('1')).tags) {
+      await app.cashe.invalidateTag(tag);
+      expect([tag, (await app.page.explain('1')).isCached]).toEqual([tag, false]);
+      await page(app);
+    }
+  });
+
   it('is not reported by verify if the log has its change', async () => {
     const onMismatch = jest.fn();
     const app = await instance({ ...AWAITED, verify: 1, onMismatch });
