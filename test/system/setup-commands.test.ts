@@ -77,7 +77,7 @@ it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
   },
 );
 
-it('gives all nodes the names that a gRPC client may check, also a node that is added', async () => {
+it('gives all nodes the names that a gRPC client may check, also an added node', async () => {
   expect(await init('a=a.example b=10.0.0.2')).not.toContain('share no name');
   await cashe('cert renew --add-host=lb.example');
   await init('c=c.example');
@@ -98,7 +98,7 @@ it('says how to give a shared name to certificates that have none', async () => 
 
 it("adds no name that the constraints of the operator's CA forbid", async () => {
   sh(`mkdir cluster; openssl req -x509 -newkey ed25519 -nodes -days 999 -subj /CN=Own \
-    -addext keyUsage=critical,keyCertSign -addext 'nameConstraints=critical,permitted;DNS:.example' \
+    -addext keyUsage=critical,keyCertSign -addext 'nameConstraints=permitted;DNS:.example' \
     -keyout cluster/ca.key -out cluster/ca.crt`);
   await init('a.example b.example');
   verify('hosts/b.example/node', '-verify_hostname a.example');
