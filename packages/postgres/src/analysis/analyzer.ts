@@ -1,22 +1,28 @@
 // Finds the tags of the rows that a query can read. See docs/internals/postgres-queries.md.
+import type { Node } from 'libpg-query';
 import type { Tags } from '../tags.js';
 import { bind } from './bind.js';
+import { Budget, OverBudget } from './budget.js';
 import { Catalog, type Query, type Relation } from './catalog.js';
+import { fails } from './constants.js';
 import { describe } from './describe.js';
 import { type Plan, planOf } from './plan.js';
-import { parseStatements, quoted, Uncacheable } from './syntax.js';
+import { allNodesIn, parseStatements, quoted, Uncacheable } from './syntax.js';
 import { textCache } from './text-cache.js';
 
-type Analysis = { readonly tags: string[] } | { readonly reason: string };
+type NotCached = { readonly reason: string };
+type Analysis = { readonly tags: string[] } | NotCached;
 
 /** Plans are made again after this time, because tables grow and their statistics change. */
 const planAgeMsMax = 600_000;
+/** Each name may cost a query of the catalog. */
+const namesMax = 1_000;
 
 /** Serves one version of the schema: after DDL, make a new one. */
 export class Analyzer {
   readonly #tags: Tags;
   #catalog = new Catalog();
-  readonly #plans = textCache<Plan | Uncacheable>();
+  readonly #plans = textCache<Plan | NotCached>((plan) => ('size' in plan ? plan.size : 1));
   readonly #readWhole = new WeakMap<object, Set<Relation>>();
   #resetAt = performance.now();
 
@@ -41,8 +47,8 @@ export class Analyzer {
       this.#resetAt = performance.now();
     }
     try {
-      const plan = this.#plans.get(text) ?? (await this.#plan(text, query));
-      if (plan instanceof Uncacheable) return { reason: plan.message };
+      const plan = await this.#planFor(text, values, query);
+      if ('reason' in plan) return plan;
       const readWhole = this.#readWhole.get(load) ?? new Set();
       this.#readWhole.set(load, readWhole);
       const dependencies = await bind(plan, values, query, readWhole);
@@ -54,17 +60,62 @@ export class Analyzer {
     }
   }
 
-  async #plan(text: string, query: Query): Promise<Plan> {
+  /** A text has one plan for each outcome of its `parameterTests`. */
+  async #planFor(
+    text: string,
+    values: readonly unknown[],
+    query: Query,
+  ): Promise<Plan | NotCached> {
+    const general = this.#plans.get(text) ?? (await this.#plan(text, text, [], query));
+    if ('reason' in general) return general;
+    const failed = general.parameterTests.map((test) => Number(fails(test, values)));
+    if (!failed.includes(1)) return general;
+    const key = `${text}\0${failed.join('')}`;
+    return this.#plans.get(key) ?? this.#plan(key, text, values, query);
+  }
+
+  async #plan(
+    key: string,
+    text: string,
+    values: readonly unknown[],
+    query: Query,
+  ): Promise<Plan | NotCached> {
+    let plan: Plan | NotCached;
     try {
       const statements = parseStatements(text);
+      checkNames(statements);
       const vocabulary = await this.#catalog.vocabulary(query);
       const relationOf = await this.#catalog.relations(statements, query);
-      const plan = planOf(describe(statements, vocabulary, relationOf));
-      this.#plans.set(text, plan);
-      return plan;
+      const attempt = (findsFilters: boolean) =>
+        withinBudget((budget) => {
+          const context = { vocabulary, relationOf, values, budget, findsFilters };
+          return planOf(describe(statements, context), budget);
+        });
+      plan = attempt(true) ?? attempt(false) ?? { reason: 'a query is too complex to be analyzed' };
     } catch (error) {
-      if (error instanceof Uncacheable) this.#plans.set(text, error);
-      throw error;
+      if (!(error instanceof Uncacheable)) throw error;
+      // The error's stack would keep the whole description alive.
+      plan = { reason: error.message };
     }
+    this.#plans.set(key, plan);
+    return plan;
   }
+}
+
+function withinBudget(pass: (budget: Budget) => Plan): Plan | undefined {
+  try {
+    return pass(new Budget());
+  } catch (error) {
+    // A RangeError is an overflow of the stack.
+    if (error instanceof OverBudget || error instanceof RangeError) return undefined;
+    throw error;
+  }
+}
+
+function checkNames(statements: readonly Node[]): void {
+  const names = allNodesIn(statements).flatMap((node) =>
+    'RangeVar' in node ? quoted(node.RangeVar.schemaname, node.RangeVar.relname) : [],
+  );
+  if (new Set(names).size <= namesMax) return;
+  throw new Uncacheable(`a query names more than ${namesMax} different tables and CTEs`);
 }

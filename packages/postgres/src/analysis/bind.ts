@@ -1,14 +1,16 @@
 // Turns a plan and the values of its parameters into dependencies.
 import { canonicalValue, type Dependency } from '../tags.js';
+import { Budget, OverBudget } from './budget.js';
 import type { Query, Relation, TableColumn } from './catalog.js';
 import { mayMeanNow } from './expressions.js';
-import type { Keys, Plan, Source, Step } from './plan.js';
+import { type Keys, type Plan, type Source, type Step, valuesMax } from './plan.js';
 import { Uncacheable } from './syntax.js';
 
 /** If a join starts from more rows than this, the query depends on the whole joined table. */
 const joinedRowsMax = 100;
-/** Likewise if a column is compared with more values, which are more tags than an entry holds. */
-const valuesMax = 1_000;
+/** What a value costs, which is hashed into a tag, and a part of the key query. See Budget. */
+const valueUnits = 10;
+const selectUnits = 1_000;
 const sqlTypes = { integer: 'int8', text: 'text', uuid: 'uuid' } as const;
 
 /** `readWhole` has the tables on which the caller already depends as a whole. This adds to it. */
@@ -24,34 +26,54 @@ export async function bind(
       `parameter $${index + 1} of a query may be a text such as 'now', which may mean the time`,
     );
   }
-  const binding = new Binding(parameters);
-  await binding.fetchKeys(
-    plan.steps.filter(({ table }) => !readWhole.has(table)),
-    query,
-  );
-  const wholeTables = new Set(plan.wholeTables);
-  for (const step of plan.steps) {
-    if (readWhole.has(step.table) || !binding.valuesOf(step)) wholeTables.add(step.table);
+  const open = plan.steps.filter(({ table }) => !readWhole.has(table));
+  const narrowed = await valuesOfAll(open, parameters, query);
+  const wholeTables = new Map(plan.wholeTables);
+  for (const step of plan.steps) if (!narrowed.get(step)) wholeTables.set(step.table, []);
+  const dependencies: Dependency[] = [];
+  for (const [whole, wouldNarrow] of wholeTables) {
+    readWhole.add(whole);
+    for (const table of whole.taggedAs) {
+      dependencies.push(wouldNarrow.length > 0 ? { table, wouldNarrow } : { table });
+    }
   }
-  for (const table of wholeTables) readWhole.add(table);
-  const dependencies: Dependency[] = [...wholeTables].flatMap(({ taggedAs }) =>
-    taggedAs.map((table) => ({ table })),
-  );
   for (const step of plan.steps.filter(({ table }) => !wholeTables.has(table))) {
-    for (const [{ name: column }, values] of binding.valuesOf(step) ?? []) {
+    const found = [...(narrowed.get(step) ?? [])].map(([{ name }, values]) => ({ name, values }));
+    // A scan that no row can reach depends on no value of any column.
+    if (found.length === 0) found.push({ name: step.table.columns[0]?.name ?? '', values: [] });
+    for (const { name: column, values } of found) {
       for (const table of step.table.taggedAs) dependencies.push({ table, column, values });
     }
   }
   return dependencies;
 }
 
+type Values = Map<TableColumn, string[]>;
+
+/** A step has no values if they are not all known, and none has any beyond the budget. */
+async function valuesOfAll(
+  steps: readonly Step[],
+  parameters: readonly unknown[],
+  query: Query,
+): Promise<Map<Step, Values | undefined>> {
+  try {
+    const binding = new Binding(parameters);
+    await binding.fetchKeys(steps, query);
+    return new Map(steps.map((step) => [step, binding.valuesOf(step)]));
+  } catch (error) {
+    if (error instanceof OverBudget) return new Map();
+    throw error;
+  }
+}
+
 class Binding {
   readonly #parameters: readonly unknown[];
+  readonly #budget = new Budget();
   /** The parts of the key query. Joins that need the same keys share one. */
   readonly #selects: string[] = [];
   readonly #selectOf = new Map<Keys, number>();
   readonly #arrays = new Map<string, { readonly position: number; readonly values: string[] }>();
-  readonly #values = new Map<Step, Map<TableColumn, string[]> | undefined>();
+  readonly #values = new Map<Step, Values | undefined>();
   #fetched: (string | null)[][] = [];
 
   constructor(parameters: readonly unknown[]) {
@@ -74,10 +96,10 @@ class Binding {
   }
 
   /** Returns undefined if the values of any column are not all known. */
-  valuesOf(step: Step): Map<TableColumn, string[]> | undefined {
+  valuesOf(step: Step): Values | undefined {
     if (this.#values.has(step)) return this.#values.get(step);
     this.#values.set(step, undefined);
-    const all = new Map<TableColumn, string[]>();
+    const all: Values = new Map();
     for (const [column, sources] of step.sources) {
       const values = this.#givenValues(column, sources);
       if (values === undefined) return undefined;
@@ -85,9 +107,12 @@ class Binding {
         const fetched = this.#fetched[this.#selectOf.get(keys) ?? -1];
         if (!fetched || fetched.length > joinedRowsMax) return undefined;
         if (!this.valuesOf(keys.step)) return undefined;
+        this.#budget.spend(fetched.length);
         values.push(...fetched.filter((key) => key !== null));
       }
-      all.set(column, [...new Set(values)]);
+      const distinct = [...new Set(values)];
+      this.#budget.spend(valueUnits * distinct.length * step.table.taggedAs.length);
+      all.set(column, distinct);
     }
     this.#values.set(step, all);
     return all;
@@ -100,11 +125,13 @@ class Binding {
       const given = 'constant' in source ? source.constant : this.#parameters[source.parameter];
       const list = 'isArray' in source && source.isArray ? (given ?? []) : [given];
       if (!Array.isArray(list) || values.length + list.length > valuesMax) return undefined;
+      this.#budget.spend(list.length);
       for (const value of list) {
         // Nothing equals null.
         if (value === null || value === undefined) continue;
         const canonical = kind && canonicalValue(kind, value);
         if (canonical === undefined) return undefined;
+        this.#budget.read(canonical);
         // No row holds such a number, and the key query must not fail on it.
         if (kind !== 'integer' || fitsBigint(canonical)) values.push(canonical);
       }
@@ -118,16 +145,19 @@ class Binding {
     const conditions = [...keys.step.sources].map(([column, sources]) => {
       const type = `${sqlTypes[column.kind ?? 'text']}[]`;
       const arrays = sources.filter(isKeys).map((one) => `(TABLE k${this.#select(one)})::${type}`);
-      if (!sources.every(isKeys)) {
+      if (arrays.length === 0 || !sources.every(isKeys)) {
         arrays.push(this.#placeholder(this.#givenValues(column, sources) ?? [], type));
       }
       return `${columnSql(column)} = ANY (${arrays.join(' || ')})`;
     });
     // The default collation gives way to that of the column with which the keys are compared.
     const key = columnSql(keys.column) + (keys.column.kind === 'text' ? ' COLLATE "default"' : '');
-    const rows = `FROM ${tableSql(keys.step.table)} WHERE ${conditions.join(' OR ') || 'false'}`;
+    const rows = `FROM ${tableSql(keys.step.table)} WHERE ${conditions.join(' OR ')}`;
     const select = `SELECT ARRAY(SELECT ${key} ${rows} LIMIT ${joinedRowsMax + 1})`;
-    if (!this.#selects.includes(select)) this.#selects.push(select);
+    if (!this.#budget.pass(this.#selects).includes(this.#budget.read(select))) {
+      this.#budget.spend(selectUnits);
+      this.#selects.push(select);
+    }
     this.#selectOf.set(keys, this.#selects.indexOf(select));
     return this.#selects.indexOf(select);
   }

@@ -16,6 +16,7 @@ export interface TableColumn {
   /** Set if two values are equal only when their texts are. */
   readonly kind?: ColumnKind;
   readonly isTagged: boolean;
+  readonly isEnum: boolean;
   readonly isTemporal: boolean;
   /** A view can read columns that our role cannot. */
   readonly isReadable: boolean;
@@ -75,7 +76,7 @@ SELECT json_strip_nulls(json_build_object(
       'name', attname,
       'kind', CASE WHEN collisdeterministic IS NOT FALSE THEN ${kindSql} END,
       'isTagged', (SELECT bool_and(columns ? attname) IS TRUE FROM members),
-      'isTemporal', typcategory = 'D',
+      'isTemporal', typcategory = 'D', 'isEnum', typtype = 'e',
       'isReadable', has_schema_privilege(relnamespace, 'USAGE')
         AND has_column_privilege(own.oid, attnum, 'SELECT'),
       'isCheapToSearch', attnum IN (SELECT first FROM indexes)

@@ -1,5 +1,6 @@
 // Finds the equalities that hold wherever a condition is true.
 import type { A_Expr, Node, SubLink } from 'libpg-query';
+import type { Budget } from './budget.js';
 import type { Expressions } from './expressions.js';
 import type { Fact, Operand, Origin, Scan } from './model.js';
 import type { Scope } from './scope.js';
@@ -7,19 +8,34 @@ import { namesOf } from './syntax.js';
 
 /** The condition must have been checked. Anything under a NOT, a CASE or a function is ignored. */
 export function factsOf(node: Node | undefined, scope: Scope, expressions: Expressions): Fact[] {
-  if (node === undefined) return [];
+  const facts = node === undefined ? [] : factsOrNever(node, scope, expressions);
+  if (facts !== 'never') return facts;
+  const scans = scope.items.flatMap(({ filterable }) => filterable);
+  scope.budget.spend(scans.length);
+  return scans.map((scan) => ({ scan, filter: [] }));
+}
+
+function factsOrNever(node: Node, scope: Scope, expressions: Expressions): Fact[] | 'never' {
+  const { budget } = scope;
+  const truth = expressions.constants.truthOf(node);
+  if (truth === false || truth === null) return 'never';
   if ('A_Expr' in node) return comparisonFacts(node.A_Expr, scope, expressions);
   if ('SubLink' in node) return subqueryFacts(node.SubLink, scope, expressions);
   if (!('BoolExpr' in node) || node.BoolExpr.boolop === 'NOT_EXPR') return [];
-  const branches = (node.BoolExpr.args ?? []).map((arg) => factsOf(arg, scope, expressions));
-  if (node.BoolExpr.boolop === 'AND_EXPR') return branches.flat();
-  return (branches[0] ?? []).flatMap(({ scan, filter }) => {
+  const all = (node.BoolExpr.args ?? []).map((arg) => factsOrNever(arg, scope, expressions));
+  const branches = all.filter((facts) => facts !== 'never');
+  if (node.BoolExpr.boolop === 'AND_EXPR') {
+    return branches.length < all.length ? 'never' : budget.pass(branches.flat());
+  }
+  if (branches[0] === undefined) return 'never';
+  return branches[0].flatMap(({ scan, filter }) => {
+    budget.spend(branches.length);
     const others = branches.slice(1).map((facts) => {
-      const own = facts.filter((fact) => fact.scan === scan).map((fact) => fact.filter);
+      const own = budget.pass(facts).flatMap((fact) => (fact.scan === scan ? [fact.filter] : []));
       return own.find(([term]) => term?.column === filter[0]?.column) ?? own[0];
     });
     if (!others.every((other) => other !== undefined)) return [];
-    return { scan, filter: [...filter, ...others.flat()] };
+    return { scan, filter: budget.pass([...filter, ...others.flat()]) };
   });
 }
 
@@ -29,12 +45,12 @@ export function equalityFacts(left: Origin | undefined, right: Origin | undefine
 }
 
 /** Turns facts into filters, for the scans whose other rows the condition discards. */
-export function pushDown(facts: readonly Fact[], scans: readonly Scan[]): void {
+export function pushDown(facts: readonly Fact[], scans: readonly Scan[], budget: Budget): void {
   for (const { scan, filter } of facts) {
-    if (!scans.includes(scan) || scan.filters.includes(filter)) continue;
+    if (!budget.pass(scans).includes(scan) || budget.pass(scan.filters).includes(filter)) continue;
     scan.filters.push(filter);
     // The filter also discards the nulls of the outer joins below it, which makes them inner joins.
-    for (const join of scan.outerJoins.splice(0)) pushDown(join.facts, join.preserved);
+    for (const join of scan.outerJoins.splice(0)) pushDown(join.facts, join.preserved, budget);
   }
 }
 
@@ -57,11 +73,11 @@ function comparisonFacts(comparison: A_Expr, scope: Scope, expressions: Expressi
 
 function subqueryFacts(link: SubLink, scope: Scope, expressions: Expressions): Fact[] {
   const { columns, filterable, factsIfAny = [] } = expressions.rowsOf(link);
-  if (link.subLinkType === 'EXISTS_SUBLINK') return [...factsIfAny];
+  if (link.subLinkType === 'EXISTS_SUBLINK') return [...scope.budget.pass(factsIfAny)];
   const isEquality = link.operName === undefined || namesOf(link.operName).join() === '=';
   if (link.subLinkType !== 'ANY_SUBLINK' || !isEquality) return [];
   const facts = equalityFacts(expressions.originOf(link.testexpr, scope), columns[0]?.origin);
   // Other rows of the subquery can turn false into null, which discards a row all the same.
-  pushDown(facts, filterable);
+  pushDown(facts, filterable, scope.budget);
   return facts;
 }

@@ -1,6 +1,7 @@
 // Checks that an expression has the same value as long as the rows that it reads are the same.
 import type { A_Expr, Node, SubLink, TypeName } from 'libpg-query';
 import type { ColumnKind } from '../tags.js';
+import type { Constants } from './constants.js';
 import { temporalFunctions } from './functions.js';
 import type { Operand, Origin } from './model.js';
 import { findColumn, type Rows, type Scope, unknownRows } from './scope.js';
@@ -23,11 +24,17 @@ export function mayMeanNow(text: string): boolean {
 
 export class Expressions {
   readonly parameterKinds: Map<number, ColumnKind | undefined> = new Map();
+  readonly constants: Constants;
   readonly #subqueries = new Map<SubLink, Rows>();
   readonly #vocabulary: Vocabulary;
   readonly #describe: (query: Node | undefined, scope: Scope) => Rows;
 
-  constructor(vocabulary: Vocabulary, describe: (query: Node | undefined, scope: Scope) => Rows) {
+  constructor(
+    vocabulary: Vocabulary,
+    constants: Constants,
+    describe: (query: Node | undefined, scope: Scope) => Rows,
+  ) {
+    this.constants = constants;
     this.#vocabulary = vocabulary;
     this.#describe = describe;
   }
@@ -43,6 +50,7 @@ export class Expressions {
   }
 
   originOf(node: Node | undefined, scope: Scope): Origin | undefined {
+    scope.budget.spend(1);
     if (node === undefined) return undefined;
     if ('ColumnRef' in node) return findColumn(namesOf(node.ColumnRef.fields), scope)?.origin;
     if (!('TypeCast' in node) || node.TypeCast.typeName?.arrayBounds) return undefined;
@@ -53,6 +61,7 @@ export class Expressions {
 
   /** The values that a node stands for when a column of this kind is compared with it. */
   operandsOf(node: Node, scope: Scope, kind: ColumnKind, isArray: boolean): Operand[] | undefined {
+    scope.budget.spend(1);
     if ('ParamRef' in node) return [{ parameter: (node.ParamRef.number ?? 0) - 1, isArray }];
     if ('TypeCast' in node) {
       const { arg, typeName } = node.TypeCast;
@@ -80,6 +89,7 @@ export class Expressions {
 
   /** Whether the value is certainly a date, a time or a distance between two, and so not text. */
   isTemporal(node: Node | undefined, scope: Scope): boolean {
+    scope.budget.spend(1);
     if (node === undefined) return false;
     if ('ColumnRef' in node) return !!findColumn(namesOf(node.ColumnRef.fields), scope)?.isTemporal;
     if ('TypeCast' in node) {
@@ -98,17 +108,18 @@ export class Expressions {
   }
 
   #checkNode(node: Node, scope: Scope, kind: ColumnKind | undefined): void {
+    scope.budget.spend(1);
     if ('ParamRef' in node) {
       // A parameter has one type for all its uses, and another use may round or trim its value.
       const index = (node.ParamRef.number ?? 0) - 1;
       const agrees = !this.parameterKinds.has(index) || this.parameterKinds.get(index) === kind;
       this.parameterKinds.set(index, agrees ? kind : undefined);
     } else if ('A_Const' in node) {
-      if (kind === undefined && mayMeanNow(node.A_Const.sval?.sval ?? '')) {
+      if (kind === undefined && mayMeanNow(scope.budget.read(node.A_Const.sval?.sval ?? ''))) {
         throw new Uncacheable("a query has a literal such as 'now', which may mean the time");
       }
     } else if ('ColumnRef' in node) {
-      const names = namesOf(node.ColumnRef.fields);
+      const names = scope.budget.pass(namesOf(node.ColumnRef.fields));
       if (findColumn(names, scope)) return;
       const name = names.at(-1) ?? '';
       if (systemColumns.has(name)) throw new Uncacheable(`a query reads the system column ${name}`);

@@ -1,6 +1,7 @@
 // The terms in which a query is described. See docs/internals/postgres-queries.md.
 import type { ColumnKind } from '../tags.js';
 import type { Relation, TableColumn } from './catalog.js';
+import type { ParameterTest } from './constants.js';
 
 /** One mention of a table. A view or a CTE has separate scans each time that it is mentioned. */
 export interface Scan {
@@ -11,7 +12,7 @@ export interface Scan {
   readonly outerJoins: { readonly facts: readonly Fact[]; readonly preserved: readonly Scan[] }[];
 }
 
-/** Only the rows that meet at least one of these terms can affect the result. */
+/** Only the rows that meet at least one of these terms can affect the result. It may be empty. */
 export type Filter = readonly Term[];
 
 export interface Term {
@@ -34,6 +35,8 @@ export interface Description {
   readonly scans: readonly Scan[];
   /** The kind of each parameter, by index, if all its uses agree on one. */
   readonly parameterKinds: ReadonlyMap<number, ColumnKind | undefined>;
+  /** It holds for all values of the parameters that fail the same ones of these tests. */
+  readonly parameterTests: readonly ParameterTest[];
 }
 
 /** Says that a condition can be true only for a row of the scan that meets the filter. */

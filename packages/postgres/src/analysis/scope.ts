@@ -1,5 +1,6 @@
 // Resolves the names of columns as PostgreSQL does, or gives up where it cannot be sure.
 import type { CommonTableExpr, Node } from 'libpg-query';
+import type { Budget } from './budget.js';
 import type { Fact, Origin, Scan } from './model.js';
 import { namesOf } from './syntax.js';
 
@@ -38,19 +39,22 @@ export interface Cte {
 
 export interface Scope {
   readonly items: readonly FromItem[];
-  readonly ctes: ReadonlyMap<string | undefined, Cte>;
+  /** A later one hides an earlier one of the same name. */
+  readonly ctes: readonly Cte[];
+  readonly budget: Budget;
   readonly outer?: Scope;
 }
 
-export const emptyScope: Scope = { items: [], ctes: new Map() };
 export const unknownRows: Rows = { columns: [{}], filterable: [] };
 
 /** The columns of `*`, `table.*` or `schema.table.*`. */
 export function columnsOf(qualifiers: readonly string[], scope: Scope): readonly Column[] {
-  if (qualifiers.length === 0) return scope.items.flatMap(({ columns }) => columns);
+  const { items, budget } = scope;
+  if (qualifiers.length === 0) return budget.pass(items).flatMap((one) => budget.pass(one.columns));
   const [name, schema] = qualifiers.toReversed();
-  const range = scope.items
-    .flatMap(({ ranges }) => ranges)
+  const range = budget
+    .pass(items)
+    .flatMap(({ ranges }) => budget.pass(ranges))
     .find((one) => one.name === name && (schema === undefined || one.schema === schema));
   return range?.columns ?? (scope.outer ? columnsOf(qualifiers, scope.outer) : unknownRows.columns);
 }
@@ -58,7 +62,7 @@ export function columnsOf(qualifiers: readonly string[], scope: Scope): readonly
 export function findColumn(names: readonly string[], scope: Scope): Column | undefined {
   const columns = columnsOf(names.slice(0, -1), scope);
   // If a second column has the same name, PostgreSQL rejects the query.
-  const found = columns.find(({ name }) => name === names.at(-1));
+  const found = scope.budget.pass(columns).find(({ name }) => name === names.at(-1));
   if (found || names.length > 1 || hasUnknown(columns)) return found;
   return scope.outer && findColumn(names, scope.outer);
 }

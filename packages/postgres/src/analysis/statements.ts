@@ -39,7 +39,7 @@ const neutralSettings = words(`
   work_mem`);
 
 export class Classifier {
-  readonly #kinds = textCache<readonly StatementKind[]>();
+  readonly #kinds = textCache<readonly StatementKind[]>(() => 1);
 
   private constructor() {}
 

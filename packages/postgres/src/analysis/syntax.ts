@@ -33,18 +33,25 @@ function isNode(part: object): part is Node {
 
 /** The outermost nodes in any part of a tree. */
 export function nodesIn(part: unknown): Node[] {
-  if (typeof part !== 'object' || part === null) return [];
-  return isNode(part) ? [part] : childrenOf(part);
+  return addNodes(part, []);
 }
 
 export function childrenOf(node: object): Node[] {
-  return Object.values(node).flatMap(nodesIn);
+  return addNodes(Object.values(node), []);
+}
+
+function addNodes(part: unknown, found: Node[]): Node[] {
+  if (typeof part !== 'object' || part === null) return found;
+  if (Array.isArray(part)) for (const item of part) addNodes(item, found);
+  else if (isNode(part)) found.push(part);
+  else addNodes(Object.values(part), found);
+  return found;
 }
 
 /** The nodes at all depths of any part of a tree. */
 export function allNodesIn(part: unknown): Node[] {
   const found = nodesIn(part);
-  for (const node of found) for (const child of childrenOf(node)) found.push(child);
+  for (const node of found) addNodes(Object.values(node), found);
   return found;
 }
 

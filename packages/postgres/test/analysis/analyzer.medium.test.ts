@@ -47,7 +47,9 @@ CREATE TABLE trees () INHERITS (plants);`;
 class ReadableTags extends Tags {
   override ofDependency(dependency: Dependency): string[] {
     const table = dependency.table.replace('public.', '');
-    if (dependency.column === undefined) return [table];
+    if (dependency.column === undefined) {
+      return [dependency.wouldNarrow ? `${table}(${dependency.wouldNarrow})` : table];
+    }
     return [`${table}.${dependency.column}=${dependency.values.toSorted()}`];
   }
 }
@@ -100,7 +102,7 @@ describe('a condition on one table narrows it only where that is certain', () =>
     ['name = $1 AND bio LIKE $2', 'users.name=now', 'now', '%today%'],
     ['id = 1 AND mood = CAST($1::text AS public.mood)', 'users.id=1', 'today'],
     ["id = 1 AND date_trunc('year', born)::date > $1::date", 'users.id=1', '2020-01-01'],
-    ["id = 1 OR bio = ''", 'users'],
+    ["id = 1 OR bio = ''", 'users(bio)'],
     ['NOT id = 1', 'users'],
     ['id NOT IN (1)', 'users'],
     ['id = ALL ($1)', 'users', []],
@@ -154,7 +156,7 @@ describe('a condition reaches other tables only where that is certain', () => {
     ['users WHERE EXISTS (SELECT FROM generate_series(1, 2) id WHERE id = 1)', 'users'],
     ['events_0 WHERE id = 1', 'events.id=1'],
     ['animals WHERE id = 1', 'animals.id=1 birds.id=1'],
-    ['animals WHERE legs = 2', 'animals birds'],
+    ['animals WHERE legs = 2', 'animals(legs) birds(legs)'],
     // The table is too large to search without an index.
     ['visits JOIN users ON id = visitor WHERE post = 1', 'users visits.post=1'],
     // This author has too many posts.
@@ -241,9 +243,45 @@ it.each<Case>([
   expect(result).toContain(reason);
 });
 
-it('gives up on CTEs that expand exponentially', async () => {
+it('depends on whole tables if CTEs expand exponentially', async () => {
   const ctes = Array.from({ length: 40 }, (_, n) => `c${n + 1} AS (SELECT FROM c${n} a, c${n} b)`);
-  expect(await analyze(`WITH c0 AS (TABLE users), ${ctes} TABLE c40`)).toContain('1000 times');
+  expect(await analyze(`WITH c0 AS (TABLE users), ${ctes} TABLE c40`)).toBe('users');
+});
+
+describe('a condition that is always false depends on no row', () => {
+  dependencies('SELECT 1 FROM ', [
+    ['users WHERE 1 = 0', 'users.id='],
+    ['users WHERE false AND bio IS NULL', 'users.id='],
+    ['users WHERE NULL OR 1 <> 1 OR NOT 1 = 1', 'users.id='],
+    ["users WHERE score = ANY ('{}') OR bio LIKE ANY (ARRAY[]::text[])", 'users.id='],
+    ['users WHERE 0 = 1 OR id = 1 OR (false AND team = 2)', 'users.id=1'],
+    ['users WHERE 1 = $1 OR id = $2', 'users.id=7', 0, 7],
+    ['users WHERE 1 = $1 OR id = $2', 'users', 1, 7],
+    ['users WHERE 1 = $1 OR 1 = $2', 'users', 0, '01'],
+    ['users WHERE 1 = $1 OR 1 = $2', 'users.id=', 0, '0'],
+    ['users WHERE 1 = $1 OR 1 = $2', 'users', 1, 0],
+    ['users WHERE NOT 1 = $1', 'users', 0],
+    ['users WHERE 1 = 1', 'users'],
+    ['users WHERE NOT false', 'users'],
+    ["users WHERE id = ALL ('{}')", 'users'],
+    ["users WHERE NOT id = ANY ('{}')", 'users'],
+    ['users, posts WHERE false', 'posts.id= users.id='],
+    ['users LEFT JOIN posts ON false', 'posts.id= users'],
+    ['users FULL JOIN posts ON false', 'posts users'],
+    ['users WHERE NOT EXISTS (SELECT FROM posts WHERE false)', 'posts.id= users'],
+  ]);
+});
+
+describe('a dependency on a whole table names the columns that would narrow it', () => {
+  dependencies('SELECT 1 FROM ', [
+    ['users WHERE bio = $1', 'users(bio)', ''],
+    ["users WHERE bio = '' AND id = 1", 'users.id=1'],
+    ["users WHERE bio = '' OR id > 1", 'users'],
+    ["users WHERE mood = 'glad'", 'users'],
+    ["users JOIN posts ON author = users.id WHERE body = ''", 'posts(body) users'],
+    ['users JOIN posts ON body = name WHERE users.id = 1', 'posts(body) users.id=1'],
+    ["users a, users b WHERE a.bio = ''", 'users'],
+  ]);
 });
 
 it('needs one round trip for all join keys, and none if the query gives them', async () => {
@@ -251,6 +289,7 @@ it('needs one round trip for all join keys, and none if the query gives them', a
   await analyze(joins);
   roundTrips = 0;
   await analyze('SELECT FROM users u, posts WHERE author = u.id AND u.id = 1');
+  await analyze('SELECT (SELECT name FROM users WHERE id = author) FROM posts WHERE false');
   expect(roundTrips).toBe(0);
   expect(await analyze(`${joins} AND name = 'bob'`)).toContain('likes.post=12');
   expect(roundTrips).toBe(1);

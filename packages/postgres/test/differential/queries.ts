@@ -159,6 +159,15 @@ class Generator {
         () => `${alias}.amount = ${this.#integer()}`,
       );
     }
+    if (random.chance(0.06)) {
+      const digit = random.below(2);
+      return `${not} ${this.#oneOf(
+        () => random.pick(['false', 'true', 'NULL', `1 = ${digit}`, `1 <> ${digit}`]),
+        () => `1 = ${this.#parameter(digit) ?? digit}`,
+        () =>
+          `${key} = ${random.pick(['ANY', 'ALL'])} (${random.pick(["'{}'", 'ARRAY[]::int[]'])})`,
+      )}`;
+    }
     if (random.chance(0.55)) return `${key} = ${this.#integer()}`;
     return this.#oneOf(
       () => `${key} ${not} IN (${this.#integer()}, ${this.#integer()})`,

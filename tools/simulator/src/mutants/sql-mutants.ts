@@ -42,6 +42,13 @@ export const sqlMutants: readonly Mutant[] = [
   },
   {
     ...pruned,
+    name: 'sql-not-false-is-false',
+    breaks: 'the negation of a false condition counts as false',
+    find: "'boolean' ? !truth : truth",
+    put: "'boolean' ? truth : truth",
+  },
+  {
+    ...pruned,
     name: 'sql-any-operator',
     breaks: 'every comparison counts as an equality',
     find: "|| namesOf(name).join() !== '='",
@@ -79,8 +86,8 @@ export const sqlMutants: readonly Mutant[] = [
     ...pruned,
     name: 'sql-untagged-column',
     breaks: 'a result depends on a column that no trigger tags',
-    find: 'if (!column.isTagged) return undefined;',
-    put: ';',
+    find: 'isKey(term.column) ? sourcesOf(term) : undefined',
+    put: 'sourcesOf(term)',
   },
   {
     ...pruned,
