@@ -21,6 +21,15 @@ interface PrismaBatcher {
   batchLoader(requests: PrismaRequest[]): unknown;
 }
 
+/**
+ * Prisma's client sets this global when it is loaded, and without it no query is in doubt. With it,
+ * a query is cleared only if it lacks an option that @prisma/adapter-pg always passes.
+ */
+function mayComeFromPrisma(config: object): boolean {
+  if (Reflect.get(globalThis, 'NODE_CLIENT') !== true) return false;
+  return 'rowMode' in config && 'types' in config && 'values' in config;
+}
+
 export class Attribution {
   readonly #source: () => DataSource;
   readonly #requesters = new AsyncLocalStorage<readonly TrackedLoad[] | undefined>();
@@ -47,8 +56,7 @@ export class Attribution {
     isInTransaction: boolean,
   ): readonly TrackedLoad[] {
     const own = this.currentLoad();
-    // This is how @prisma/adapter-pg calls pg. Drizzle passes the values separately.
-    const isPrisma = 'rowMode' in config && 'types' in config && 'values' in config;
+    const isPrisma = mayComeFromPrisma(config);
     const requesters = isPrisma ? this.#requesters.getStore() : undefined;
     if (requesters !== undefined) return requesters;
     if (!isPrisma || (!isInTransaction && kinds[0] === 'write')) return own ? [own] : [];

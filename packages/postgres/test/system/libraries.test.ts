@@ -1,4 +1,4 @@
-// Runs libraries/scenarios.js on the built package. Drizzle, Kysely and Prisma are installed from
+// Runs libraries/scenarios.js on the built package. The libraries are installed from
 // libraries/package.json, which keeps them out of the root's `npm ci`.
 import { execFile } from 'node:child_process';
 import { cpSync } from 'node:fs';
@@ -35,5 +35,5 @@ it.each(['PostgreSQL', 'PgBouncer'])('works with the libraries on %s', async (na
   const { stdout, stderr } = await run(process.execPath, args, { cwd, env }).catch(
     (error) => error,
   );
-  expect(stdout + stderr).toContain('# pass 18\n# fail 0\n');
+  expect(stdout + stderr).toContain('# pass 20\n# fail 0\n');
 });

@@ -9,22 +9,24 @@ import DataLoader from 'dataloader';
 import { eq, sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable } from 'drizzle-orm/pg-core';
+import knex from 'knex';
 import { Kysely, PostgresDialect } from 'kysely';
 import pg from 'pg';
 import { from as copyFrom } from 'pg-copy-streams';
 import Cursor from 'pg-cursor';
+import { DataSource, EntitySchema, In } from 'typeorm';
 import { PrismaClient } from './generated/index.js';
 
 const NEVER_MS = 3_600_000;
 const connectionString = process.env.DATABASE_URL;
+const trackOptions = { maxLagMs: NEVER_MS, waitMs: NEVER_MS, takeOver: true };
 const ids = [1, 2, 3, 4, 5, 6];
 let [cluster, cashe, pool, loads] = [];
 
 beforeEach(async () => {
   cluster = new TestCluster();
   cashe = cluster.connect({ timeoutMs: 120_000 });
-  const options = { maxLagMs: NEVER_MS, waitMs: NEVER_MS, takeOver: true };
-  pool = await trackPool(cashe, new pg.Pool({ connectionString }), options);
+  pool = await trackPool(cashe, new pg.Pool({ connectionString }), trackOptions);
   await pool.query('UPDATE products SET price = 0');
 });
 afterEach(async () => {
@@ -92,6 +94,36 @@ test('Kysely', async () => {
   const write = (on, id) =>
     on.updateTable('products').set({ price: 7 }).where('id', '=', id).execute();
   assert.equal(await exercise(either(read), either(write)), ids.length);
+});
+
+// Half of the reads of the next two tests have an empty list, which becomes a false condition.
+test('Knex', async () => {
+  const db = knex({ client: 'pg', connectionPool: pool });
+  const either = (run) => (id) => (id % 2 ? run(db, id) : db.transaction((tx) => run(tx, id)));
+  const read = (on, id) => {
+    const query = on('products').where({ id });
+    return (id > 3 ? query.orWhereIn('code', []) : query).first();
+  };
+  const write = (on, id) => on('products').where({ id }).update({ price: 7 });
+  assert.equal(await exercise(either(read), either(write)), ids.length);
+  await db.destroy();
+});
+
+test('TypeORM', async () => {
+  const columns = { id: { type: 'int', primary: true }, price: { type: 'int' } };
+  const products = new EntitySchema({ name: 'products', columns });
+  const db = new DataSource({ type: 'postgres', url: connectionString, entities: [products] });
+  await db.initialize();
+  try {
+    await trackPool(cashe, db.driver.master, trackOptions);
+    const either = (run) => (id) =>
+      id % 2 ? run(db.manager, id) : db.transaction((tx) => run(tx, id));
+    const read = (on, id) => on.findOneBy(products, id > 3 ? [{ id }, { id: In([]) }] : { id });
+    const write = (on, id) => on.update(products, { id }, { price: 7 });
+    assert.equal(await exercise(either(read), either(write)), ids.length);
+  } finally {
+    await db.destroy();
+  }
 });
 
 const patiently = { maxWait: NEVER_MS, timeout: NEVER_MS };
