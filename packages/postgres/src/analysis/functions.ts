@@ -3,7 +3,8 @@ import { words } from './syntax.js';
 
 /**
  * These are declared stable rather than immutable, but read no table and no clock. They depend
- * only on settings that all connections share, such as the time zone.
+ * only on settings that all connections share, such as the time zone. Knex calls `version` before
+ * its first query, and that changes only with a restart, which invalidates all results.
  */
 export const repeatableFunctions: ReadonlySet<string> = words(`
   array_to_json array_to_string concat concat_ws convert_from convert_to date date_add date_part
@@ -11,7 +12,7 @@ export const repeatableFunctions: ReadonlySet<string> = words(`
   json_build_object json_object_agg jsonb_agg jsonb_agg_strict jsonb_build_array jsonb_build_object
   jsonb_object_agg length make_timestamptz overlaps phraseto_tsquery plainto_tsquery quote_literal
   quote_nullable row_to_json timezone to_char to_date to_json to_jsonb to_number to_timestamp
-  to_tsquery to_tsvector ts_headline unaccent websearch_to_tsquery`);
+  to_tsquery to_tsvector ts_headline unaccent version websearch_to_tsquery`);
 
 /** Common functions that write nothing. A query that calls any other counts as a write. */
 export const readOnlyFunctions: ReadonlySet<string> = new Set([
@@ -30,8 +31,7 @@ export const readOnlyFunctions: ReadonlySet<string> = new Set([
     percentile_disc position power random rank regexp_match regexp_replace replace right round
     row_number rpad rtrim setweight similar_to_escape similarity sin split_part sqrt st_asgeojson
     st_distance st_dwithin st_makepoint st_setsrid starts_with stddev string_agg string_to_array
-    strpos substr substring sum trunc ts_rank ts_rank_cd tsrange tstzrange unnest upper version
-    word_similarity`),
+    strpos substr substring sum trunc ts_rank ts_rank_cd tsrange tstzrange unnest upper word_similarity`),
 ]);
 
 /** These return a date or a time whatever their arguments are. */
