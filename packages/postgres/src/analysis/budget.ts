@@ -24,6 +24,13 @@ export class Budget {
     return items;
   }
 
+  /** Like `flatMap`, which takes many times as long for each item. */
+  concat<Item, Part>(items: readonly Item[], partsOf: (item: Item) => readonly Part[]): Part[] {
+    const all: Part[] = [];
+    for (const item of items) for (const part of this.pass(partsOf(item))) all.push(part);
+    return all;
+  }
+
   /** Pays for reading a text once, and returns it. */
   read(text: string): string {
     this.spend(text.length / charactersPerUnit);

@@ -25,17 +25,17 @@ function factsOrNever(node: Node, scope: Scope, expressions: Expressions): Fact[
   const all = (node.BoolExpr.args ?? []).map((arg) => factsOrNever(arg, scope, expressions));
   const branches = all.filter((facts) => facts !== 'never');
   if (node.BoolExpr.boolop === 'AND_EXPR') {
-    return branches.length < all.length ? 'never' : budget.pass(branches.flat());
+    return branches.length < all.length ? 'never' : budget.concat(branches, (facts) => facts);
   }
   if (branches[0] === undefined) return 'never';
   return branches[0].flatMap(({ scan, filter }) => {
     budget.spend(branches.length);
     const others = branches.slice(1).map((facts) => {
-      const own = budget.pass(facts).flatMap((fact) => (fact.scan === scan ? [fact.filter] : []));
-      return own.find(([term]) => term?.column === filter[0]?.column) ?? own[0];
+      const own = budget.pass(facts).filter((fact) => fact.scan === scan);
+      return (own.find((fact) => fact.filter[0]?.column === filter[0]?.column) ?? own[0])?.filter;
     });
     if (!others.every((other) => other !== undefined)) return [];
-    return { scan, filter: budget.pass([...filter, ...others.flat()]) };
+    return { scan, filter: budget.concat([filter, ...others], (terms) => terms) };
   });
 }
 

@@ -104,7 +104,7 @@ class Walker {
     this.expressions.check(select, scope);
     if (select.valuesLists) return unknownRows;
     const facts = this.#factsOf(select.whereClause, scope);
-    const filterable = items.flatMap((item) => this.#budget.pass(item.filterable));
+    const filterable = this.#budget.concat(items, (item) => item.filterable);
     pushDown(facts, filterable, this.#budget);
 
     const { targetList = [], distinctClause = [], groupClause, sortClause, windowClause } = select;
@@ -121,7 +121,7 @@ class Walker {
     const mayAggregate =
       select.havingClause || groupClause || nodes.some((node) => mayBeCall(node, scope));
     return {
-      columns: targetList.flatMap((target) => this.#output(target, scope)),
+      columns: this.#budget.concat(targetList, (target) => this.#output(target, scope)),
       filterable: mixesRows ? [] : filterable,
       factsIfAny: mayAggregate ? [] : facts,
     };
@@ -135,7 +135,7 @@ class Walker {
     const { name, val } = 'ResTarget' in target ? target.ResTarget : {};
     if (val && 'ColumnRef' in val) {
       const names = namesOf(val.ColumnRef.fields);
-      if (names.at(-1) === '') return this.#budget.pass(columnsOf(names.slice(0, -1), scope));
+      if (names.at(-1) === '') return columnsOf(names.slice(0, -1), scope);
     }
     // `(x).*` has several columns, even with an alias.
     if (val && 'A_Indirection' in val) return unknownRows.columns;

@@ -50,11 +50,10 @@ export const unknownRows: Rows = { columns: [{}], filterable: [] };
 /** The columns of `*`, `table.*` or `schema.table.*`. */
 export function columnsOf(qualifiers: readonly string[], scope: Scope): readonly Column[] {
   const { items, budget } = scope;
-  if (qualifiers.length === 0) return budget.pass(items).flatMap((one) => budget.pass(one.columns));
+  if (qualifiers.length === 0) return budget.concat(items, ({ columns }) => columns);
   const [name, schema] = qualifiers.toReversed();
   const range = budget
-    .pass(items)
-    .flatMap(({ ranges }) => budget.pass(ranges))
+    .concat(items, ({ ranges }) => ranges)
     .find((one) => one.name === name && (schema === undefined || one.schema === schema));
   return range?.columns ?? (scope.outer ? columnsOf(qualifiers, scope.outer) : unknownRows.columns);
 }

@@ -18,6 +18,7 @@ const doubling = (count: number, first: string, next: (last: string) => string):
 const twice = (last: string) => `SELECT x.id FROM ${last} x, ${last} y`;
 const one = 'SELECT id FROM t WHERE id = 1';
 const where = 'SELECT FROM t WHERE';
+const tenFilters = times(10, (n) => `id = ${n}`, ' AND ');
 const thousand = Array.from({ length: 1_000 }, (_, n) => n);
 const complex = 'a query is too complex to be analyzed';
 const large = 'a query is too large to be parsed';
@@ -44,7 +45,7 @@ const cases: [name: string, outcome: string, text: string, values?: unknown[]][]
   ['endless recursion', complex, 'WITH RECURSIVE c AS (TABLE c UNION TABLE c) TABLE c'],
   ['many names', expect.stringContaining('1000'), `SELECT FROM ${times(2_000, (n) => `t${n}`)}`],
   ['300 unions', 'rows', times(300, (n) => `${where} id = ${n}`, ' UNION ')],
-  ['2,000 unions', 'table', times(2_000, (n) => `${where} id = ${n}`, ' UNION ')],
+  ['1,000 unions', 'table', times(1_000, () => `${where} ${tenFilters}`, ' UNION ')],
   ['unions of arrays', 'table', times(300, () => `${where} id = ANY ($1)`, ' UNION '), [thousand]],
   ['a huge IN list', 'table', `${where} id IN (${times(120_000, (n) => n, ',')})`],
   ['a huge IN list and a key', 'rows', `${where} a IN (${times(20_000, (n) => n)}) AND id = 1`],
