@@ -1,4 +1,5 @@
 /** The rounds of one case of the caching benchmark, and its row in the table. */
+import { GCProfiler } from 'node:v8';
 import { grouped } from '../common/table.js';
 import { mainThreadMicros } from '../common/thread-time.js';
 import type { Servers } from './servers.js';
@@ -13,6 +14,7 @@ export const header: string[] = [
   'Queries',
   'Application CPU, µs',
   'Server CPU, µs',
+  'Longest GC, ms',
 ];
 
 export class CaseRun {
@@ -22,6 +24,8 @@ export class CaseRun {
   readonly tally: Tally = new Tally();
   #applicationMicros = 0;
   #serverMicros = 0;
+  /** All instances of all cases share one heap, so its pauses grow with their number. */
+  #gcMicrosMax = 0;
 
   constructor(name: string, servers: Servers, workload: Workload) {
     this.name = name;
@@ -32,7 +36,12 @@ export class CaseRun {
   async round(seconds: number, rates: Rates): Promise<void> {
     // The process's other threads include the one that delays the links.
     const [application, server] = [mainThreadMicros(process), this.servers.cpuMicros()];
+    const profiler = new GCProfiler();
+    profiler.start();
     await this.workload.run(seconds, rates, this.tally);
+    for (const { cost } of profiler.stop().statistics) {
+      this.#gcMicrosMax = Math.max(this.#gcMicrosMax, cost);
+    }
     this.#applicationMicros += mainThreadMicros(process) - application;
     this.#serverMicros += this.servers.cpuMicros() - server;
   }
@@ -47,6 +56,7 @@ export class CaseRun {
       grouped(queries),
       grouped(this.#applicationMicros / requests.count),
       grouped(this.#serverMicros / requests.count),
+      grouped(this.#gcMicrosMax / 1_000),
     ];
   }
 }
