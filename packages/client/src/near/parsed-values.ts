@@ -21,24 +21,36 @@ interface Template {
 /** Adds to the size of a value in the near cache. Returns false if the cache cannot keep that. */
 export type Grow = (bytes: number) => boolean;
 
+/**
+ * A value whose parsed form is not kept yet. That form has many objects, which every full garbage
+ * collection visits, so it is kept only from the second read on.
+ */
+interface Unparsed {
+  readonly grow: Grow;
+  wasRead: boolean;
+}
+
 export class ParsedValues {
-  /** A value has its `Grow` until it is first parsed. */
-  readonly #known = new WeakMap<Uint8Array, Template | Grow>();
+  readonly #known = new WeakMap<Uint8Array, Template | Unparsed>();
 
   /** Returns the size of bytes that enter the near cache. Their parsed form is added later. */
   readonly sizeOf = (bytes: Uint8Array, grow: Grow): number => {
-    if (bytes.length <= PARSED_BYTES_MAX) this.#known.set(bytes, grow);
+    if (bytes.length <= PARSED_BYTES_MAX) this.#known.set(bytes, { grow, wasRead: false });
     return bytes.buffer.byteLength + ARRAY_BYTES;
   };
 
   /** Returns a new value at each call. The bytes must never change. */
   readonly decode = (bytes: Uint8Array): unknown => {
     const known = this.#known.get(bytes);
-    if (typeof known === 'object') return copyOf(known);
+    if (known !== undefined && 'tree' in known) return copyOf(known);
     const value: unknown = JSON.parse(textOf('', bytes));
     if (known === undefined) return value;
+    if (!known.wasRead) {
+      known.wasRead = true;
+      return value;
+    }
     this.#known.delete(bytes);
-    if (!isTree(value) || !known(heapBytesOf(value, TEMPLATE_BYTES))) return value;
+    if (!isTree(value) || !known.grow(heapBytesOf(value, TEMPLATE_BYTES))) return value;
     const template = templateOf(value, '', undefined);
     this.#known.set(bytes, template);
     return copyOf(template);

@@ -49,7 +49,9 @@ async function usedBytes() {
 async function fill(view, count) {
   await view.ready;
   for (let first = 0; first < count; first += PAGE_KEYS) {
-    await Promise.all(list(PAGE_KEYS, (at) => view.get(`${first + at}`)));
+    const readPage = () => Promise.all(list(PAGE_KEYS, (at) => view.get(`${first + at}`)));
+    // A value's parsed form is kept from its second read on.
+    await readPage().then(readPage);
   }
 }
 
