@@ -1,5 +1,5 @@
 /** The log, and the SQL that tracked pools call. See docs/internals/postgres-schema.md. */
-import { DIGEST_CHARACTERS } from './digest.js';
+import { DIGEST_CHARACTERS, HASH_BYTES } from './digest.js';
 import { HAS_FORMAT_1 } from './format-1.js';
 import { END_EPOCH } from './recording.js';
 import { ADVISORY_CLASS, AS_OWNER, CALLER, WRITING_WITHOUT_LOG } from './sql.js';
@@ -25,9 +25,15 @@ const ORIGIN = `concat_ws(' ', date_part('epoch', pg_postmaster_start_time())::n
 
 /** Nothing here is logged, so no publication includes it, and a crash or failover empties it all. */
 export const logTablesSql: string = `
--- Truncation by vacuum would lock out writers. The first digest is the id of the secret.
-CREATE UNLOGGED TABLE cashe.log (xid xid8 NOT NULL, relid oid NOT NULL, digests text[])
-  WITH (vacuum_truncate = false);
+-- Truncation by vacuum would lock out writers.
+CREATE UNLOGGED TABLE cashe.log (
+  xid xid8 NOT NULL,
+  relid oid NOT NULL,
+  secret_id text,
+  names text[],
+  -- One hash for each name, or two rounds of them if keys have changed. NULL for the whole table.
+  hashes bytea
+) WITH (vacuum_truncate = false);
 CREATE INDEX log_xid ON cashe.log (xid);
 -- A snapshot that sees this transaction sees all rows of the table that have been pruned.
 CREATE UNLOGGED TABLE cashe.log_marks (relid oid NOT NULL, xid xid8 NOT NULL)
@@ -66,24 +72,29 @@ const notIn = (snapshot: string, rest: string): string => `
   (SELECT * FROM cashe.log WHERE xid = ANY (ARRAY(SELECT pg_snapshot_xip(${snapshot}))) AND ${rest})`;
 
 const readingSql = `
-CREATE OR REPLACE FUNCTION cashe.may_read_columns(caller name, target oid, digests text[])
+CREATE OR REPLACE FUNCTION cashe.may_read_columns(caller name, target oid, names text[])
 RETURNS boolean LANGUAGE plpgsql STABLE AS $$ BEGIN
-  RETURN (SELECT bool_and(has_column_privilege(caller, target, attnum, 'SELECT') IS TRUE)
-    FROM unnest(digests) digest LEFT JOIN pg_attribute
-      ON attrelid = target AND attname = substr(digest, ${DIGEST_CHARACTERS + 1})::name);
+  RETURN cardinality(names) = (SELECT count(*) FROM pg_attribute
+    WHERE attrelid = target AND attname = ANY (names::name[])
+      AND has_column_privilege(caller, target, attnum, 'SELECT'));
 END $$;
 
 CREATE OR REPLACE FUNCTION cashe.log_page(
-  since pg_snapshot, before xid8, relids oid[], secret_id text, OUT entries text, OUT next xid8
+  since pg_snapshot, before xid8, relids oid[], current_secret text, OUT entries text, OUT next xid8
 ) LANGUAGE plpgsql STABLE ${BY_INDEX} AS $$
 DECLARE
   caller name := ${CALLER};
 BEGIN
-  SELECT string_agg(concat('[', xid, ',', relid, ',', coalesce(CASE WHEN digests[1] = secret_id AND (
-      SELECT NOT relrowsecurity AND has_schema_privilege(caller, relnamespace, 'USAGE')
-        AND (has_table_privilege(caller, oid, 'SELECT')
-          OR cashe.may_read_columns(caller, oid, digests[2:]))
-      FROM pg_class WHERE oid = relid) THEN array_to_json(digests[2:]) END, 'null'), ']'), ','),
+  SELECT string_agg(concat('[', xid, ',', relid, ',', CASE
+      WHEN secret_id = current_secret AND hashes IS NOT NULL AND (
+        SELECT NOT relrowsecurity AND has_schema_privilege(caller, relnamespace, 'USAGE')
+          AND (has_table_privilege(caller, oid, 'SELECT') OR cashe.may_read_columns(caller, oid, names))
+        FROM pg_class WHERE oid = relid)
+      THEN array_to_json(ARRAY(
+        SELECT encode(substr(hashes, ${HASH_BYTES} * n + 1, ${DIGEST_CHARACTERS / 2}), 'hex')
+          || names[n % cardinality(names) + 1]
+        FROM (SELECT generate_series(0, length(hashes) / ${HASH_BYTES} - 1)) positions (n)))
+      ELSE 'null' END, ']'), ','),
     CASE WHEN count(*) >= ${PAGE_ROWS} THEN min(xid) END
   INTO entries, next
   FROM (${notIn(
@@ -152,11 +163,6 @@ END $$;
 `;
 
 const maintenanceSql = `
-CREATE OR REPLACE FUNCTION cashe.stored_secret() RETURNS text LANGUAGE plpgsql STABLE AS $$ BEGIN
-  IF pg_relation_size('cashe.secret') = 0 THEN RETURN NULL; END IF;
-  RETURN (SELECT secret FROM cashe.secret);
-END $$;
-
 CREATE OR REPLACE FUNCTION cashe.is_trusted(checks_schema boolean) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$ BEGIN
   RETURN cashe.read(NULL, NULL, '{}', checks_schema)::json ->> 'epoch' IS NOT NULL AND (
@@ -201,6 +207,12 @@ BEGIN
     INSERT INTO cashe.log_state (origin, epoch, secret_id, fingerprint, gap)
     VALUES (current_origin, gen_random_uuid(), cashe.secret_id(cashe.stored_secret()),
       cashe.catalog_fingerprint(), last_gap);
+    -- The change of the schema may have hidden rows from a role that can read the log.
+    BEGIN
+      PERFORM cashe.revoke_log();
+    EXCEPTION WHEN OTHERS THEN
+      RAISE WARNING 'cannot revoke a right to cashe.log: %', SQLERRM;
+    END;
   END IF;
   RETURN reason;
 END $$;

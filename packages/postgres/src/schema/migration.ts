@@ -1,5 +1,5 @@
 /** The schema `cashe` as SQL that can be run any number of times. */
-import { digestSql } from './digest.js';
+import { secretSql } from './digest.js';
 import { fingerprintSql } from './fingerprint.js';
 import { HAS_FORMAT_1, retireFormat1Sql } from './format-1.js';
 import { type KeyChange, keyChangesOf } from './keys.js';
@@ -82,7 +82,7 @@ ${retireFormat1Sql}
 IF to_regclass('cashe.log') IS NULL THEN
 ${logTablesSql}${trackingViewsSql}
 END IF;
-${digestSql}${recordingSql}${fingerprintSql}${logSql}${trackingSql}${rightsSql}
+${secretSql}${recordingSql}${fingerprintSql}${logSql}${trackingSql}${rightsSql}
 CREATE OR REPLACE FUNCTION cashe.revision() RETURNS integer LANGUAGE sql RETURN ${REVISION};
 ${revokeSql}
 PERFORM cashe.allow(name) FROM unnest(allowed) name;

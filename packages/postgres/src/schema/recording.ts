@@ -1,11 +1,13 @@
 /** The SQL that runs in writers' transactions. See docs/internals/postgres-schema.md. */
-import { STORED_BYTES_MAX } from './digest.js';
+import { hashSql, SECRET_ID, STORED_BYTES_MAX, VALUE_BYTES_MAX } from './digest.js';
 import { ADVISORY_CLASS, SAFE_PATH, WRITING_WITHOUT_LOG } from './sql.js';
 
-/** A transaction that changes more rows of a table invalidates the whole table instead. */
+/** After about this many rows of a table, a transaction invalidates the whole table instead. */
 export const ROWS_PER_TABLE_MAX = 500;
 /** The log takes about this many rows after its last checkpoint. Further writes are skipped. */
 export const UNCHECKED_ROWS_MAX = 200_000;
+/** A busy connection counts its rows in steps of this size. */
+export const COUNTING_STEP = 32;
 /** In a table with more columns that can be large, an update that changes nothing is recorded. */
 const SIZED_COLUMNS_MAX = 32;
 
@@ -16,101 +18,169 @@ export const END_EPOCH = "setval('cashe.log_gap', uuid_hash_extended(gen_random_
  * The body of a table's trigger function, of which each connection keeps a compiled copy. The block
  * that may fail writes nothing, so it takes no subtransaction id. Values only go to functions that
  * accept any type, so no cast runs, whatever has become of a column.
+ *
+ * The block fails if the log is gone, or else if a column has been dropped, renamed or retyped.
  */
 const recorderBody = `-- %s
-DECLARE
-  digests text[];
+DECLARE keys text[];
 BEGIN
   BEGIN
-    digests := cashe.digests(%L, ARRAY[%s]::text[]);
-    IF %s THEN RETURN NULL; END IF;
-  EXCEPTION WHEN OTHERS THEN
-    -- A column has been dropped, renamed or given another type, or the log is gone.
-    BEGIN
-      PERFORM cashe.digests(NULL, '{}');
-    EXCEPTION WHEN invalid_schema_name OR syntax_error_or_access_rule_violation THEN
+    keys := %s;
+    IF %s THEN RETURN OLD; END IF;
+  EXCEPTION
+    WHEN invalid_schema_name OR undefined_table OR undefined_function OR insufficient_privilege THEN
       PERFORM pg_try_advisory_xact_lock_shared(${ADVISORY_CLASS}, ${WRITING_WITHOUT_LOG});
-      RETURN NULL;
-    END;
+      RETURN OLD;
+    WHEN OTHERS THEN
   END;
-  digests := cashe.append(TG_RELID, digests);
-  RETURN NULL;
-END`;
+  RETURN cashe.append(TG_RELID, TG_OP, %L, keys);
+END`.replace(/^ +/gm, '');
 
-const quotedValue = (row: string): string => `format(CASE WHEN attlen > 0
-  THEN 'format(''%%L'', ${row}.%1$I)'
-  ELSE 'CASE WHEN pg_column_size(${row}.%1$I) > ${STORED_BYTES_MAX} THEN '''' '
-    'ELSE format(''%%L'', ${row}.%1$I) END' END, attname)`;
+/** No quoted value contains this, because quoting doubles each backslash. */
+const SEPARATOR = "(',' || chr(92) || ',')";
 
-export const recordingSql: string = `
--- Reading a row of its own by its address takes no predicate lock.
-CREATE OR REPLACE FUNCTION cashe.covers_table(address tid, root oid) RETURNS boolean
-LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = off SET enable_bitmapscan = off
-SET enable_tidscan = on AS $$ BEGIN
-  PERFORM FROM cashe.log
-  WHERE ctid = address AND xid = pg_current_xact_id() AND relid = root AND digests IS NULL;
-  RETURN FOUND;
+/** SQL that writes the call that quotes a row's keys. A long value is not read. */
+const quotingCall = (row: string, template: string): string => `format(
+    'format(%s%s)', ${template}, string_agg(', ' || format(
+      CASE WHEN attname <> ALL (large) THEN '${row}.%1$I'
+        ELSE 'CASE WHEN pg_column_size(${row}.%1$I) <= ${STORED_BYTES_MAX} THEN ${row}.%1$I END' END,
+      attname), '' ORDER BY n))`;
+
+const RECENT = "pg_stat_get_xact_tuples_inserted('cashe.log'::regclass)";
+const ROOT = 'coalesce(pg_partition_root(changed)::oid, changed)';
+
+/** Only trigger functions call these, and they have set the search path. */
+const appendingSql = `
+-- The planner evaluates this call, which fails without the log's index. A restore drops that first
+-- and creates it last.
+CREATE OR REPLACE FUNCTION cashe.template(log_index regclass, count integer) RETURNS text
+LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN
+  RETURN array_to_string(array_fill('%L'::text, ARRAY[count]), ${SEPARATOR});
 END $$;
 
--- Only trigger functions call this, and they have set the search path. It returns nothing of use,
--- but an assignment is faster than PERFORM.
-CREATE OR REPLACE FUNCTION cashe.append(changed oid, digests text[]) RETURNS text[]
+CREATE OR REPLACE FUNCTION cashe.is_utf8() RETURNS boolean
+LANGUAGE sql IMMUTABLE RETURN getdatabaseencoding() = 'UTF8';
+
+-- Replaces long values. Returns NULL if one is not valid in UTF-8.
+CREATE OR REPLACE FUNCTION cashe.hashable(keys text) RETURNS text LANGUAGE plpgsql STRICT AS $$
+DECLARE
+  quoted text;
+  result text;
+BEGIN
+  FOREACH quoted IN ARRAY string_to_array(keys, ${SEPARATOR}) LOOP
+    IF length(convert_to(quoted, 'UTF8')) > ${VALUE_BYTES_MAX} THEN quoted := 'NULL'; END IF;
+    result := concat_ws(${SEPARATOR}, result, quoted);
+  END LOOP;
+  RETURN result;
+EXCEPTION WHEN data_exception OR undefined_function THEN
+  RETURN NULL;
+END $$;
+
+-- Reading a row of its own by its address, a transaction takes no predicate lock.
+CREATE OR REPLACE FUNCTION cashe.covers_table(address tid, root oid) RETURNS boolean
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_tidscan = on SET jit = off AS $$
+DECLARE
+  entry cashe.log;
+BEGIN
+  SELECT * INTO entry FROM cashe.log WHERE ctid = address;
+  RETURN FOUND AND entry.xid = pg_current_xact_id() AND entry.relid = root AND entry.hashes IS NULL;
+END $$;
+
+-- Counts rows, and returns true if the current one needs no row in the log.
+CREATE OR REPLACE FUNCTION cashe.is_over_limit(root oid, added integer) RETURNS boolean
 LANGUAGE plpgsql AS $$
 DECLARE
-  root oid := coalesce(pg_partition_root(changed)::oid, changed);
   counter text := 'cashe.rows_' || root::text;
   -- One character for each row that this transaction has recorded, and after too many the address
   -- of a row for the whole table. The writer can set it too, so that address is checked.
   recorded text := current_setting(counter, true);
   address tid;
 BEGIN
-  IF recorded LIKE '(%' THEN
+  IF starts_with(recorded, '(') THEN
     IF recorded ~ '^[(][0-9]{1,9},[0-9]{1,4}[)]$' THEN
-      IF cashe.covers_table(recorded::tid, root) THEN RETURN NULL; END IF;
+      IF cashe.covers_table(recorded::tid, root) THEN RETURN true; END IF;
     END IF;
     recorded := NULL;
   END IF;
   -- Unlike nextval, setval leaves lastval alone. Concurrent writers may lose a count.
-  IF setval('cashe.log_rows', coalesce(pg_sequence_last_value('cashe.log_rows'), 0) + 1)
+  IF setval('cashe.log_rows', coalesce(pg_sequence_last_value('cashe.log_rows'), 0) + added)
     > ${UNCHECKED_ROWS_MAX}
   THEN
-    root := ${END_EPOCH} & 0;
+    RETURN ${END_EPOCH} IS NOT NULL;
   ELSIF octet_length(recorded) >= ${ROWS_PER_TABLE_MAX} THEN
-    INSERT INTO cashe.log VALUES (pg_current_xact_id(), root, NULL) RETURNING ctid INTO address;
-    recorded := set_config(counter, address::text, true);
-  ELSE
-    INSERT INTO cashe.log VALUES (pg_current_xact_id(), root, digests);
-    recorded := set_config(counter, concat(recorded, '.'), true);
+    INSERT INTO cashe.log VALUES (pg_current_xact_id(), root) RETURNING ctid INTO address;
+    RETURN set_config(counter, address::text, true) IS NOT NULL;
   END IF;
-  RETURN NULL;
+  RETURN set_config(counter, concat(recorded, repeat('.', added)), true) IS NULL;
 END $$;
 
--- The source of a table's trigger function. Its first line lists the columns that it records, and
--- those that were named as keys.
+-- Takes the quoted keys before and after a change, and returns NULL for the trigger to return.
+-- Each transaction prepares each expression that it reaches, so the usual path has few.
+CREATE OR REPLACE FUNCTION cashe.append(changed oid, operation text, names text[], keys text[])
+RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+  quoted text := keys[2];
+  hashes bytea;
+BEGIN
+  -- The rows that this connection has added since it last reported statistics, a second ago or so.
+  -- Over a limit this stands still, so each further row is checked.
+  IF greatest(${RECENT}, ${COUNTING_STEP}) % ${COUNTING_STEP} = 0 THEN
+    IF cashe.is_over_limit(${ROOT}, CASE WHEN ${RECENT} < ${COUNTING_STEP}
+      THEN 1 ELSE ${COUNTING_STEP} END) THEN RETURN NULL; END IF;
+  END IF;
+  IF operation <> 'UPDATE' OR quoted <> keys[1] THEN
+    quoted := CASE operation WHEN 'INSERT' THEN quoted WHEN 'DELETE' THEN keys[1]
+      WHEN 'UPDATE' THEN keys[1] || ${SEPARATOR} || quoted END;
+  END IF;
+  FOREACH quoted IN ARRAY coalesce(string_to_array(
+    CASE WHEN cashe.is_utf8() AND octet_length(quoted) <= ${VALUE_BYTES_MAX} THEN quoted
+      ELSE cashe.hashable(quoted) END, ${SEPARATOR}), '{}')
+  LOOP
+    hashes := coalesce(hashes, '') || ${hashSql('quoted')};
+  END LOOP;
+  INSERT INTO cashe.log VALUES (pg_current_xact_id(), ${ROOT}, ${SECRET_ID}, names, hashes);
+  RETURN NULL;
+END $$;
+`;
+
+export const recordingSql: string = `${appendingSql}
+-- The source of a table's trigger function. Its first line lists the columns that it records,
+-- those that were named as keys, and their types, which are null if it records no digests.
 CREATE OR REPLACE FUNCTION cashe.recorder_source(target regclass, recorded text[], named text[])
 RETURNS text LANGUAGE plpgsql STABLE ${SAFE_PATH} AS $source$
 DECLARE
-  keys record;
-  sizes text[] := ARRAY(SELECT format('pg_column_size(OLD.%I)', attname) FROM pg_attribute
+  -- No result of a table with row-level security is cached.
+  has_digests boolean := (SELECT NOT relrowsecurity FROM pg_class WHERE oid = target);
+  -- The columns whose values can be large. A B-tree limits a value to a third of a page.
+  large name[] := ARRAY(SELECT attname FROM pg_attribute
     WHERE attrelid = target AND attnum > 0 AND NOT attisdropped AND attlen < 0 AND attgenerated <> 'v'
-      AND NOT (atttypid IN ('varchar'::regtype, 'bpchar'::regtype, 'numeric'::regtype)
-        AND (atttypmod BETWEEN 0 AND 516 OR atttypid = 'numeric'::regtype))
+      AND NOT (atttypid = 'numeric'::regtype AND atttypmod > 0
+        OR atttypid IN ('varchar'::regtype, 'bpchar'::regtype)
+          AND atttypmod BETWEEN 0 AND ${STORED_BYTES_MAX / 4})
+      AND NOT EXISTS (
+        SELECT FROM pg_index JOIN pg_class i ON i.oid = indexrelid JOIN pg_am am ON am.oid = relam
+        WHERE indrelid = target AND attnum = ANY (indkey) AND indpred IS NULL AND amname = 'btree')
     ORDER BY attnum);
+  sizes text[] := ARRAY(SELECT format('pg_column_size(OLD.%I)', name) FROM unnest(large) name);
+  keys record;
 BEGIN
-  SELECT string_agg(${quotedValue('OLD')} || ', ' || ${quotedValue('NEW')}, ', ' ORDER BY n) AS quoted,
-    json_agg(atttypid::regtype ORDER BY n) AS types
+  SELECT format('ARRAY[%s, %s]', 
+    ${quotingCall('OLD', `format('cashe.template(''cashe.log_xid'', %s)', count(*))`)},
+    ${quotingCall('NEW', `quote_literal(cashe.template(NULL, count(*)::integer))`)}) AS quoted,
+    CASE WHEN has_digests THEN coalesce(string_agg(atttypid::text, ' ' ORDER BY n), '') END AS types
   INTO keys FROM unnest(recorded) WITH ORDINALITY one (name, n)
-  JOIN pg_attribute ON attrelid = target AND attname = name;
+  JOIN pg_attribute ON attrelid = target AND attname = name WHERE has_digests;
   RETURN format($body$${recorderBody}$body$,
+    -- A new type needs a new source, because connections keep their plans for the old one.
     jsonb_build_object('recorded', recorded, 'named', named, 'types', keys.types),
-    recorded, keys.quoted,
+    keys.quoted,
     -- Comparing rows reads their large values. So it is done only if all values are small, and no
     -- column has been added since.
     CASE WHEN cardinality(sizes) > ${SIZED_COLUMNS_MAX} THEN 'false' ELSE format(
-      'TG_OP = ''UPDATE'' AND has_column_privilege(TG_RELID, %s::int2, ''SELECT'') IS NULL'
-        '%s AND record_image_eq(OLD, NEW)',
+      'has_column_privilege(TG_RELID, ''%s''::int2, ''SELECT'') IS NULL%s AND record_image_eq(OLD, NEW)',
       (SELECT relnatts + 1 FROM pg_class WHERE oid = target),
       ' AND greatest(0, ' || nullif(array_to_string(sizes, ', '), '') || ') <= ${STORED_BYTES_MAX}')
-    END);
+    END,
+    recorded);
 END $source$;
 `;

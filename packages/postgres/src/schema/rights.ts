@@ -13,8 +13,8 @@ const GRANTED_VIEWS =
   'cashe.recorders, cashe.log_triggers, cashe.possible_keys, cashe.tracked, cashe.trackable';
 const OWNER = "(SELECT relowner FROM pg_class WHERE oid = 'cashe.log'::regclass)";
 const READ = "'cashe.read(pg_snapshot, xid8, oid[], boolean)'::regprocedure";
-const IS_READABLE = `(has_schema_privilege(r.oid, relnamespace, 'USAGE')
-  AND has_table_privilege(r.oid, t.oid, 'SELECT'))`;
+const canRead = (role: string): string => `(has_schema_privilege(${role}, relnamespace, 'USAGE')
+  AND has_table_privilege(${role}, c.oid, 'SELECT'))`;
 
 /** Takes back what default privileges or format 1 have granted. The views show only the catalog. */
 export const revokeSql = `
@@ -58,46 +58,59 @@ LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
     GRANT EXECUTE ON FUNCTION %2$s TO %1$I', role_name, (
       SELECT string_agg(oid::regprocedure::text, ', ') FROM pg_proc
       WHERE pronamespace = 'cashe'::regnamespace AND proname = ANY (${GRANTED_FUNCTIONS})));
-  PERFORM cashe.secure();
+  PERFORM cashe.revoke_log();
 END $$;
 
--- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours,
--- unless they could test guesses of hidden values: with the secret, or by writing them.
+-- Whether the log may get digests of rows that the role cannot read.
+CREATE OR REPLACE FUNCTION cashe.has_hidden_rows(role oid) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$ BEGIN
+  RETURN EXISTS (
+    SELECT FROM cashe.log_triggers JOIN pg_class c ON c.oid = relid
+    WHERE is_row AND NOT is_clone AND header ->> 'types' IS NOT NULL AND (NOT ${canRead('role')}
+      OR relrowsecurity AND NOT (SELECT rolbypassrls FROM pg_roles WHERE oid = role)
+        AND (relforcerowsecurity OR NOT pg_has_role(role, relowner, 'USAGE'))));
+END $$;
+
+-- A role could test its guess of a hidden value with the secret, or by writing the value.
+CREATE OR REPLACE FUNCTION cashe.revoke_log() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  reader oid;
+BEGIN
+  FOR reader IN SELECT DISTINCT grantee FROM pg_class, aclexplode(relacl)
+    WHERE oid = 'cashe.log'::regclass AND grantee NOT IN (0, relowner)
+  LOOP
+    CONTINUE WHEN NOT cashe.has_hidden_rows(reader);
+    IF has_function_privilege(reader, ${READ}, 'EXECUTE') OR EXISTS (
+      SELECT FROM cashe.log_triggers WHERE has_any_column_privilege(reader, relid, 'INSERT, UPDATE'))
+    THEN
+      EXECUTE format('REVOKE SELECT ON cashe.log FROM %s CASCADE', reader::regrole);
+    END IF;
+  END LOOP;
+END $$;
+
 CREATE OR REPLACE FUNCTION cashe.secure() RETURNS void ${AS_OWNER} SET jit = off AS $$
 DECLARE
-  stored text := (SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
-    WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'S') AND relowner = ${OWNER});
-  one record;
+  tables oid[] := ARRAY(SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|(cashe|information_schema)$)');
+  reader oid;
 BEGIN
   -- A restore without privileges makes functions public.
   PERFORM cashe.revoke_all('FUNCTION', oid::regprocedure::text, proowner, acldefault('f', proowner))
   FROM pg_proc WHERE pronamespace = 'cashe'::regnamespace AND prorettype <> 'trigger'::regtype
     AND proacl IS NULL AND proowner = ${OWNER};
-  FOR one IN
-    WITH tables AS MATERIALIZED (
-      SELECT c.oid, relnamespace, relowner, relrowsecurity, relforcerowsecurity
-      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-      WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|(cashe|information_schema)$)')
-    SELECT r.oid::regrole AS role, has_table_privilege(r.oid, 'cashe.log', 'SELECT')
-        AND has_schema_privilege(r.oid, 'cashe', 'USAGE') AS reads_log,
-      EXISTS (TABLE tables) AND NOT EXISTS (SELECT FROM tables t WHERE NOT ${IS_READABLE}) AS reads_all,
-      EXISTS (SELECT FROM tables t
-        WHERE (NOT ${IS_READABLE} OR relrowsecurity AND NOT rolbypassrls
-            AND (relforcerowsecurity OR NOT pg_has_role(r.oid, relowner, 'USAGE')))
-          AND (has_function_privilege(r.oid, ${READ}, 'EXECUTE')
-            OR has_any_column_privilege(r.oid, t.oid, 'INSERT, UPDATE'))) AS could_guess
-    FROM pg_roles r WHERE r.oid >= 16384 AND NOT pg_has_role(r.oid, ${OWNER}, 'USAGE')
-      -- The schema would enter the search path of a role with its name.
-      AND rolname <> 'cashe' AND NOT pg_has_role(r.oid, 'pg_read_all_data', 'USAGE')
+  PERFORM cashe.revoke_log();
+  -- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours.
+  FOR reader IN SELECT oid FROM pg_roles
+    -- The schema would enter the search path of a role with its name.
+    WHERE oid >= 16384 AND rolname <> 'cashe' AND tables <> '{}'
+      AND has_table_privilege(oid, tables[1], 'SELECT') AND NOT (
+        has_table_privilege(oid, 'cashe.log', 'SELECT') AND has_schema_privilege(oid, 'cashe', 'USAGE'))
   LOOP
-    IF one.reads_all AND NOT one.could_guess AND NOT one.reads_log THEN
-      EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON %2$s TO %1$s',
-        one.role, stored);
-    ELSIF one.could_guess AND EXISTS (SELECT FROM pg_class, aclexplode(relacl)
-      WHERE oid = 'cashe.log'::regclass AND grantee = one.role)
-    THEN
-      EXECUTE format('REVOKE SELECT ON %s FROM %s', stored, one.role);
-    END IF;
+    CONTINUE WHEN EXISTS (SELECT FROM pg_class c WHERE oid = ANY (tables) AND NOT ${canRead('reader')})
+      OR cashe.has_hidden_rows(reader);
+    EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON %2$s TO %1$s',
+      reader::regrole, (SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
+        WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'S') AND relowner = ${OWNER}));
   END LOOP;
   -- Writers of format 1 that were running during the migration may have added digests without a key.
   IF EXISTS (TABLE cashe.outbox) THEN

@@ -90,7 +90,9 @@ END $$;
 CREATE OR REPLACE FUNCTION cashe.prepare(target regclass, recorded text[], named text[])
 RETURNS regproc ${AS_OWNER} AS $$
 DECLARE
-  definition text := 'CREATE OR REPLACE FUNCTION %s() RETURNS trigger ${AS_OWNER} AS %L';
+  definition text := 'CREATE OR REPLACE FUNCTION %s() RETURNS trigger '
+    -- A printed plan would show the secret.
+    '${AS_OWNER} SET debug_print_plan = off AS %L';
   wanted text := CASE WHEN recorded IS NOT NULL THEN cashe.recorder_source(target, recorded, named) END;
   recorder regproc := cashe.recorder_of(target);
   owner regrole;
