@@ -22,7 +22,7 @@ export const END_EPOCH = "setval('cashe.log_gap', uuid_hash_extended(gen_random_
  * The block fails if the log is gone, or else if a column has been dropped, renamed or retyped.
  */
 const recorderBody = `-- %s
-DECLARE keys text[];
+DECLARE keys text;
 BEGIN
   BEGIN
     keys := %s;
@@ -34,18 +34,19 @@ BEGIN
     WHEN OTHERS THEN
   END;
   RETURN cashe.append(TG_RELID, TG_OP, %L, keys);
-END`.replace(/^ +/gm, '');
+END`;
 
-/** No quoted value contains this, because quoting doubles each backslash. */
-const SEPARATOR = "(',' || chr(92) || ',')";
+/** No quoted value contains one of these separators, because quoting doubles each backslash. */
+const BETWEEN_VALUES = "(',' || chr(92) || ',')";
+const BETWEEN_ROWS = "(';' || chr(92) || ';')";
 
-/** SQL that writes the call that quotes a row's keys. A long value is not read. */
-const quotingCall = (row: string, template: string): string => `format(
-    'format(%s%s)', ${template}, string_agg(', ' || format(
+/** SQL that writes a row's keys as further arguments. A long value is not read. */
+const keyArguments = (row: string): string => `string_agg(', ' || format(
       CASE WHEN attname <> ALL (large) THEN '${row}.%1$I'
         ELSE 'CASE WHEN pg_column_size(${row}.%1$I) <= ${STORED_BYTES_MAX} THEN ${row}.%1$I END' END,
-      attname), '' ORDER BY n))`;
+      attname), '' ORDER BY n)`;
 
+const OLD_KEYS = `split_part(keys, ${BETWEEN_ROWS}, 1)`;
 const RECENT = "pg_stat_get_xact_tuples_inserted('cashe.log'::regclass)";
 const ROOT = 'coalesce(pg_partition_root(changed)::oid, changed)';
 
@@ -54,8 +55,11 @@ const appendingSql = `
 -- The planner evaluates this call, which fails without the log's index. A restore drops that first
 -- and creates it last.
 CREATE OR REPLACE FUNCTION cashe.template(log_index regclass, count integer) RETURNS text
-LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN
-  RETURN array_to_string(array_fill('%L'::text, ARRAY[count]), ${SEPARATOR});
+LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+  one_row text := array_to_string(array_fill('%L'::text, ARRAY[count]), ${BETWEEN_VALUES});
+BEGIN
+  RETURN one_row || ${BETWEEN_ROWS} || one_row;
 END $$;
 
 CREATE OR REPLACE FUNCTION cashe.is_utf8() RETURNS boolean
@@ -67,9 +71,9 @@ DECLARE
   quoted text;
   result text;
 BEGIN
-  FOREACH quoted IN ARRAY string_to_array(keys, ${SEPARATOR}) LOOP
+  FOREACH quoted IN ARRAY string_to_array(keys, ${BETWEEN_VALUES}) LOOP
     IF length(convert_to(quoted, 'UTF8')) > ${VALUE_BYTES_MAX} THEN quoted := 'NULL'; END IF;
-    result := concat_ws(${SEPARATOR}, result, quoted);
+    result := concat_ws(${BETWEEN_VALUES}, result, quoted);
   END LOOP;
   RETURN result;
 EXCEPTION WHEN data_exception OR undefined_function THEN
@@ -116,10 +120,10 @@ END $$;
 
 -- Takes the quoted keys before and after a change, and returns NULL for the trigger to return.
 -- Each transaction prepares each expression that it reaches, so the usual path has few.
-CREATE OR REPLACE FUNCTION cashe.append(changed oid, operation text, names text[], keys text[])
+CREATE OR REPLACE FUNCTION cashe.append(changed oid, operation text, names text[], keys text)
 RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-  quoted text := keys[2];
+  quoted text := split_part(keys, ${BETWEEN_ROWS}, 2);
   hashes bytea;
 BEGIN
   -- The rows that this connection has added since it last reported statistics, a second ago or so.
@@ -128,13 +132,13 @@ BEGIN
     IF cashe.is_over_limit(${ROOT}, CASE WHEN ${RECENT} < ${COUNTING_STEP}
       THEN 1 ELSE ${COUNTING_STEP} END) THEN RETURN NULL; END IF;
   END IF;
-  IF operation <> 'UPDATE' OR quoted <> keys[1] THEN
-    quoted := CASE operation WHEN 'INSERT' THEN quoted WHEN 'DELETE' THEN keys[1]
-      WHEN 'UPDATE' THEN keys[1] || ${SEPARATOR} || quoted END;
+  IF operation <> 'UPDATE' OR quoted <> ${OLD_KEYS} THEN
+    quoted := CASE operation WHEN 'INSERT' THEN quoted WHEN 'DELETE' THEN ${OLD_KEYS}
+      WHEN 'UPDATE' THEN ${OLD_KEYS} || ${BETWEEN_VALUES} || quoted END;
   END IF;
   FOREACH quoted IN ARRAY coalesce(string_to_array(
     CASE WHEN cashe.is_utf8() AND octet_length(quoted) <= ${VALUE_BYTES_MAX} THEN quoted
-      ELSE cashe.hashable(quoted) END, ${SEPARATOR}), '{}')
+      ELSE cashe.hashable(quoted) END, ${BETWEEN_VALUES}), '{}')
   LOOP
     hashes := coalesce(hashes, '') || ${hashSql('quoted')};
   END LOOP;
@@ -164,9 +168,8 @@ DECLARE
   sizes text[] := ARRAY(SELECT format('pg_column_size(OLD.%I)', name) FROM unnest(large) name);
   keys record;
 BEGIN
-  SELECT format('ARRAY[%s, %s]', 
-    ${quotingCall('OLD', `format('cashe.template(''cashe.log_xid'', %s)', count(*))`)},
-    ${quotingCall('NEW', `quote_literal(cashe.template(NULL, count(*)::integer))`)}) AS quoted,
+  SELECT format('format(cashe.template(''cashe.log_xid'', %s)%s%s)', count(*),
+    ${keyArguments('OLD')}, ${keyArguments('NEW')}) AS quoted,
     CASE WHEN has_digests THEN coalesce(string_agg(atttypid::text, ' ' ORDER BY n), '') END AS types
   INTO keys FROM unnest(recorded) WITH ORDINALITY one (name, n)
   JOIN pg_attribute ON attrelid = target AND attname = name WHERE has_digests;

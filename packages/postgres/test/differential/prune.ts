@@ -29,7 +29,7 @@ export async function prune(url: string, seed: number): Promise<void> {
   await client.connect();
   try {
     await install(client, setUp);
-    const tracked = await client.query('SELECT name, columns FROM cashe.tables');
+    const tracked = await client.query('SELECT name, columns FROM cashe.tracked');
     const tagged = new Map(tracked.rows.map(({ name, columns }) => [name, columns]));
     const covers = (one: Dependency): string => {
       if (one.column === undefined) return 'true';

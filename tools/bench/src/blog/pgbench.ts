@@ -20,8 +20,8 @@ export async function compareUpdates(
     for (let round = 0; round < seconds; round++) {
       const first = await postgres.pgbench('none', script, FLAGS);
       const second = await postgres.pgbench('cashe', script, FLAGS);
-      // Nothing drains the outbox here, and triggers do less work once it is full.
-      await postgres.query('cashe', "TRUNCATE cashe.outbox; SELECT setval('cashe.pending', 1)");
+      // Nothing prunes the log here, and triggers do less work once it is full.
+      await postgres.query('cashe', "TRUNCATE cashe.log; SELECT setval('cashe.log_rows', 0)");
       plain += first / seconds;
       tracked += second / seconds;
       ratios.push(second / first);
