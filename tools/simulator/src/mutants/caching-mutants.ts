@@ -237,8 +237,8 @@ export const cachingMutants: readonly Mutant[] = [
     name: 'bound-doubled',
     breaks: 'a value is served for longer than maxStaleMs',
     test: 'is not served beyond its bound in a partition',
-    find: 'this.nowMs() - maxStaleMs',
-    put: 'this.nowMs() - 2 * maxStaleMs',
+    find: 'Math.max(this.nowMs() - maxStaleMs,',
+    put: 'Math.max(this.nowMs() - 2 * maxStaleMs,',
   },
   {
     name: 'near-hits-unreported',
