@@ -44,6 +44,8 @@ const packagesOf = (checkout) => entriesOf(checkout).map(aliasOf);
 const internal = ['Cashe', 'runUnit'];
 
 const SAMPLE_STEP = 23;
+/** Starts a line whose inferred type must be written to a declaration file. */
+const EXPORTED = 'export const _ =';
 
 const headOf = (checkout) =>
   [
@@ -56,8 +58,11 @@ const headOf = (checkout) =>
 function writeProject(home, checkout, lines) {
   mkdirSync(join(home, 'node_modules'), { recursive: true });
   symlinkSync(join(checkout, 'node_modules/@cashe'), join(home, 'node_modules/@cashe'));
-  writeFileSync(join(home, 'uses.mts'), [headOf(checkout), ...lines].join('\n'));
-  const compilerOptions = { strict: true, noEmit: true, skipLibCheck: true, module: 'nodenext' };
+  const named = lines.map((line, at) => line.replace(EXPORTED, `export const use${at} =`));
+  writeFileSync(join(home, 'uses.mts'), [headOf(checkout), ...named].join('\n'));
+  const compilerOptions = { strict: true, skipLibCheck: true, module: 'nodenext' };
+  // With `noEmit`, any other error would hide those of the declarations.
+  Object.assign(compilerOptions, { declaration: true, emitDeclarationOnly: true, outDir: 'out' });
   Object.assign(compilerOptions, { lib: ['esnext'], types: ['node'] });
   writeFileSync(join(home, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   return join(home, 'tsconfig.json');
@@ -144,6 +149,18 @@ function* usesOfMembers(checker, owner, type) {
   }
 }
 
+/** A program that exports a member, or a wrapper of it, must be able to name all its types. */
+function exportsOfMembers(checker, type, name) {
+  return propertiesOf(checker, type).flatMap((property) => {
+    if (internal.includes(property.name)) return [];
+    const member = checker.getTypeOfSymbol(property);
+    const isFunction = checker.getSignaturesOfType(member, SignatureKind.Call).length > 0;
+    // The declaration would refer to a function of a package by its name alone.
+    const wraps = isFunction && name.startsWith('typeof ');
+    return `${EXPORTED} (x: ${name}) => ${wraps ? 'wrap' : ''}(x.${property.name});`;
+  });
+}
+
 /** The uses of an object type as a whole: as a stub, a base, a copy and an argument. */
 function* usesOfType(checker, type, name) {
   const { flags = 0 } = type.getSymbol() ?? {};
@@ -201,7 +218,8 @@ function allUses(scratch, release) {
       const uses = [...new Set(usesOfMembers(checker, 'x', subject))];
       const isValue = /^typeof |^proto\w*\.\w+Service$/.test(type);
       const whole = isValue ? [] : usesOfType(checker, subject, type);
-      return [...whole, ...uses.map((use) => `(x: ${type}) => ${use};`)];
+      const exported = exportsOfMembers(checker, subject, type);
+      return [...whole, ...exported, ...uses.map((use) => `(x: ${type}) => ${use};`)];
     }),
   );
 }

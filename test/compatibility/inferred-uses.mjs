@@ -48,6 +48,13 @@ function* namespaceWrappers() {
   }
 }
 
+/** An application may share one object between its own calls and those of the cache. */
+const ownProperties = ['true', `'strict'`].flatMap((value) =>
+  [`getOrSet('k', () => 'v', o)`, `getOrSetMany([], () => ({}), o)`, `namespace('n', o)`].map(
+    (call) => `(x: client.Cashe, o = { ttlMs: 1, verify: ${value} }) => x.${call};`,
+  ),
+);
+
 const callbacks = [
   `(x: client.Cashe): Promise<string> ` +
     `=> x.getOrSet('k', () => String(), { ttlMsOf: (v) => v.indexOf('a') });`,
@@ -81,4 +88,49 @@ const callbacks = [
     `=> x.namespace('n', o);`,
 ];
 
-export const inferredUses = [...loaderWrappers(), ...namespaceWrappers(), ...callbacks];
+/** Generic functions of an application, whose own type parameter is inferred from the options. */
+function* genericFactories() {
+  const wide = `Omit<client.NamespaceOptions<unknown>, 'codec' | 'schema'>`;
+  const head = `(x: client.Cashe, codec: client.ValueCodec<${ROW}>, wide: ${wide})`;
+  const typedTtl = `{ ttlMsOf: (v: ${ROW}) => v.id }`;
+  for (const factory of [
+    `<T,>(o: client.NamespaceOptions<T>) => x.namespace<T>('n', o)`,
+    `<T, G,>(o: client.NamespaceOptions<T, G>) => x.namespace('n', o)`,
+  ]) {
+    const call = (options) => `(${factory})(${options})`;
+    yield `${head}: client.Namespace<${ROW} & { name: string }> => ${call(typedTtl)};`;
+    yield `${head}: ${ROWS} => ${call('wide')};`;
+    for (const options of [typedTtl, '{ codec, ttlMsOf: (v) => v.id }', '{ ...wide, codec }']) {
+      yield `${head}: ${ROWS} => ${call(options)};`;
+      yield `${head} => { const rows = ${call(options)}; rows satisfies ${ROWS}; };`;
+    }
+  }
+}
+
+/** Generic code, in which the compiler cannot resolve a conditional type of the value. */
+function* genericBodies() {
+  for (const subject of ['client.Cashe', 'client.Namespace<T>']) {
+    for (const type of ['T', 'NonNullable<T>', 'Exclude<T, undefined>', 'string', 'unknown']) {
+      const head = `<T extends string,>(x: ${subject}, load: () => Promise<T>`;
+      yield `${head}, o: client.LoadedTtl<${type}>): Promise<string> => x.getOrSet('k', load, o);`;
+      yield `${head}, ttl: (v: ${type}) => 1) => x.getOrSet('k', load, { ttlMsOf: (v) => ttl(v) });`;
+    }
+  }
+  const head = `<T extends ${ROW},>(x: client.Namespace<T>, value: T, at: keyof T)`;
+  for (const ttl of ['({ id, ...rest }) => id', '(v) => ({ ...v }).id', '(v) => Number(v[at])']) {
+    yield `${head}: client.NamespaceOptions<T> => ({ ttlMsOf: ${ttl} });`;
+    yield `${head} => x.getOrSet('k', () => value, { ttlMsOf: ${ttl} });`;
+  }
+  yield `<T,>(o: client.NamespaceOptions<T>, value: T) => o.ttlMsOf?.(value, 'k');`;
+  yield `<T,>(o: client.NamespaceOptions<T>): client.LoadedTtl<T> => o;`;
+  yield `<T,>(o: client.LoadedTtl<T>): client.NamespaceOptions<T> => o;`;
+}
+
+export const inferredUses = [
+  ...loaderWrappers(),
+  ...namespaceWrappers(),
+  ...genericFactories(),
+  ...genericBodies(),
+  ...ownProperties,
+  ...callbacks,
+];

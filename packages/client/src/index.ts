@@ -42,7 +42,15 @@ export type {
   StreamWorker,
   WorkOptions,
 } from './commands/consume/types.js';
-export type { CommandArgument, QueuedCommand } from './commands/typed/types.js';
+export type {
+  CommandArgument,
+  Fields,
+  Numeric,
+  Pairs,
+  QueuedCommand,
+  Results,
+  Text,
+} from './commands/typed/types.js';
 export type {
   CommandOptions,
   CommandReply,
@@ -54,6 +62,16 @@ export type {
   TransactionCommands,
   TypedScript,
 } from './commands/types.js';
+// Signatures mention these helpers, so the declarations of a program that exports a method do too.
+export type {
+  EitherForm,
+  Faked,
+  HashOf,
+  IfTyped,
+  Positional,
+  Stated,
+  Untyped,
+} from './compat/inference.js';
 export { connect } from './connect.js';
 export {
   CasheError,
@@ -79,6 +97,7 @@ export {
   nearCache,
 } from './near/near-cache.js';
 export type {
+  ArgsOf,
   CachedExplanation,
   CachedFunction,
   CachedOptions,
@@ -87,6 +106,7 @@ export type {
   DataSource,
   DataSourceOptions,
   Stamp,
+  ResultOf,
   TrackedLoad,
 } from './options/cached-options.js';
 export type {
@@ -110,6 +130,7 @@ export type {
   ElectOptions,
   Entry,
   Expiry,
+  FormatOption,
   GetOptions,
   GetOrSetManyOptions,
   GetOrSetOptions,
@@ -123,6 +144,7 @@ export type {
   NamespaceOptions,
   Previous,
   ReadOptions,
+  ReturnPrevious,
   ScannedEntry,
   ScanOptions,
   SetEntries,
