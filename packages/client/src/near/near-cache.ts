@@ -188,11 +188,14 @@ async function readNatively<V>(
 /**
  * Creates a near cache, an in-process cache in front of a client or a namespace. It is opt-in: the
  * client's own `get` always reads from the cluster.
+ *
+ * @deprecated Use a namespace with `near: { maxStaleMs }`. This function keeps working.
  */
 export function nearCache<F extends ValueFormat>(
   source: Cashe<F>,
   options?: NearCacheOptions<ValueOf<F>>,
 ): NearCache<ValueOf<F>>;
+/** @deprecated Use a namespace with `near: { maxStaleMs }`. This function keeps working. */
 export function nearCache<V>(
   source: NearCacheSource<V>,
   options?: NearCacheOptions<V>,
