@@ -24,7 +24,8 @@ const unservable = {
     /^\(x: [\w<]+\.(BackupStart|EntryHeader|EntryPayload|SplitGroupCommand)\b[^)]*\): \{/,
     /^\(x: \w+\.(CommandOp|GetOverviewResponse|GroupNotice)\) => x\.(request|nodes|state) /,
   ],
-  // To infer T from `ttlMsOf` again would break the programs of 0.10.0 that take it from the result.
+  // Inferring T from `ttlMsOf` again would break programs of 0.10.0 that infer it from the result.
+  // docs/operating/upgrading.md names this one.
   '0.9.0': [/\(\{ ttlMsOf: \(v: \{ id: number }\) => v\.id }\); rows satisfies /],
 };
 

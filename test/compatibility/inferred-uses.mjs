@@ -113,7 +113,8 @@ function* genericBodies() {
     for (const type of ['T', 'NonNullable<T>', 'Exclude<T, undefined>', 'string', 'unknown']) {
       const head = `<T extends string,>(x: ${subject}, load: () => Promise<T>`;
       yield `${head}, o: client.LoadedTtl<${type}>): Promise<string> => x.getOrSet('k', load, o);`;
-      yield `${head}, ttl: (v: ${type}) => 1) => x.getOrSet('k', load, { ttlMsOf: (v) => ttl(v) });`;
+      yield `${head}, ttl: (v: ${type}) => 1) ` +
+        `=> x.getOrSet('k', load, { ttlMsOf: (v) => ttl(v) });`;
     }
   }
   const head = `<T extends ${ROW},>(x: client.Namespace<T>, value: T, at: keyof T)`;

@@ -105,8 +105,8 @@ export type {
   ChangeLog,
   DataSource,
   DataSourceOptions,
-  Stamp,
   ResultOf,
+  Stamp,
   TrackedLoad,
 } from './options/cached-options.js';
 export type {

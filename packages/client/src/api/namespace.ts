@@ -136,6 +136,7 @@ export class Namespace<T, Given = T> {
   readonly #options: NamespaceOptions<T, Given>;
   readonly #loadOptions: LoaderOptions<Given>;
   readonly #cached: CachedKeys;
+  readonly #warnOfOption = warnerOf('CASHE_IGNORED_OPTION');
 
   /** @internal */
   constructor(
@@ -364,7 +365,7 @@ export class Namespace<T, Given = T> {
 
   #loaderOptions(given: object, table: OptionTable): LoaderOptions<Given> {
     if (given === noOptions) return this.#loadOptions;
-    return withDefaults(checkedOptions(given, table), this.#options);
+    return withDefaults(checkedOptions(given, table, undefined, this.#warnOfOption), this.#options);
   }
 
   /** An application's codec may return views of the bytes, which the near cache still holds. */

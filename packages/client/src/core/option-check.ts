@@ -38,7 +38,7 @@ export interface OptionTable {
   readonly translate?: Translator;
   /**
    * Options that a release lacked, and so ignored. Its programs may have properties of their own
-   * with these or similar names, so an invalid value only warns, and no name counts as their typo.
+   * with these or similar names, so an invalid value is ignored, and no name counts as a typo.
    */
   readonly addedLater?: readonly string[];
 }
@@ -92,8 +92,14 @@ export const timeoutRule: OptionRule = numberRule(
 /**
  * Validates the options and returns those in the table, with normalized values. Returns the same
  * object if nothing had to change. `key` is the cache key to put in a thrown CasheError.
+ * `warn` is told of an invalid value that is ignored, because its option was added later.
  */
-export function checkedOptions<O extends object>(options: O, table: OptionTable, key?: string): O {
+export function checkedOptions<O extends object>(
+  options: O,
+  table: OptionTable,
+  key?: string,
+  warn?: (message: string) => void,
+): O {
   if (typeof options !== 'object' || options === null) return inPlaceOfObject(options, table, key);
   // Copy class instances, because the `for in` loop below does not see their getters.
   let needsCopy = Object.getPrototypeOf(options) !== Object.prototype;
@@ -110,7 +116,7 @@ export function checkedOptions<O extends object>(options: O, table: OptionTable,
       needsCopy = true;
     }
   }
-  return needsCopy ? checkedCopy(options, table, translated, key) : options;
+  return needsCopy ? checkedCopy(options, table, translated, key, warn) : options;
 }
 
 function checkedCopy<O extends object>(
@@ -118,26 +124,19 @@ function checkedCopy<O extends object>(
   table: OptionTable,
   translated: object | undefined,
   key?: string,
+  warn?: (message: string) => void,
 ): O {
   const copy: Record<string, unknown> = { ...translated };
   for (const [name, { expected, read }] of Object.entries(table.rules)) {
     const given: unknown = Reflect.get(options, name);
     const value = given === undefined ? undefined : read(given);
     if (value === REJECTED) {
-      const option = `${name} of ${table.name}`;
-      const error = `${option} must be ${expected}, not ${described(given)}`;
+      const error = `${name} of ${table.name} must be ${expected}, not ${described(given)}`;
       if (!table.addedLater?.includes(name)) throw invalid(error, key);
-      warnOnce(option, `${error}, so it is ignored`);
+      warn?.(`${error}, so it is ignored`);
     } else if (value !== undefined) copy[name] = value;
   }
   return copy as O;
-}
-
-const warnedOptions = new Set<string>();
-
-function warnOnce(option: string, message: string): void {
-  if (!warnedOptions.has(option)) process.emitWarning(message, { code: 'CASHE_IGNORED_OPTION' });
-  warnedOptions.add(option);
 }
 
 /**

@@ -12,6 +12,7 @@ import {
   timeoutRule,
 } from '../core/option-check.js';
 import { breakAfterMsOf, type CoreOptions, coreDefaults } from '../core/options.js';
+import { warnerOf } from '../platform/warnings.js';
 import type { TlsOptions } from '../transport/tls-source.js';
 import { LOCAL_URL, parseConnectionUrl } from './connection-url.js';
 import { warnOfForeignConnectOptions } from './foreign-options.js';
@@ -130,7 +131,7 @@ export function connectOptionsOf(
 }
 
 function checkedConnectOptions(given: ConnectOptions): ConnectOptions {
-  const options = checkedOptions(given, connectTable);
+  const options = checkedOptions(given, connectTable, undefined, warnerOf('CASHE_IGNORED_OPTION'));
   warnOfForeignConnectOptions(given);
   const endpoints = options.endpoints && [...options.endpoints];
   if (endpoints?.some((endpoint) => typeof endpoint !== 'string')) {

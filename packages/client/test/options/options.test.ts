@@ -142,23 +142,23 @@ describe('a call rejects', () => {
   });
 });
 
-it('ignores an invalid value of an option that a release lacked, and warns once', () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  for (const table of Object.values(optionTables)) {
-    for (const name of table.addedLater ?? []) {
-      const own = { [name]: 'of the application' };
-      expect([checkedOptions(own, table), checkedOptions(own, table)]).toEqual([{}, {}]);
-      expect(warn.mock.calls.splice(0)).toEqual([
-        [
-          expect.stringContaining(`${name} of ${table.name} must`),
-          { code: 'CASHE_IGNORED_OPTION' },
-        ],
-      ]);
+describe('an invalid value of an option that a release lacked', () => {
+  it('is ignored', () => {
+    for (const table of Object.values(optionTables)) {
+      const own = Object.fromEntries((table.addedLater ?? []).map((name) => [name, 'its own']));
+      expect(checkedOptions(own, table)).toEqual({});
     }
-  }
-  warn.mockRestore();
-  expect(checkedOptions({ ttlMs: 5, verify: true }, optionTables.getOrSet)).toEqual({ ttlMs: 5 });
-  expect(() => checkedOptions({ verify: true }, optionTables.cached)).toThrow('verify of cached');
+    expect(checkedOptions({ ttlMs: 5, verify: true }, optionTables.getOrSet)).toEqual({ ttlMs: 5 });
+    expect(() => checkedOptions({ verify: true }, optionTables.cached)).toThrow('verify of cached');
+  });
+
+  it('causes one warning', () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    for (const name of ['a', 'b']) cashe.namespace(name, { verify: true });
+    const message = 'verify of namespace must be a number from 0 to 1, not true, so it is ignored';
+    expect(warn.mock.calls).toEqual([[message, { code: 'CASHE_IGNORED_OPTION' }]]);
+    warn.mockRestore();
+  });
 });
 
 describe('connect rejects', () => {

@@ -480,7 +480,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   /**
    * A key that is being loaded is usually missing, so a script may skip the write that would have
-   * invalidated it. A script that may write therefore voids the keys that it lists or finds missing.
+   * invalidated it. A script that may write thus voids the keys that it lists or finds missing.
    */
   #voidLoads(command: Command, args: CommandArgs): void {
     const { authorizer, isReadOnly } = this.#caller;

@@ -116,7 +116,7 @@ export class LoadMemory {
     if (holder.registrations.size === 0) this.#holders.delete(holder.name);
   }
 
-  /** One large batch can need more than the budget of a small node, and frees it when it is stored. */
+  /** One large batch can need more than the budget of a small node, until it is stored. */
   #resize(): void {
     const wantedBytes = this.#registeredBytes + Math.min(BORROWING_STEP_BYTES, this.#spareBytes());
     this.#bytesMax = Math.max(this.#ownBytes, Math.min(BORROWING_BYTES_MAX, wantedBytes));
