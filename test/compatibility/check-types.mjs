@@ -228,12 +228,14 @@ function allUses(scratch, release) {
 function reportOf({ home, release, candidates }, errors) {
   const failing = candidates.filter((line) => errors.has(line));
   // The release only has to judge the failing lines. A sample shows that it accepts most others.
-  const sample = candidates.filter((_, at) => at % SAMPLE_STEP === 0);
+  // It leaves out the exports, of which earlier releases could name far fewer.
+  const counted = candidates.filter((line) => !line.startsWith(EXPORTED));
+  const sample = counted.filter((_, at) => at % SAMPLE_STEP === 0);
   const invalid = compile(join(home, 'release'), release, [...failing, ...sample]);
   const broken = failing.filter((line) => !invalid.has(line));
   return {
-    candidates: candidates.length,
-    uses: candidates.length - invalid.size,
+    candidates: counted.length,
+    uses: counted.filter((line) => !invalid.has(line)).length,
     validShare: sample.filter((line) => !invalid.has(line)).length / sample.length,
     broken: broken.map((line) => `${line} // ${errors.get(line)}`),
   };

@@ -42,6 +42,7 @@ export type {
   StreamWorker,
   WorkOptions,
 } from './commands/consume/types.js';
+export type { CommandReplies } from './commands/gen/methods.js';
 export type {
   CommandArgument,
   Fields,

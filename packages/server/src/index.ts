@@ -9,6 +9,7 @@ export type {
   Founder,
   RunningNode,
 } from './config/options.js';
+export type { GenesisEntry } from './config/sections/cluster.js';
 export {
   type EmbeddedClusterOptions,
   type EmbeddedNodeOptions,
