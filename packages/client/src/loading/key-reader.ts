@@ -54,7 +54,8 @@ export class KeyReader {
     const { scopes } = this.#caching;
     const sinceMs = Math.max(callMs ?? scopes.sinceMs(this.#maxStaleMs), sinceMsMin);
     if (this.#maxStaleMs !== undefined) near.keepWithin(this.#maxStaleMs);
-    const { loadMs } = scopes;
+    // The time of any other read already covers the loads that were running when it began.
+    const loadMs = this.#maxStaleMs === undefined ? Number.NEGATIVE_INFINITY : scopes.loadMs;
     const local = (key: string): Found => {
       const kept = near.lookUp(key, sinceMs, loadMs);
       return usable(kept, reading.graceMs) && kept;

@@ -121,7 +121,7 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'outer-outlives-inner',
     breaks: 'an outer result keeps its own TTL',
     test: 'no outer result outlives an inner one',
-    find: 'outer.addLifetime(result, caching.time.nowMs());',
+    find: 'outer.addLifetime(definition.name, result, nowMs);',
     put: '',
   },
   {
