@@ -71,6 +71,8 @@ class Binding {
   readonly #budget = new Budget();
   /** The parts of the key query. Joins that need the same keys share one. */
   readonly #selects: string[] = [];
+  /** The positions of the parts that other parts read. */
+  readonly #shared = new Set<number>();
   readonly #selectOf = new Map<Keys, number>();
   readonly #arrays = new Map<string, { readonly position: number; readonly values: string[] }>();
   readonly #values = new Map<Step, Values | undefined>();
@@ -85,13 +87,22 @@ class Binding {
     for (const { sources } of steps) {
       for (const keys of [...sources.values()].flat().filter(isKeys)) this.#select(keys);
     }
-    if (this.#selects.length === 0) return;
-    const ctes = this.#selects.map((select, n) => `k${n} (keys) AS MATERIALIZED (${select})`);
-    const rows = this.#selects.map((_, n) => `to_json((TABLE k${n})::text[])::text AS k${n}`);
-    const result = await query(
-      `WITH ${ctes.join(', ')} SELECT ${rows.join(', ')}`,
-      [...this.#arrays.values()].map(({ values }) => values),
-    );
+    const arrays = [...this.#arrays.values()].map(({ values }) => values);
+    // Every chain of joins starts from these arrays, so without a value it finds no row.
+    if (arrays.every((values) => values.length === 0)) {
+      this.#fetched = this.#selects.map(() => []);
+      return;
+    }
+    // A CTE costs PostgreSQL more than a subquery, so only the keys that lead to others have one.
+    const ctes = [...this.#shared]
+      .sort((a, b) => a - b)
+      .map((n) => `k${n} (keys) AS MATERIALIZED (SELECT ${this.#selects[n]})`);
+    const rows = this.#selects.map((select, n) => {
+      const keys = this.#shared.has(n) ? `(TABLE k${n})` : select;
+      return `to_json(${keys}::text[])::text AS k${n}`;
+    });
+    const withClause = ctes.length > 0 ? `WITH ${ctes.join(', ')} ` : '';
+    const result = await query(`${withClause}SELECT ${rows.join(', ')}`, arrays);
     this.#fetched = this.#selects.map((_, n) => JSON.parse(String(result.rows[0]?.[`k${n}`])));
   }
 
@@ -144,7 +155,9 @@ class Binding {
     if (known !== undefined) return known;
     const conditions = [...keys.step.sources].map(([column, sources]) => {
       const type = `${sqlTypes[column.kind ?? 'text']}[]`;
-      const arrays = sources.filter(isKeys).map((one) => `(TABLE k${this.#select(one)})::${type}`);
+      const earlier = sources.filter(isKeys).map((one) => this.#select(one));
+      for (const n of earlier) this.#shared.add(n);
+      const arrays = earlier.map((n) => `(TABLE k${n})::${type}`);
       if (arrays.length === 0 || !sources.every(isKeys)) {
         arrays.push(this.#placeholder(this.#givenValues(column, sources) ?? [], type));
       }
@@ -153,7 +166,7 @@ class Binding {
     // The default collation gives way to that of the column with which the keys are compared.
     const key = columnSql(keys.column) + (keys.column.kind === 'text' ? ' COLLATE "default"' : '');
     const rows = `FROM ${tableSql(keys.step.table)} WHERE ${conditions.join(' OR ')}`;
-    const select = `SELECT ARRAY(SELECT ${key} ${rows} LIMIT ${joinedRowsMax + 1})`;
+    const select = `ARRAY(SELECT ${key} ${rows} LIMIT ${joinedRowsMax + 1})`;
     if (!this.#budget.pass(this.#selects).includes(this.#budget.read(select))) {
       this.#budget.spend(selectUnits);
       this.#selects.push(select);

@@ -290,6 +290,7 @@ it('needs one round trip for all join keys, and none if the query gives them', a
   roundTrips = 0;
   await analyze('SELECT FROM users u, posts WHERE author = u.id AND u.id = 1');
   await analyze('SELECT (SELECT name FROM users WHERE id = author) FROM posts WHERE false');
+  expect(await analyze(`${joins} AND name = ANY ($1)`, [[]])).toContain('likes.post= ');
   expect(roundTrips).toBe(0);
   expect(await analyze(`${joins} AND name = 'bob'`)).toContain('likes.post=12');
   expect(roundTrips).toBe(1);
