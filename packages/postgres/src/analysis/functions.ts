@@ -31,7 +31,8 @@ export const readOnlyFunctions: ReadonlySet<string> = new Set([
     percentile_disc position power random rank regexp_match regexp_replace replace right round
     row_number rpad rtrim setweight similar_to_escape similarity sin split_part sqrt st_asgeojson
     st_distance st_dwithin st_makepoint st_setsrid starts_with stddev string_agg string_to_array
-    strpos substr substring sum trunc ts_rank ts_rank_cd tsrange tstzrange unnest upper word_similarity`),
+    strpos substr substring sum trunc ts_rank ts_rank_cd tsrange tstzrange unnest upper
+    word_similarity`),
 ]);
 
 /** These return a date or a time whatever their arguments are. */
