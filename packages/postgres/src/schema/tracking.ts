@@ -2,6 +2,7 @@
 import {
   ADVISORY_CLASS,
   AS_OWNER,
+  CALLER,
   INSTALLING,
   isOwnFunctionSql,
   OWN_SCHEMAS,
@@ -132,6 +133,8 @@ BEGIN
     ${LOCK_INSTALLATION};
     EXECUTE format(definition, recorder, wanted);
   END IF;
+  -- A second owner needs rights to create the triggers.
+  IF pg_has_role(${CALLER}, current_user, 'USAGE') THEN RETURN recorder; END IF;
   IF NOT has_function_privilege(owner::oid, recorder::oid, 'EXECUTE') THEN
     EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO %s', recorder, owner);
   END IF;

@@ -94,6 +94,8 @@ export async function startPostgres(major: 15 | 18, primary?: Server): Promise<S
     join(bin, 'postgres'),
     ...flags,
     '--max_prepared_transactions=1',
+    '--wal_level=logical',
+    '--wal_retrieve_retry_interval=100',
   ]);
 }
 

@@ -34,15 +34,59 @@ async function cli(status: number, ...args: string[]): Promise<string> {
 it('installs, checks, repairs, releases and uninstalls, without a superuser', async () => {
   expect(await cli(1, 'check')).toContain('no Cashe triggers');
   expect(await cli(0, 'install', 'products')).toBe('products: tracked\n');
-  await app.sql("CREATE INDEX ON products (price); SELECT cashe.assign('old')");
-  expect(await cli(1, 'check')).toMatch(/notes: not tracked.*\nproducts: .*outdated.*\n.*: old/);
+  await app.sql('CREATE INDEX ON products (price)');
+  expect(await cli(1, 'check')).toMatch(/notes: not tracked.*\nproducts: .*outdated.*\n.*log: 0/);
   await cli(0, 'install');
+  const { price } = await app.instance();
+  await price.warm(1);
   await cli(0, 'release');
-  expect(await cli(0, 'check')).toMatch(/products: tracked by id, price, code\n.*none yet/);
+  expect(await price.isHit(1)).toBe(false);
+  expect(await cli(0, 'check')).toMatch(/products: tracked by id, price, code\n/);
   expect(await cli(0, 'uninstall', 'notes')).toBe('notes: untracked\n');
   await cli(0, 'uninstall');
-  const left = "SELECT to_regnamespace('cashe') AS schema, count(*)::int FROM pg_trigger";
-  expect(await app.sql(left)).toEqual([{ schema: null, count: 0 }]);
+  const left =
+    "SELECT oid FROM pg_namespace WHERE nspname ~ 'cashe' UNION SELECT oid FROM pg_trigger";
+  expect(await app.sql(left)).toEqual([]);
+});
+
+it('remembers further key columns until it is told to forget them', async () => {
+  await app.sql('ALTER TABLE notes ADD "a.""B" int, ADD written date');
+  await cli(0, 'install', '--key', 'notes.Body', '--key', 'public.notes."a.""B"');
+  await app.sql(await cli(0, 'install', '--print', '--key', 'products.price'));
+  await cli(0, 'install');
+  expect(await cli(0, 'check')).toMatch(/by body, a."B\nproducts: tracked by id, price, code\n/);
+  const { rows, pool } = await app.instance();
+  const text = "SELECT body FROM notes WHERE body = 'mine'";
+  await rows.warm(text);
+  await pool.query("INSERT INTO notes VALUES ('other')");
+  expect(await rows.isHit(text)).toBe(true);
+  await pool.query("UPDATE notes SET body = 'mine'");
+  expect(await rows(text)).toEqual([{ body: 'mine' }]);
+  await cli(0, 'install', '--forget-key', 'notes.body');
+  expect(await cli(0, 'check', 'notes')).toContain('tracked by a."B\n');
+  expect(await cli(1, 'install', '--key', 'body')).toContain('TABLE.COLUMN');
+  expect(await cli(1, 'install', '--key', 'notes.title')).toContain('no such column');
+  expect(await cli(1, 'install', '--key', 'notes.written')).toContain('integer, uuid, text');
+});
+
+it('lets a second owner install, once the first has named it', async () => {
+  await server.query('CREATE ROLE billing LOGIN');
+  const url = app.url.replace(/user=\w+/, 'user=billing');
+  await app.sql(
+    'CREATE SCHEMA billing AUTHORIZATION billing CREATE TABLE bills (id int PRIMARY KEY)',
+    app.url.replace(/user=\w+/, 'user=postgres'),
+  );
+  await cli(0, 'install');
+  expect(await cli(1, 'install', '--url', url)).toContain('install --role billing');
+  await cli(0, 'install', '--role', 'billing');
+  expect(await cli(0, 'install', '--url', url, '--role', 'billing')).toBe('bills: tracked\n');
+  await cli(0, 'check', '--url', url);
+  const { rows } = await app.instance({}, { connectionString: url });
+  await rows.warm('TABLE bills');
+  await app.sql('INSERT INTO bills VALUES (1)', url);
+  expect(await rows('TABLE bills')).toEqual([{ id: 1 }]);
+  await cli(0, 'uninstall', 'bills', '--url', url);
+  await cli(0, 'uninstall');
 });
 
 it('gives up on a busy table, and needs no lock on one that is up to date', async () => {
@@ -53,7 +97,7 @@ it('gives up on a busy table, and needs no lock on one that is up to date', asyn
 });
 
 it('prints a migration in which odd names stay names', async () => {
-  const odd = escapeIdentifier('é\'"\\ $$ $body$ %s; --:\u001b');
+  const odd = escapeIdentifier('é\'"\\ $$ $body$ $cashe$ %s; --:\u001b');
   await app.sql(`CREATE TABLE ${odd} (${odd} text PRIMARY KEY)`);
   await app.sql(await cli(0, 'install', '--print', odd));
   expect(await cli(0, 'check', odd)).not.toContain('\u001b');
@@ -72,7 +116,7 @@ it('keeps pg_dump working for a role that reads all tables, and tells no other',
   await cli(0, 'install');
   const urlFor = (role) => app.url.replace(/user=\w+/, `user=${role}`);
   await promisify(execFile)(join(server.bin, 'pg_dump'), [urlFor('backup')]);
-  await expect(app.sql('TABLE cashe.installation', urlFor('guest'))).rejects.toThrow('denied');
+  await expect(app.sql('TABLE cashe.log', urlFor('guest'))).rejects.toThrow('denied');
 });
 
 it('names the cause of a mistake', async () => {
