@@ -41,7 +41,8 @@ export const sqlMutants: readonly Mutant[] = [
     put: '',
   },
   {
-    ...pruned,
+    test: 'a condition that is always false depends on no row',
+    isSimulated: false,
     name: 'sql-not-false-is-false',
     breaks: 'the negation of a false condition counts as false',
     find: "'boolean' ? !truth : truth",
