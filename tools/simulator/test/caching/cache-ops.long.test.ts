@@ -93,11 +93,17 @@ it(
     ];
     for (const line of [...keeping, 'get k', ...voiding]) {
       const args = line.split(' ') as [string, ...string[]];
-      const inScript = () => cashe.commands.defineScript('s')(['k', 'a'], [JSON.stringify([args])]);
-      for (const run of [() => cashe.commands.execute(args), inScript]) {
+      const script = cashe.commands.defineScript('s');
+      const isKept = !voiding.includes(line);
+      // A script that may write also voids a key that it lists, or that a read finds missing.
+      for (const [run, isValid] of [
+        [() => cashe.commands.execute(args), isKept],
+        [() => script(['a'], [JSON.stringify([args])]), keeping.includes(line)],
+        [() => script(['k', 'a'], [JSON.stringify([args])]), false],
+      ] as const) {
         const { token } = await read('k');
         await run();
-        expect([line, await confirm('k', token, [])]).toEqual([line, !voiding.includes(line)]);
+        expect([line, await confirm('k', token, [])]).toEqual([line, isValid]);
       }
     }
   }),
