@@ -107,6 +107,26 @@ it.each([(rows) => rows, nearCache])('serves a hit while a loader runs', async (
   expect([await report, await other.get('report')]).toEqual(['text', 'text']);
 });
 
+it('stores a load that began while a hit waited for a change log', async () => {
+  const catchUp = jest.fn(async () => undefined);
+  const changeLog = { position: () => 'start', isCurrent: () => true };
+  const source = cashe.addSource({ name: 'log', maxLagMs: 0, catchUp, changeLog });
+  const row = cashe.cached('row', () => source.currentLoad().dependOn(['row']));
+  await row();
+  await cluster.advance(1);
+  const [log, query] = [gated(), gated()];
+  catchUp.mockImplementationOnce(log.load);
+  const hit = row();
+  while (log.finish.length === 0) await cluster.advance(0);
+  const report = cashe.getOrSet('report', query.load);
+  await cluster.advance(0);
+  log.finish[0]();
+  await hit;
+  query.finish[0]('text');
+  expect([await report, await other.get('report')]).toEqual(['text', 'text']);
+  expect(row.stats().localHits).toBe(1);
+});
+
 it('keeps maxStaleMs in an outage', async () => {
   const rows = await warm({ maxStaleMs: 500 });
   cluster.stop();
