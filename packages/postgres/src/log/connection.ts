@@ -93,6 +93,10 @@ export class LogConnection {
     return found;
   }
 
+  format1Id(): Promise<string | null> {
+    return this.#query("SELECT cashe.identity() ->> 'id'");
+  }
+
   /** Fails the query in flight, whose server may never answer. */
   reconnect(): void {
     this.#mustReconnect = true;

@@ -7,11 +7,14 @@ import type { Cashe, ChangeLog, DataSource, Stamp } from '@cashe/client';
 import type { Gap } from './changes.js';
 import { type LogConnection, type Reply, Unusable } from './connection.js';
 import { Epoch } from './epoch.js';
+import { OlderInstances } from './older-instances.js';
 
 /** After a failure, reads fail at once for this long. */
 const PAUSE_MS = 500;
 /** An uncached function looks for new triggers at this interval. */
 const RECHECK_MS = 1_000;
+
+export type CasheClient = Pick<Cashe, 'addSource' | 'invalidateTags'>;
 
 export interface ReaderSettings {
   readonly maxLagMs: number;
@@ -27,6 +30,7 @@ export class LogReader implements ChangeLog {
   failure: Error | undefined = new Error('the change log has not been read yet');
   readonly #connection: LogConnection;
   readonly #settings: ReaderSettings;
+  readonly #older: OlderInstances;
   /** The connection's work must not inherit the load or the scope of the call that starts it. */
   readonly #context = new AsyncResource('CashePostgres');
   /** It outlasts a failure, after which the log may go on. */
@@ -46,13 +50,10 @@ export class LogReader implements ChangeLog {
   #isPruning = false;
   #isClosed = false;
 
-  constructor(
-    cashe: Pick<Cashe, 'addSource'>,
-    connection: LogConnection,
-    settings: ReaderSettings,
-  ) {
+  constructor(cashe: CasheClient, connection: LogConnection, settings: ReaderSettings) {
     this.#connection = connection;
     this.#settings = settings;
+    this.#older = new OlderInstances(cashe);
     this.source = cashe.addSource({
       name: 'PostgreSQL',
       maxLagMs: 0,
@@ -97,17 +98,21 @@ export class LogReader implements ChangeLog {
     return this.#withinWaitMs(pages.then(judge)).then((isCurrent) => isCurrent === true);
   }
 
-  /** Notes that a statement of this process may have committed rows. */
-  changed(): void {
+  /**
+   * Notes that a statement of this process may have committed. After DDL, it returns the wait for
+   * the next epoch. That wait is bounded, and never rejects.
+   */
+  committed(changes: 'rows' | 'schema'): Promise<unknown> | undefined {
     this.source.changed?.();
-  }
-
-  /** Waits a bounded time for the epoch that follows DDL, and never rejects. */
-  schemaChanged(): Promise<unknown> {
+    const older = this.#older.invalidate();
+    if (changes === 'rows') {
+      if (older !== undefined) this.recheckSchema();
+      return older && this.#withinWaitMs(older);
+    }
     this.#mustCheckSchema = true;
     // The commit shows that the database is back, and may have been `install`.
     this.#pausedUntilMs = 0;
-    return this.#withinWaitMs(this.#read());
+    return this.#withinWaitMs(Promise.allSettled([older, this.#read()]));
   }
 
   /** A function that is not cached reads no log, but must notice when its table gets triggers. */
@@ -126,7 +131,7 @@ export class LogReader implements ChangeLog {
     this.failure = new Error('the pool has moved to another server');
     this.#pausedUntilMs = 0;
     this.#connection.reconnect();
-    this.changed();
+    this.source.changed?.();
   }
 
   close(): Promise<void> {
@@ -157,7 +162,10 @@ export class LogReader implements ChangeLog {
         });
         this.failure = undefined;
         this.#mustReport = true;
+        this.#older.dismiss();
       } catch (error) {
+        const isOutdated = error instanceof Unusable && error.kind === 'outdated';
+        if (isOutdated) await this.#older.find(this.#connection);
         this.#fail(error as Error);
         throw error;
       }

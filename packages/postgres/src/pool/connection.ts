@@ -192,8 +192,6 @@ export class Connection {
       kinds.includes('chain') ||
       (hasFailed && kinds.length > 1) ||
       (!this.#isInTransaction && !(kinds.length === 1 && kinds[0] === 'rollback'));
-    if (changes === undefined || !mayHaveCommitted) return undefined;
-    this.#log.changed();
-    return changes === 'schema' ? this.#log.schemaChanged() : undefined;
+    return changes && mayHaveCommitted ? this.#log.committed(changes) : undefined;
   }
 }

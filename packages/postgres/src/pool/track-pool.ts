@@ -1,8 +1,7 @@
-import type { Cashe } from '@cashe/client';
 import type { Client, Pool } from 'pg';
 import { Classifier } from '../analysis/statements.js';
 import { LogConnection } from '../log/connection.js';
-import { LogReader, type ReaderSettings } from '../log/reader.js';
+import { type CasheClient, LogReader, type ReaderSettings } from '../log/reader.js';
 import { Attribution } from './attribution.js';
 import { inCallersContext, type Tracking, trackClient } from './client.js';
 import { readSession, type Session } from './sessions.js';
@@ -26,8 +25,6 @@ export interface TrackPoolOptions {
   /** Called when reads of the change log begin to fail. The default emits a process warning. */
   readonly onError?: ((error: Error) => void) | undefined;
 }
-
-type CasheClient = Pick<Cashe, 'addSource'>;
 
 interface Settings extends ReaderSettings {
   readonly requireInstall: boolean;

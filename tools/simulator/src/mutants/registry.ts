@@ -1,6 +1,7 @@
 /** All mutants. Each must be killed by a simulator seed or by a test. */
 
 import { cachingMutants } from './caching-mutants.js';
+import { changeLogMutants } from './change-log-mutants.js';
 import { clientMutants } from './client-mutants.js';
 import { commandMutants } from './command-mutants.js';
 import { coreMutants } from './core-mutants.js';
@@ -46,6 +47,7 @@ export const mutants: readonly Mutant[] = [
   ...transactionMutants,
   ...spanMutants,
   ...sqlMutants,
+  ...changeLogMutants,
   ...gatheringMutants,
   ...commandMutants,
   ...fieldTtlMutants,

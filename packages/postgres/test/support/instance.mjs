@@ -1,9 +1,11 @@
-// One process of the application in faults.test.ts, which sends it reads and writes.
-import { connect } from '@cashe/client';
-import { trackPool } from '@cashe/postgres';
+// One process of the application in fleet.ts, which sends it reads and writes.
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import pg from 'pg';
 
-const { endpoints, connectionString, maxLagMs } = JSON.parse(process.argv[2]);
+const { endpoints, connectionString, maxLagMs, home } = JSON.parse(process.argv[2]);
+const load = (name) => import(pathToFileURL(join(home, 'packages', name, 'dist/index.js')));
+const [{ connect }, { trackPool }] = await Promise.all([load('client'), load('postgres')]);
 const PATIENCE_MS = 120_000;
 const cashe = await connect({ endpoints, timeoutMs: PATIENCE_MS });
 const pool = new pg.Pool({ connectionString }).on('error', () => {});
