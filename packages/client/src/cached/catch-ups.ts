@@ -102,7 +102,7 @@ export class CatchUps {
     return this.#running;
   }
 
-  /** Resolves with its start. A read of a change log waits for the other calls of this loop turn. */
+  /** Resolves with its start. A read of a change log waits for the calls of this loop turn. */
   async #catchUp(provider: DataSourceOptions): Promise<number> {
     if (provider.changeLog !== undefined) await setImmediate();
     const sentMs = this.#scopes.nowMs();

@@ -58,7 +58,8 @@ export class Definition<Args extends unknown[], Value> {
   /** What stood for the stamps of its last result in the cluster. */
   stampTags: readonly string[] = [];
   readonly maxStaleMs: number | undefined;
-  readonly hints: Set<string> = new Set();
+  /** Those of its latest run. */
+  hints: ReadonlySet<string> | undefined;
   readonly namesakes: Namesakes;
   readonly payoff: Payoff = new Payoff();
   loadMs = 0;
@@ -176,7 +177,7 @@ export class Definition<Args extends unknown[], Value> {
       isCached,
       tags: isCached ? [...tags, ...stamps.flatMap(({ stamp }) => stamp.tags)] : [],
       ttlMs: isCached ? (result.ttlMs ?? undefined) : undefined,
-      ...(this.hints.size > 0 && { hints: [...this.hints] }),
+      ...(this.hints && { hints: [...this.hints] }),
       reason: this.#reasons.get(key),
     };
   }

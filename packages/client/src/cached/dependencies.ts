@@ -31,7 +31,6 @@ export class Dependencies {
   readonly sources: Set<string> = new Set();
   /** Set if the client had change logs when the run began. */
   logs: { readonly view: LogView; readonly stamping: Stamping } | undefined;
-  /** Those of the function, which all its runs share. */
   hints: Set<string> | undefined;
   /** The inner functions that this load has run without their cache, by key. */
   reruns: Map<string, { readonly tick: number; readonly result: Promise<Result | undefined> }> =
@@ -67,7 +66,8 @@ export class Dependencies {
 
   hint(text: string): void {
     for (let run: Dependencies | undefined = this; run?.isRunning; run = run.outer) {
-      if (run.hints !== undefined && run.hints.size < HINTS_MAX) run.hints.add(text);
+      run.hints ??= new Set();
+      if (run.hints.size < HINTS_MAX) run.hints.add(text);
     }
   }
 

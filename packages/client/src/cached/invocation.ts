@@ -282,7 +282,6 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const run = new Dependencies(definition.name, group, this.#outer);
     if (reruns !== undefined) run.reruns = reruns;
     this.#run = run;
-    run.hints = definition.hints;
     if (functions.logs.all.size > 0) {
       run.logs = { view: this.#logView, stamping: new Stamping(functions.logs) };
     }
@@ -325,6 +324,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       this.#caching.time.nowMs(),
     );
     const stamps = run.logs?.stamping.stamps() ?? [];
+    definition.hints = run.hints;
     run.logs?.view.learn(run.logs.stamping.logs);
     if (stamps.length > 0) {
       const wildcards = stamps.flatMap(({ stamp }) => wildcardFor(stamp));

@@ -85,8 +85,8 @@ export class LogView {
   }
 
   /**
-   * A function of the same name may read another of the client's databases, such as a copy. So among
-   * several logs, only the function's own runs show which ones it depends on.
+   * A function of the same name may read another of the client's databases, such as a copy. So
+   * among several logs, only the function's own runs show which ones it depends on.
    */
   #mayUse(followed: FollowedLog): boolean {
     return this.#logs.all.size === 1 || this.#use.logs?.has(followed) === true;

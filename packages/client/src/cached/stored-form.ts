@@ -1,6 +1,6 @@
 /**
- * The stored form of a result: `TTL VALUE`, or `TTL+LENGTH STAMPSVALUE`. The first TTL lets `verify`
- * report an age. The stamps are LENGTH bytes of JSON.
+ * The stored form of a result: `TTL VALUE`, or `TTL+LENGTH STAMPSVALUE`. The first TTL lets
+ * `verify` report an age. The stamps are LENGTH bytes of JSON.
  */
 import { bytesOf } from '../api/values.js';
 import type { Stamp } from '../options/cached-options.js';

@@ -74,7 +74,7 @@ export interface CachedExplanation {
   readonly ttlMs: number | undefined;
   /** Why the last run for these arguments in this process bypassed the cache, if it did. */
   readonly reason: string | undefined;
-  /** What would let the function keep more of its hits, judging by its runs in this process. */
+  /** How the function could keep more hits, if its latest run in this process has shown that. */
   readonly hints?: readonly string[] | undefined;
 }
 

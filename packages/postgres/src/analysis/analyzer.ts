@@ -6,12 +6,13 @@ import { Budget, OverBudget } from './budget.js';
 import { Catalog, type Query, type Relation } from './catalog.js';
 import { fails } from './constants.js';
 import { describe } from './describe.js';
+import { hintsFor } from './hints.js';
 import { type Plan, planOf } from './plan.js';
 import { allNodesIn, parseStatements, quoted, Uncacheable } from './syntax.js';
 import { textCache } from './text-cache.js';
 
 type NotCached = { readonly reason: string };
-type Analysis = { readonly tags: string[] } | NotCached;
+type Analysis = { readonly tags: string[]; readonly hints: string[] } | NotCached;
 
 /** Plans are made again after this time, because tables grow and their statistics change. */
 const planAgeMsMax = 600_000;
@@ -52,7 +53,8 @@ export class Analyzer {
       const readWhole = this.#readWhole.get(load) ?? new Set();
       this.#readWhole.set(load, readWhole);
       const dependencies = await bind(plan, values, query, readWhole);
-      return { tags: [...new Set(dependencies.flatMap((one) => this.#tags.ofDependency(one)))] };
+      const tags = [...new Set(dependencies.flatMap((one) => this.#tags.ofDependency(one)))];
+      return { tags, hints: dependencies.flatMap(hintsFor) };
     } catch (error) {
       if (error instanceof Uncacheable) return { reason: error.message };
       const cause = error instanceof Error ? error.message : String(error);

@@ -134,7 +134,7 @@ export class LogConnection {
 }
 
 /** The application may have its own parser for text. */
-const types = { getTypeParser: () => String } as unknown as pg.CustomTypesConfig;
+const types: pg.CustomTypesConfig = { getTypeParser: () => String };
 
 function readCommitted(mode: string): string {
   return `SET TRANSACTION ISOLATION LEVEL READ COMMITTED ${mode};`;

@@ -18,12 +18,12 @@ export interface Description {
 export const serverSql: string = `extract(epoch FROM pg_catalog.pg_postmaster_start_time()) || ' '
   || (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())`;
 
-/** SQL and PL/pgSQL can do neither without one of these words. A match costs only further checks. */
+/** SQL and PL/pgSQL can do neither without one of these words. A match only costs checks. */
 const activeWords = [
   'create|alter|drop|truncate|execute|do|set_config|reset|discard|cashe',
-  // A name that is followed by = can be a column's or a setting's.
-  'set[[:space:]]+"?(session|local|role|schema|names|time|search_path|timezone|[a-z]+style|lc_[a-z]+' +
-    '|extra_float_digits|bytea_output|client_encoding|standard_conforming_strings' +
+  // SET is also part of UPDATE, so it counts only before the settings that matter.
+  'set[[:space:]]+"?(session|local|role|schema|names|time|search_path|timezone|[a-z]+style' +
+    '|lc_[a-z]+|extra_float_digits|bytea_output|client_encoding|standard_conforming_strings' +
     '|default_text_search_config|transform_null_equals|array_nulls)',
 ].join('|');
 

@@ -1,6 +1,6 @@
 /**
  * While the database has the triggers of 0.10.0, instances of that release go on caching, and count
- * on every tracked commit to invalidate their results. So a commit of this process removes them all.
+ * on every tracked commit to invalidate their results. So a commit here removes them all.
  */
 import type { Cashe } from '@cashe/client';
 import type { LogConnection } from './connection.js';

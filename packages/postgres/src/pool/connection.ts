@@ -166,7 +166,10 @@ export class Connection {
       log.recheckSchema();
       return found.reason;
     }
-    for (const load of loads) load.dependOn([epoch.tags.everything, ...found.tags]);
+    for (const load of loads) {
+      load.dependOn([epoch.tags.everything, ...found.tags]);
+      for (const hint of found.hints) load.hint?.(hint);
+    }
     return undefined;
   }
 

@@ -1,5 +1,4 @@
-/** PostgreSQL's transactions and the functions of the schema `cashe`, in memory and with tiny limits. */
-import { setImmediate } from 'node:timers/promises';
+/** PostgreSQL's transactions and the functions of the schema `cashe`, with tiny limits. */
 import type { SeededRandom } from '@cashe/simulator';
 import { parseSnapshot } from '../../src/log/snapshot.js';
 import { digestOf } from '../../src/schema/digest.js';
@@ -30,7 +29,8 @@ export class ModelDatabase {
   }
 
   async delay(turnsMax = this.#random.pick([1, 3, 20])): Promise<void> {
-    for (let turns = this.#random.below(turnsMax + 1); turns > 0; turns--) await setImmediate();
+    for (let turns = this.#random.below(turnsMax + 1); turns > 0; turns--)
+      await new Promise(setImmediate);
   }
 
   /** Takes a transaction id, and returns the function that commits changes to these rows. */

@@ -148,7 +148,7 @@ describe('a result', () => {
   };
   const page = (app) => app.page('1');
 
-  it('outlives pruning and forgotten changes as long as it is used, beside a long transaction', async () => {
+  it('in use outlives pruning and forgotten changes, beside a long transaction', async () => {
     const app = await instance(AWAITED, 4);
     database.begin();
     await page(app);
@@ -177,7 +177,7 @@ describe('a result', () => {
     expect(await app.row('a', '1')).toEqual({ 'a:1': 1 });
   });
 
-  it('that another process has reloaded is a hit, although more has been committed since', async () => {
+  it('that another process has reloaded is a hit, despite later commits', async () => {
     const [app, other] = [await instance(AWAITED), await instance(AWAITED)];
     await Promise.all([app, other].map(page));
     commit('a:1');

@@ -63,7 +63,7 @@ it('a scope with only hits sends one statement, which concurrent scopes share', 
   expect(await sentBy(() => Promise.all(Array.from({ length: 50 }, request)))).toEqual([READ_LOG]);
 });
 
-it('a miss adds only its query to the read of its scope, also after a write and when nested', async () => {
+it('a miss adds only its query, also after a write and when nested', async () => {
   const page = a.cached('page', async (id) => [await a.price(id), await a.price(2)]);
   await page.warm(1);
   for (const call of [() => a.price(1), () => page(1), () => page(4)]) {

@@ -240,6 +240,18 @@ describe('a load', () => {
     }
   });
 
+  it('names a column that would narrow it, and keeps its hits once that is a key', async () => {
+    const text = 'SELECT id FROM products WHERE price = 20';
+    const outer = a.cached('outer', () => a.rows(text));
+    await outer.warm();
+    const hint = expect.stringMatching(/install --key public\.products\.price$/);
+    expect((await outer.explain()).hints).toEqual([hint]);
+    await a.pool.query(migrationSql({ keys: ['public.products.price'], lockTimeoutMs: NEVER_MS }));
+    await outer.warm();
+    await app.sql(UPDATE);
+    expect([await outer.isHit(), (await outer.explain()).hints]).toEqual([true, undefined]);
+  });
+
   it('has tags that name the column, but not its value', async () => {
     const text = "SELECT id FROM products WHERE code = 'secret1'";
     const load = a.cached('byCode', async () => (await a.pool.query(text)).rows);

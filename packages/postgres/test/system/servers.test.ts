@@ -1,4 +1,4 @@
-// A result belongs to the database that it was read from, and to the rows that the log still covers.
+// A result belongs to the database that it was read from, and needs the log since its load.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
@@ -95,7 +95,7 @@ it.each(['goes on', 'has crashed'])('follows a promotion while the old primary %
   }
 });
 
-it('catches up with a log of several pages, in a process that has slept and in a new one', async () => {
+it('reads a log of several pages, in a process that has slept and in a new one', async () => {
   const sleeper = await app.instance();
   for (const id of [1, 2, 3, 4]) await sleeper.price.warm(id);
   await app.sql(update(1) + update(2));
@@ -110,7 +110,7 @@ it('catches up with a log of several pages, in a process that has slept and in a
   }
 });
 
-it('prunes beside a long transaction, which costs hits only in a process that has slept', async () => {
+it('prunes beside a long transaction, and costs hits only in a sleeping process', async () => {
   await app.sql(`CREATE TABLE notes (id int); ${migrationSql({ lockTimeoutMs: NEVER_MS })}`);
   const [awake, sleeper, long] = [await app.instance(), await app.instance(), await app.outsider()];
   await long.query(`BEGIN; ${update(3)}`);
