@@ -1,4 +1,4 @@
-/** The blog's tables and its queries, which are the same in every case. */
+/** The tables and queries of the two applications, which are the same in every case. */
 import type { Pool } from 'pg';
 import { requirePeer } from '../caching/peers.js';
 
@@ -22,6 +22,8 @@ export interface Page {
 
 export type PageName = 'post' | 'author' | 'front';
 
+export type AppName = 'blog' | 'lookup';
+
 export interface Blog {
   readonly pages: Record<PageName, (id: number) => Promise<Page>>;
   /** Returns the row's new version. */
@@ -29,7 +31,7 @@ export interface Blog {
   comment(post: number, author: number): Promise<unknown>;
 }
 
-export function schemaSql(posts: number): string {
+function blogSql(posts: number): string {
   const authors = Math.ceil(posts / POSTS_PER_AUTHOR);
   return `
     CREATE TABLE authors AS SELECT id, 'Author ' || id AS name, 0 AS version
@@ -48,7 +50,7 @@ export function schemaSql(posts: number): string {
 }
 
 /** `cache` is Drizzle's option of that name. */
-export function openBlog(client: Pool, cache?: object): Blog {
+function openBlog(client: Pool, cache?: object): Blog {
   const { count, desc, eq, sql } = requirePeer('drizzle-orm');
   const { integer, pgTable, text } = requirePeer('drizzle-orm/pg-core');
   const db = requirePeer('drizzle-orm/node-postgres').drizzle({ client, cache });
@@ -104,3 +106,35 @@ export function openBlog(client: Pool, cache?: object): Blog {
     comment: async (post, author) => db.insert(comments).values({ post, author, body: 'Thanks!' }),
   };
 }
+
+function lookupSql(posts: number): string {
+  return `
+    CREATE TABLE posts AS SELECT id, 0 AS author, repeat('text ', 40) AS body, 0 AS version
+      FROM generate_series(0, ${posts - 1}) id;
+    ALTER TABLE posts ADD PRIMARY KEY (id);`;
+}
+
+/** Its only page is a post's row, and its only write an edit of that row. */
+function openLookup(pool: Pool): Blog {
+  const post = async (id: number): Promise<Page> => {
+    const { rows } = await pool.query<Post>('SELECT * FROM posts WHERE id = $1', [id]);
+    return { posts: rows, authors: [] };
+  };
+  const update = 'UPDATE posts SET version = version + 1 WHERE id = $1 RETURNING version';
+  const missing = () => Promise.reject(new Error('the lookup application has only posts'));
+  return {
+    pages: { post, author: missing, front: missing },
+    edit: async (_table, id) => (await pool.query<Post>(update, [id])).rows[0]!.version,
+    comment: missing,
+  };
+}
+
+interface Application {
+  schemaSql(posts: number): string;
+  open(pool: Pool, cache?: object): Blog;
+}
+
+export const applications: Record<AppName, Application> = {
+  blog: { schemaSql: blogSql, open: openBlog },
+  lookup: { schemaSql: lookupSql, open: openLookup },
+};

@@ -1,16 +1,16 @@
-/** One instance of the blog, with each kind of cache. */
+/** One instance of an application, with each kind of cache. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { connect } from '@cashe/client';
+import { type Cashe, connect } from '@cashe/client';
 import { trackPool } from '@cashe/postgres';
 import type { Redis } from 'ioredis';
-import type { Pool } from 'pg';
+import { Pool } from 'pg';
 import { requirePeer } from '../caching/peers.js';
 import { openRedis } from '../clients/redis-client.js';
-import { type Blog, openBlog, type Page, type PageName } from './application.js';
+import { type AppName, applications, type Blog, type Page, type PageName } from './application.js';
 
 const TTL_MS = 3_600_000;
-/** Long enough that an overload shows as slow writes, and not as commits that stop waiting. */
-const WAIT_MS = 60_000;
+/** Long enough that an overload shows as slow requests, and not as errors. */
+const TIMEOUT_MS = 60_000;
 
 export interface Instance extends Omit<Blog, 'pages'> {
   /** A hit sends none of the page's queries. */
@@ -19,6 +19,11 @@ export interface Instance extends Omit<Blog, 'pages'> {
 }
 
 const requests = new AsyncLocalStorage<{ isHit: boolean }>();
+
+export function openPool(connectionString: string, max: number): Pool {
+  const pool = new Pool({ connectionString, max, idleTimeoutMillis: 0 });
+  return pool.on('error', () => undefined); // The server may stop before a connection has closed.
+}
 
 function instanceOf({ pages, ...writes }: Blog, pool: Pool, closeCache?: () => unknown): Instance {
   const { query } = pool;
@@ -41,24 +46,44 @@ function instanceOf({ pages, ...writes }: Blog, pool: Pool, closeCache?: () => u
   };
 }
 
-export async function withoutCache(pool: Pool): Promise<Instance> {
-  return instanceOf(openBlog(pool), pool);
+/** Runs each request in a scope. */
+function scoped(cashe: Cashe, blog: Blog, pool: Pool): Instance {
+  const { read, edit, comment, close } = instanceOf(blog, pool, () => cashe.close());
+  return {
+    read: (name, id) => cashe.scope(() => read(name, id)),
+    edit: (table, id) => cashe.scope(() => edit(table, id)),
+    comment: (post, author) => cashe.scope(() => comment(post, author)),
+    close,
+  };
 }
 
-export async function withCashe(pool: Pool, endpoint: string): Promise<Instance> {
-  const cashe = await connect({ endpoints: [endpoint], timeoutMs: WAIT_MS });
-  const blog = openBlog(await trackPool(cashe, pool, { waitMs: WAIT_MS }));
+export async function withoutCache(app: AppName, pool: Pool): Promise<Instance> {
+  return instanceOf(applications[app].open(pool), pool);
+}
+
+export async function withTracking(app: AppName, pool: Pool, endpoint: string): Promise<Instance> {
+  const cashe = await connect({ endpoints: [endpoint], timeoutMs: TIMEOUT_MS });
+  return scoped(cashe, applications[app].open(await trackPool(cashe, pool)), pool);
+}
+
+export async function withCashe(app: AppName, pool: Pool, endpoint: string): Promise<Instance> {
+  const cashe = await connect({ endpoints: [endpoint], timeoutMs: TIMEOUT_MS });
+  const blog = applications[app].open(await trackPool(cashe, pool));
   for (const name of ['post', 'author', 'front'] as const) {
     blog.pages[name] = cashe.cached(name, blog.pages[name], { ttlMs: TTL_MS });
   }
-  return instanceOf(blog, pool, () => cashe.close());
+  return scoped(cashe, blog, pool);
 }
 
-export async function withDrizzleCache(pool: Pool, endpoint: string): Promise<Instance> {
+export async function withDrizzleCache(
+  app: AppName,
+  pool: Pool,
+  endpoint: string,
+): Promise<Instance> {
   const { UpstashCache } = requirePeer('drizzle-orm/cache/upstash');
   const redis = await openRedis(endpoint);
   const cache = new UpstashCache(asUpstash(redis), { ex: TTL_MS / 1_000 }, true);
-  return instanceOf(openBlog(pool, cache), pool, () => redis.disconnect());
+  return instanceOf(applications[app].open(pool, cache), pool, () => redis.disconnect());
 }
 
 /** Drizzle's Redis cache is written for Upstash's HTTP client. This sends its commands over TCP. */

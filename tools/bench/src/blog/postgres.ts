@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Subprocess } from '@cashe/server/runtime';
-import { Client } from 'pg';
+import { Client, type QueryResult } from 'pg';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
 import { startForeign } from '../compare/foreign-process.js';
@@ -49,10 +49,14 @@ export class Postgres {
     return `postgres://postgres:${this.#password}@${endpoint}/${database}`;
   }
 
-  async query(database: string, text: string): Promise<unknown> {
+  async withClient<T>(database: string, use: (client: Client) => Promise<T>): Promise<T> {
     const client = new Client(this.urlOf(database));
     await client.connect();
-    return client.query(text).finally(() => client.end());
+    return use(client).finally(() => client.end());
+  }
+
+  query(database: string, text: string): Promise<QueryResult> {
+    return this.withClient(database, (client) => client.query(text));
   }
 
   /** Returns the transactions per second. */

@@ -1,62 +1,30 @@
-/** The blog's seeded reads and writes, and the count of stale pages. */
+/** The seeded reads and writes, and the count of stale pages. */
 import { xorshift } from '../caching/workload.js';
-import { Latencies } from '../common/latencies.js';
-import { grouped } from '../common/table.js';
 import { runAtRate } from '../load/fixed-rate.js';
-import { COMMENTS_PER_POST, type Page, type PageName, POSTS_PER_AUTHOR } from './application.js';
+import {
+  type AppName,
+  COMMENTS_PER_POST,
+  type Page,
+  type PageName,
+  POSTS_PER_AUTHOR,
+} from './application.js';
 import type { Instance } from './instances.js';
+import type { Tally } from './tally.js';
 
 const PRELOAD_CONCURRENCY = 20;
 
 export interface TrafficOptions {
+  readonly app: AppName;
+  readonly keys: 'zipf' | 'uniform';
   readonly posts: number;
   readonly activePosts: number;
-  readonly readsPerSecond: number;
-  readonly writesPerSecond: number;
+  /** The share of requests that write. */
+  readonly writeShare: number;
+  /** Requests start at a fixed rate, or else whenever one of a fixed number has ended. */
+  readonly pace: { readonly perSecond: number } | { readonly concurrency: number };
 }
 
-class Times extends Latencies {
-  #totalMs = 0;
-
-  override note(ms: number): void {
-    super.note(ms);
-    this.#totalMs += ms;
-  }
-
-  text(): string {
-    if (this.count === 0) return '-';
-    const times = [this.#totalMs / this.count, this.percentileMs(50), this.percentileMs(99)];
-    return times.map((ms) => ms.toFixed(2)).join(' / ');
-  }
-}
-
-export const header: readonly string[] = [
-  'Cache',
-  'Stale reads',
-  'Hits',
-  'Read mean / p50 / p99, ms',
-  'Write mean / p50 / p99, ms',
-  'Reads / writes per second',
-];
-
-export class Tally {
-  readonly reads: Times = new Times();
-  readonly writes: Times = new Times();
-  staleReads = 0;
-  hits = 0;
-  seconds = 0;
-
-  cells(): string[] {
-    const { reads, writes } = this;
-    return [
-      `${grouped(this.staleReads)} of ${grouped(reads.count)}`,
-      `${Math.round((100 * this.hits) / reads.count)} %`,
-      reads.text(),
-      writes.text(),
-      [reads, writes].map(({ count }) => grouped(count / this.seconds)).join(' / '),
-    ];
-  }
-}
+export type Reader = Pick<Instance, 'read'>;
 
 const authorOf = (post: number): number => Math.floor(post / POSTS_PER_AUTHOR);
 
@@ -66,6 +34,8 @@ export class Traffic {
   readonly #random = xorshift(0x2545f491);
   /** When each version of a row, or each count of a post's comments, was acknowledged. */
   readonly #completed = new Map<string, { version: number; atMs: number }[]>();
+  /** Writes are spaced evenly, so that their rate does not depend on chance. */
+  #writesDue = 0;
 
   constructor(instances: readonly Instance[], options: TrafficOptions) {
     this.#instances = instances;
@@ -79,27 +49,58 @@ export class Traffic {
       while (rank < this.#options.activePosts) {
         const instance = this.#instances[rank % this.#instances.length]!;
         const post = this.#postAt(rank++);
-        await Promise.all([instance.read('post', post), instance.read('author', authorOf(post))]);
+        await instance.read('post', post);
+        if (this.#options.app === 'blog') await instance.read('author', authorOf(post));
       }
     };
     await Promise.all(Array.from({ length: PRELOAD_CONCURRENCY }, readPages));
   }
 
-  async run(seconds: number, tally: Tally): Promise<void> {
-    const { activePosts, readsPerSecond, writesPerSecond } = this.#options;
-    const perSecond = readsPerSecond + writesPerSecond;
-    const startMs = performance.now();
-    await runAtRate(perSecond, perSecond * seconds, () => {
+  run(seconds: number, tally: Tally): Promise<void> {
+    return this.#repeat(seconds, tally, () => {
       const instance = this.#instances[Math.floor(this.#random() * this.#instances.length)]!;
-      // Close to Zipf's law.
-      const post = this.#postAt(Math.floor((activePosts + 1) ** this.#random()) - 1);
-      if (this.#random() * perSecond < writesPerSecond) return this.#write(instance, post, tally);
-      const kind = this.#random();
-      if (kind < 0.7) return this.#read(instance, 'post', post, tally);
-      if (kind < 0.9) return this.#read(instance, 'author', authorOf(post), tally);
-      return this.#read(instance, 'front', 0, tally);
+      this.#writesDue += this.#options.writeShare;
+      if (this.#writesDue < 1) return this.#read(instance, tally);
+      this.#writesDue--;
+      return this.#write(instance, tally);
     });
+  }
+
+  /** Sends only reads, to an instance that gets none of the other traffic. */
+  runReads(reader: Reader, seconds: number, tally: Tally): Promise<void> {
+    return this.#repeat(seconds, tally, () => this.#read(reader, tally));
+  }
+
+  async #repeat(seconds: number, tally: Tally, request: () => Promise<void>): Promise<void> {
+    const { pace } = this.#options;
+    const startMs = performance.now();
+    const loop = async (): Promise<void> => {
+      do await request();
+      while (performance.now() < startMs + 1_000 * seconds);
+    };
+    if ('concurrency' in pace) await Promise.all(Array.from({ length: pace.concurrency }, loop));
+    else await runAtRate(pace.perSecond, Math.ceil(pace.perSecond * seconds), request);
     tally.seconds += (performance.now() - startMs) / 1_000;
+  }
+
+  #nextPost(): number {
+    const { keys, activePosts } = this.#options;
+    // The power is close to Zipf's law.
+    const rank =
+      keys === 'zipf' ? (activePosts + 1) ** this.#random() - 1 : activePosts * this.#random();
+    return this.#postAt(Math.floor(rank));
+  }
+
+  #nextPage(): [PageName, number] {
+    const kind = this.#random();
+    if (kind < 0.7 || this.#options.app === 'lookup') return ['post', this.#nextPost()];
+    return kind < 0.9 ? ['author', authorOf(this.#nextPost())] : ['front', 0];
+  }
+
+  #nextTable(): 'comments' | 'posts' | 'authors' {
+    if (this.#options.app === 'lookup') return 'posts';
+    const kind = this.#random();
+    return kind < 0.5 ? 'comments' : kind < 0.9 ? 'posts' : 'authors';
   }
 
   /** The active posts are spread over the table, and the newest is the most popular. */
@@ -108,18 +109,17 @@ export class Traffic {
     return posts - 1 - Math.floor((rank * posts) / activePosts);
   }
 
-  async #read(instance: Instance, name: PageName, id: number, tally: Tally): Promise<void> {
+  async #read(reader: Reader, tally: Tally): Promise<void> {
     const startMs = performance.now();
-    const { page, isHit } = await instance.read(name, id);
+    const { page, isHit } = await reader.read(...this.#nextPage());
     tally.reads.note(performance.now() - startMs);
     if (isHit) tally.hits++;
     if (this.#isStale(page, startMs)) tally.staleReads++;
   }
 
-  async #write(instance: Instance, post: number, tally: Tally): Promise<void> {
+  async #write(instance: Instance, tally: Tally): Promise<void> {
     const startMs = performance.now();
-    const kind = this.#random();
-    const table = kind < 0.5 ? 'comments' : kind < 0.9 ? 'posts' : 'authors';
+    const [table, post] = [this.#nextTable(), this.#nextPost()];
     const id = table === 'authors' ? authorOf(post) : post;
     const history = this.#completed.get(`${table} ${id}`) ?? [];
     this.#completed.set(`${table} ${id}`, history);
