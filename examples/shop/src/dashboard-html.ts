@@ -37,7 +37,7 @@ function form({ id = 'mug', price = 11, writer = 'a' }: Partial<Change>): string
 function notice({ writer }: Partial<Change>): string {
   if (writer === undefined) return 'Change a price, and see which pages are loaded again.';
   if (writer !== 'sql') return `${WRITERS[writer]} has saved the price with an ordinary UPDATE.`;
-  return 'The UPDATE bypassed both instances. They notice it within a second, so reload the pages.';
+  return 'The UPDATE bypassed both instances. They show its price all the same.';
 }
 
 function column(visits: Visit[], index: number): string {

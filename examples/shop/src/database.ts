@@ -5,13 +5,11 @@ import { trackPool } from '@cashe/postgres';
 import { Pool, type QueryResultRow } from 'pg';
 
 const { CASHE_URL = 'cashe://localhost:3000', DATABASE_URL } = process.env;
-const maxLagMs = Number(process.env.MAX_LAG_MS ?? 1_000);
-const waitMs = Number(process.env.WAIT_MS ?? 1_000);
 
 export const cashe = await connect(CASHE_URL, { lazy: true });
 const pool = new Pool({ connectionString: DATABASE_URL, connectionTimeoutMillis: 30_000 });
 pool.on('error', (error) => console.error(`lost a database connection: ${error.message}`));
-await trackPool(cashe, pool, { maxLagMs, waitMs });
+await trackPool(cashe, pool);
 
 /** Counts a request's queries, only so that the shop can show which pages were hits. */
 export const counters = new AsyncLocalStorage<{ queries: number }>();
