@@ -35,6 +35,7 @@ import {
 } from './releases.js';
 
 const WAIT_MS = 200_000;
+const timeouts = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
 const SEGMENT_BYTES = 32 * 1024 * 1024;
 /** This many steps of `evictingLane` write more than a group's 512 KiB. */
 const FILLS_PER_GROUP = 10;
@@ -136,7 +137,7 @@ async function startLoaded(old: string, groups: number) {
   closers.push(() => hand.end());
   const cluster = new MixedCluster(hand, await freePorts(ids.length), groups);
   await Promise.all(initial.map((id) => cluster.start(id, old)));
-  const options = { endpoints: hand.endpoints(...initial), timeoutMs: WAIT_MS };
+  const options = { endpoints: hand.endpoints(...initial), ...timeouts };
   const oldSdk: Cashe = await sdkOf(old).connect(options);
   const newSdk = await connect(options);
   const redis = initial.map((id) => redisLane(cluster.redis.get(id) ?? '', `redis-${id}`));
@@ -255,7 +256,7 @@ it('merges the shards that the old release split, under the SDKs of all releases
   await step(() => cluster.start('d', old).then(() => hasShards(4)));
   for (const id of ids) await cluster.upgrade(id);
 
-  const options = { endpoints: hand.endpoints(...initial), timeoutMs: WAIT_MS };
+  const options = { endpoints: hand.endpoints(...initial), ...timeouts };
   const lanes = releases.map(async (release) => {
     const sdk = await sdkOf(builtRelease(release)).connect(options);
     closers.push(() => sdk.close());
@@ -316,7 +317,7 @@ it('goes back to the previous release while the nodes keep its log format', asyn
   ];
   const replies = await redis.pipeline(...mixed).finally(() => redis.close());
   expect(replies).toEqual(['+OK', text, '+OK', 1, '+OK', 1]);
-  const newSdk = await connect({ endpoints: cluster.hand.endpoints('a'), timeoutMs: WAIT_MS });
+  const newSdk = await connect({ endpoints: cluster.hand.endpoints('a'), ...timeouts });
   const writes = [1, 2, 3].flatMap(() => [newSdk.set('{m}b', 'v'), newSdk.commands.incr('{m}c')]);
   await Promise.all([...writes, newSdk.invalidateTag('m')]).finally(() => newSdk.close());
 
