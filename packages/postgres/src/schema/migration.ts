@@ -33,6 +33,10 @@ export interface MigrationOptions {
 const OWNER = `(SELECT relowner FROM pg_class
   WHERE relname = 'installation' AND relnamespace = to_regnamespace('cashe'))`;
 
+/** NULL unless the session has set it. `set_config` then restores the default and its source. */
+const callerSetting = (name: string): string =>
+  `(SELECT setting FROM pg_settings WHERE name = '${name}' AND source = 'session')`;
+
 const isCurrentSql = `
 IF ${OWNER} IS NOT NULL AND NOT has_schema_privilege('cashe', 'USAGE') THEN
   RAISE insufficient_privilege USING MESSAGE = format(
@@ -48,7 +52,7 @@ IF current_setting('server_version_num')::integer < 150000 THEN
   RAISE 'Cashe needs PostgreSQL 15 or later';
 END IF;
 <<schema>> DECLARE
-  caller_path text := current_setting('search_path');
+  caller_path text := ${callerSetting('search_path')};
   caller_role text := current_setting('role');
   allowed text[];
   one text;
@@ -100,7 +104,7 @@ export function blockSql(statements: string, lockTimeoutMs: number = LOCK_TIMEOU
   while (statements.includes(tag)) tag = `${tag.slice(0, -1)}_$`;
   return `DO ${tag}
 DECLARE
-  caller_timeout text := current_setting('lock_timeout');
+  caller_timeout text := ${callerSetting('lock_timeout')};
 BEGIN
 PERFORM set_config('lock_timeout', '${lockTimeoutMs}', true);
 ${statements}

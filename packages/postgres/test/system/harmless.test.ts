@@ -160,8 +160,8 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     const settings = async () =>
       (await migration.query("SELECT name, setting FROM pg_settings WHERE source = 'session'"))
         .rows;
-    for (const _ of ['first', 'second']) {
-      await migration.query("COMMIT; BEGIN; SET LOCAL lock_timeout = '1h'");
+    for (const own of ['', "SET LOCAL lock_timeout = '1h'"]) {
+      await migration.query(`COMMIT; BEGIN; ${own}`);
       const before = await settings();
       await migration.query(migrationSql({ roles: ['pool'], keys: ['products.price'] }));
       expect(await settings()).toEqual(before);
