@@ -75,7 +75,8 @@ export class Commands {
       isInstalled
         ? `PERFORM cashe.untrack(${literal(table)});`
         : `EXECUTE coalesce((SELECT string_agg(format('DROP TRIGGER %I ON %s', tgname,
-            tgrelid::regclass), ';') FROM ${TRIGGERS} AND tgrelid = ${literal(table)}::regclass), '');`;
+            tgrelid::regclass), ';') FROM ${TRIGGERS}
+              AND tgrelid = ${literal(table)}::regclass), '');`;
     if (!(await this.#forEach(chosen ?? tracked, 'untracked', untrack))) return false;
     if (chosen !== undefined) return true;
     const schemas = `pg_namespace WHERE nspname ~ ${OWN_SCHEMAS}

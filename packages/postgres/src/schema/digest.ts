@@ -6,7 +6,7 @@ import { literal } from './sql.js';
 export const DIGEST_CHARACTERS = 16;
 /** All values that take more bytes, quoted and in UTF-8, have the digest of NULL. */
 export const VALUE_BYTES_MAX = 1_000;
-/** A value that is stored in more bytes is that long in any encoding, so a trigger need not read it. */
+/** A value that is stored in more bytes is that long in any encoding, and need not be read. */
 export const STORED_BYTES_MAX = 2_100;
 
 /** `value` is the text that PostgreSQL prints, and `secret` is from `cashe.describe()`. */

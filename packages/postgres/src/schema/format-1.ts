@@ -48,7 +48,8 @@ FOR one IN SELECT oid::regprocedure FROM pg_proc
   WHERE pronamespace = 'cashe'::regnamespace AND starts_with(proname, 'record_')
 LOOP
   EXECUTE format(
-    'CREATE OR REPLACE FUNCTION %s RETURNS trigger LANGUAGE plpgsql AS ''BEGIN RETURN NULL; END''', one);
+    'CREATE OR REPLACE FUNCTION %s RETURNS trigger LANGUAGE plpgsql AS %L',
+    one, 'BEGIN RETURN NULL; END');
 END LOOP;
 
 -- With the same id, each drain of those pools invalidates what they had cached.
@@ -60,7 +61,8 @@ CREATE OR REPLACE FUNCTION cashe.poll(
   cluster_id text, checks_schema boolean, last_epoch uuid, last_snapshot pg_snapshot, checked text
 ) RETURNS json LANGUAGE sql ${SAFE_PATH} AS $$
   SELECT json_build_object('id', cashe.identity() ->> 'id', 'epoch', gen_random_uuid(),
-    'snapshot', '1:1:', 'checked', NULL, 'mustFlush', true, 'transactions', '{}', 'tables', '[]'::json)
+    'snapshot', '1:1:', 'checked', NULL, 'mustFlush', true, 'transactions', '{}', 'tables',
+      '[]'::json)
 $$;
 
 -- A setting that differs at each call keeps results from being cached, and appears in the warning.

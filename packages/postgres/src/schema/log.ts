@@ -23,7 +23,7 @@ const ORIGIN = `concat_ws(' ', date_part('epoch', pg_postmaster_start_time())::n
   (SELECT oid FROM pg_database WHERE datname = current_database()),
   'cashe.log_xid'::regclass::oid, pg_relation_filenode('cashe.log'))`;
 
-/** Nothing here is logged, so no publication includes it, and a crash or failover empties it all. */
+/** The tables are unlogged, so no publication includes them, and a crash empties them all. */
 export const logTablesSql: string = `
 -- Truncation by vacuum would lock out writers.
 CREATE UNLOGGED TABLE cashe.log (
@@ -69,7 +69,8 @@ REFRESH MATERIALIZED VIEW cashe.secret;
 const notIn = (snapshot: string, rest: string): string => `
   (SELECT * FROM cashe.log WHERE xid >= pg_snapshot_xmax(${snapshot}) AND ${rest})
   UNION ALL
-  (SELECT * FROM cashe.log WHERE xid = ANY (ARRAY(SELECT pg_snapshot_xip(${snapshot}))) AND ${rest})`;
+  (SELECT * FROM cashe.log WHERE xid = ANY (ARRAY(SELECT pg_snapshot_xip(${snapshot})))
+    AND ${rest})`;
 
 const readingSql = `
 CREATE OR REPLACE FUNCTION cashe.may_read_columns(caller name, target oid, names text[])
@@ -88,7 +89,8 @@ BEGIN
   SELECT string_agg(concat('[', xid, ',', relid, ',', CASE
       WHEN secret_id = current_secret AND hashes IS NOT NULL AND (
         SELECT NOT relrowsecurity AND has_schema_privilege(caller, relnamespace, 'USAGE')
-          AND (has_table_privilege(caller, oid, 'SELECT') OR cashe.may_read_columns(caller, oid, names))
+          AND (has_table_privilege(caller, oid, 'SELECT')
+            OR cashe.may_read_columns(caller, oid, names))
         FROM pg_class WHERE oid = relid)
       THEN array_to_json(ARRAY(
         SELECT encode(substr(hashes, ${HASH_BYTES} * n + 1, ${DIGEST_CHARACTERS / 2}), 'hex')
@@ -128,7 +130,8 @@ BEGIN
   -- Equal snapshots mean that no transaction has ended.
   IF since::text IS DISTINCT FROM snapshot::text AND relids IS DISTINCT FROM '{}' THEN
     since := coalesce(since, '1:1:');
-    page := cashe.log_page(since, least(before, pg_snapshot_xmax(snapshot)), relids, known.secret_id);
+    page := cashe.log_page(since, least(before, pg_snapshot_xmax(snapshot)), relids,
+      known.secret_id);
     entries := page.entries;
     next := page.next;
     IF NOT pg_visible_in_snapshot(known.pruned_xid, since) THEN

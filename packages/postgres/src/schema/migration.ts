@@ -10,7 +10,7 @@ import { ADVISORY_CLASS, arrayLiteral, INSTALLING, literal } from './sql.js';
 import { trackingSql, trackingViewsSql } from './tracking.js';
 
 export { SCHEMA_FORMAT } from './log.js';
-export { isOwnFunctionSql, literal } from './sql.js';
+export { literal } from './sql.js';
 
 /** Raise this with each release that changes a function, or `install` will not replace it. */
 const REVISION = 1;
@@ -73,7 +73,8 @@ IF ${OWNER} IS NULL THEN
   END IF;
 ELSIF NOT pg_has_role(${OWNER}, 'USAGE') THEN
   RAISE insufficient_privilege USING MESSAGE = format(
-    'the schema "cashe" is outdated: run npx cashe-postgres install as %s first', ${OWNER}::regrole);
+    'the schema "cashe" is outdated: run npx cashe-postgres install as %s first',
+      ${OWNER}::regrole);
 ELSIF pg_get_userbyid(${OWNER}) <> current_user THEN
   -- All objects have one owner, no matter which role upgrades them.
   PERFORM set_config('role', pg_get_userbyid(${OWNER}), true);
@@ -91,7 +92,9 @@ CREATE OR REPLACE FUNCTION cashe.revision() RETURNS integer LANGUAGE sql RETURN 
 ${revokeSql}
 PERFORM cashe.allow(name) FROM unnest(allowed) name;
 PERFORM set_config('search_path', caller_path, true);
-IF current_setting('role') <> caller_role THEN PERFORM set_config('role', caller_role, true); END IF;
+IF current_setting('role') <> caller_role THEN
+  PERFORM set_config('role', caller_role, true);
+END IF;
 END schema;
 `;
 

@@ -11,7 +11,7 @@ export const COUNTING_STEP = 32;
 /** In a table with more columns that can be large, an update that changes nothing is recorded. */
 const SIZED_COLUMNS_MAX = 32;
 
-/** Ends the epoch. Its lock on the sequence delays the next one until this transaction has ended. */
+/** Ends the epoch. Its lock on the sequence delays the next until this transaction has ended. */
 export const END_EPOCH = "setval('cashe.log_gap', uuid_hash_extended(gen_random_uuid(), 0))";
 
 /**
@@ -43,8 +43,8 @@ const BETWEEN_ROWS = "(';' || chr(92) || ';')";
 /** SQL that writes a row's keys as further arguments. A long value is not read. */
 const keyArguments = (row: string): string => `string_agg(', ' || format(
       CASE WHEN attname <> ALL (large) THEN '${row}.%1$I'
-        ELSE 'CASE WHEN pg_column_size(${row}.%1$I) <= ${STORED_BYTES_MAX} THEN ${row}.%1$I END' END,
-      attname), '' ORDER BY n)`;
+        ELSE 'CASE WHEN pg_column_size(${row}.%1$I) <= ${STORED_BYTES_MAX} THEN ${row}.%1$I END'
+      END, attname), '' ORDER BY n)`;
 
 const OLD_KEYS = `split_part(keys, ${BETWEEN_ROWS}, 1)`;
 const RECENT = "pg_stat_get_xact_tuples_inserted('cashe.log'::regclass)";
@@ -157,7 +157,8 @@ DECLARE
   has_digests boolean := (SELECT NOT relrowsecurity FROM pg_class WHERE oid = target);
   -- The columns whose values can be large. A B-tree limits a value to a third of a page.
   large name[] := ARRAY(SELECT attname FROM pg_attribute
-    WHERE attrelid = target AND attnum > 0 AND NOT attisdropped AND attlen < 0 AND attgenerated <> 'v'
+    WHERE attrelid = target AND attnum > 0 AND NOT attisdropped AND attlen < 0
+      AND attgenerated <> 'v'
       AND NOT (atttypid = 'numeric'::regtype AND atttypmod > 0
         OR atttypid IN ('varchar'::regtype, 'bpchar'::regtype)
           AND atttypmod BETWEEN 0 AND ${STORED_BYTES_MAX / 4})
@@ -180,7 +181,8 @@ BEGIN
     -- Comparing rows reads their large values. So it is done only if all values are small, and no
     -- column has been added since.
     CASE WHEN cardinality(sizes) > ${SIZED_COLUMNS_MAX} THEN 'false' ELSE format(
-      'has_column_privilege(TG_RELID, ''%s''::int2, ''SELECT'') IS NULL%s AND record_image_eq(OLD, NEW)',
+      'has_column_privilege(TG_RELID, ''%s''::int2, ''SELECT'') IS NULL%s'
+        ' AND record_image_eq(OLD, NEW)',
       (SELECT relnatts + 1 FROM pg_class WHERE oid = target),
       ' AND greatest(0, ' || nullif(array_to_string(sizes, ', '), '') || ') <= ${STORED_BYTES_MAX}')
     END,

@@ -81,7 +81,8 @@ BEGIN
   LOOP
     CONTINUE WHEN NOT cashe.has_hidden_rows(reader);
     IF has_function_privilege(reader, ${READ}, 'EXECUTE') OR EXISTS (
-      SELECT FROM cashe.log_triggers WHERE has_any_column_privilege(reader, relid, 'INSERT, UPDATE'))
+      SELECT FROM cashe.log_triggers
+        WHERE has_any_column_privilege(reader, relid, 'INSERT, UPDATE'))
     THEN
       EXECUTE format('REVOKE SELECT ON cashe.log FROM %s CASCADE', reader::regrole);
     END IF;
@@ -104,17 +105,21 @@ BEGIN
     -- The schema would enter the search path of a role with its name.
     WHERE oid >= 16384 AND rolname <> 'cashe' AND tables <> '{}'
       AND has_table_privilege(oid, tables[1], 'SELECT') AND NOT (
-        has_table_privilege(oid, 'cashe.log', 'SELECT') AND has_schema_privilege(oid, 'cashe', 'USAGE'))
+        has_table_privilege(oid, 'cashe.log', 'SELECT')
+          AND has_schema_privilege(oid, 'cashe', 'USAGE'))
   LOOP
-    CONTINUE WHEN EXISTS (SELECT FROM pg_class c WHERE oid = ANY (tables) AND NOT ${canRead('reader')})
+    CONTINUE WHEN EXISTS (SELECT FROM pg_class c WHERE oid = ANY (tables)
+      AND NOT ${canRead('reader')})
       OR cashe.has_hidden_rows(reader);
     EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON %2$s TO %1$s',
       reader::regrole, (SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
-        WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'S') AND relowner = ${OWNER}));
+        WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'S')
+          AND relowner = ${OWNER}));
   END LOOP;
-  -- Writers of format 1 that were running during the migration may have added digests without a key.
+  -- Writers of format 1 that ran during the migration may have added digests without a key.
   IF EXISTS (TABLE cashe.outbox) THEN
-    DELETE FROM cashe.outbox WHERE ctid = ANY (ARRAY(SELECT ctid FROM cashe.outbox FOR UPDATE SKIP LOCKED));
+    DELETE FROM cashe.outbox WHERE ctid = ANY (
+      ARRAY(SELECT ctid FROM cashe.outbox FOR UPDATE SKIP LOCKED));
   END IF;
 END $$;
 

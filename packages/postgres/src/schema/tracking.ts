@@ -78,7 +78,8 @@ DECLARE
 BEGIN
   RETURN (SELECT function FROM cashe.recorders r
     WHERE function = ANY (ARRAY(SELECT tgfoid FROM pg_trigger WHERE tgrelid = target)
-        || ARRAY(SELECT oid FROM pg_proc WHERE proname BETWEEN prefix::name AND (prefix || 'g')::name))
+        || ARRAY(SELECT oid FROM pg_proc
+          WHERE proname BETWEEN prefix::name AND (prefix || 'g')::name))
       AND is_working AND starts_with(name, 'log_') AND NOT EXISTS (
         SELECT FROM pg_depend JOIN pg_trigger t ON classid = t.tableoid AND objid = t.oid
         WHERE refclassid = 'pg_proc'::regclass AND refobjid = function AND tgrelid <> target
@@ -94,7 +95,8 @@ DECLARE
   definition text := 'CREATE OR REPLACE FUNCTION %s() RETURNS trigger '
     -- A printed plan would show the secret.
     '${AS_OWNER} SET debug_print_plan = off AS %L';
-  wanted text := CASE WHEN recorded IS NOT NULL THEN cashe.recorder_source(target, recorded, named) END;
+  wanted text := CASE WHEN recorded IS NOT NULL
+    THEN cashe.recorder_source(target, recorded, named) END;
   recorder regproc := cashe.recorder_of(target);
   owner regrole;
   is_partitioned boolean;
@@ -117,7 +119,8 @@ BEGIN
     IF to_regnamespace(home) IS NULL THEN
       EXECUTE format('CREATE SCHEMA %I', home);
     ELSIF home <> 'cashe' AND NOT EXISTS (
-      SELECT FROM pg_namespace WHERE nspname = home AND nspowner = to_regrole(quote_ident(current_user)))
+      SELECT FROM pg_namespace WHERE nspname = home
+        AND nspowner = to_regrole(quote_ident(current_user)))
     THEN
       RAISE 'the schema "%" belongs to another role', home;
     END IF;
@@ -127,7 +130,9 @@ BEGIN
     PERFORM cashe.revoke_all('FUNCTION', recorder::text || '()', proowner,
       coalesce(proacl, acldefault('f', proowner))) FROM pg_proc WHERE oid = recorder;
     -- Whichever role adds a partition needs this right.
-    IF is_partitioned THEN EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO PUBLIC', recorder); END IF;
+    IF is_partitioned THEN
+      EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO PUBLIC', recorder);
+    END IF;
   END IF;
   IF wanted <> (SELECT prosrc FROM pg_proc WHERE oid = recorder) THEN
     ${LOCK_INSTALLATION};
@@ -153,7 +158,8 @@ BEGIN
   FOR unused IN SELECT function::regprocedure FROM cashe.recorders
     WHERE name ~ '^(log|record)_' AND is_working
       AND function NOT IN (SELECT tgfoid FROM pg_trigger)
-      AND split_part(name, '_', 2) NOT IN (SELECT oid::text FROM pg_class WHERE relkind IN ('r', 'p'))
+      AND split_part(name, '_', 2) NOT IN (SELECT oid::text FROM pg_class
+        WHERE relkind IN ('r', 'p'))
   LOOP
     EXECUTE format('DROP FUNCTION IF EXISTS %s', unused);
   END LOOP;
@@ -206,7 +212,8 @@ BEGIN
   FOREACH one IN ARRAY added LOOP
     CONTINUE WHEN one = ANY (named || removed);
     RAISE '%.% cannot be a key: %', target, quote_ident(one), CASE
-      WHEN EXISTS (SELECT FROM pg_attribute WHERE attrelid = target AND attname = one AND attnum > 0)
+      WHEN EXISTS (SELECT FROM pg_attribute WHERE attrelid = target AND attname = one
+        AND attnum > 0)
       THEN 'it must be a stored integer, uuid, text or varchar, with a deterministic collation'
       ELSE 'the table has no such column' END;
   END LOOP;
@@ -217,7 +224,8 @@ BEGIN
     SELECT FROM cashe.log_triggers WHERE relid = target AND function <> recorder)
   THEN
     -- Running writers record the same columns, so they need not be waited for.
-    IF cashe.recorder_source(target, recorded, named) <> (SELECT prosrc FROM pg_proc WHERE oid = recorder)
+    IF cashe.recorder_source(target, recorded, named)
+      <> (SELECT prosrc FROM pg_proc WHERE oid = recorder)
     THEN
       PERFORM cashe.prepare(target, recorded, named);
     END IF;
@@ -229,7 +237,8 @@ BEGIN
   FOREACH for_rows IN ARRAY ARRAY[true, false] LOOP
     -- The names differ between tables, so that one can be attached to another as a partition.
     FOREACH one IN ARRAY coalesce(
-      (SELECT array_agg(name::text) FROM cashe.log_triggers WHERE relid = target AND is_row = for_rows),
+      (SELECT array_agg(name::text) FROM cashe.log_triggers WHERE relid = target
+        AND is_row = for_rows),
       ARRAY[CASE WHEN for_rows THEN 'cashe_rows_' ELSE 'cashe_truncate_' END || target::oid])
     LOOP
       -- The migration of format 1 expects an array as the argument.

@@ -5,7 +5,8 @@ import type { Client } from 'pg';
 const STEPS = 200;
 
 export const WRITERS_SCHEMA = `
-  CREATE TABLE orders (id serial PRIMARY KEY, code text UNIQUE, note text, amount int CHECK (amount < 90));
+  CREATE TABLE orders (id serial PRIMARY KEY, code text UNIQUE, note text, amount int
+    CHECK (amount < 90));
   CREATE TABLE items (id int GENERATED ALWAYS AS IDENTITY, order_id int
     REFERENCES orders ON DELETE CASCADE DEFERRABLE) PARTITION BY HASH (id);
   CREATE TABLE items_0 PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 0);
@@ -22,12 +23,14 @@ export function writerProgram(random: SeededRandom): string[] {
     const n = random.below(100);
     return random.pick([
       `INSERT INTO orders (code, amount) VALUES ('${n}', ${n}) RETURNING id`,
-      `INSERT INTO orders (code) VALUES ('${n % 5}') ON CONFLICT (code) DO UPDATE SET amount = ${n}`,
+      `INSERT INTO orders (code) VALUES ('${n % 5}')
+        ON CONFLICT (code) DO UPDATE SET amount = ${n}`,
       "INSERT INTO orders (note) VALUES ('é'); INSERT INTO items (order_id) VALUES (lastval())",
       `INSERT INTO orders (amount) SELECT 1 FROM generate_series(1, ${n > 80 ? 600 : 3})`,
       `UPDATE orders SET amount = amount + ${n % 2} WHERE id % 10 = ${n % 10}`,
       `UPDATE orders SET note = repeat(chr(92) || '''', ${n * n}) WHERE id % 100 = ${n}`,
-      `WITH gone AS (DELETE FROM orders WHERE id % 3 = ${n % 3} RETURNING id) SELECT sum(id) FROM gone`,
+      `WITH gone AS (DELETE FROM orders WHERE id % 3 = ${n % 3} RETURNING id) SELECT sum(id)
+        FROM gone`,
       `MERGE INTO orders USING (VALUES (${n})) v (n) ON id = n WHEN MATCHED THEN DELETE`,
       `DO $$ DECLARE n int; BEGIN UPDATE orders SET amount = ${n} WHERE id % 20 = 0;
         GET DIAGNOSTICS n = ROW_COUNT; RAISE NOTICE '% %', n, FOUND;
@@ -57,7 +60,8 @@ export function writerProgram(random: SeededRandom): string[] {
 
 const STATE = `SELECT random(), current_user = session_user AS is_itself,
   (SELECT count(*) FROM orders) AS orders, (SELECT last_value FROM orders_id_seq),
-  (SELECT string_agg(name || setting, ' ' ORDER BY name) FROM pg_settings WHERE source = 'session')`;
+  (SELECT string_agg(name || setting, ' ' ORDER BY name) FROM pg_settings
+    WHERE source = 'session')`;
 
 export async function observe(client: Client, program: readonly string[]): Promise<unknown[]> {
   let notices: unknown[] = [];

@@ -1,4 +1,4 @@
-// The migration from the schema of release 0.10.0, and what that release's pools and migration meet.
+// The migration from release 0.10.0, and what that release's pools and migration then meet.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';

@@ -1,4 +1,4 @@
-// A writer, a migration, a backup or a replica that knows nothing of Cashe behaves as it did before.
+// A writer, a migration, a backup or a replica that knows nothing of Cashe behaves as before.
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
@@ -59,7 +59,8 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     await app.sql(`ALTER TABLE products ADD body text, ADD slug text;
       ${install({ keys: ['products.slug'] })} ALTER TABLE products ADD later text;
       CREATE TABLE pages AS SELECT 1 AS price, ${large} AS body; ${install({ tables: ['pages'] })}
-      UPDATE products SET slug = ${large} WHERE id = 1; UPDATE products SET later = ${large} WHERE id = 2`);
+      UPDATE products SET slug = ${large} WHERE id = 1; UPDATE products SET later = ${large}
+        WHERE id = 2`);
     const [, , { rows }] = await (await app.outsider()).query(`UPDATE products SET price = 0;
       UPDATE pages SET price = 0; SELECT sum(pg_stat_get_xact_blocks_fetched(reltoastrelid))::int
       FROM pg_class WHERE relname IN ('products', 'pages')`);

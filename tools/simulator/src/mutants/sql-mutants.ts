@@ -129,7 +129,7 @@ export const sqlMutants: readonly Mutant[] = [
     ...played,
     name: 'sql-old-value-untagged',
     breaks: 'a trigger tags only the new values of a row',
-    find: "digestOf('OLD')",
-    put: "digestOf('NEW')",
+    find: "keyArguments('OLD')",
+    put: "keyArguments('NEW')",
   },
 ];
