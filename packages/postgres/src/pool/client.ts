@@ -34,7 +34,7 @@ interface Submittable extends Config {
 
 type Callback = (error: Error | null, result?: unknown) => void;
 
-export function trackClient(client: Client, tracking: Tracking, isNew: boolean): void {
+export function trackClient(client: Client, tracking: Tracking, isNew: boolean): Connection {
   const { attribution, classifier, log, initial } = tracking;
   const untracked = client.query.bind(client);
   const send = (...args: unknown[]): unknown => Reflect.apply(untracked, client, args);
@@ -117,6 +117,7 @@ export function trackClient(client: Client, tracking: Tracking, isNew: boolean):
   }
 
   Object.assign(client, { query, emit: emitInOrder });
+  return connection;
 }
 
 /** Like `AsyncResource.bind`, which takes several times as long. */

@@ -70,6 +70,11 @@ export class Connection {
     this.#checkedIn = undefined;
   }
 
+  /** Has a new connection report its server. If it is broken, its first statement reports that. */
+  reportServer(): Promise<unknown> | undefined {
+    return this.#isNew ? this.#check().catch(() => {}) : undefined;
+  }
+
   /** Calls `deliver` when the application may learn the outcome. Statements keep their order. */
   run(statement: Statement, send: Send, deliver: () => void): void {
     const earlier = this.#tail;
@@ -83,7 +88,7 @@ export class Connection {
             deliver();
           }
         });
-      if (statement.loads.length === 0 && this.#unsent === 0 && !this.#isNew) return start(false);
+      if (statement.loads.length === 0 && this.#unsent === 0) return start(false);
       this.#unsent++;
       void this.#prepare(statement, earlier).then((isAnalyzed) => {
         this.#unsent--;
@@ -110,8 +115,6 @@ export class Connection {
   /** Returns whether the statement only reads what its loads now depend on. */
   async #prepare(statement: Statement, earlier: Promise<void>): Promise<boolean> {
     await earlier;
-    // If the connection is broken, the statement itself reports that.
-    if (this.#isNew) await this.#check().catch(() => {});
     if (statement.loads.length === 0) return false;
     const reason = await this.#addDependencies(statement).catch(
       ({ message }) => `its connection could not be checked: ${message}`,

@@ -1,9 +1,10 @@
-import type { Client, Pool } from 'pg';
+import type { Client, Pool, PoolClient } from 'pg';
 import { Classifier } from '../analysis/statements.js';
 import { LogConnection } from '../log/connection.js';
 import { type CasheClient, LogReader, type ReaderSettings } from '../log/reader.js';
 import { Attribution } from './attribution.js';
 import { inCallersContext, type Tracking, trackClient } from './client.js';
+import type { Connection } from './connection.js';
 import { readSession, type Session } from './sessions.js';
 import { watchForStalls } from './stalls.js';
 
@@ -138,7 +139,7 @@ async function start(cashe: CasheClient, pool: Pool, settings: Settings): Promis
 
 async function initialSession(pool: Pool): Promise<Session> {
   const client = await pool.connect();
-  client.on('error', () => {}); // The query rejects too.
+  client.on('error', ignore); // The query rejects too.
   try {
     if (!('connection' in client)) throw new TypeError('trackPool does not support pg-native');
     return await readSession((text) => client.query(text));
@@ -149,10 +150,17 @@ async function initialSession(pool: Pool): Promise<Session> {
 }
 
 function intercept(pool: Pool, tracking: Tracking): void {
-  const known = new WeakSet<Client>();
+  const known = new WeakMap<object, Connection>();
   const track = (client: Client, isNew = true): void => {
-    if (!known.has(client)) trackClient(client, tracking, isNew);
-    known.add(client);
+    if (!known.has(client)) known.set(client, trackClient(client, tracking, isNew));
+  };
+  // This cannot wait for the first statement, which pg sends at once: the application may then
+  // reuse its parameters, or close its cursor.
+  const prepare = (client: PoolClient): Promise<PoolClient> | undefined => {
+    const reported = known.get(client)?.reportServer();
+    if (reported === undefined) return undefined;
+    client.on('error', ignore);
+    return reported.then(() => client.off('error', ignore));
   };
   pool.on('acquire', track);
   // These may be checked out, and in a transaction.
@@ -161,13 +169,22 @@ function intercept(pool: Pool, tracking: Tracking): void {
   watchForStalls(pool, () => tracking.attribution.connectingLoads());
   const [connect, end] = [pool.connect.bind(pool), pool.end.bind(pool)];
   Object.assign(pool, {
-    // The pool would call back in the context of the call that released the client. Its `query`
-    // comes through here too.
-    connect: (callback?: () => void) =>
-      callback ? connect(inCallersContext(callback)) : connect(),
+    // The pool's `query` comes through here too.
+    connect(callback?: (...outcome: unknown[]) => void) {
+      if (!callback) return connect().then((client) => prepare(client) ?? client);
+      // The pool would call back in the context of the call that released the client.
+      const deliver = inCallersContext(callback);
+      return connect((...outcome) => {
+        const prepared = outcome[1] && prepare(outcome[1]);
+        if (prepared === undefined) deliver(...outcome);
+        else void prepared.then(() => process.nextTick(deliver, ...outcome));
+      });
+    },
     end(callback?: (error?: Error) => void) {
       const ended = end().then(() => tracking.log.close());
       return callback ? void ended.then(() => callback(), callback) : ended;
     },
   });
 }
+
+function ignore(): void {}
