@@ -2,6 +2,7 @@
 import { quoted } from '@cashe/codec/api';
 import type { Result } from '../loading/source.js';
 import type { Scopes } from '../near/scopes.js';
+import type { Stamp } from '../options/cached-options.js';
 import type { ChangeLogs, FollowedLog, OwnedStamp } from './change-logs.js';
 
 /** A function's use of change logs. */
@@ -74,7 +75,8 @@ export class LogView {
 
   #judge(owned: OwnedStamp): boolean | Promise<boolean> | undefined {
     for (const [followed, asOf] of this.#asOf) {
-      if (asOf === undefined || !this.#mayUse(followed)) continue;
+      if (asOf === undefined) continue;
+      if (!this.#mayUse(followed) && !this.#isKnownToAll(owned.stamp)) continue;
       const verdict = followed.log.isCurrent(owned.stamp, asOf);
       if (verdict === undefined) continue;
       owned.owner = followed;
@@ -90,6 +92,16 @@ export class LogView {
    */
   #mayUse(followed: FollowedLog): boolean {
     return this.#logs.all.size === 1 || this.#use.logs?.has(followed) === true;
+  }
+
+  /** If so, they all follow one database, such as through a pool for reads and one for writes. */
+  #isKnownToAll(stamp: Stamp): boolean {
+    return [...this.#logs.all].every((followed) => {
+      const asOf = this.#asOf.get(followed);
+      const verdict = asOf === undefined ? undefined : followed.log.isCurrent(stamp, asOf);
+      if (typeof verdict === 'object') verdict.catch(() => false);
+      return verdict !== undefined;
+    });
   }
 
   #judgeWithOtherLogs(owned: OwnedStamp): boolean | Promise<boolean> {

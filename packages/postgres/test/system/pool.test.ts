@@ -25,6 +25,22 @@ beforeEach(async () => {
 });
 afterEach(() => app.close());
 
+describe('the first statement of a new connection', () => {
+  it.each([
+    ['a promise', (use) => b.pool.connect().then(use)],
+    ['a callback', (use) => b.pool.connect((_error, client) => use(client))],
+  ])('is sent at once after %s, so its parameters can be reused', async (_name, connect) => {
+    const { rows } = await new Promise((resolve) => {
+      connect((client) => {
+        const batch = [1, 2];
+        resolve(client.query('SELECT $1::int[] AS batch', [batch]).finally(client.release));
+        batch.length = 0;
+      });
+    });
+    expect(rows).toEqual([{ batch: [1, 2] }]);
+  });
+});
+
 describe('a commit', () => {
   it.each([
     [[UPDATE]],
@@ -303,4 +319,18 @@ it('starts without triggers if it may, and caches once they are there', async ()
   expect(await price.warm(1)).toBe(10);
   await app.sql(UPDATE);
   expect(await price(1)).toBe(11);
+});
+
+describe('a client with two pools of one database', () => {
+  it('gets a result of another process at its first call, until that is outdated', async () => {
+    const second = new Pool({ connectionString: app.url });
+    await trackPool(b.cashe, second, { maxLagMs: NEVER_MS, waitMs: NEVER_MS });
+    await a.price.warm(1);
+    await a.price.warm(2);
+    await app.sql(UPDATE);
+    const priceOf = async (id) => (await second.query(PRICE, [id])).rows[0].price;
+    const answers = [await b.price.isHit(2), await b.cached('price', priceOf)(1)];
+    await second.end();
+    expect(answers).toEqual([true, 11]);
+  });
 });
