@@ -338,3 +338,28 @@ describe.each(['function', 'namespace'])('verify of a %s', (kind) => {
     expect(warnings).toEqual([]);
   });
 });
+
+describe('a program for 0.10.0', () => {
+  it('gets no argument in the catchUp of a source without a change log', async () => {
+    const catchUp = jest.fn(async () => undefined);
+    const source = cashe.addSource({ name: 'shop', maxLagMs: 0, catchUp });
+    const read = cashe.cached('read', () => source.currentLoad().dependOn(['row']));
+    await read();
+    await read();
+    expect(catchUp.mock.calls[0]).toEqual([]);
+  });
+
+  it.each([
+    [254, (at) => `row:${at}`],
+    [150, (at) => `title:(${at},'en')`],
+  ])('can give a function %d tags', async (length, tagOf) => {
+    let runs = 0;
+    const tags = Array.from({ length }, (_, at) => tagOf(at));
+    const list = cashe.cached('list', (_a, _b, _c) => ++runs, { tags, storeInBackground: false });
+    expect([await list(1, 2, 3), await list(1, 2, 3)]).toEqual([1, 1]);
+    await other.invalidateTag(tagOf(7));
+    expect(await list(1, 2, 3)).toBe(2);
+    await list.invalidateAll();
+    expect(await list(1, 2, 3)).toBe(3);
+  });
+});

@@ -114,7 +114,9 @@ export class CachedFunctions {
     }
     const { scopes, time } = this.#caching;
     const catchUp = (nowMs?: number): Promise<unknown> =>
-      this.#context.run(undefined, async () => given.catchUp(nowMs));
+      this.#context.run(undefined, async () =>
+        changeLog ? given.catchUp(nowMs) : given.catchUp(),
+      );
     const provider = { name, maxLagMs, waitMs, catchUp, changeLog };
     // Each change log has a position of its own, so their names may be equal.
     const catchUps = (changeLog ? undefined : this.sources.get(name)) ?? new CatchUps(time, scopes);

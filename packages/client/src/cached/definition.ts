@@ -1,5 +1,5 @@
 /** One cached function: its options, the names of its keys and tags, and its stored form. */
-import { nearRead, sourceIn } from '@cashe/codec/api';
+import { coarsenTags, nearRead, sourceIn, TAGS_MAX } from '@cashe/codec/api';
 import { checkedTags } from '../api/set-entries.js';
 import { exactJsonCodec } from '../codecs/exact-json.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
@@ -23,6 +23,8 @@ import { storedForm, valueIn } from './stored-form.js';
 const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
 /** `explain` has the reasons for this many of a function's latest keys. */
 const REASONS_MAX = 1_024;
+/** The option `tags` leaves this much room for the tags of a call's arguments and data sources. */
+const CALL_TAGS_MAX = 16;
 
 export interface FunctionPorts extends LoadPorts {
   readonly functions: CachedFunctions;
@@ -84,7 +86,7 @@ export class Definition<Args extends unknown[], Value> {
     const { loadTimeoutMs = LOAD_TIMEOUT_MS_DEFAULT, storeInBackground = true } = options;
     this.hasOwnTimeout = options.loadTimeoutMs !== undefined;
     const given = checkedTags([this.allTag, ...(options.tags ?? [])]);
-    const tags = checkedTags([...new Set(given.flatMap(withWiderTags))]);
+    const tags = coarsenTags(given.flatMap(withWiderTags), TAGS_MAX - CALL_TAGS_MAX);
     this.options = { ...options, loadTimeoutMs, storeInBackground, tags };
     const nearOptions = near && checkedOptions(near === true ? {} : near, optionTables.near);
     this.keys = caching.keysWith(`${name}:`, nearOptions || undefined);

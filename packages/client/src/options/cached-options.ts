@@ -1,5 +1,7 @@
 /** The public types of cached functions and of their data sources. */
+
 import type { CachedClass } from '../codecs/exact-json.js';
+import type { Untyped } from '../compat/inference.js';
 import type { CacheStats, LoadedTtl, LoadOptions, NearOptions } from './caching-options.js';
 import type { ValueCodec } from './options.js';
 
@@ -88,9 +90,10 @@ export interface DataSourceOptions {
   readonly waitMs?: number | undefined;
   /**
    * Resolves once all changes that were committed before this call have been invalidated, or with
-   * `changeLog` have been read. It gets the time of the client's monotonic clock.
+   * `changeLog` have been read. Only then does it get a number, the time of the client's monotonic
+   * clock. Otherwise it may have an optional parameter of its own.
    */
-  catchUp(nowMs?: number): Promise<unknown>;
+  catchUp(nowMs?: Untyped): Promise<unknown>;
   /** With it, the source's tags are stored inside results, and the cluster does not know them. */
   readonly changeLog?: ChangeLog | undefined;
 }
