@@ -71,18 +71,32 @@ LANGUAGE plpgsql STABLE AS $$ BEGIN
         AND (relforcerowsecurity OR NOT pg_has_role(role, relowner, 'USAGE'))));
 END $$;
 
--- A role could test its guess of a hidden value with the secret, or by writing the value.
+-- A role could test its guess of a hidden value with the secret, or by writing the value, which it
+-- can also do in a temporary table with a trigger of its own. A group's members count too.
 CREATE OR REPLACE FUNCTION cashe.revoke_log() RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
   reader oid;
+  tables oid[];
+  functions oid[];
+  homes oid[];
 BEGIN
   FOR reader IN SELECT DISTINCT grantee FROM pg_class, aclexplode(relacl)
     WHERE oid = 'cashe.log'::regclass AND grantee NOT IN (0, relowner)
   LOOP
     CONTINUE WHEN NOT cashe.has_hidden_rows(reader);
-    IF has_function_privilege(reader, ${READ}, 'EXECUTE') OR EXISTS (
-      SELECT FROM cashe.log_triggers
-        WHERE has_any_column_privilege(reader, relid, 'INSERT, UPDATE'))
+    tables := ARRAY(SELECT DISTINCT relid FROM cashe.log_triggers);
+    SELECT array_agg(function), array_agg(pronamespace) INTO functions, homes
+    FROM cashe.recorders JOIN pg_proc p ON p.oid = function WHERE starts_with(name, 'log_');
+    IF EXISTS (SELECT FROM pg_roles r WHERE CASE
+      WHEN NOT pg_has_role(r.oid, reader, 'MEMBER') OR pg_has_role(r.oid, ${OWNER}, 'USAGE')
+      THEN false
+      WHEN has_function_privilege(r.oid, ${READ}, 'EXECUTE')
+        OR EXISTS (SELECT FROM unnest(tables) relid
+          WHERE has_any_column_privilege(r.oid, relid, 'INSERT, UPDATE'))
+        OR EXISTS (SELECT FROM unnest(functions, homes) one (function, home)
+          WHERE has_function_privilege(r.oid, function, 'EXECUTE')
+            AND has_schema_privilege(r.oid, home, 'USAGE'))
+      THEN cashe.has_hidden_rows(r.oid) END)
     THEN
       EXECUTE format('REVOKE SELECT ON cashe.log FROM %s CASCADE', reader::regrole);
     END IF;
@@ -93,6 +107,7 @@ CREATE OR REPLACE FUNCTION cashe.secure() RETURNS void ${AS_OWNER} SET jit = off
 DECLARE
   tables oid[] := ARRAY(SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
     WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|(cashe|information_schema)$)');
+  parents oid[] := ARRAY(SELECT DISTINCT roleid FROM pg_auth_members);
   reader oid;
 BEGIN
   -- A restore without privileges makes functions public.
@@ -101,13 +116,16 @@ BEGIN
     AND proacl IS NULL AND proowner = ${OWNER};
   PERFORM cashe.revoke_log();
   -- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours.
-  FOR reader IN SELECT oid FROM pg_roles
+  FOR reader IN SELECT oid FROM pg_roles r
     -- The schema would enter the search path of a role with its name.
     WHERE oid >= 16384 AND rolname <> 'cashe' AND tables <> '{}'
-      AND has_table_privilege(oid, tables[1], 'SELECT') AND NOT (
-        has_table_privilege(oid, 'cashe.log', 'SELECT')
-          AND has_schema_privilege(oid, 'cashe', 'USAGE'))
+      AND has_table_privilege(oid, tables[1], 'SELECT')
+    -- Groups come first. A member's own grant would outlast its membership, and fail DROP ROLE.
+    ORDER BY (SELECT count(*) FROM unnest(parents) parent
+      WHERE parent <> r.oid AND pg_has_role(r.oid, parent, 'USAGE'))
   LOOP
+    CONTINUE WHEN has_table_privilege(reader, 'cashe.log', 'SELECT')
+      AND has_schema_privilege(reader, 'cashe', 'USAGE');
     CONTINUE WHEN EXISTS (SELECT FROM pg_class c WHERE oid = ANY (tables)
       AND NOT ${canRead('reader')})
       OR cashe.has_hidden_rows(reader);

@@ -112,8 +112,9 @@ BEGIN
   IF recorder IS NULL THEN
     -- pg_restore --clean drops each schema and function of its dump, and fails if the trigger of a
     -- later table needs one. So a schema never gains a function after its first transaction.
-    home := CASE WHEN NOT has_database_privilege(current_database(), 'CREATE')
-        OR (SELECT xmin FROM pg_type WHERE oid = 'cashe.log'::regtype) = pg_current_xact_id()::xid
+    -- A partitioned table's function is public, so it avoids the schema that backups can use.
+    home := CASE WHEN NOT has_database_privilege(current_database(), 'CREATE') OR NOT is_partitioned
+        AND (SELECT xmin FROM pg_type WHERE oid = 'cashe.log'::regtype) = pg_current_xact_id()::xid
       THEN 'cashe' ELSE 'cashe_' || left(encode(sha256(
         timestamptz_send(now()) || xid8send(pg_current_xact_id())), 'hex'), 12) END;
     IF to_regnamespace(home) IS NULL THEN

@@ -147,6 +147,34 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     ]);
   });
 
+  it('a role that only reads cannot test a guess with a trigger of its own', async () => {
+    await app.sql(`CREATE TABLE events (id int PRIMARY KEY) PARTITION BY LIST (id);
+      GRANT SELECT ON products, events TO backup; ${install()}
+      REVOKE SELECT ON products FROM backup; ${install()}`);
+    await run('pg_dump', '-T', 'products', urlFor('backup'));
+    const [{ name }] = await app.sql(
+      "SELECT tgfoid::regproc AS name FROM pg_trigger WHERE tgrelid = 'events'::regclass",
+    );
+    const guess = `CREATE TEMPORARY TABLE guesses (id int);
+      CREATE TRIGGER guess AFTER INSERT ON guesses FOR EACH ROW EXECUTE FUNCTION ${name}()`;
+    await expect(app.sql(guess, urlFor('backup'))).rejects.toThrow('denied');
+    await app.sql(`GRANT USAGE ON SCHEMA ${name.split('.')[0]} TO backup; ${install()}`);
+    await expect(app.sql('TABLE cashe.log', urlFor('backup'))).rejects.toThrow('denied');
+  });
+
+  it('members read the log only through their group, which loses it if one could guess', async () => {
+    await server.query(`CREATE ROLE early LOGIN; CREATE ROLE readers ROLE early;
+      CREATE ROLE late IN ROLE readers`);
+    await app.sql(`GRANT SELECT ON products TO readers; ${install()}`);
+    await run('pg_dump', urlFor('early'));
+    await server.query('DROP ROLE late; REVOKE readers FROM early');
+    await expect(app.sql('TABLE cashe.log', urlFor('early'))).rejects.toThrow('denied');
+    await server.query('GRANT readers TO early');
+    await app.sql(`GRANT INSERT ON products TO early;
+      CREATE TABLE hidden (id int PRIMARY KEY); ${install()}`);
+    await expect(app.sql('TABLE cashe.log', urlFor('early'))).rejects.toThrow('denied');
+  });
+
   it('default privileges open nothing', async () => {
     await app.sql(`ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO backup;
       ALTER DEFAULT PRIVILEGES GRANT ALL ON SEQUENCES TO backup; ${install()}`);
