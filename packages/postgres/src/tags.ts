@@ -6,7 +6,7 @@
  *     pg:ID:TABLE:COLUMN:HASH     the rows in which the column has, or had, one value
  *     pg:ID:TABLE:<cashe-any>     any row of the table
  */
-import { createHash, createHmac } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { digestOf } from './schema/digest.js';
 
@@ -28,8 +28,6 @@ const ANY = '<cashe-any>';
 const RECENT_TAGS_MAX = 10_000;
 const RECENT_VALUE_CHARACTERS_MAX = 64;
 const NAME_CHARACTERS_MAX = 80;
-/** A collision only invalidates too much. */
-const HASH_BYTES = 9;
 
 /**
  * Returns what PostgreSQL prints for a column that equals this parameter or literal, or undefined
@@ -70,8 +68,7 @@ export class Tags {
     const key = `${table}\0${column}\0${value}`;
     const known = this.#recent.get(key);
     if (known !== undefined) return known;
-    const hash = this.hashOf(table, column, digestOf(value, this.#secret));
-    const tag = `${this.familyOf(table)}${escaped(column)}:${hash}`;
+    const tag = this.familyOf(table) + rowsKey(column, digestOf(value, this.#secret));
     if (value.length <= RECENT_VALUE_CHARACTERS_MAX) this.#recent.set(key, tag);
     return tag;
   }
@@ -79,12 +76,6 @@ export class Tags {
   /** The start of all tags of the table. */
   familyOf(table: string): string {
     return `${this.#prefix}${escaped(table)}:`;
-  }
-
-  /** It is keyed, so that someone who can read tags cannot test guesses of a value. */
-  hashOf(table: string, column: string, valueDigest: string): string {
-    const hash = createHmac('sha256', this.#secret).update(`${table}\0${column}\0${valueDigest}`);
-    return hash.digest().toString('base64url', 0, HASH_BYTES);
   }
 
   /** The SDK replaces too many tags with wildcards, which count as any row of their table. */
@@ -95,8 +86,9 @@ export class Tags {
   }
 }
 
-export function hashIn(tag: string): string {
-  return tag.slice(tag.lastIndexOf(':') + 1);
+/** The end of a tag, after its family. The digest is keyed, so a tag does not reveal its value. */
+export function rowsKey(column: string, valueDigest: string): string {
+  return `${escaped(column)}:${valueDigest}`;
 }
 
 function escaped(name: string): string {

@@ -22,7 +22,8 @@ afterEach(async () => {
 });
 
 describe('a name that is defined again with the same text', () => {
-  const define = (select) => cashe.cached('invoice', (id) => select(id));
+  const define = (select, verify = 1e-12) =>
+    cashe.cached('invoice', (id) => select(id), { verify });
   async function call(...functions) {
     for (const one of functions) {
       await one(1);
@@ -61,11 +62,16 @@ describe('a name that is defined again with the same text', () => {
     expect(warnings).toEqual([]);
   });
 
-  it('costs a limited number of runs if each request defines it', async () => {
+  it.each([
+    [16, 1e-12],
+    [0, 0],
+  ])('costs %i runs if each request defines it, with verify at %d', async (runs, verify) => {
     const select = jest.fn((id) => id);
-    for (let id = 0; id < 30; id++) for (const _ of ['miss', 'hit']) await define(select)(id);
+    for (let id = 0; id < 30; id++) {
+      for (const _ of ['miss', 'hit']) await define(select, verify)(id);
+    }
     await cluster.advance(0);
-    expect(select).toHaveBeenCalledTimes(30 + 16);
+    expect(select).toHaveBeenCalledTimes(30 + runs);
   });
 });
 

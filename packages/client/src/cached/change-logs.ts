@@ -51,9 +51,8 @@ export class ChangeLogs {
     return stamps;
   }
 
-  remember(result: Result, stamps: readonly OwnedStamp[]): Result {
+  remember(result: Result, stamps: readonly OwnedStamp[]): void {
     if (stamps.length > 0) this.#stamps.set(result.bytes ?? result.unencoded!, stamps);
-    return result;
   }
 }
 

@@ -166,6 +166,7 @@ export class Definition<Args extends unknown[], Value> {
       key,
       optionTables.get,
     );
+    await this.#caching.loads.pacer.flush();
     const found = await ops.read(key, nearRead, policy);
     const result = usable(found, 0, Number.POSITIVE_INFINITY);
     const stamps = result === undefined ? [] : functions.logs.stampsOf(result);

@@ -118,6 +118,11 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     return this.#view;
   }
 
+  /** Such results are replaced after every change of their rows, so there are many stores. */
+  get mayHoldStore(): boolean {
+    return this.#definition.stampTags.length > 0 && !this.options.lock;
+  }
+
   get obstacle(): Dependencies['obstacle'] {
     return this.#run?.obstacle;
   }
@@ -195,6 +200,10 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       functions.warn(this.#definition.name, reason);
       throw new Bypass(reason);
     });
+  }
+
+  isOutdated(result: Result): boolean {
+    return this.#view?.isOutdatedNow(result) === true;
   }
 
   isCurrent(result: Result): boolean | Promise<boolean> {
@@ -296,7 +305,8 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       );
       this.runMs = time.nowMs() - beganMs;
       definition.payoff.ran(this.runMs);
-      if (group !== NO_GROUP) definition.namesakes.noteRun(key, definition);
+      // Only `verify` permits runs that no call has asked for.
+      if (group !== NO_GROUP && this.options.verify) definition.namesakes.noteRun(key, definition);
       const result = this.#resultOf(run, value);
       return () => result;
     } catch (error) {
@@ -335,31 +345,29 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       this.#caching.functions.warnOfStalePeriod(definition.name, inner.name);
     }
     const tags = run.tags(this.tagsOf());
-    const result = { ...lifetime, ...(run.obstacle && { ttlMs: 0 }), tags, group: run.group };
+    const ttlMs = run.obstacle ? 0 : lifetime.ttlMs;
     const noTtl = 'its TTL is 0, or an inner result is no longer fresh';
-    definition.noteReason(key, run.obstacle?.reason ?? (result.ttlMs === 0 ? noTtl : undefined));
-    const { logs } = this.#caching.functions;
-    const encoded = logs.remember({ ...result, ...this.#encoded(value, result, stamps) }, stamps);
+    definition.noteReason(key, run.obstacle?.reason ?? (ttlMs === 0 ? noTtl : undefined));
+    const bytes = this.#encoded(value, ttlMs ?? 0, stamps);
+    const unencoded = bytes === undefined ? { value } : undefined;
+    const result = { bytes, unencoded, ttlMs, graceMs: lifetime.graceMs, tags, group: run.group };
+    this.#caching.functions.logs.remember(result, stamps);
     // Its store would only make that of the next load fail. A lock's waiters can still use it.
-    const isFutile = !options.lock && run.logs?.view.isOutdatedNow(encoded);
-    return isFutile ? { ...encoded, ttlMs: 0 } : encoded;
+    if (!options.lock && this.isOutdated(result)) result.ttlMs = 0;
+    return result;
   }
 
-  #encoded(
-    value: Value,
-    { ttlMs }: Pick<Result, 'ttlMs'>,
-    owned: readonly OwnedStamp[],
-  ): Pick<Result, 'bytes' | 'unencoded'> {
+  #encoded(value: Value, ttlMs: number, owned: readonly OwnedStamp[]): Uint8Array | undefined {
     const { key } = this.#identity;
+    // `verify` compares even a result that nobody else may get.
+    if (this.sharing === 'none' && this.#run?.group !== NO_GROUP) return undefined;
     try {
       const stamps = owned.map(({ stamp }) => stamp);
-      // `verify` compares even a result that nobody else may get.
-      if (this.sharing !== 'none' || this.#run?.group === NO_GROUP)
-        return { bytes: this.#definition.encode(key, value, ttlMs ?? 0, stamps) };
+      return this.#definition.encode(key, value, ttlMs, stamps);
     } catch (error) {
       this.#definition.notEncoded(key, messageOf(error));
+      return undefined;
     }
-    return { bytes: undefined, unencoded: { value } };
   }
 
   storeFailed(error: unknown): void {
@@ -367,7 +375,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   }
 
   compareWithNamesakes(result: Result): void {
-    if (this.#run !== undefined) return;
+    if (this.#run !== undefined || !this.options.verify) return;
     const [caching, own, identity] = [this.#caching, this.#definition, this.#identity];
     const verificationOf = (definition: object): Verification =>
       new Invocation(caching, definition as typeof own, identity, undefined).verification();

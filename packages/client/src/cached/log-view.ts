@@ -6,7 +6,7 @@ import type { Stamp } from '../options/cached-options.js';
 import type { ChangeLogs, FollowedLog, OwnedStamp } from './change-logs.js';
 
 /** A function's use of change logs. */
-export interface LogUse {
+interface LogUse {
   /** Those that its results were seen to depend on. Undefined until it has had a result. */
   logs: Set<FollowedLog> | undefined;
   readonly maxStaleMs: number | undefined;

@@ -79,8 +79,7 @@ export class KeyReader {
     if (this.#near === undefined || this.#maxStaleMs !== undefined) return undefined;
     const { scopes } = this.#caching;
     const sinceMs = scopes.sinceMs(undefined);
-    if (scopes.isInside) this.#near.syncAll(sinceMs);
-    else this.#near.syncFor(key, sinceMs);
+    this.#near.syncAhead(sinceMs, scopes.isInside ? undefined : key);
     return sinceMs;
   }
 
@@ -95,6 +94,10 @@ export class KeyReader {
   fetch(key: string, query: CacheRead, policy: CallPolicy, signal?: AbortSignal): Promise<Lookup> {
     const read = (): Promise<Lookup> => this.#caching.ops.read(key, query, policy, signal);
     return this.#near?.fetch(key, read) ?? read();
+  }
+
+  keepUnstoredThrough<T>(key: string, submit: () => T): T {
+    return this.#near!.keepUnstoredThrough(key, submit);
   }
 
   keepUnstored(key: string, { bytes, ttlMs }: Result, unstored: Unstored): void {

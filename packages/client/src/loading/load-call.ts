@@ -17,6 +17,8 @@ import type { LoadPorts } from './ports.js';
 import { type Found, graceMsOf, type Read, type Result, type Source, usable } from './source.js';
 import { UnstoredResult } from './unstored-result.js';
 
+const NOT_STORED: SetResult = { applied: false, revision: 0 };
+
 /** The client, namespace or cached function that the call belongs to. */
 interface Keys {
   readonly prefix: string;
@@ -86,7 +88,7 @@ export class LoadCall<T> implements Reading {
   async replaceIfOutdated(key: string, found: Found): Promise<Found> {
     if (await this.isCurrent(found)) return found;
     this.#hasRejected = true;
-    if (found!.token !== undefined) return { ...found!, isOutdated: true };
+    if (found!.token !== undefined) return outdated(found!);
     return this.#read(key, this.policy).catch((error: unknown) => {
       if (this.failsOpenOn(error)) return undefined;
       throw error;
@@ -141,7 +143,7 @@ export class LoadCall<T> implements Reading {
       if (this.decoded(key, result).status === 'fulfilled') return found;
     } else {
       this.#hasRejected = true;
-      if (found.token !== undefined) return { ...found, isOutdated: true };
+      if (found.token !== undefined) return outdated(found);
       // A node of 0.10.0 may give no token even so.
       if (!hasAskedForToken) return this.#read(key, policy, mayRemove);
     }
@@ -166,18 +168,22 @@ export class LoadCall<T> implements Reading {
       timeoutMs: this.#requestMs,
     };
     const graceMs = found.coversLateTags && this.graceMs > 0 ? result.graceMs : undefined;
-    const stored = loads.quietly(() =>
-      ops.store(key, result.bytes!, options, found.token, graceMs),
-    );
-    if (!reader.isNear || found.token === undefined) return stored;
+    const submit = (): Promise<SetResult> =>
+      loads.quietly(() => ops.store(key, result.bytes!, options, found.token, graceMs));
+    if (!reader.isNear || found.token === undefined) return submit();
+    const mayHold = currentMs !== undefined && this.source.mayHoldStore;
+    const turn = mayHold ? loads.pacer.turn() : undefined;
+    // An outdated result would only make the store of the key's next load fail.
+    const submitHeld = (): SetResult | Promise<SetResult> =>
+      this.source.isOutdated?.(result) ? NOT_STORED : reader.keepUnstoredThrough(key, submit);
+    const stored = turn?.then(submitHeld) ?? submit();
     if (currentMs !== undefined) {
       const miss = { key, found, result: { ...result, tags: options.tags } };
-      reader.keepUnstored(
-        key,
-        result,
-        new UnstoredResult(this.#caching, this, miss, currentMs, stored),
-      );
+      const unstored = new UnstoredResult(this.#caching, this, miss, currentMs, stored);
+      reader.keepUnstored(key, result, unstored);
     }
+    if (turn !== undefined) await turn;
+    if (turn !== undefined && this.source.isOutdated?.(result)) return stored;
     // Only a read returns the value's position. If it fails, the next call reads again.
     await Promise.allSettled([stored, reader.fetch(key, nearRead, this.#requestPolicy)]);
     return stored;
@@ -221,4 +227,9 @@ export class LoadCall<T> implements Reading {
         .then((own) => onRefreshError(error, own))
         .catch(warn);
   }
+}
+
+/** A spread that adds a field is slow on Node.js 20. */
+function outdated(found: Read): Read {
+  return { isOutdated: true, ...found };
 }

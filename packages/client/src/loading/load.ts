@@ -69,7 +69,7 @@ export class Load {
   #lock: LoadLock | undefined;
   /** The query may have read an outdated value from memory, which no token shows. */
   #isInDoubt = false;
-  /** When the query began, on the clock of near reads, if its result is served until it is stored. */
+  /** When the query began, on the clock of near reads, if its result is served before its store. */
   #servedFromMs: number | undefined;
   /** Whether its stores are in the background. */
   #isBehind = false;
@@ -365,7 +365,7 @@ export class Load {
     return (await this.#owner.confirm(key, found, result)) ? [...ends, { tick, result }] : ends;
   }
 
-  /** Whether calls wait that began during the query, and whose reads have not confirmed its tags. */
+  /** Whether calls wait that began during the query, and have not confirmed its tags. */
   #needsConfirmation(key: string, result: Result): boolean {
     const hasLaterCalls = this.#waitersFor(key).some(({ call }) => call.tick > this.#began.tick);
     return hasLaterCalls && !this.#isInDoubt && !this.#outcomeOf(key, result).servesJoined;

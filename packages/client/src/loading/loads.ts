@@ -5,6 +5,7 @@ import type { LockClient } from '../recipes/lock.js';
 import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import type { WriteScope } from '../recipes/own-writes.js';
 import { RefreshBackoff } from './refresh-backoff.js';
+import { StorePacer } from './store-pacer.js';
 import { OwnTags } from './without-tokens.js';
 
 /** With more loads of a key, the oldest is forgotten, and its result is not stored. */
@@ -30,6 +31,7 @@ export class Loads<
   readonly scopes: Scopes;
   readonly backoff: RefreshBackoff = new RefreshBackoff();
   readonly ownTags: OwnTags = new OwnTags();
+  readonly pacer: StorePacer;
   readonly #byKey = new Map<string, KeyLoads<Load, Waiter>>();
   readonly #background = new Set<Promise<unknown>>();
   #backgroundBytes = 0;
@@ -38,6 +40,7 @@ export class Loads<
 
   constructor(locks: LockClient, waitQueues: LockWaitQueues, scopes: Scopes) {
     this.time = waitQueues.time;
+    this.pacer = new StorePacer(this.time);
     this.locks = locks;
     this.waitQueues = waitQueues;
     this.scopes = scopes;
@@ -140,6 +143,7 @@ export class Loads<
   /** Waits for the work in the background. Returns undefined if there is none. */
   finish(timeoutMs: number): Promise<void> | undefined {
     if (this.#background.size === 0) return undefined;
+    void this.pacer.flush();
     const all = Promise.all(this.#background);
     return sleep(this.time, timeoutMs, undefined, (end) => void all.then(end));
   }

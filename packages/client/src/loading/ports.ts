@@ -6,6 +6,7 @@ import type { Time } from '../platform/time.js';
 import type { CacheOps } from '../recipes/cache-ops.js';
 import type { LockClient } from '../recipes/lock.js';
 import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
+import type { StorePacer } from './store-pacer.js';
 
 export interface LoadPorts {
   readonly calls: Calls;
@@ -18,6 +19,7 @@ export interface LoadPorts {
     readonly locks: LockClient;
     readonly waitQueues: LockWaitQueues;
     readonly ownTags: { hasAnySince(tick: number): boolean };
+    readonly pacer: StorePacer;
     tick(): number;
     quietly<T>(submit: () => T): T;
     inBackground(work: Promise<unknown>, bytes: number): boolean;

@@ -46,6 +46,10 @@ export interface Source<T> {
   decode(key: string, result: Result): T;
   /** Sees each response before it is used, and can end the call by throwing. */
   check?(found: Found): void;
+  /** Whether the store of a result that the process serves meanwhile may wait for others. */
+  readonly mayHoldStore?: boolean;
+  /** Whether the source has learned of a change that a result lacks. */
+  isOutdated?(result: Result): boolean;
   /** Whether the call may use a value that it has not loaded itself. It never rejects. */
   isCurrent?(result: Result): boolean | Promise<boolean>;
   storeFailed?(error: unknown): void;

@@ -1,4 +1,5 @@
 /** A near cache's position in the changes of one shard, and the syncs that advance it. */
+import { setImmediate } from 'node:timers/promises';
 import {
   hashTag,
   NEAR_USED_KEYS_MAX,
@@ -70,11 +71,14 @@ export class NearShard {
     return this.#inFlight.values().next().value?.sentMs;
   }
 
-  /** Resolves when a sync that was sent at or after `sinceMs` has succeeded or failed. */
-  sync(sinceMs: number): Promise<void> {
+  /**
+   * Resolves when a sync that was sent at or after `sinceMs` has succeeded or failed. A gathered
+   * sync is sent like the read of a change log: after the last one, at the end of a loop turn.
+   */
+  sync(sinceMs: number, isGathered = false): Promise<void> {
     for (const { done, sentMs } of this.#inFlight) if (sentMs >= sinceMs) return done;
     // Even the wait for a resolved promise lets the reads of one callback share the sync.
-    this.#next ??= this.#vacancy().then(() => {
+    this.#next ??= this.#turn(isGathered).then(() => {
       this.#next = undefined;
       const sentMs = this.#ports.nowMs();
       const done: Promise<void> = this.#catchUp(sentMs).then(() => {
@@ -87,8 +91,12 @@ export class NearShard {
     return this.#next;
   }
 
-  #vacancy(): Promise<void> {
-    if (this.#inFlight.size < SYNCS_MAX) return Promise.resolve();
+  #turn(isGathered: boolean): Promise<void> {
+    return isGathered ? this.#vacancy(1).then(() => setImmediate()) : this.#vacancy(SYNCS_MAX);
+  }
+
+  #vacancy(inFlightMax: number): Promise<void> {
+    if (this.#inFlight.size < inFlightMax) return Promise.resolve();
     return Promise.race(Array.from(this.#inFlight, ({ done }) => done));
   }
 

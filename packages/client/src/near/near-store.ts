@@ -161,7 +161,7 @@ export class NearStore<V> {
   }
 
   /**
-   * Returns a function that confirms a key's entry, if that is not known to be current at `sinceMs`.
+   * Returns a function that confirms a key's entry, unless it is known to be current at `sinceMs`.
    * Its promise also resolves if the request fails, at the deadline, and on an abort.
    */
   confirmer(sinceMs: number, limits: WaitLimits): (key: string) => Promise<void> | undefined {
@@ -192,10 +192,13 @@ export class NearStore<V> {
     });
   }
 
-  /** Starts a sync of the key's shard, if its entry is not confirmed as of `sinceMs`. */
-  syncFor(key: string, sinceMs: number): void {
-    const { readMs = 0, shard } = this.#entries.get(key) ?? {};
-    if (shard && Math.max(readMs, shard.confirmedMs) < sinceMs) void shard.sync(sinceMs);
+  /** Starts a sync of the key's shard, or else of all, for a call that waits for a change log. */
+  syncAhead(sinceMs: number, key: string | undefined): void {
+    const entry = key === undefined ? undefined : this.#entries.get(key);
+    if (entry !== undefined && entry.readMs >= sinceMs) return;
+    for (const shard of key === undefined ? this.#shards.values() : [entry?.shard]) {
+      if (shard !== undefined && shard.confirmedMs < sinceMs) void shard.sync(sinceMs, true);
+    }
   }
 
   /** Starts a sync of each shard that is not confirmed as of `sinceMs`. */
@@ -288,9 +291,18 @@ export class NearStore<V> {
     });
   }
 
-  /** Call it after submitting the store, which drops the key's entry and its reads in flight. */
+  /** Submits a store that was held, which would otherwise drop the value that it stores. */
+  keepUnstoredThrough<T>(key: string, submit: () => T): T {
+    const entry = this.#entries.get(key);
+    const submitted = submit();
+    if (entry?.unstored !== undefined) this.#entries.add(entry);
+    return submitted;
+  }
+
+  /** Call it after submitting the store, or with `keepUnstoredThrough`. */
   keepUnstored(key: string, value: V, ttlMs: number | undefined, unstored: Unstored): void {
     if (this.#isClosed) return;
+    this.written('key', key);
     const { currentMs, graceMs, tags } = unstored;
     this.#add({
       key,

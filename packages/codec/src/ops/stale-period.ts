@@ -13,8 +13,8 @@ export function withStalePeriod(tags: readonly string[], periodMs: number): read
 }
 
 /**
- * For a write that keeps a TTL, and so cannot know whether that includes a stale period. The mark is
- * a leading zero, with which 0.10.0 still reads the period.
+ * For a write that keeps a TTL, and so cannot know whether that includes a stale period. The mark
+ * is a leading zero, with which 0.10.0 still reads the period.
  */
 export function withAssumedStalePeriod(
   tags: readonly string[],

@@ -3,10 +3,10 @@
  * forgotten or not yet read counts as changed. See docs/internals/postgres.md#what-a-process-knows.
  */
 import { DIGEST_CHARACTERS } from '../schema/digest.js';
-import { hashIn, type Tags } from '../tags.js';
+import { rowsKey, type Tags } from '../tags.js';
 import { type Commits, type Snapshot, sees, union } from './snapshot.js';
 
-/** Takes about 15 MB, and is about as much as the log itself keeps. */
+/** Takes about 20 MB, and is about as much as the log itself keeps. */
 const TAGS_MAX = 100_000;
 /** If a process falls behind more often, it gives up on reading its oldest gap. */
 const LAGS_MAX = 8;
@@ -32,9 +32,8 @@ export interface Gap {
   unread: Commits | undefined;
 }
 
-export interface Table {
+interface Table {
   readonly relid: number;
-  readonly name: string;
   isFollowed: boolean;
   /** The last change of any kind, and the last one that names no rows. */
   any: Commits | undefined;
@@ -42,10 +41,15 @@ export interface Table {
   forgotten: Commits | undefined;
 }
 
-/** What a result has read of a table: the rows with these hashes, or else all rows. */
+/** What a result has read: the rows with these `RELID:COLUMN:DIGEST`, or else all rows. */
 export interface Use {
   readonly table: Table;
   hashes: string[] | undefined;
+}
+
+interface RowChange {
+  readonly table: Table;
+  readonly commits: Commits;
 }
 
 export class Changes {
@@ -57,8 +61,9 @@ export class Changes {
   readonly #tagsMax: number;
   readonly #byRelid = new Map<number, Table>();
   readonly #byFamily = new Map<string, Table[]>();
-  /** Least recently changed first. */
-  readonly #rows = new Map<string, { readonly table: Table; readonly commits: Commits }>();
+  /** By hash. When the recent half is full, the older one is forgotten. */
+  #recent = new Map<string, RowChange>();
+  #older = new Map<string, RowChange>();
   #gaps: Gap[] = [];
   /** The past of newly followed tables, until its first page is requested. */
   #history: Gap | undefined;
@@ -74,7 +79,7 @@ export class Changes {
     this.#tagsMax = tagsMax;
     for (const [relid, name] of tables) {
       const unchanged = { any: undefined, bulk: undefined, forgotten: undefined };
-      const table = { relid, name, isFollowed: false, ...unchanged };
+      const table = { relid, isFollowed: false, ...unchanged };
       const family = tags.familyOf(name);
       this.#byRelid.set(relid, table);
       // Names with dots can be ambiguous.
@@ -94,7 +99,7 @@ export class Changes {
         const use = uses.get(table) ?? { table, hashes: [] };
         uses.set(table, use);
         if (rows === 'any') use.hashes = undefined;
-        else if (rows === 'some') use.hashes?.push(hashIn(tag));
+        else if (rows === 'some') use.hashes?.push(table.relid + tag.slice(family.length - 1));
       }
     }
     for (const table of uses.keys()) if (!table.isFollowed) this.#follow(table);
@@ -122,7 +127,7 @@ export class Changes {
       if (sees(snapshot, table.any)) return false;
       if (hashes === undefined || !sees(snapshot, table.bulk)) return true;
       if (!sees(snapshot, table.forgotten)) return true;
-      return hashes.some((hash) => !sees(snapshot, this.#rows.get(hash)?.commits));
+      return hashes.some((hash) => !sees(snapshot, this.#commitsOf(hash)));
     });
   }
 
@@ -180,20 +185,19 @@ export class Changes {
       if (!digests?.length) table.bulk = merge(table.bulk, commits);
       for (const digest of digests ?? []) {
         const column = digest.slice(DIGEST_CHARACTERS);
-        const hash = this.#tags.hashOf(table.name, column, digest.slice(0, DIGEST_CHARACTERS));
-        const known = this.#rows.get(hash);
-        this.#rows.delete(hash);
-        this.#rows.set(hash, { table, commits: merge(known?.commits, commits) });
+        const hash = `${relid}:${rowsKey(column, digest.slice(0, DIGEST_CHARACTERS))}`;
+        this.#recent.set(hash, { table, commits: merge(this.#commitsOf(hash), commits) });
       }
     }
-    if (this.#rows.size > this.#tagsMax) this.#forgetOldest();
+    if (this.#recent.size < this.#tagsMax / 2) return;
+    for (const { table, commits } of this.#older.values()) {
+      table.forgotten = union(table.forgotten, commits);
+    }
+    this.#older = this.#recent;
+    this.#recent = new Map();
   }
 
-  #forgetOldest(): void {
-    for (const [hash, { table, commits }] of this.#rows) {
-      if (this.#rows.size <= 0.9 * this.#tagsMax) return;
-      table.forgotten = union(table.forgotten, commits);
-      this.#rows.delete(hash);
-    }
+  #commitsOf(hash: string): Commits | undefined {
+    return (this.#recent.get(hash) ?? this.#older.get(hash))?.commits;
   }
 }

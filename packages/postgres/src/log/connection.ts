@@ -6,10 +6,12 @@ import { type Description, describeSql } from './description.js';
 import { parseSnapshot } from './snapshot.js';
 
 const TIMEOUT_MS = 30_000;
+/** A call gives up an earlier query that has taken this long. */
+const HUNG_MS = 8_000;
 /** A longer list would cost more to send with each read than the rows that it saves. */
 const LISTED_TABLES_MAX = 500;
 
-export interface Request {
+interface Request {
   readonly since: string;
   readonly before?: number | undefined;
   readonly relids: readonly number[];
@@ -35,7 +37,7 @@ export class Unusable extends Error {
 export class LogConnection {
   readonly #pool: Pool;
   #client: PoolClient | undefined;
-  #isBusy = false;
+  #sentMs: number | undefined;
   #mustReconnect = false;
   /** A serializable read could make writers fail. Other levels need no further statement. */
   #isSerializable = true;
@@ -100,7 +102,11 @@ export class LogConnection {
   /** Fails the query in flight, whose server may never answer. */
   reconnect(): void {
     this.#mustReconnect = true;
-    if (this.#isBusy) void (this.#client as Partial<pg.Client> | undefined)?.end?.();
+    if (this.#sentMs !== undefined) void (this.#client as Partial<pg.Client> | undefined)?.end?.();
+  }
+
+  reconnectIfHung(): void {
+    if (performance.now() - (this.#sentMs ?? Number.POSITIVE_INFINITY) > HUNG_MS) this.reconnect();
   }
 
   close(): Promise<void> {
@@ -118,7 +124,7 @@ export class LogConnection {
     }
     let isBroken = false;
     this.#client = client;
-    this.#isBusy = true;
+    this.#sentMs = performance.now();
     try {
       const results = await client.query<[string | null]>({ text, rowMode: 'array', types });
       return [results].flat().at(-1)?.rows[0]?.[0] ?? null;
@@ -127,7 +133,7 @@ export class LogConnection {
       isBroken = !/^(P0|3F|42|0A)/.test(String((error as { code?: string }).code));
       throw explained(error as Error);
     } finally {
-      this.#isBusy = false;
+      this.#sentMs = undefined;
       client.release(isBroken);
     }
   }

@@ -141,6 +141,7 @@ export class LogReader implements ChangeLog {
   }
 
   #catchUp(nowMs: number): Promise<void> {
+    this.#connection.reconnectIfHung();
     if (nowMs - this.#checkedMs >= this.#settings.maxLagMs) {
       this.#checkedMs = nowMs;
       this.#mustCheckSchema = true;

@@ -1,7 +1,7 @@
 /** What a statement may change, if it is not known to be a plain read. */
 import type { StatementKind } from '../analysis/statements.js';
 
-export interface Effects {
+interface Effects {
   /** What its transaction's commit may change. */
   readonly data: 'rows' | 'schema' | undefined;
   readonly changesSession: boolean;

@@ -1,5 +1,5 @@
 /** What the triggers write to the log in place of a value, in SQL and in JavaScript. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { literal } from './sql.js';
 
 /** In the log, a column's name follows this many characters of its value's digest. */
@@ -12,10 +12,8 @@ export const STORED_BYTES_MAX = 2_100;
 /** `value` is the text that PostgreSQL prints, and `secret` is from `cashe.describe()`. */
 export function digestOf(value: string, secret: string): string {
   const quoted = literal(value);
-  return createHash('sha256')
-    .update(Buffer.byteLength(quoted) > VALUE_BYTES_MAX ? `${secret}NULL` : secret + quoted)
-    .digest('hex')
-    .slice(0, DIGEST_CHARACTERS);
+  const text = secret + (Buffer.byteLength(quoted) > VALUE_BYTES_MAX ? 'NULL' : quoted);
+  return hash('sha256', text, 'hex').slice(0, DIGEST_CHARACTERS);
 }
 
 /** The planner evaluates this call, and plans again if the secret is replaced. */

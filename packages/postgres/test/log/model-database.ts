@@ -73,6 +73,7 @@ export class ModelDatabase {
         const tables = TABLES.map((name, relid) => [relid, name]);
         return { log: { epoch: `epoch${this.#epoch}`, secret: SECRET, tables }, server: 'model' };
       }),
+    reconnectIfHung() {},
     close: async () => {},
   };
 

@@ -233,6 +233,19 @@ describe('a result', () => {
     expect((await app.cashe.getEntry((await app.row.explain('a', '1')).key)).version).toBe(2);
   });
 
+  it('of a busy process is served at once, and stored soon after with others', async () => {
+    const [app, other] = [await instance(), await instance()];
+    const ids = MANY_IDS.slice(0, 120);
+    for (const id of ids) {
+      expect(await queriesOf(app, ({ row }) => row('a', id).then(() => row('a', id)))).toBe(1);
+    }
+    await app.row('b', '1');
+    await app.row.invalidate('b', '1');
+    expect(await queriesOf(app, ({ row }) => row('b', '1'))).toBe(1);
+    await app.cashe.close();
+    expect(await queriesOf(other, ({ row }) => Promise.all(ids.map((id) => row('a', id))))).toBe(0);
+  });
+
   it('is not used while the log cannot be read', async () => {
     const app = await instance(AWAITED);
     await page(app);

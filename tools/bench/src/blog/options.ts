@@ -26,11 +26,12 @@ A read is a hit if it sends none of its queries, and stale if it lacks a write t
 before it began. Exits with 1 if a case other than drizzle has a stale read. Times count from the
 start of a call. Rates are those of completed requests, up to the end of each round's last one.
 
-  --app NAME          blog (default): Drizzle reads pages of one to three queries, adds comments, and
-                      edits posts and authors. lookup: pg reads or updates one row by its primary key
+  --app NAME          blog (default): Drizzle reads pages of one to three queries, adds comments,
+                      and edits posts and authors. lookup: pg reads or updates one row by its key
   --cases LIST        default none,drizzle,cashe; for lookups none,cashe
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 20
-  --warm-up N         seconds. Cases other than cashe get a quarter of it; default ${LOW_RATE_WARM_UP_SECONDS}
+  --warm-up N         seconds. Cases other than cashe get a quarter of it;
+                      default ${LOW_RATE_WARM_UP_SECONDS}
   --rows N            posts and comments together, or the rows for lookups; default 50000
   --keys NAME         how reads and writes choose among the active posts. zipf (default): by Zipf's
                       law, and each page is read once before the warm-up. uniform: evenly
@@ -47,14 +48,14 @@ Or each starts when another has ended, which finds the capacity:
 
 Instead of comparing the cases:
   --new-process       The hits of a new process in each of its first --seconds. After the warm-up,
-                      plain SQL fills the change log with 100,000 inserts of posts that no page shows.
+                      plain SQL fills the change log with 100,000 inserts of unseen posts.
                       After each tenth, the usual traffic stores further results for half a second.
                       Then the process starts, and gets as many reads as the other instances, which
                       go on, get requests. Its times include a message from and to this process.
   --pgbench           The rate of single-row updates on four connections, in alternating seconds
                       without and with triggers, beside a log of at least 100,000 rows. The log is
                       pruned and vacuumed between the turns. "Ratio" leaves that out, and "With
-                      pruning" counts it as if the writers had waited for it. Nothing reads the log.`;
+                      pruning" counts it as if the writers had waited. Nothing reads the log.`;
 
 export interface Options extends TrafficOptions {
   readonly cases: readonly (typeof CASES)[number][];

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import { builtRelease } from '../../../../test/compatibility/releases.js';
-import { PRODUCTS } from '../support/application.js';
-import { Fleet, warm } from '../support/fleet.js';
-import { type Server, startPostgres } from '../support/servers.js';
+import { PRODUCTS } from '../../packages/postgres/test/support/application.js';
+import { Fleet, warm } from '../../packages/postgres/test/support/fleet.js';
+import { type Server, startPostgres } from '../../packages/postgres/test/support/servers.js';
+import { builtRelease } from '../compatibility/releases.js';
 
 const FLAWLESS = { stale: [], errors: [] };
 let server: Server;
@@ -16,7 +16,7 @@ let release: string;
 let url: string;
 let fleet: Fleet;
 
-function install(home = join(__dirname, '../../../..')) {
+function install(home = join(__dirname, '../..')) {
   const command = join(home, 'packages/postgres/bin/cashe-postgres.mjs');
   const args = [command, 'install', '--url', url, '--lock-timeout-ms', '120000'];
   return promisify(execFile)(process.execPath, args);
