@@ -112,7 +112,7 @@ describe('with random commits, pruning, lost logs and forgetful processes', () =
             }
             if (!random.chance(0.05)) continue;
             for (const key of await write()) floors.set(key, database.versions.get(key));
-            app.log.committed('rows');
+            await app.log.committed('rows');
           } while (random.chance(0.5));
         });
       }
@@ -213,7 +213,7 @@ describe('a result', () => {
     await cluster.advance(NEVER_MS / 4 + 1);
     expect(await page(app)).toEqual({ 'a:1': 1, 'b:1': 0 });
     commit('b:1');
-    app.log.committed('rows');
+    await app.log.committed('rows');
     expect(await page(app)).toEqual({ 'a:1': 1, 'b:1': 1 });
   });
 
