@@ -302,7 +302,7 @@ it('fetches no keys for a table on which the load already depends as a whole', a
   const unused = () => Promise.reject('a round trip');
   await shared.dependencies('TABLE users', [], unused, load);
   const found = await shared.dependencies(text, [], unused, load);
-  expect(found).toEqual({ tags: ['users', 'posts.id=12'] });
+  expect(found).toEqual({ tags: ['users', 'posts.id=12'], hints: [] });
   expect(await analyze(text)).toBe('posts.id=12 users.id=2');
 });
 

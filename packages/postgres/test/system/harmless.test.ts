@@ -162,7 +162,7 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     await expect(app.sql('TABLE cashe.log', urlFor('backup'))).rejects.toThrow('denied');
   });
 
-  it('members read the log only through their group, which loses it if one could guess', async () => {
+  it('members read the log through their group, which loses it if one could guess', async () => {
     await server.query(`CREATE ROLE early LOGIN; CREATE ROLE readers ROLE early;
       CREATE ROLE late IN ROLE readers`);
     await app.sql(`GRANT SELECT ON products TO readers; ${install()}`);
