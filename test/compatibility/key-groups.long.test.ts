@@ -71,7 +71,7 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
       ),
     );
     const failed = outcomes.filter(({ status }) => status === 'rejected');
-    expect(failed).toHaveLength(release < '0.6.0' ? 2 : 0);
+    expect(failed).toHaveLength(releases.indexOf(release) < releases.indexOf('0.6.0') ? 2 : 0);
     expect((await crossSlotErrors()) - before).toBe(failed.length);
   });
 
