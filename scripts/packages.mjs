@@ -51,7 +51,7 @@ export function stage({ folder, manifest }, target) {
   if (defect !== undefined) {
     throw new Error(`${manifest.name} ${defect}: run npm run clean and npm run build, then retry`);
   }
-  if (manifest.name === '@cashe/postgres') embedParser();
+  if (existsSync(join(folder, 'dist/analysis/parser'))) embedParser();
   mkdirSync(target, { recursive: true });
   const filter = (path) => !/\.(map|tsbuildinfo|binpb)$/.test(path);
   for (const name of manifest.files) {

@@ -14,7 +14,8 @@ const PAUSE_MS = 500;
 /** An uncached function looks for new triggers at this interval. */
 const RECHECK_MS = 1_000;
 
-export type CasheClient = Pick<Cashe, 'addSource' | 'invalidateTags'>;
+/** `status` is not used, but programs may pass an object literal that has it. */
+export type CasheClient = Pick<Cashe, 'addSource' | 'invalidateTags' | 'status'>;
 
 export interface ReaderSettings {
   readonly maxLagMs: number;
