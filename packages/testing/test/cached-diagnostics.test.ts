@@ -1,4 +1,5 @@
 // What cached functions report: shared names, other clients, stale periods, verify and stats.
+import { compileFunction } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 import { gated } from './support/gated.js';
@@ -22,56 +23,50 @@ afterEach(async () => {
 });
 
 describe('a name that is defined again with the same text', () => {
-  const define = (select, verify = 1e-12) =>
-    cashe.cached('invoice', (id) => select(id), { verify });
-  async function call(...functions) {
-    for (const one of functions) {
-      await one(1);
-      await cluster.advance(0);
-    }
-  }
-
-  it.each([
-    ['first', 0, 1],
-    ['second', 1, 0],
-  ])('warns if the other function gets the result of the %s', async (_, giver, taker) => {
-    const tenants = ['north', 'south'].map((tenant) => define((id) => `${id} ${tenant}`));
-    await call(tenants[giver], tenants[taker]);
-    expect(warnings).toEqual([expect.stringMatching(/^(?!.*(north|south)).*"invoice".*tenant/)]);
-  });
-
-  it('stays quiet for a reload, also if the result is stale or differs in each run', async () => {
-    let count = 0;
-    let row = 'old';
-    await call(define(() => row));
-    await call(define(() => row));
-    await define(() => row).invalidateAll();
-    await call(define(() => row));
-    row = 'new';
-    await call(define(() => row));
-    await define(() => row).invalidateAll();
-    await call(...[1, 2].map(() => define(() => ++count)));
-    expect(warnings).toEqual([]);
-  });
-
-  it('stays quiet for an edit on a development server', async () => {
-    const env = jest.replaceProperty(process, 'env', { ...process.env, NODE_ENV: 'development' });
-    const functions = ['old', 'edited'].map((text) => define(() => text));
-    env.restore();
-    await call(...functions);
-    expect(warnings).toEqual([]);
-  });
-
-  it.each([
-    [16, 1e-12],
-    [0, 0],
-  ])('costs %i runs if each request defines it, with verify at %d', async (runs, verify) => {
-    const select = jest.fn((id) => id);
-    for (let id = 0; id < 30; id++) {
-      for (const _ of ['miss', 'hit']) await define(select, verify)(id);
-    }
+  const define = "cashe.cached('invoice', (id) => id)(1)";
+  const inConstructor = `new (class { constructor() { ${define} } })()`;
+  /** Runs the code as a CommonJS module, and lets the event loop go on. */
+  async function load(code, filename = 'invoices.js') {
+    compileFunction(code, ['cashe'], { filename })(cashe);
     await cluster.advance(0);
-    expect(select).toHaveBeenCalledTimes(30 + runs);
+  }
+  async function inDevelopment(run) {
+    const env = jest.replaceProperty(process, 'env', { ...process.env, NODE_ENV: 'development' });
+    await run().finally(() => env.restore());
+  }
+  const once = [expect.stringMatching(/"invoice".*tenant/)];
+
+  it('warns once if each object defines it', async () => {
+    for (const _ of ['north', 'south', 'east']) await load(inConstructor);
+    expect(warnings).toEqual(once);
+  });
+
+  it('warns of a loop in a module, also on a development server', async () => {
+    await inDevelopment(() => load(`for (const tenant of [1, 2]) ${define}`));
+    expect(warnings).toEqual(once);
+  });
+
+  it('still warns of another text afterwards', async () => {
+    await load(`${define}; ${define}; cashe.cached('invoice', () => 1)`);
+    expect(warnings).toEqual([...once, expect.stringMatching(/"invoice".*share results$/)]);
+  });
+
+  it.each([
+    ['a module that is loaded again', (_file) => load(define)],
+    ['a development server', (_file) => inDevelopment(() => load(inConstructor))],
+    ['copies of a module in two bundles', (file) => load(inConstructor, file)],
+  ])('stays quiet for %s', async (_, run) => {
+    for (const file of ['page.js', 'route.js']) await run(file);
+    expect(warnings).toEqual([]);
+  });
+
+  it('stays quiet for the same function, and for another version', async () => {
+    const select = (id) => id;
+    for (const version of [1, 2]) {
+      await cashe.cached('invoice', select)(1);
+      await cashe.cached('invoice', (id) => id, { version })(1);
+    }
+    expect(warnings).toEqual([]);
   });
 });
 

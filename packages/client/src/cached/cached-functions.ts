@@ -10,22 +10,19 @@ import { busyClients, type ExcludeCaller } from './busy-clients.js';
 import { CatchUps } from './catch-ups.js';
 import { ChangeLogs, type FollowedLog } from './change-logs.js';
 import type { Dependencies } from './dependencies.js';
-import { Namesakes } from './namesakes.js';
+import { FunctionNames } from './function-names.js';
 
 /** After this many different warnings, a client gives no more. `explain` still has the reasons. */
 const WARNINGS_MAX = 1_024;
-/** Only this many names are checked for being used twice. */
-const NAMES_MAX = 4_096;
 
 export class CachedFunctions {
   readonly sources: Map<string, CatchUps> = new Map();
   readonly logs: ChangeLogs = new ChangeLogs();
+  readonly names: FunctionNames = new FunctionNames();
   readonly #caching: LoadPorts;
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
   readonly #warnings = new Set<string>();
-  readonly #names = new Map<string, Namesakes>();
-  readonly #warnOfName = warnerOf('CASHE_NAME_REUSED');
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
   readonly #busyClients = busyClients();
   readonly #excludeCaller: ExcludeCaller = (reason, sharing) => {
@@ -36,13 +33,6 @@ export class CachedFunctions {
 
   constructor(caching: LoadPorts) {
     this.#caching = caching;
-  }
-
-  claim(name: string, run: object): Namesakes {
-    const namesakes = this.#names.get(name) ?? new Namesakes(name, this.#warnOfName);
-    if (this.#names.size < NAMES_MAX) this.#names.set(name, namesakes);
-    namesakes.add(run);
-    return namesakes;
   }
 
   /** What a finished run has left running belongs to the run around it. */

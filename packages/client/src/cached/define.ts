@@ -9,6 +9,8 @@ export function define<Args extends unknown[], Value>(
   name: string,
   run: (...args: Args) => Value | PromiseLike<Value>,
   given: CachedOptions<Args, Value>,
+  /** The running method that the application has called. */
+  method: CallableFunction,
 ): CachedFunction<Args, Value> {
   if (typeof name !== 'string' || name === '' || typeof run !== 'function') {
     throw invalid("cached needs a name and a function, as in cached('product', selectProduct)");
@@ -19,13 +21,18 @@ export function define<Args extends unknown[], Value>(
     ...options,
     failOpen: options.failOpen ?? failOpen,
   });
+  let onFirstCall = caching.functions.names.claim(name + definition.version, run, method);
   const tagsOf = (args: Args): ReturnType<typeof definition.tagsOf> =>
     definition.tagsOf(definition.identify(args));
   const taking = <T>(use: (args: Args) => T): ((...given: Args) => T) => {
     const callee = (...given: Args): T => use(definition.argsOf(given, callee));
     return callee;
   };
-  const call = taking((args) => invoke(caching, definition, args));
+  const call = taking((args) => {
+    onFirstCall?.();
+    onFirstCall = undefined;
+    return invoke(caching, definition, args);
+  });
   return Object.assign(call, {
     invalidate: taking(async (args) => invalidateTags(tagsOf(args).ofInvalidation)),
     invalidateAll: () => invalidateTags([definition.allTag]),

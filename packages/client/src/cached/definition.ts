@@ -16,7 +16,6 @@ import { type FollowedLog, wildcardFor } from './change-logs.js';
 import { allTagOf, CallTags, withWiderTags } from './function-tags.js';
 import { LogView } from './log-view.js';
 import { mapTestFor } from './mapped-calls.js';
-import type { Namesakes } from './namesakes.js';
 import { Payoff } from './payoff.js';
 import { storedForm, valueIn } from './stored-form.js';
 
@@ -51,6 +50,8 @@ export class Definition<Args extends unknown[], Value> {
   readonly options: LoaderOptions<Value>;
   readonly keys: CachedKeys;
   readonly allTag: string;
+  /** The suffix of its keys. */
+  readonly version: string;
   /** Whether the application has chosen how long a call waits for a load. */
   readonly hasOwnTimeout: boolean;
   /** The data sources that its results were seen to depend on. */
@@ -62,13 +63,11 @@ export class Definition<Args extends unknown[], Value> {
   readonly maxStaleMs: number | undefined;
   /** Those of its latest run. */
   hints: ReadonlySet<string> | undefined;
-  readonly namesakes: Namesakes;
   readonly payoff: Payoff = new Payoff();
   loadMs = 0;
   readonly #caching: FunctionPorts;
   readonly #keyOf: CachedOptions<Args, Value>['key'];
   readonly #isByMap: ReturnType<typeof mapTestFor>;
-  readonly #version: string;
   readonly #codec: ValueCodec<Value>;
   readonly #reasons = new Map<string, string>();
   #hasWarned = false;
@@ -94,8 +93,7 @@ export class Definition<Args extends unknown[], Value> {
     this.#caching = caching;
     this.#keyOf = key;
     this.#isByMap = mapTestFor(run);
-    this.#version = version === undefined ? '' : `@${argumentKey([version])}`;
-    this.namesakes = caching.functions.claim(name + this.#version, run);
+    this.version = version === undefined ? '' : `@${argumentKey([version])}`;
     // An application's codec may return views of the bytes, which the near cache still holds.
     this.#codec = codec
       ? {
@@ -116,7 +114,7 @@ export class Definition<Args extends unknown[], Value> {
       throw invalid('the key function must return a value');
     // The order of properties can matter, as in a sort order.
     const name = `${this.name}:(${argumentKey(parts, true)})`;
-    return { args, key: name + this.#version, parts: parts.map(copyOfArgument) };
+    return { args, key: name + this.version, parts: parts.map(copyOfArgument) };
   }
 
   /** All versions of a result, and its outer results, have the same tags. */

@@ -58,7 +58,6 @@ export async function invoke<Args extends unknown[], Value>(
     const { result, value } = await invocation.answer();
     const nowMs = caching.time.nowMs();
     definition.payoff.returned(nowMs - beganMs, invocation.runMs);
-    if (definition.namesakes.areInDoubt) invocation.compareWithNamesakes(result);
     if (outer === undefined) return value;
     if (result.tags.includes(HIDDEN_TAG)) {
       outer.doNotCache(`the client may not read all tags of ${quoted(definition.name)}`, 'earlier');
@@ -305,8 +304,6 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
       );
       this.runMs = time.nowMs() - beganMs;
       definition.payoff.ran(this.runMs);
-      // Only `verify` permits runs that no call has asked for.
-      if (group !== NO_GROUP && this.options.verify) definition.namesakes.noteRun(key, definition);
       const result = this.#resultOf(run, value);
       return () => result;
     } catch (error) {
@@ -372,19 +369,6 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
 
   storeFailed(error: unknown): void {
     this.#definition.noteReason(this.#identity.key, `its store failed: ${messageOf(error)}`);
-  }
-
-  compareWithNamesakes(result: Result): void {
-    if (this.#run !== undefined || !this.options.verify) return;
-    const [caching, own, identity] = [this.#caching, this.#definition, this.#identity];
-    const verificationOf = (definition: object): Verification =>
-      new Invocation(caching, definition as typeof own, identity, undefined).verification();
-    const compared = own.namesakes.compare(own, { key: identity.key, result }, verificationOf);
-    // A run that fails shows nothing.
-    caching.loads.inBackground(
-      compared.catch(() => false),
-      0,
-    );
   }
 
   verification(): Verification {

@@ -3,6 +3,7 @@
  * They are dropped only where that cannot take an argument from a direct call.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { callSiteOf } from '../platform/call-site.js';
 
 type AnyFunction = (...args: never) => unknown;
 
@@ -37,17 +38,6 @@ export function mapTestFor(run: AnyFunction): (args: unknown[], callee: AnyFunct
 
 /** Returns false if the runtime does not show the caller, which costs only hits. */
 function isCalledByArrayMethod(callee: AnyFunction): boolean {
-  const { prepareStackTrace, stackTraceLimit } = Error;
-  const trace: { stack?: NodeJS.CallSite[] } = {};
-  try {
-    // Unlike an assignment, this does not throw if `Error` is frozen.
-    Reflect.set(Error, 'prepareStackTrace', (_: unknown, sites: NodeJS.CallSite[]) => sites);
-    Reflect.set(Error, 'stackTraceLimit', 1);
-    Error.captureStackTrace(trace, callee);
-    const caller = trace.stack?.[0];
-    return caller?.getTypeName?.() === 'Array' && !caller.getFileName();
-  } finally {
-    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
-    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
-  }
+  const site = callSiteOf(callee);
+  return site?.getTypeName?.() === 'Array' && !site.getFileName?.();
 }

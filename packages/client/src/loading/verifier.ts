@@ -115,7 +115,7 @@ export class Verifier {
   }
 }
 
-export function differenceOf(
+function differenceOf(
   key: string,
   cached: Result,
   loaded: Result,
