@@ -1,4 +1,5 @@
 // A cached function returns and invalidates the same, however it was compiled, bound or wrapped.
+import { compileFunction } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 import { stopRealTime } from './support/real-time.js';
@@ -104,6 +105,16 @@ it('drops the arguments of map for a bound function, and for its methods', async
   expect(await [8].map(row.explain)[0]).toMatchObject({ key: 'row:(8)', isCached: true });
   expect(Error.prepareStackTrace).toBe(prepareStackTrace);
   expect(Error.stackTraceLimit).toBe(stackTraceLimit);
+});
+
+it.each([
+  ['node_modules/lodash/lodash.js', 'arrayMap', 'en'],
+  ['node_modules/lodash/lodash.js', 'apply', 0],
+  ['src/mapper.js', 'map', 0],
+])('drops them for a caller in %s named %s only if it is a map', async (filename, name, lang) => {
+  const row = cashe.cached('row', ((_id, lang = 'en') => lang).bind(null));
+  const code = `return (function ${name}() { return row(7, 0, [7]) })()`;
+  expect(await compileFunction(code, ['row'], { filename })(row)).toBe(lang);
 });
 
 it.each([

@@ -21,6 +21,8 @@ const MAY_TAKE_THREE = /,.*,\s*\S|\.\.\.|=.*\(/s;
 const CUT_SHORT = /['"`/]/;
 /** `bind`, compilers and wrappers can hide parameters. */
 const HIDES_PARAMETERS = /\[native code\]|\barguments\b/;
+/** The functions of Underscore and lodash that pass the same arguments as an array's `map`. */
+const LIBRARY_MAP = /^(map|arrayMap)$/;
 
 /**
  * Returns a test for whether a call of `callee` has arguments from `map` that `run` does not ask
@@ -33,11 +35,13 @@ export function mapTestFor(run: AnyFunction): (args: unknown[], callee: AnyFunct
   const parameters = head.replace(LITERAL, '');
   if (run.length !== 1 || MAY_TAKE_THREE.test(parameters)) return () => false;
   if (!HIDES_PARAMETERS.test(text) && !CUT_SHORT.test(parameters)) return isMapped;
-  return (args, callee) => isMapped(args) && isCalledByArrayMethod(callee);
+  return (args, callee) => isMapped(args) && isCalledByMap(callee);
 }
 
 /** Returns false if the runtime does not show the caller, which costs only hits. */
-function isCalledByArrayMethod(callee: AnyFunction): boolean {
+function isCalledByMap(callee: AnyFunction): boolean {
   const site = callSiteOf(callee);
-  return site?.getTypeName?.() === 'Array' && !site.getFileName?.();
+  const file = site?.getFileName?.();
+  if (!file) return site?.getTypeName?.() === 'Array';
+  return file.includes('node_modules') && LIBRARY_MAP.test(site?.getFunctionName?.() ?? '');
 }
