@@ -25,7 +25,10 @@ export interface OwnedStamp {
   owner: FollowedLog | undefined;
 }
 
-/** The narrowest wildcard tag that covers a stamp's tags. It stands for them in the cluster. */
+/**
+ * The narrowest wildcard tag that covers a stamp's tags. It stands for them in the cluster.
+ * `explain` lists the stamp's tags, and a program may invalidate them.
+ */
 export function wildcardFor({ tags }: Stamp): string[] {
   if (tags.length === 0) return [];
   const coversAll = (wildcard: string): boolean => {

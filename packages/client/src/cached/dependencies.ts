@@ -82,7 +82,11 @@ export class Dependencies {
     if (this.obstacle?.sharing !== 'none') this.obstacle = { reason, sharing };
   }
 
-  /** The outer runs cannot end before this one, so their waiters are released too. */
+  /**
+   * Called when a waiter may hold the connection that this run needs. Which one cannot be known,
+   * because a connection is not tied to an asynchronous context. The outer runs cannot end before
+   * this one, so their waiters are released too.
+   */
   releaseWaiters(): void {
     for (let run: Dependencies | undefined = this; run?.isRunning; run = run.outer) {
       run.shared?.releaseWaiters(Number.POSITIVE_INFINITY);

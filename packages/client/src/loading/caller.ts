@@ -138,8 +138,10 @@ export class Caller<T> {
   }
 
   /**
-   * A call waits for three quarters of the time that its query will not need. An unknown query is
-   * assumed to need three quarters of the timeout. One that cannot fit gains nothing by haste.
+   * When a call that can share no load starts its own. While the key has too many queries, calls
+   * gather for the next one without becoming late: each waits for three quarters of the time that
+   * its query will not need, but not for a query that has timed out. An unknown query is assumed to
+   * need three quarters of the timeout. One that cannot fit gains nothing by haste.
    */
   #nextQueryMs(key: string, found: Found): number {
     if (!this.#isCrowded(key, found)) return this.#beganMs;
@@ -159,7 +161,8 @@ export class Caller<T> {
     if (!load.isQuerying) {
       // Before the query, only a call that fails open could do better alone.
       if (load.isWaiting && !this.call.failsOpen) return Number.POSITIVE_INFINITY;
-      // The load's next response from the cluster gets half of the call's remaining time.
+      // The load's next response from the cluster gets half of the call's remaining time. Its
+      // requests have their owner's deadline, and can hang in an outage.
       return (Math.max(load.progressMs, this.#beganMs) + this.#deadlineMs) / 2;
     }
     const timeoutMs = this.#deadlineMs - this.#beganMs;

@@ -30,7 +30,10 @@ export class KeyReader {
     this.#maxStaleMs = near?.maxStaleMs;
   }
 
-  /** If so, the bytes that the reads return are shared with later reads. */
+  /**
+   * If so, the bytes that the reads return are shared with later reads. Each hit decodes them
+   * again, so that callers cannot change each other's values.
+   */
   get isNear(): boolean {
     return this.#near !== undefined;
   }
@@ -62,7 +65,8 @@ export class KeyReader {
     };
     const found = keys.map(local);
     if (!found.includes(undefined)) return found;
-    // The scope's later reads will need the other shards.
+    // The scope's later reads will need the other shards, so syncing them now saves round trips.
+    // This read waits only for its own, so a shard that is down affects only its keys.
     if (scopes.isInside) near.syncAll(sinceMs);
     return withSharedSignal(reading.options.signal, (signal) => {
       const confirm = near.confirmer(sinceMs, { deadlineMs: reading.policy.deadlineMs, signal });

@@ -84,7 +84,10 @@ export class LoadCall<T> implements Reading {
     return result === undefined || this.source.isCurrent(result);
   }
 
-  /** Takes a first read. In place of an outdated entry, returns a newer one, or a token. */
+  /**
+   * Takes a first read. In place of an outdated entry, returns a newer one, or a token. The load's
+   * store then replaces the entry, because a delete would cost another commit.
+   */
   async replaceIfOutdated(key: string, found: Found): Promise<Found> {
     if (await this.isCurrent(found)) return found;
     this.#hasRejected = true;

@@ -175,7 +175,10 @@ export class LoadLock {
     this.#mark('');
   }
 
-  /** Notifies the waiters that a query of this duration was in vain, as the next one may be. */
+  /**
+   * Notifies the waiters that a query of this duration was in vain, as the next one may be. It
+   * does not release them, because the next holder's query may serve them all.
+   */
   markRejected(queryMs: number): void {
     this.#mark(`${Math.ceil(queryMs)}`);
   }

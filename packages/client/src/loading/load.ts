@@ -185,7 +185,10 @@ export class Load {
     }
   }
 
-  /** Waits for the lock, and renews the tokens. Returns whether a query is still needed. */
+  /**
+   * Waits for the lock, and reads the keys again: during a wait, a value may have arrived or a
+   * token may have become void. Returns whether a query is still needed.
+   */
   async #prepare(): Promise<boolean> {
     const [lock, owner] = [this.#lock, this.#owner];
     do {
@@ -365,7 +368,11 @@ export class Load {
     return (await this.#owner.confirm(key, found, result)) ? [...ends, { tick, result }] : ends;
   }
 
-  /** Whether calls wait that began during the query, and have not confirmed its tags. */
+  /**
+   * Whether calls wait that began during the query, and have not confirmed its tags. A caller's own
+   * miss confirms only the key and the tags that it has named. The end of the query shows the
+   * others, which are then confirmed by the store, or by a read if nothing is stored.
+   */
   #needsConfirmation(key: string, result: Result): boolean {
     const hasLaterCalls = this.#waitersFor(key).some(({ call }) => call.tick > this.#began.tick);
     return hasLaterCalls && !this.#isInDoubt && !this.#outcomeOf(key, result).servesJoined;

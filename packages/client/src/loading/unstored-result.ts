@@ -1,4 +1,9 @@
-/** A cached function's result that its process serves until the cluster has it. */
+/**
+ * A cached function's result that its process serves until the cluster has it.
+ *
+ * No call waits for the commit. The result is dated at the start of its run, and until it is read
+ * back, a later call confirms its load token with a read that does not wait for the store.
+ */
 import type { Unstored } from '../near/near-store.js';
 import type { SetResult } from '../options/options.js';
 import type { LoadPorts } from './ports.js';

@@ -1,6 +1,9 @@
 /**
  * A near cache for one client or namespace. A watch drops its values as they change, and syncs
  * bound their staleness. The client's own writes are visible immediately.
+ *
+ * It uses a NearStore with decoded values. The watch carries no values, and usually reports a
+ * change long before `maxStaleMs`. Without syncs, the watch alone confirms the entries.
  */
 
 import { nearRead } from '@cashe/codec/api';

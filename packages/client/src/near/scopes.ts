@@ -176,6 +176,7 @@ export class Scopes {
     this.#lockedMs = this.nowMs();
   }
 
+  /** A script may write keys that it does not list, so open scopes must sync again. */
   wroteUnknownKeys(): void {
     this.#wroteMs = this.nowMs();
   }

@@ -149,9 +149,10 @@ export class CacheOps {
   }
 
   /**
-   * Adds a stale period to the tags of a write: 0, or the one that a kept TTL may include. An older
-   * cluster takes that for an ordinary tag, so it is left out where one more tag could exceed that
-   * cluster's limits.
+   * Adds a stale period to the tags of a write: 0, or for a write that keeps the TTL, the one which
+   * that TTL may include. A cluster before log format 23 takes it for an ordinary tag. So until a
+   * miss has shown the new format, it is left out where one more tag could exceed an older
+   * release's limit of 8 or 256.
    */
   writtenTags(tags: readonly string[], keptMs: number): readonly string[] {
     const all = keptMs > 0 ? withAssumedStalePeriod(tags, keptMs) : withStalePeriod(tags, 0);

@@ -177,7 +177,11 @@ export class CacheReads {
     return `${group}.${term}.${this.#leadership}`;
   }
 
-  /** Changes are filtered by permission, so a position holds for one principal and policy. */
+  /**
+   * Changes are filtered by permission, so a position holds for one principal and policy. It also
+   * ends with the leadership and when the shard gives up slots, because changes may then be
+   * missing.
+   */
   #head({ principal }: Origin): NearState {
     const { group, store } = this.#shard;
     const { epoch: feed, offset } = this.#ports.feed.follow();
@@ -186,6 +190,10 @@ export class CacheReads {
     return { group, epoch, offset, tags: [], changes: [], hasGap: false, hasMore: false };
   }
 
+  /**
+   * Lists only the keys that the client may read. All tags that it may not read appear as
+   * HIDDEN_TAG, as they do on entries, so that it drops those entries without learning the names.
+   */
   #changesFor(sync: NearSync, origin: Origin): NearState {
     const head = this.#head(origin);
     const reader = this.#shard.access.authorizer(origin);
@@ -213,6 +221,7 @@ export class CacheReads {
     return { ...head, offset, changes, hasMore: offset < head.offset };
   }
 
+  /** Keys that are served from a client's memory would otherwise be evicted as cold. */
   #markUsed(keys: readonly string[], reader: Reader): void {
     const { store } = this.#shard;
     const view = store.keyView(0, store.hints);

@@ -166,7 +166,8 @@ export class LoadGate implements LoadObserver {
 
   /**
    * Voids the ranges of the clears that begin in a read batch. Returns a test for whether they may
-   * list their keys, which must include the values that were admitted until now.
+   * list their keys. A clear deletes only what it has listed, so the list must include the values
+   * that were admitted until now.
    */
   beginClears(ops: Ops): () => boolean {
     const prefixes = ops.flatMap((op) => (op && beginsClear(op) ? keyOf(op) : []));
@@ -187,6 +188,12 @@ export class LoadGate implements LoadObserver {
   }
 }
 
+/**
+ * A loaded value voids nothing here, or two loaders could reject each other forever. Its
+ * registration ends only when it is applied, so that the misses until then still share its load. A
+ * new TTL, an expiry and an eviction void nothing, because none means that the original data has
+ * changed.
+ */
 function voidNames(op: DecodedOp, voider: Voider): void {
   const { kind } = op;
   if (isLoaded(op)) return;

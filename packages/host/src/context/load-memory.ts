@@ -1,6 +1,10 @@
 /**
  * What the load tokens of all shards on a node share: one memory budget, the history of invalidated
  * tags, and the counter that orders misses and invalidations.
+ *
+ * Registrations hold exact keys, so that a busy shard's ordinary writes void no slow load. The
+ * shards share the history because each invalidation reaches them all. A load that begins before an
+ * invalidation has reached the node's last shard is therefore void too.
  */
 import type { Bytes } from '@cashe/codec';
 import { TagHistory } from './tag-history.js';
@@ -123,7 +127,10 @@ export class LoadMemory {
     if (this.#registeredBytes > this.#bytesMax) this.#shrink();
   }
 
-  /** Frees a 64th of the limit. The clients that hold the most lose their oldest loads. */
+  /**
+   * Frees a 64th of the limit. The clients that hold the most lose their oldest loads, so that one
+   * client's misses do not void the loads of others.
+   */
   #shrink(): void {
     const bytesTarget = this.#bytesMax - this.#bytesMax / 64;
     for (const { registrations } of [...this.#holders.values()].sort((a, b) => b.bytes - a.bytes)) {

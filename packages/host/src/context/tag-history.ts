@@ -2,6 +2,9 @@
  * The number of each tag's last invalidation, in a hash table of fixed size. A full bucket forgets
  * its oldest tag, so a tag that is not found was last invalidated before all those that remain. The
  * result can therefore be too high, which costs a load, but never too low.
+ *
+ * Losing a load becomes likely only when half of the table is newer than it: 350,000 distinct tags
+ * on a node of 1 GiB, or 70 seconds at 5,000 a second.
  */
 
 /** With this many, a bucket is rarely full before half of the table is. */
