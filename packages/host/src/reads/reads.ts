@@ -111,6 +111,7 @@ export class BatchRead implements PendingRead {
     this.#read.done(rejectedRead(this.#read.batch, code, message));
   }
 
+  /** Fails with RETRY after `readWaitMs`, or much later if this leader has the awaited write. */
   #awaitSession({ config, hasWrite, nowMs }: ReadView): Attempt {
     this.#sinceMs ||= nowMs;
     if (nowMs - this.#sinceMs < this.#waits * config.readWaitMs) return 'waiting';

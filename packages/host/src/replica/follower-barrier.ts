@@ -34,6 +34,8 @@ export class FollowerBarrier implements PendingRead {
     }
     const { group, raft } = this.#leader;
     const index = store.appliedIndex;
+    // The follower's own estimate of the cluster time is only a lower bound, and EXPIRETIME must
+    // return what was set. So it gets the leader's time, and its offset to Unix time.
     const wallMs = Math.max(0, clusterTimeMs + commands.wallOffsetMs());
     const kind = 'readIndexResponse';
     raft.replicateNow(to, index);

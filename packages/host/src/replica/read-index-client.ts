@@ -80,7 +80,8 @@ export class ReadIndexClient {
 
   /**
    * Commits the read indexes whose entries have arrived. Otherwise their reads would wait for the
-   * leader's next message, which may be a heartbeat interval away.
+   * leader's next message, which may be a heartbeat interval away. An entry there with the leader's
+   * term proves that the logs match.
    */
   commit(): void {
     const { raft, term } = this.#replica;
