@@ -60,7 +60,9 @@ function sessionOf({ batch, origin }: QueuedWrite): string {
 
 /**
  * A client that resends the batch finds its commands skipped, or its key-value ops redirected to
- * the same shard. In both cases it queues them again if they still have time.
+ * the same shard. In both cases it queues them again if they still have time. Both marks mean "not
+ * run" in the existing log format. If an earlier attempt has run, the session table treats the
+ * placeholder as a retry.
  */
 function placeholderFor(write: QueuedWrite, firstNeeded: number): QueuedWrite {
   const firstOutstanding = Math.max(write.batch.firstOutstanding, firstNeeded);
