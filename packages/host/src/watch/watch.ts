@@ -175,7 +175,10 @@ export class Watch {
     this.#addTargets(history, current);
   }
 
-  /** Follows the moves from the oldest, and starts reading each group at the first one missed. */
+  /**
+   * Follows the moves from the oldest. A group without a position is read from the first move into
+   * it that the watcher's positions do not cover.
+   */
   #addTargets(history: SlotHistory, current: readonly number[]): void {
     const isCovered = (group: number, id: number): boolean =>
       this.#groups.has(group) ||

@@ -368,7 +368,8 @@ export class PubSub {
     const matches = this.#topics.matching(message.channel, message.isSharded);
     this.#peers.published();
     const streams = new Map<Stream, number>();
-    // Each node decides itself what an undecided pattern means for its subscribers.
+    // If the work limit has left a pattern undecided, the message goes to every node. Each reports
+    // a gap to the subscribers of the patterns that it cannot decide either.
     if (!matches.isComplete) for (const stream of this.#peers.streams()) streams.set(stream, 0);
     for (const { remote } of matches.topics) {
       for (const [stream, count] of remote) streams.set(stream, (streams.get(stream) ?? 0) + count);
