@@ -96,6 +96,7 @@ class GrpcThreadSide implements ThreadSide {
       this.#onStream(id, stream, headers);
     });
     // Node.js responds to pings by itself, which would hide a hung main thread from idle clients.
+    // If the main thread does not take this record, the thread blocks after 200 to 400 ms.
     session.on('ping', () => this.#channel.send(ToMain.PINGED, 0));
     session.once('close', () => {
       this.#sessions.delete(id);
