@@ -51,7 +51,8 @@ export class ReplicationGroup implements Locator {
     await this.#rejectRivals(chain);
     const target = { ...server, offset: top.offset };
     const isIndirect = top.primary !== undefined;
-    // A primary pings its replicas, by default every 10 s.
+    // If the primary is not accessible, its offset cannot be queried. The replica is then known to
+    // be current only as of the primary's last ping, which by default comes every 10 s.
     const silentMs = 1000 * (1 + Number(fieldIn(top.info, 'master_last_io_seconds_ago')));
     const atMs = isIndirect ? startMs - silentMs : startMs;
     return {
@@ -116,7 +117,7 @@ export class ReplicationGroup implements Locator {
 
   /**
    * Detects a failover that the old primary does not know of yet: a member has left the primary's
-   * list of replicas, and accepts writes itself.
+   * list of replicas, and accepts writes itself. The import waits while two primaries take writes.
    */
   async #rejectRivals(chain: readonly ServerState[]): Promise<void> {
     const top = chain.at(-1)!;
