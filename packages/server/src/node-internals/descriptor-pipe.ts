@@ -2,6 +2,8 @@
  * Moves sockets between threads on versions of Node.js whose `postMessage` cannot. Two handles must
  * not share a descriptor, because each would close it, and Node.js has no `dup`. So the descriptor
  * is sent over a Unix socket, with the bindings that `child_process` uses for the same purpose.
+ *
+ * On an untested version, or without those bindings, the node runs without I/O threads.
  */
 import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs';

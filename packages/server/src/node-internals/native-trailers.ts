@@ -1,4 +1,9 @@
-/** Submits an HTTP/2 stream's trailers through its native handle, without Node's usual delay. */
+/**
+ * Submits an HTTP/2 stream's trailers through its native handle, without Node's usual delay.
+ *
+ * A unary response then leaves in one write. Without this, the trailers follow later, and if the
+ * node dies in between, gRPC does not retry the call.
+ */
 import type { ServerHttp2Stream } from 'node:http2';
 
 /** A native call with the wrong arguments aborts the process, so later versions must be checked. */

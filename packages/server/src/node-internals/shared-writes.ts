@@ -1,6 +1,8 @@
 /**
  * grpc-js sends a stream's next message only once the previous one is written, which takes a turn
  * of the event loop. A busy node has few turns per second.
+ *
+ * This serves reflection. If a call's HTTP/2 stream is not found, it sends one response per turn.
  */
 import type { Writable } from 'node:stream';
 

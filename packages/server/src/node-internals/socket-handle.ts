@@ -13,7 +13,8 @@ const handleOf = (socket: Socket): TcpHandle | null | undefined => Reflect.get(s
 
 /**
  * Asks the kernel, because `remoteAddress` is cached. A client that has closed only its own side is
- * still connected, and so is every client if the handle is not accessible.
+ * still connected, and so is every client if the handle is not accessible. The next read or write
+ * then detects a reset.
  */
 export function isDisconnected(socket: Socket): boolean {
   const status = handleOf(socket)?.getpeername?.({}) ?? 0;

@@ -1,4 +1,8 @@
-/** V8's undocumented flags. Node.js exits on an unknown one, so only tested versions get them. */
+/**
+ * V8's undocumented flags. Node.js exits on an unknown one, so only tested versions get them.
+ *
+ * The others get only the documented options and the `malloc` settings.
+ */
 const TESTED_MAJORS: readonly number[] = [24, 26];
 
 export function startupFlags(nodeMajor: number, maySizeHeap: boolean): string[] {
