@@ -124,7 +124,11 @@ export class LogReader implements ChangeLog {
     this.#read().catch(ignore);
   }
 
-  /** After a switchover, the old primary may go on answering the connections that it has. */
+  /**
+   * After a switchover, the old primary may go on serving the log's connection. So each new
+   * connection of the pool reports its server before the application gets it, and if that is
+   * another one, the log reconnects.
+   */
   noteNewConnection(server: string): void {
     const known = this.epoch?.server ?? this.#lastServer ?? server;
     this.#lastServer = server;

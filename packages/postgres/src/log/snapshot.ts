@@ -27,7 +27,12 @@ export function parseSnapshot(text: string): Snapshot | undefined {
   return { text, xmax: Number(end), running, rank: Number(end) - running.length };
 }
 
-/** It may wrongly return false if an unrelated transaction with an id in the range was running. */
+/**
+ * A snapshot sees the commits if its rank is high enough, or if their whole range had ended. The
+ * first test keeps hits while a long transaction runs. The second accepts a result that another
+ * process has loaded between two reads of this one. It may wrongly return false if an unrelated
+ * transaction with an id in the range was running.
+ */
 export function sees(snapshot: Snapshot, commits: Commits | undefined): boolean {
   if (commits === undefined || snapshot.rank >= commits.rank) return true;
   const { min, max } = commits;
