@@ -41,7 +41,12 @@ FOR EACH ROW EXECUTE FUNCTION cashe.keep_flushing();
 UPDATE cashe.state SET is_flushed = false WHERE is_only;
 `;
 
-/** Statements for a block that has declared `one text`. */
+/**
+ * Statements for a block that has declared `one text`. They empty the old trigger functions before
+ * the migration replaces the triggers. The old tables stay, unlogged, because the migration of
+ * 0.10.0 fails without them. The other functions become stubs, with which a pool of 0.10.0 starts,
+ * drops its results and caches no more.
+ */
 export const retireFormat1Sql: string = `${tablesSql}
 -- This repairs all tables at once, without a lock on any.
 FOR one IN SELECT oid::regprocedure FROM pg_proc

@@ -8,6 +8,12 @@ import { ADVISORY_CLASS, AS_OWNER, CALLER, WRITING_WITHOUT_LOG } from './sql.js'
 export const SCHEMA_FORMAT = 2;
 /** One read returns this many rows, and the rest of the last transaction's. */
 export const PAGE_ROWS = 2_000;
+/**
+ * After about this many rows, a process records a checkpoint: its snapshot S and its transaction id
+ * X. Pruning later deletes the rows that are visible in S, and marks each table that lost rows with
+ * X. Any snapshot that sees X sees all those rows. To any other, `read` reports the mark as a
+ * change of the whole table.
+ */
 export const CHECKPOINT_ROWS = 10_000;
 /** The rows before a checkpoint are deleted when this many have followed it. */
 export const RETAINED_ROWS = 100_000;

@@ -2,7 +2,10 @@
 import { hashSql, SECRET_ID, STORED_BYTES_MAX, VALUE_BYTES_MAX } from './digest.js';
 import { ADVISORY_CLASS, SAFE_PATH, WRITING_WITHOUT_LOG } from './sql.js';
 
-/** After about this many rows of a table, a transaction invalidates the whole table instead. */
+/**
+ * After about this many rows of a table, a transaction invalidates the whole table instead. It
+ * counts them in the local setting `cashe.rows_OID`, which a rollback to a savepoint resets.
+ */
 export const ROWS_PER_TABLE_MAX = 500;
 /** The log takes about this many rows after its last checkpoint. Further writes are skipped. */
 export const UNCHECKED_ROWS_MAX = 200_000;
@@ -20,6 +23,15 @@ export const END_EPOCH = "setval('cashe.log_gap', uuid_hash_extended(gen_random_
  * accept any type, so no cast runs, whatever has become of a column.
  *
  * The block fails if the log is gone, or else if a column has been dropped, renamed or retyped.
+ * Without the log, the trigger records nothing, and takes a shared advisory lock that delays the
+ * next epoch. After a change of a column, it records the whole table.
+ *
+ * It names the key columns, because converting a whole row would read its large values. PL/pgSQL
+ * prepares each expression again in each transaction, which is most of a trigger's cost. Hashing
+ * here instead of in `append` would save a call and a loop, but take about three times the memory.
+ *
+ * It refers to `cashe` only by name, because `pg_restore --clean` could not drop a schema on which
+ * a trigger function depends.
  */
 const recorderBody = `-- %s
 DECLARE keys text;
