@@ -93,6 +93,8 @@ export class Analyzer {
           const context = { vocabulary, relationOf, values, budget, findsFilters };
           return planOf(describe(statements, context), budget);
         });
+      // The second attempt looks for no filters. It still checks every expression, so the query can
+      // depend on whole tables safely.
       plan = attempt(true) ?? attempt(false) ?? { reason: 'a query is too complex to be analyzed' };
     } catch (error) {
       if (!(error instanceof Uncacheable)) throw error;

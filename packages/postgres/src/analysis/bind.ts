@@ -8,7 +8,10 @@ import { Uncacheable } from './syntax.js';
 
 /** If a join starts from more rows than this, the query depends on the whole joined table. */
 const joinedRowsMax = 100;
-/** What a value costs, which is hashed into a tag, and a part of the key query. See Budget. */
+/**
+ * What a value costs, which is hashed into a tag, and a part of the key query. See Budget. Binding
+ * has a budget of its own, which thus limits the size of the key query.
+ */
 const valueUnits = 10;
 const selectUnits = 1_000;
 const sqlTypes = { integer: 'int8', text: 'text', uuid: 'uuid' } as const;

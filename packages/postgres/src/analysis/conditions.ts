@@ -44,12 +44,19 @@ export function equalityFacts(left: Origin | undefined, right: Origin | undefine
   return [factOf(left, [right]), factOf(right, [left])];
 }
 
-/** Turns facts into filters, for the scans whose other rows the condition discards. */
+/**
+ * Turns facts into filters, for the scans whose other rows the condition discards.
+ *
+ * An equality in WHERE filters any side of any join, because it also rejects the nulls that an
+ * outer join puts in place of a removed row. One in ON filters only the sides that the join does
+ * not preserve. Neither enters a subquery in which rows affect each other, as under LIMIT.
+ */
 export function pushDown(facts: readonly Fact[], scans: readonly Scan[], budget: Budget): void {
   for (const { scan, filter } of facts) {
     if (!budget.pass(scans).includes(scan) || budget.pass(scan.filters).includes(filter)) continue;
     scan.filters.push(filter);
     // The filter also discards the nulls of the outer joins below it, which makes them inner joins.
+    // That is how Prisma writes relation filters and counts.
     for (const join of scan.outerJoins.splice(0)) pushDown(join.facts, join.preserved, budget);
   }
 }

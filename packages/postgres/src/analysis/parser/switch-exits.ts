@@ -3,7 +3,8 @@
  *
  * The grammar's actions are the 2,000 cases of one switch, and all of them branch to its end. For
  * such a merge, the optimizer of Node.js 24 takes 600 MB. So we put a block around each run of
- * cases, which branch to the end of that block, and only from there to the end of the switch.
+ * cases, which branch to the end of that block, and only from there to the end of the switch. The
+ * optimizer then takes 23 MB, as `node --trace-wasm-compilation-times` shows.
  *
  * A switch is a nest of blocks around a `br_table`. Each case follows the end of one of them:
  *
