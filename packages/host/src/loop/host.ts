@@ -244,7 +244,7 @@ export class Host {
    * Whether a loop iteration may run at once, without first letting the event loop read other
    * sockets. It may not directly after another iteration (that would starve I/O), when a tick is
    * due (unread heartbeats would look like silence), or with several shards (waiting lets them
-   * share frames and fsyncs).
+   * share frames and fsyncs). Running at once lowers the latency.
    */
   #mayRunImmediately(): boolean {
     if (this.#isTurning || this.#quietTurns > 0) return false;
