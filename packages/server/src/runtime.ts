@@ -1,7 +1,7 @@
 // @cashe/server/runtime is internal: it may change in any release.
 /**
  * What starts a server process: the launcher, and the recommended V8 flags and malloc settings.
- * These take effect only at process start. See docs/internals/requests.md#performance-decisions.
+ * These take effect only at process start.
  */
 import { availableParallelism } from 'node:os';
 import { nodeMemory } from './config/memory.js';

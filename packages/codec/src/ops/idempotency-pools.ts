@@ -1,6 +1,6 @@
 /**
  * Decides which memory an idempotency record counts against. The choice is stored in the record, so
- * it survives snapshots and migrations. See docs/internals/requests.md#memory-of-records.
+ * it survives snapshots and migrations. See docs/internals/requests.md#idempotency-keys.
  *
  * - The allowance comes first, and lies beside the cache: deletes must work in a full cache, and
  *   moderate rates evict nothing.

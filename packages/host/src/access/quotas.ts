@@ -9,6 +9,8 @@
  * user is rejected first, and nothing granted is revoked. Even when a client is at its quota, each
  * of its connections may use a small part of the free capacity, so a light connection is not
  * starved by greedy ones from the same address. See docs/internals/requests.md#quotas.
+ *
+ * If 100 clients take all they can, a new one gets 0.2% of the limit.
  */
 import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
 import { type SharedLimit, sharedLimits } from './shared-limits.js';

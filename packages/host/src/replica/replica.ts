@@ -769,6 +769,8 @@ export class Replica implements ReplicaView {
     const result = kind === 'normal' ? this.#store.apply(index, data, decoded) : undefined;
     if (result === undefined) this.#store.skip(index);
     this.#context.onApplied?.(this.group, entry, result, this.#store);
+    // While the session table is nearly empty, responses have `keeps_results`, and their clients
+    // need not close their sessions. That bounds what idle clients leave behind.
     this.#writes.applied(index, term, result, this.#store.hasRoomForIdleResults());
     if (result?.metaChanged === true || kind === 'configuration') this.#context.onMembership();
     if (result !== undefined) this.#digests.applied(index, result.digest);

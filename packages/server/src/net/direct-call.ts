@@ -1,6 +1,7 @@
 /**
  * The server's side of a streaming call, directly on its HTTP/2 stream. For each message, grpc-js
- * would add two copies, several promises and two object streams.
+ * would add two copies, several promises and two object streams. With many small batches, that is a
+ * tenth of the CPU time.
  */
 import { CompressedMessage, FrameReader, framedPieces, writePieces } from '@cashe/client/core';
 import type { Pieces } from '@cashe/codec';

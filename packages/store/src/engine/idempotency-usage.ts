@@ -1,6 +1,6 @@
 /**
  * Counts the memory of idempotency records by pool and principal. See
- * docs/internals/requests.md#memory-of-records.
+ * docs/internals/requests.md#idempotency-keys.
  */
 import {
   type Bytes,

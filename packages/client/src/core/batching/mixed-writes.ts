@@ -1,8 +1,8 @@
 /**
  * Commands and key-value writes normally have separate batches, and each change of kind within a
  * session costs a commit. So if a queue alternates between them, calls of one kind overtake the
- * calls on other keys. If that is not enough, they share a batch, which costs the leader more. See
- * docs/internals/requests.md#forming-batches.
+ * calls on other keys. If that is not enough, they share a batch, which costs the leader more.
+ * Calls that conflict are never reordered.
  */
 import { mayMix, opWeight } from '@cashe/codec';
 import type { OpCall } from '../calls/op-call.js';

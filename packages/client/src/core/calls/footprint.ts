@@ -3,7 +3,8 @@ import { hashTag } from '@cashe/codec';
 
 /**
  * Every call follows the earlier writes that it overlaps. A read also follows a `fence`, such as
- * WATCH, and a `message` (PUBLISH) follows earlier messages.
+ * WATCH, and a `message` (PUBLISH) follows earlier messages. WATCH needs that because it may itself
+ * be held for another key, and a change after such a read would go unnoticed.
  */
 export type Access = 'read' | 'fence' | 'write' | 'message';
 

@@ -5,6 +5,8 @@
  * The pause between dials grows and the connections are limited, because the balancer may choose
  * the hung node again, and a slow node must not get more and more copies. A configured address is
  * also dialled again if it has sent no hello, or only UNAVAILABLE and NOT_LEADER, for `silenceMs`.
+ *
+ * A node has at most two connections, and the client returns to one per node afterwards.
  */
 
 import type { CoreOptions } from '../options.js';

@@ -1,7 +1,6 @@
 /**
  * Clears that took turns would each need two round trips. So the waiting clears of a prefix share
- * one listing, and each is then replaced by deletes at its own position in the call order. See
- * docs/internals/requests.md#concurrent-clears.
+ * one listing, and each is then replaced by deletes at its own position in the call order.
  *
  * - The first clear deletes the listed keys, if their revisions are unchanged. The listing began
  *   after all of these clears were called, so it has every key that was acknowledged by then.

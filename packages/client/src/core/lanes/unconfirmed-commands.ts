@@ -15,7 +15,10 @@ interface Sent {
  */
 export class UnconfirmedCommands {
   #sent: Sent[] = [];
-  /** Key-value writes, which may yet be redirected. Only scripts and flushes wait for them. */
+  /**
+   * Key-value writes, which may yet be redirected. Only scripts and flushes wait for them. The
+   * leader would run a later batch before the client can resend them.
+   */
   #plain: Sent[] = [];
   readonly #isShard: boolean;
 

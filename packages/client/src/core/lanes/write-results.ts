@@ -65,6 +65,7 @@ export function settleWritten(
     next += 1;
     payloadBytes += (exception.previous?.value ?? exception.result ?? noBytes).length;
     // The repeat of an op with an idempotency token has its first revision, and takes no new one.
+    // It returns that revision explicitly, because those of the other ops are counted.
     const isRepeat = call.op.idempotency !== undefined && exception.revision > 0;
     if (exception.code === Code.OK && isRepeat) {
       ledger.written(call, exception.revision, true, true, exception);

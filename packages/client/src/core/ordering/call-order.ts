@@ -96,7 +96,10 @@ export class CallOrder {
     this.returned([place]);
   }
 
-  /** Whether a call that was made after this place has waited for half of its time. */
+  /**
+   * Whether a call that was made after this place has waited for half of its time. A `clear` has no
+   * limit on its duration, so it then gives up its place.
+   */
   isOverdue({ position }: OpCall): boolean {
     const nowMs = this.#ports.nowMs();
     const isLate = (wait: Wait): boolean =>
@@ -316,7 +319,11 @@ export class CallOrder {
 
   readonly #failOvertaken = (call: OpCall): void => this.#ports.ledger.failed(call, overtaken);
 
-  /** Once the backlog has failed a call, each later one would also be released too late. */
+  /**
+   * Transactions across shards and key-value writes on the same keys wait for each other. If a
+   * transaction has spent half of its time in that wait and then fails, each later call would also
+   * be released too late. So this sheds every waiting write that has used half of its time.
+   */
   #shedLate(nowMs: number): void {
     this.#hasBacklogFailed = false;
     for (const { call } of this.#waiting.filter((wait) => wait.atShareMs(1 / 2) < nowMs)) {

@@ -4,7 +4,10 @@ import type { OpCall } from '../calls/op-call.js';
 
 /** Each invalidation that a write waits for adds a commit and a read to a burst. */
 const AWAITED_MAX = 64;
-/** One shard repeats only the invalidations that are in flight when its split begins. */
+/**
+ * One shard repeats only the invalidations that are in flight when its split begins. Slots can move
+ * before the topology announces it, so a write waits even there.
+ */
 const ONE_SHARD_AWAITED_MAX = 4;
 
 /**

@@ -1,6 +1,7 @@
 /**
  * Serves the unary methods of `cashe.v1` directly on their HTTP/2 streams. The objects, listeners
- * and ticks that grpc-js allocates per call cost more than a small op itself.
+ * and callbacks that grpc-js allocates per call cost more than a small op itself: a third of a
+ * unary call's CPU time.
  */
 import type { IncomingHttpHeaders } from 'node:http2';
 import { MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';

@@ -453,6 +453,10 @@ export class RequestSender implements Caller, Request {
     this.#succeed(result);
   }
 
+  /**
+   * Even on the leader, replies are decoded from the session's response, so that a first attempt
+   * and a retry take the same path. That costs under 1 % of the leader's CPU time.
+   */
   #decode(encoded: Uint8Array): QueryResult {
     const result = decodeCommandResult(encoded);
     const holder = this.#holder;

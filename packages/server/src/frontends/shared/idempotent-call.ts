@@ -200,6 +200,7 @@ export class IdempotentCall {
       key === undefined
         ? this.#node.shards.anchorOf(0)
         : storedKeyOf(target.database, hashTag(key).slice(0, KEY_BYTES_MAX));
+    // A blocking command records no empty attempt, because it goes on waiting.
     const place = { step: ++this.#steps, anchor, records: isBlocking ? 'notNull' : 'all' } as const;
     const isGlobal = !isTransaction && shards().traitsOf(commands[0]!).isGlobal;
     return {
@@ -228,6 +229,8 @@ export class IdempotentCall {
       run: async (unit, slot) => {
         // Copying the function libraries to the other shards can be repeated.
         if (isGlobal && unit.commands[1]?.[0] === 'cashe.libraries') return shards.run(unit, slot);
+        // A flush has a record in each shard, with the slots that it covered. So a repeat visits
+        // the same slots, also after a split.
         const anchor = isGlobal ? this.#node.shards.anchorOf(slot) : place.anchor;
         // Each pass over the shards starts at slot 0, and must not get the replies of the last one.
         if (isGlobal && slot === 0) step = ++this.#steps;
@@ -242,6 +245,8 @@ export class IdempotentCall {
         await this.#bind(shards);
         return send(false);
       },
+      // A unit across shards is always gathered. Its whole reply is then known before the shards
+      // prepare, and a repeat finds it however the keys are divided by then.
       coordinate: async (unit) => {
         await this.#bind(shards);
         return shards.coordinate({ ...unit, idempotency: this.#token({ ...place, step }) });
