@@ -1,4 +1,9 @@
-/** Compiles and runs scripts in the sandbox, and resets Lua after a script exceeds a limit. */
+/**
+ * Compiles and runs scripts in the sandbox, and resets Lua after a script exceeds a limit.
+ *
+ * An exceeded budget is a JavaScript exception, which a script cannot catch. The interpreter's
+ * memory is then restored from a copy made at startup, and scripts are compiled again.
+ */
 import { type Bytes, errorReply, type LibraryFunction, type Reply } from '@cashe/codec';
 import {
   CommandError,

@@ -1,6 +1,10 @@
 /**
  * Builds the environment that all scripts share, so that none can change it. Lua 5.1 has no
  * read-only tables: scripts see empty proxies, and functions that bypass metatables are guarded.
+ *
+ * Scripts share one Lua state because a new one costs far more than a typical script. The sandbox
+ * removes everything whose effect could outlast a script, and the known ways to corrupt Lua 5.1's
+ * memory, such as loading bytecode.
  */
 import type { Bytes } from '@cashe/codec';
 import { pushBitLibrary } from './libraries/bit.js';

@@ -1,6 +1,20 @@
 /**
  * The premises of an early round: what its commands saw, while other entries were still in flight.
  * See docs/internals/commands.md#early-rounds.
+ *
+ * Whatever premises cannot express waits for an ordinary round:
+ * - Everything behind a control op, a step of two-phase commit or an entry in parts, because
+ *   settings, permissions or slots may change.
+ * - Commands that count or list keys, or use function libraries. They read more than single keys.
+ * - EXEC after WATCH, blocking commands and their keys, and the writes of NOLOOP clients. They
+ *   depend on the leader's memory.
+ * - Writes to a nearly full cache under `noeviction` or `volatile-lru`, whose results depend on the
+ *   exact free memory.
+ *
+ * Retries, long commands, and very large batches or premises wait too, because they are rare or
+ * cost more than a commit. So does a command that reads a key which an entry in flight writes,
+ * since its premises would fail. A plain SET reads nothing under `lru`. The leader learns most of
+ * this only by evaluating the batch, so it backs off after such wasted work.
  */
 import type {
   Bytes,

@@ -22,7 +22,8 @@ const missing: Metadata = { revision: 0, version: 0, tags: [] };
 
 /**
  * The revisions, versions and tags that keys will have after a round's effects so far. Commands
- * never need them, so their overlay does not keep them.
+ * never need them, so their overlay does not keep them. The key-value ops of a mixed batch return
+ * and compare them, so they are derived from the effects for those.
  */
 export class RoundMetadata {
   readonly #engine: Engine;

@@ -62,8 +62,9 @@ export const EffectKind = {
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
 
 /**
- * A quiet write is bookkeeping, such as the time of a consumer's last read. The key gets a new
- * revision, but WATCH, watches and client-side caches do not count that as a change.
+ * A quiet write is bookkeeping, such as the time of a consumer's last read or a renewal by the SDK.
+ * The key gets a new revision, so that premises and migrations see the write. WATCH, watches and
+ * client-side caches do not count it as a change.
  */
 export function isQuietEffect({ kind, first }: Pick<DecodedEffect, 'kind' | 'first'>): boolean {
   return kind === EffectKind.PUT_ELEMENT && first === 1;

@@ -16,7 +16,11 @@ export interface MarkedFields {
   readonly isSilent?: boolean | undefined;
 }
 
-/** Whether a failed script has taken effect. Its error cannot show that, as it may be any text. */
+/**
+ * Whether a failed script has taken effect. Its error cannot show that, as it may be any text. The
+ * SDK, gRPC and REST take the outcome from this mark, which is cached with the reply. Until all
+ * members run 0.7.0, only the error's text is available.
+ */
 export type ScriptWrites = 'kept' | 'none';
 
 /**

@@ -1,4 +1,12 @@
-/** Key-value ops in a batch of commands. See docs/internals/commands.md#mixed-batches. */
+/**
+ * Key-value ops in a batch of commands. See docs/internals/commands.md#mixed-batches.
+ *
+ * After a command, an op that returns values counts like any other against the batch's 1,024 ops.
+ * The round limits the actual size of the results, whereas `apply` must assume the worst.
+ *
+ * Older releases reject mixed batches, so a node's hello allows them only once all members have log
+ * format 21. A client that connected earlier starts to mix after its next reconnect.
+ */
 
 import { Code, Outcome } from '../code.js';
 import { type Bytes, binaryOf } from '../commands/binary.js';
@@ -34,7 +42,9 @@ export interface TagEdit {
 
 /**
  * Effects cannot express a lock's holder, a clear's watch event or an op's idempotency record, and
- * rounds do not check load tokens.
+ * rounds do not check load tokens. The leader also skips an op that lacks memory or reads more than
+ * 4 MiB. The client resends a skipped op in an ordinary batch, so that `apply` decides on its error
+ * and on whether its result is cached.
  */
 export function mayMix({ clearing, idempotency, loadToken, lock, value }: Op): boolean {
   if (loadToken !== undefined) return false;

@@ -124,7 +124,11 @@ export interface MemoryLoans {
   holdsForReads(added: Usage): boolean;
 }
 
-/** The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns. */
+/**
+ * The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns.
+ * Revisions cannot take its place, because EXPIRE keeps a key's revision and a deleted key has
+ * none.
+ */
 export interface WatchedKeys {
   /** Starts watching the key. Returns an id of the registration (a stamp), which has no spaces. */
   register(key: Bytes): Bytes;

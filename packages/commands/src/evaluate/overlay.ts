@@ -365,6 +365,10 @@ export class Overlay {
     return { keys, cursor: page.cursor };
   }
 
+  /**
+   * SCAN returns a key that its own request has created with the page where the store will have it.
+   * A later page comes from the store, whose cursor may have passed the key by then.
+   */
   #isInPage(key: Bytes, start: number, end: number): boolean {
     const cursor = start === 0 && end === 0 ? 0 : this.view.cursorOf?.(key);
     return cursor === undefined ? end === 0 : cursor >= start && (end === 0 || cursor < end);

@@ -4,6 +4,8 @@
  *
  * Lua's own hook would not do: it does not run inside C code, such as a pattern match or a sort,
  * and `pcall` can catch its errors.
+ *
+ * The libraries that are written in TypeScript count their own work.
  */
 
 const GLOBAL_SECTION = 6;
