@@ -2,6 +2,11 @@
  * The keys that were read on this replica and have not been passed on to the log or the leader, in
  * the order of their last reads. This is not replicated state. See
  * docs/internals/store.md#recency-hints.
+ *
+ * A key is queued only once, so the queue drops nothing and takes at most 8 bytes per stored key.
+ * Stale reads are queued too. Only the leader can protect a key from eviction. So in a shard that
+ * is at least half full, a follower reports a key's first read at once, and its further reads at
+ * about 2,000 keys per second or once reads pause.
  */
 import { type KeySpan, RECENCY_HINTS_MAX } from '@cashe/codec';
 import type { Capacity } from './engine/capacity.js';
@@ -14,7 +19,11 @@ import type { Usage } from './slots/types.js';
 
 /** Reads are queued in batches, so that their cache misses overlap. */
 const NOTES_MAX = 1024;
-/** If more keys than this are about to be evicted, none is urgent and all are due in order. */
+/**
+ * If more keys than this are about to be evicted, none is urgent and all are due in order.
+ * Otherwise, if the queue is longer than this, only the keys in danger are logged, because a write
+ * should not wait for a long queue.
+ */
 const RESCUED_MAX: number = 8 * RECENCY_HINTS_MAX;
 /** The search for the next victims passes this many pinned keys, and this many more per victim. */
 const [PINNED_MAX, PINNED_PER_VICTIM] = [1024, 16];
@@ -97,7 +106,10 @@ export class RecencyHints {
     if (this.urgent.length > 0) this.urgent = [];
   }
 
-  /** Called for each change of leader. On a follower, what the leader has not heard of is due. */
+  /**
+   * Called for each change of leader. On a follower, what the leader has not heard of is due. A
+   * leader that steps down thus sends its queue to the next one, and a transfer loses no hints.
+   */
   setRole(leads: boolean): void {
     this.makeAllDue();
     if (leads) this.postpone();

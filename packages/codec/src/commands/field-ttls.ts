@@ -10,6 +10,10 @@
  * | BY_EXPIRY, expiry, field   | empty                                      |
  *
  * Expiries are in the hash's own time, so a move to another shard changes only HASH_CLOCK.
+ *
+ * The expiry is stored with the field's value, so that backups and exports read a hash in one pass.
+ * The index by expiry lets commands count the expired fields in logarithmic time. A hash without
+ * field TTLs has neither a clock nor an index.
  */
 import type { Bytes } from './binary.js';
 import type { ReadonlyOrderedMap } from './key-view.js';

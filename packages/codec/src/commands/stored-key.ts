@@ -2,6 +2,9 @@
  * How a key of the command layer is stored. A non-empty UTF-8 key of database 0 is stored as it is,
  * so that commands and ops share it. Every other key is an extended key: it is stored behind a
  * prefix of two bytes, 0xff and the database. No UTF-8 text contains 0xff.
+ *
+ * Extended keys thus sort after all others. The scans, counts, clears and watches of the key-value
+ * API skip them.
  */
 
 import {

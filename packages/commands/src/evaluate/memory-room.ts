@@ -18,7 +18,10 @@ const KEYS_TOO_LARGE =
   "OOM the keys would not fit their shard's memory together (cache.max_bytes, cache.capacity)";
 /** Above this part of a node, keys that may come from another shard get only free memory. */
 const MOVED_PART_MAX = 1 / 8;
-/** A unit that adds this many keys may evict far more than the size of its request suggests. */
+/**
+ * A unit that adds this many keys may evict far more than the size of its request suggests. If that
+ * could evict a key whose read is not logged yet, the unit is skipped and sent again.
+ */
 const BULK_KEYS_MIN = 16;
 /** A larger string is data, not the token of a lock. */
 const LOCK_BYTES_MAX = 1024;
@@ -225,6 +228,16 @@ export class MemoryRoom {
 
   /**
    * Like `reserve`, for the policies under which keys that cannot be evicted may fill the cache.
+   *
+   * A unit may use this much of the consumers' reserve:
+   * - All of it, if the unit is a consumer's: it pops, moves or removes an element, acts for a
+   *   consumer group, or first trims or renames a key.
+   * - Half, if its writes are bookkeeping and the leader has rejected a push or seen a pop in the
+   *   nearly full cache. Celery, RQ and BullMQ register workers and record jobs in separate
+   *   requests, on any connection.
+   * - Half, if its writes are bookkeeping and add only keys with a TTL under `volatile-lru`. Rate
+   *   limits and login sessions thus go on, whatever fills the cache.
+   * - Nothing otherwise, so that producers cannot use the reserve up.
    */
   #admit(growth: Growth, mayAbort: boolean): Bytes | undefined {
     const { view } = this.#overlay;

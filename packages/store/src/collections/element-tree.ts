@@ -2,6 +2,11 @@
  * The ordered map behind every collection: a copy-on-write B+ tree whose nodes count their elements
  * and whose leaves are byte buffers. Its size, accounted memory and digest depend only on its
  * content, so its shape may differ between replicas. See docs/internals/store.md#collections.
+ *
+ * A copy (`fork`), as for COPY, snapshots and migration, takes constant time, and deleting a range
+ * takes logarithmic time. The digest is the sum of the entries' hashes. Only the nodes' bookkeeping
+ * is on the JavaScript heap, about 250 bytes per leaf, which stays within the quarter of a large
+ * collection's counted size that the node allows for.
  */
 import { allocate, type Bytes, type LentValue, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';

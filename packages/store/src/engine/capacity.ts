@@ -40,6 +40,10 @@ export class Capacity {
   /**
    * Whether `volatile-lru` spares the keys with a TTL while they take at most half as much as the
    * consumers' reserve. The first commands that are logged in `FeatureFormat.ttlShare` turn it on.
+   *
+   * The share holds even beyond the limit, so that counters, login sessions and workers' records
+   * survive beside a full queue. Key-value ops that write only keys with a TTL may exceed the limit
+   * by the same share, together with the locks and tags that they add.
    */
   hasTtlShare = false;
   private excessEntries = 0;
@@ -169,6 +173,7 @@ export class Capacity {
 
   /**
    * Whether `volatile-lru` keeps a key that took `pinnedBytes`, and takes `bytes` with its new TTL.
+   * If not, `apply` rejects the op, which would otherwise evict its own key at once.
    */
   keepsWithTtl(bytes: number, pinnedBytes: number): boolean {
     const { share } = this;

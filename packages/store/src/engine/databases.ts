@@ -7,6 +7,9 @@
  *
  * The boundaries and `walked` are replicated state, so a replica restored from a snapshot resumes
  * at the same point.
+ *
+ * Watches report the reclaimed keys as `clear`. A command that does not fit while they are still
+ * being freed is skipped, and so waits for that memory.
  */
 import { DATABASE_COUNT, IDEMPOTENCY_DATABASE } from '@cashe/codec';
 import { Hash64 } from '../digest/hash.js';

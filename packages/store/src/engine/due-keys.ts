@@ -6,7 +6,12 @@ import { nextExpiryMs } from './upkeep.js';
 /** This many expired keys are worth a log entry of their own. */
 const DUE_KEYS_MAX = 128;
 
-/** See `StateMachine.isExpiryUrgent`. */
+/**
+ * See `StateMachine.isExpiryUrgent`. A key is awaited if a watch, a WATCH or a blocked command
+ * covers it, or if keyspace events or client tracking are on. For a hash field, any of those in the
+ * shard counts, and so does a near cache. Other expired keys wait up to 250 ms, so that they share
+ * an entry.
+ */
 export function isExpiryUrgent(
   engine: Engine,
   atMs: number,

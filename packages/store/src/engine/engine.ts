@@ -71,7 +71,12 @@ export class Engine {
   session: number = UNKNOWN_HOLDER;
   /** Whether the entry being applied has `FeatureFormat.checkedTtls`. */
   checksTtls = false;
-  /** Whether the entry being applied has `FeatureFormat.wildcardTags`. */
+  /**
+   * Whether the entry being applied has `FeatureFormat.wildcardTags`. Only then does an
+   * invalidation also look up the wildcard tags of its own prefixes, which are at most nine and are
+   * stored like other tags. The leader gives an entry with an invalidation that format once all
+   * members have it, so older entries apply as they always did.
+   */
   matchesWildcards = false;
   revision = 0;
   evictions = 0;

@@ -1,4 +1,9 @@
-/** Reclaims the expired fields of hashes. See docs/internals/store.md#field-ttls. */
+/**
+ * Reclaims the expired fields of hashes. See docs/internals/store.md#field-ttls.
+ *
+ * Deleting them is a write: it takes a revision and moves the key to the end of the LRU order.
+ * Migrations, snapshots, watches and client-side caches thus learn of it as of any other write.
+ */
 import {
   BY_EXPIRY,
   clockOffsetOf,

@@ -51,7 +51,10 @@ export class FieldTtlTable {
     return id === undefined ? Infinity : this.heap.expireAtMs(id);
   }
 
-  /** Whether the record is a hash whose fields have all expired. */
+  /**
+   * Whether the record is a hash whose fields have all expired. It counts as an expired key,
+   * because EXISTS, scans and the key-value API must not see it.
+   */
   isEmptyAt(record: number, atMs: number): boolean {
     const id = this.idOf(record);
     return id !== undefined && this.heap.expireAtMs(id) + this.heap.ttlMs(id) <= atMs;

@@ -113,7 +113,8 @@ export class KeyIndex {
    * Appends about `count` records from the cursor on to `found`, and returns the next cursor, or 0
    * at the end. Keys are ordered by their table, and then by the hash bits that select their
    * bucket, reversed as in Redis's SCAN. That order does not change when a table is resized, and
-   * the keys of one bucket are adjacent in it.
+   * the keys of one bucket are adjacent in it. A cursor is therefore valid on every replica,
+   * whatever the size of its tables.
    */
   scan(cursor: number, count: number, found: number[]): number {
     const end = TABLES * HOMES_PER_TABLE;

@@ -31,7 +31,11 @@ const HOLES_MAX = 4096;
 export class PageMemory {
   /** The size of the released pages that have not been returned to the system yet. */
   spareBytes = 0;
-  /** Set while the node is short of memory. The stores then compact their pages more tightly. */
+  /**
+   * Set while the node is short of memory. The stores then compact their pages more tightly,
+   * because they could not free the dead bytes quickly enough once the largest command had arrived.
+   * That slows down the writes that change a value's size.
+   */
   isScarce = false;
   /** By size. No list is empty. */
   private readonly spares: Map<number, Resizable[]> = new Map();

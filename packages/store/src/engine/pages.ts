@@ -10,6 +10,10 @@
  *
  * An item's holders are the records that point to it, usually only the live one. The pre-images
  * that snapshots keep of it come before it in a linked list. An item is freed with its last holder.
+ *
+ * Allocating fresh memory is the largest cost of a write, which is why values are overwritten in
+ * place and pages are reused. A page has 2 MiB, the size of a huge page, and an item above about
+ * 128 KiB gets its own. Compaction works in proportion to what writes free.
  */
 import { allocate, type KeySpan, SHORT_KEY_BYTES_MAX } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';

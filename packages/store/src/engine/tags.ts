@@ -5,6 +5,8 @@
  * records. Deleted records are never used again and therefore stay at the front.
  *
  * Each (record, tag) pair is a link of five words. Records without tags cost nothing.
+ *
+ * Tags are stored like keys, in records, pages and a hash index of their own.
  */
 import {
   chargeOfTags,

@@ -5,6 +5,8 @@
  * It costs writes very little. A new key is only queued, and the next scan inserts it; removing a
  * key usually needs no key comparison. If scans stop, the index is dropped once the queue is longer
  * than the number of keys, since rebuilding it is then no more expensive.
+ *
+ * The index takes up to 13 bytes per key, which do not count against `cache.max_bytes`.
  */
 import { ChunkedInts } from '../engine/chunked-ints.js';
 import type { Pages } from '../engine/pages.js';

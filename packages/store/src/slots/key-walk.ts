@@ -98,7 +98,8 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
 
   /**
    * Whether keys deleted by a tag invalidation or a flush have yet to be reclaimed. The walk learns
-   * of their deletion only then, so it cannot finish earlier.
+   * of their deletion only then, so it cannot finish earlier. Frequent flushes in the source shard
+   * can thus hold up a split.
    */
   get #awaitsReclaim(): boolean {
     const { databases, tags } = this.#engine;
