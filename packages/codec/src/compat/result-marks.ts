@@ -7,7 +7,8 @@ import type { Bytes } from '../commands/binary.js';
 export interface MarkedFields {
   /**
    * Set if the last reply's unit needs keys of other shards. It has changed nothing, and its reply
-   * is the error for a caller that cannot run it across shards.
+   * is the error for a caller that cannot run it across shards. The error's text could not say so,
+   * because a script can return any text.
    */
   readonly crossing?: Crossing | undefined;
   /** Set if the request's only unit is a script or function, and its reply is an error. */

@@ -78,7 +78,8 @@ const BUSY_CHUNKS_IN_FLIGHT_MAX = 24;
 const ALIGN_MS_MAX = 30_000;
 /**
  * A command with thousands of keys starts over if slots move while it runs. So the next range waits
- * for a time without such commands, but only so long after the previous range.
+ * for a time without such commands, but only so long after the previous range. A part of a span
+ * counts as such a command if it has more than 4,096 arguments.
  */
 const MANY_KEYS_QUIET_MS = 2_000;
 const YIELD_MS_MAX = 4_000;

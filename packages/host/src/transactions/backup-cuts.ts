@@ -2,6 +2,10 @@
  * Keeps half of a transaction out of a backup, whose shards are read one after another. A cut is a
  * place in the order of spans, and each shard's snapshot must have exactly the spans before it. A
  * shard that is about to prepare a later span therefore starts its snapshot ahead of the request.
+ *
+ * Prepare requests name the cuts of the last CUT_MS. The early snapshot starts even beside another
+ * shard's, and its file stays open until the backup asks for it. If that fails, or the leader
+ * changes meanwhile, the backup starts over.
  */
 import { compareSpans, type SpanId } from '@cashe/codec';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';

@@ -377,7 +377,10 @@ export class Coordinator implements SpanRole {
     }
   }
 
-  /** Unfreezes the shards that were fetched from but have no part in the span. */
+  /**
+   * Unfreezes the shards that were fetched from but have no part in the span. This happens before
+   * the others prepare, because a unit that waits for a shard that is down must not hold them.
+   */
   #thawUnused(run: Run): void {
     const { id, parts } = run.span;
     const call = encodeCall({ kind: 'finish', id, committed: [] });
@@ -422,7 +425,11 @@ export class Coordinator implements SpanRole {
     return move && this.#context.localReplica(move.target)?.groupsAfter(move.id);
   }
 
-  /** A shard knows its own slots, and where those that it gave up have gone. */
+  /**
+   * A shard knows its own slots, and where those that it gave up have gone. It skips a part whose
+   * keys it does not own and votes with its slot map, because the meta group's map changes only at
+   * the end of a split or merge.
+   */
   #learn(group: number, theirs: SlotMap | undefined): void {
     if (theirs === undefined || this.#routes === undefined) return;
     const { base, map } = this.#routes;

@@ -30,7 +30,10 @@ interface EvaluatedParts extends Vote {
   readonly flushes: readonly Flush[];
 }
 
-/** A pipeline's part ends once its replies and effects have this size. */
+/**
+ * A pipeline's part ends once its replies and effects have this size. A shard also skips a
+ * pipeline's unit for the same reasons as a round does, and if it is a long command.
+ */
 const PIPELINED_BYTES_TARGET: number = 1024 * 1024;
 const noEffects: Uint8Array = new Uint8Array(0);
 const skipped: PartResult = {

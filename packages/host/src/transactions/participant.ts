@@ -44,7 +44,11 @@ type Context = SpanCallbacks &
     'clock' | 'commands' | 'log' | 'longRuns' | 'members' | 'observer' | 'pauses' | 'wake'
   >;
 
-/** A held shard asks for the decision at this interval, and waits this long for each response. */
+/**
+ * A held shard asks for the decision at this interval, and waits this long for each response. The
+ * decision may have been lost, or sent to an earlier leader. Like all calls between leaders, an
+ * inquiry takes a detour around a broken link.
+ */
 const INQUIRY_MS = 100;
 const INQUIRY_TIMEOUT_MS = 1_000;
 /** A warning is logged after this many inquiries. */

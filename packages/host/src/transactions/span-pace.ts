@@ -1,6 +1,11 @@
 /**
  * A transaction that meets a migration's hand-off or leader transfer is sent again, and needs a few
  * more spans. This tells migrations how long to rest, so that it does not meet the next one too.
+ *
+ * Others yield to spans for the same reason:
+ * - A change of the key groups rests before each move of keys.
+ * - After a replica move begins, the next one waits for twice the length of a rest.
+ * - Leaders are not rebalanced within a rest after another change of leader.
  */
 
 /** Spans are forgotten after this long, and no rest is longer. */

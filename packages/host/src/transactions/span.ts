@@ -95,6 +95,9 @@ export class Span implements DecidingSpan {
   /**
    * Set if they have read the meta group's own keys, as during the first split. They commit only
    * while no other write has intervened. With `priority`, the round's other commands wait for that.
+   * The meta group applies its parts only with the decision, so a command that comes first in the
+   * deciding round may have changed what they read. They are then skipped, and get priority in the
+   * next span.
    */
   ownKeys: 'unchanged' | 'priority' | 'changed' | undefined;
   /** The number of the round's effects that are this span's. */
@@ -382,7 +385,11 @@ function rejectingShardOf({ plan, replies }: Transaction): number | undefined {
   return [...replies].find(([part, reply]) => plan.failureIn(part, reply))?.[0].group;
 }
 
-/** Whether the transaction is a consumer's, so that each of its parts may use the reserve. */
+/**
+ * Whether the transaction is a consumer's, so that each of its parts may use the reserve. A
+ * worker's queue and its results may be in different shards. If a part has needed the reserve but
+ * no element was taken, the transaction gets OOM.
+ */
 function isTaking(claims: ReadonlyMap<ShardPart, ReserveClaim>): boolean {
   return [...claims].some(([part, { hasTaken }]) => part.mayTake && hasTaken);
 }

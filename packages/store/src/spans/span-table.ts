@@ -49,7 +49,10 @@ export class SpanTable implements SpansView {
   preparedEffects: Changes = [];
   /** The stored keys that the prepared effects change. Undefined unless the shard is held. */
   heldKeys: ReadonlySet<Bytes> | undefined = undefined;
-  /** The prepared effects have a flush or change the functions, so every read must wait. */
+  /**
+   * The prepared effects have a flush or change the functions, so every read must wait. The client
+   * gets its reply before the shards apply the span.
+   */
   holdsAll = false;
   /** Undefined until the first step. */
   hash: Hash64 | undefined = undefined;

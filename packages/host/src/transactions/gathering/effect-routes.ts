@@ -1,4 +1,9 @@
-/** Divides the effects of one pass among the shards. A COPY between two of them becomes writes. */
+/**
+ * Divides the effects of one pass among the shards. A COPY between two of them becomes writes.
+ *
+ * Such a COPY names a key that the receiving shard does not have, so that shard gets the writes of
+ * the key's value, TTL and tags instead.
+ */
 import {
   type Bytes,
   COMPACT_MARK,

@@ -1,4 +1,9 @@
-/** The elements of a collection in another shard, as far as they have been fetched. */
+/**
+ * The elements of a collection in another shard, as far as they have been fetched.
+ *
+ * A large collection first arrives as its size and its two ends. Each further miss fetches GROWTH
+ * times as much, because the passes would not converge otherwise.
+ */
 import type { Bytes, Reply } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import { bytesOf, countOf, listOf, malformed } from '../message-fields.js';

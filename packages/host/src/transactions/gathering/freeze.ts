@@ -1,7 +1,7 @@
 /**
- * Keeps a shard unchanged while the coordinator fetches from it. Its leader drains its log, fixes
- * its time and proposes nothing. Nothing is logged, so a freeze ends with its leader, or when the
- * coordinator falls silent. See docs/internals/transactions.md#gathered-spans.
+ * Keeps a shard unchanged while the coordinator fetches from it. Its leader applies its whole log,
+ * fixes its time and proposes nothing. Nothing is logged, so a freeze ends with its leader, or when
+ * the coordinator falls silent. See docs/internals/transactions.md#gathered-spans.
  */
 import { compareSpans, type KeyGroups, packSlots, type Reply, type SpanId } from '@cashe/codec';
 import type { ReplicaContext } from '../../context/replica-context.js';
@@ -24,7 +24,7 @@ export const FREEZE_MS = 1_000;
 interface Current {
   readonly id: SpanId;
   untilMs: number;
-  /** The first call, until the log is drained. */
+  /** The first call, until the whole log is applied. */
   waiting:
     | { readonly call: FetchCall; readonly deadlineMs: number; readonly respond: Respond }
     | undefined;

@@ -2,6 +2,10 @@
  * Guesses the next keys of a script that rejects predicted replies, as by checking each value's id.
  * If a missing key contains an element of a list that the script has, the next elements probably
  * name the next keys. A wrong guess only costs a fetch.
+ *
+ * Known limit: neither predictions nor guesses help if each value names the next key. Such a script
+ * takes a pass for each key in a shard of which the coordinator has no replica. If its deadline
+ * leaves no time for that, it gets the error that names a key group.
  */
 import type { Bytes, Reply } from '@cashe/codec';
 

@@ -2,6 +2,10 @@
  * Relates the time of one pass to the moments at which its shards were frozen. Wall clocks decide,
  * so that a Unix expiry reads the same in the pass and in the shard. The coordinator's monotonic
  * clock limits the harm of a wrong wall clock.
+ *
+ * Shards have different cluster times, and are frozen at different moments. A pass runs at the Unix
+ * time of the last freeze. TTLs and the clocks of hashes are converted to that time when they are
+ * read, and back when a shard repeats the effects.
  */
 
 export interface FreezeTime {

@@ -1,4 +1,10 @@
-/** What a pipeline's units with a `scope` need from a gathered span. */
+/**
+ * What a pipeline's units with a `scope` need from a gathered span.
+ *
+ * If a flush or a change of the functions does not commit, all later units of the span are skipped,
+ * because they may have seen it. The span also skips KEYS on a large shard: by itself, that command
+ * holds no other shard and is free of a span's limits.
+ */
 import type { Bytes, CommandUnit } from '@cashe/codec';
 import { commandNamed } from '@cashe/commands';
 
