@@ -26,7 +26,11 @@ import {
   slotOfKeyAt,
 } from './slot.js';
 
-/** The values of `cluster.slot_hash`. */
+/**
+ * The values of `cluster.slot_hash`. With `redis`, a slot is 16 adjacent slots of Redis, so a shard
+ * is one range there too. Routing keys and the anchors of idempotency records without a key always
+ * use MurmurHash3, so that a call which is retried across a change of the hash keeps its meaning.
+ */
 export type SlotHash = 'murmur3' | 'redis';
 
 interface KeyGroup {
@@ -104,7 +108,11 @@ export class KeyGroups {
     return this.hash === 'redis' ? REDIS_LAYOUT + this.text : this.text;
   }
 
-  /** The text of the groups by which clients route and order their calls. */
+  /**
+   * The text of the groups by which clients route and order their calls. Clients learn of a removed
+   * pattern when a change begins, and of a new one when it ends. They have one route per slot, so a
+   * busy key group in several shards would get one write per round trip.
+   */
   get routingText(): string {
     return this.text;
   }

@@ -61,6 +61,10 @@ export function decodeKeyMoves(text: string): KeyMoves {
  * A shard's key epoch is twice the number of moves that it knows to have handed keys over, plus one
  * during a move between two other shards. If the responses of all shards to one call agree, no key
  * has moved between them.
+ *
+ * From its hand-off or opening until the move is closed, the keys may be in neither of its two
+ * shards. Each then also lists one of the other's slots in its response, and that overlap makes the
+ * caller repeat the call. SDKs before 0.6.0 ignore the key epoch, and have only this protection.
  */
 export function epochsAgree(epochs: readonly number[]): boolean {
   return Math.max(...epochs) - Math.min(...epochs) <= 1;

@@ -14,7 +14,10 @@ export interface ClearRange {
   readonly before: readonly number[];
   /** The run-length encoded slot map when the clear began; empty if no shard had been split. */
   readonly slots: readonly number[];
-  /** `KeyGroups.layout` when the clear began. */
+  /**
+   * `KeyGroups.layout` when the clear began. A key's revision must be compared with the cutoff of
+   * the shard that had the key then.
+   */
   readonly keyLayout?: string;
   /** Maximum keys to examine per group; 0 means the server's maximum. */
   readonly limit: number;

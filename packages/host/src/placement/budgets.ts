@@ -2,6 +2,9 @@
  * Runs budget-plan.ts on the meta group's leader. A plan is a change of settings, so it reaches
  * each shard together with the `cluster.slots_per_node` that it counts in, and the settings
  * revision in a shard's report acknowledges it. See docs/internals/sharding.md#memory.
+ *
+ * A deposed leader cannot change a setting, and so cannot make a plan. A lowered `cache.max_bytes`
+ * or `cache.capacity` evicts with the next plan, which waits for a migration to end.
  */
 import {
   decodeShardBudgets,

@@ -1,6 +1,15 @@
 /**
  * Cancels a split or merge on the meta group's leader, and records each further stage once the
  * shards report it. slot-migration.ts returns the slots. See docs/internals/sharding.md#cancelling.
+ *
+ * 1. Cancel: the index of its entry becomes a new id. From here on, the split can only be undone.
+ * 2. Stop: each shard's leader aborts or completes the attempt in progress, and logs that id.
+ *    A node whose meta group lags can then move nothing.
+ * 3. Return: once the source shard has stopped, the reverse moves are recorded with its revision.
+ *    Watches order changes by that revision, so no slot may leave the source shard later.
+ * 4. End: every shard has reported the id and its former slots.
+ *
+ * After a cancelled first split, the meta group owns all slots again.
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import { isReturning, mergeTarget, type Split, shardsOf } from '@cashe/store';

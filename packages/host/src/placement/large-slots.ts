@@ -16,7 +16,8 @@ const MIB = 1024 * 1024;
 
 /**
  * Returns the error if one of the `moving` slots cannot be copied. `shard` is this node's replica
- * of their shard, if it has one; the other replicas are taken to have as much memory.
+ * of their shard, if it has one; the other replicas are taken to have as much memory. Without a
+ * replica, nothing is checked.
  */
 export function largeSlotError(
   { freeBytes, makeRoom }: NodeMemory,

@@ -1,6 +1,10 @@
 /**
  * Executes the leader transfers planned by `leader-rebalance.ts`, for the groups that this node
  * leads.
+ *
+ * A check runs at most every 2 s, with the same threshold as for replicas. The new leader must have
+ * applied what was committed at the previous check, because the shard serves nothing until it has
+ * caught up.
  */
 import type { LogIndex, ReplicaId } from '@cashe/raft';
 import {

@@ -1,6 +1,10 @@
 /**
  * Logs the chunks that restore the LRU order of shards that have imported keys, for one shard of
  * this node at a time. See docs/internals/sharding.md#lru-order.
+ *
+ * A shard needs that once it has imported more than 1/32 of its keys, and its part of the migration
+ * is over. A plan that orders it to evict waits until the order is restored, another migration
+ * begins, a setting other than the limits changes, or 30 s have passed.
  */
 import { Code } from '@cashe/codec';
 import type { KeyReorder } from '@cashe/store';

@@ -1,6 +1,10 @@
 /**
  * One node's view of the memory of all shards. It tells a leader how much its writes may wait for,
  * and how much it may take without the planner. See docs/internals/sharding.md#memory.
+ *
+ * Without plans, a shard or pair that needs more raises its own budget into memory that its nodes'
+ * other shards do not use. Those see their node overbooked in the next heartbeat, and give up
+ * unused memory. They evict nothing for it.
  */
 import { keptAfterLoans } from '../compat/upgrade-loans.js';
 import { noReach, type Reach } from '../replica/loan-wait.js';

@@ -6,6 +6,10 @@
  * together. For them, a merge acts like a lowered limit. If data that cannot be evicted has
  * outgrown the common node since the reports, the merge waits until keys are deleted or it is
  * cancelled.
+ *
+ * Only neighbours merge, so that each shard owns one range. Their replicas are not aligned first,
+ * which would copy the source shard twice. One common node is enough, and the placement planner
+ * counts the target shard with both budgets.
  */
 
 /** A shard as the planner sees it. Memory is counted in slots. */

@@ -3,6 +3,12 @@
  * membership-plan.ts turns placements into Raft membership changes. A blocked move does not block
  * later ones: the planner applies it to a simulated placement and looks at the next move. See
  * docs/internals/sharding.md#replica-placement.
+ *
+ * The planner counts desired rather than observed replicas, so it never reverses a half-finished
+ * move. It runs one change per shard and one incoming replica per node. A replica weighs as much as
+ * its shard's budget, so the nodes of a large shard get fewer other replicas. If a shard's only
+ * replica loses the destination of its move, it keeps serving, but stays marked as leaving until
+ * another node can take it.
  */
 import { isGone, type ReplicaId } from '@cashe/raft';
 import { evensOut, type PlacementInput, PlacementView } from './placement-view.js';

@@ -6,8 +6,8 @@
  * 2. Add replicas to under-replicated shards.
  * 3. Remove replicas from over-replicated shards.
  * 4. Spread a shard's replicas across zones.
- * 5. Rebalance from the fullest to the emptiest node, while their loads differ by more than the
- *    moved replica. Load is counted in replicas, or in slots after a split.
+ * 5. Rebalance from the fullest to the emptiest node, while their loads differ by more than 9/8
+ *    of the moved replica's load. Load is counted in replicas, or in slots after a split.
  *
  * Each stage improves its own measure without worsening an earlier one, and the last lowers the sum
  * of squared loads. So planning terminates, and with equal shards it uses the fewest possible

@@ -2,6 +2,19 @@
  * Drives a change of the key groups on the meta group's leader. It records one move between two
  * shards after another in `cluster.key_moves`, and slot-migration.ts carries each out. See
  * docs/internals/sharding.md#changing-the-groups.
+ *
+ * The transit slots move in ascending order, and a cancellation moves them back in descending
+ * order. Adding or removing a key group takes a move for every other shard, even without keys,
+ * because that also keeps fencing tokens rising. A move has three stages:
+ * - It begins when all shards are idle and have the latest settings.
+ * - It is closed when the target shard reports that it serves the keys, or the operator cancels. If
+ *   the keys have arrived, nodes now route them to the target shard.
+ * - It ends when both shards know of the closing and have cleaned up. The import has raised the
+ *   target shard's budget, so the planner then divides the memory again.
+ *
+ * A move needs a node with both shards. If there is none, a replica of the target shard moves to a
+ * node of the source shard, provided that the data which cannot be evicted stays within 9/8 of that
+ * node's limits. Otherwise the move waits.
  */
 import {
   Code,
@@ -28,7 +41,11 @@ interface RegroupingParts {
   readonly reported: (group: number) => GroupState | undefined;
 }
 
-/** Limits on the earlier changes that are kept, so that watches can resume from before them. */
+/**
+ * Limits on the earlier changes that are kept, so that watches can resume from before them. The
+ * watch of a single key computes from them which moves have carried its key. It gets a gap when a
+ * change that moved the key is dropped.
+ */
 const KEPT_CHANGES_MAX = 8;
 const KEPT_LENGTH_MAX = 32_768;
 

@@ -1,4 +1,10 @@
-/** How many shards a cluster aims for, and how an operator's splits and merges change that. */
+/**
+ * How many shards a cluster aims for, and how an operator's splits and merges change that.
+ *
+ * Automatic changes must not undo an operator's, so the meta group records two numbers. Automatic
+ * merges leave at least `shardsMin` shards, and no shard splits automatically until the cluster has
+ * more than `nodesMax` nodes.
+ */
 import { keyGroupCount } from '@cashe/codec';
 import { isResharded, type StateMachine, shardsOf } from '@cashe/store';
 

@@ -3,6 +3,9 @@
  * Data need not be spread evenly over slots, so each gets what its keys occupy plus a part of the
  * free memory. All amounts are counted in slots: the cache limits of a shard with that many slots.
  * See docs/internals/sharding.md#memory.
+ *
+ * The two budgets are set with log entries. An import evicts nothing, and neither does rounding
+ * while the pair's nodes have room.
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import type { GroupsState, NodeRecord, StateMachine } from '@cashe/store';
@@ -34,7 +37,11 @@ interface Memory {
 /** Two budgets are rounded to whole slots, so they hold all data only if this much is free. */
 const FREE_SLOTS_MIN = 2;
 
-/** The planner gets this many periodic checks to correct an overbooked node. */
+/**
+ * The planner gets this many periodic checks to correct an overbooked node. A node is overbooked if
+ * a shard has taken free memory without a plan. After about 2 s, the other shards give up their
+ * unused memory by themselves.
+ */
 const OVERBOOKED_CHECKS_MAX = 20;
 
 export class SplitBudget {

@@ -1,5 +1,9 @@
 /**
  * Plans leader transfers during a split, because slot migration needs one node to lead both groups.
+ *
+ * That node must vote in both groups. If none does, the target shard gets a replica on a node where
+ * the source shard votes, and swaps a voter for it. Known limit: a cordoned node gets no vote this
+ * way, so the split may wait until a cordon is lifted.
  */
 import type { ReplicaId } from '@cashe/raft';
 import {

@@ -111,7 +111,10 @@ export class Participant implements SpanRole {
     return this.#logging !== undefined || this.#replica.store.spans.prepared !== undefined;
   }
 
-  /** A long write whose turn has come goes first, as does a budget that the parts wait for. */
+  /**
+   * A long write whose turn has come goes first, as does a budget that the parts wait for. That
+   * budget arrives through the shard's log, so a waiting part must not hold the log.
+   */
   get #wantsLog(): boolean {
     if (this.#preparing === undefined || this.#replica.longWrites.hasTurn) return false;
     const { call, ticket } = this.#preparing;

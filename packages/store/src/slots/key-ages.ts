@@ -24,7 +24,12 @@ const MARKS_MIN = 2048;
 const MARKS_MAX = 131_072;
 /** Thinning keeps ages exact to this fraction, unless that would leave too many marks. */
 const AGE_ERROR = 1 / 64;
-/** Reads have no time in the log, so they are spread over at most this time before their entry. */
+/**
+ * Reads have no time in the log, so they are spread over at most this time before their entry. The
+ * leader logs them before every change of a budget or the settings, so even a shard without writes
+ * has them before a plan evicts or a migration begins. Reads during a migration are lost if their
+ * keys leave before the next such entry.
+ */
 const READS_MS_MAX = 5_000;
 const SAMPLES_MAX = 1024;
 /** The fraction of the evictable keys that count as cold. */
