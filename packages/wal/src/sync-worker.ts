@@ -17,7 +17,10 @@ function serve(parent: NonNullable<typeof parentPort>, jobs: SyncJobs): void {
   }
 }
 
-/** Returns errors as plain data, because an error thrown in a worker loses its `code`. */
+/**
+ * Returns errors as plain data, because an error thrown in a worker loses its `code`. It syncs with
+ * a call of its own, because the meaning of `O_DSYNC` differs between systems.
+ */
 function run({ fd, offset, start, length }: SyncJob, memory: Uint8Array): SyncFailure | undefined {
   try {
     let written = 0;
