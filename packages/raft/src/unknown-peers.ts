@@ -11,7 +11,10 @@ import type { ReplicaId } from './types.js';
 
 const ELECTIONS = 2;
 
-/** Whether messages from `from` are accepted. */
+/**
+ * Whether messages from `from` are accepted. By default, unknown peers count after 640 ms without a
+ * leader.
+ */
 export function listensTo(state: RaftState, from: ReplicaId): boolean {
   const { log, config, adaptiveTimeout, leaderId } = state;
   if (isMember(log.configuration, from) || from === leaderId) return true;

@@ -1,6 +1,9 @@
 /**
  * A leaving node drains its clients before the meta group removes it, because its peers then serve
  * none of its requests. See docs/internals/membership.md.
+ *
+ * The node is a learner meanwhile. The leader waits for its report for at most the leader's own
+ * `node.drain_ms`.
  */
 
 import { FeatureFormat } from '@cashe/codec';
