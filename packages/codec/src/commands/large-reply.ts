@@ -2,6 +2,11 @@
  * Encodes a read's reply with large values straight into bytes. As a string, it would be copied
  * three times, and from 128 KiB on V8 would map fresh memory for each copy. See
  * docs/internals/large-values.md.
+ *
+ * Nothing is lent to a script, because Lua needs strings. Nor is anything lent to a transaction in
+ * a request that writes, because a later write could change the view. In such a request only a
+ * leader in the client's node lends, and hands the bytes over as a held reply. Other replies are
+ * hashed or logged as strings.
  */
 import { LARGE_VALUE_BYTES_MIN } from '../limits.js';
 import { type Bytes, binaryOf, writeBinary } from './binary.js';

@@ -1,6 +1,8 @@
 /**
  * UTF-8 helpers. Keys are short and mostly ASCII, and the loops that validate and encode them beat
  * the native calls up to about 60 bytes.
+ *
+ * For long text, the native calls are several times as fast as a loop or a regular expression.
  */
 import { nativeBuffer } from './native.js';
 

@@ -58,7 +58,10 @@ export class Hash64 {
     this.word(length);
   }
 
-  /** Hashes the whole blocks at the start of the range, and returns their size. */
+  /**
+   * Hashes the whole blocks at the start of the range, and returns their size. Callers pass the log
+   * entry rather than the store's page, because loops over a resizable buffer are half as fast.
+   */
   blocks(source: DataView, start: number, end: number): number {
     let at = start;
     for (; at + BLOCK_BYTES <= end; at += BLOCK_BYTES) this.block(source, at);
