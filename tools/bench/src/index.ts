@@ -45,4 +45,4 @@ export { grouped, markdownTable, table } from './common/table.js';
 export { buildSyncHook } from './delays/sync-hook.js';
 export type { LoadResult } from './load/load.js';
 export { librariesDir } from './port/bullmq.js';
-export { medianRun } from './throughput/measure.js';
+export { medianRun } from './rounds/ratios.js';

@@ -1,7 +1,7 @@
 /** Entry point of `npm run bench`. Loads only the code of the selected subcommand. */
 import { runSubcommand } from './common/command-line.js';
 
-await runSubcommand(process.argv.slice(2), () => import('./throughput/main.js'), {
+await runSubcommand(process.argv.slice(2), () => import('./overview.js'), {
   workloads: () => import('./workloads/main.js'),
   caching: () => import('./caching/main.js'),
   blog: () => import('./blog/main.js'),

@@ -1,59 +1,28 @@
-// Tests the comparison's options, statistics and plot on fixed data, and the etcd client against a
-// small server that follows etcd's .proto.
+// Tests the options and statistics of side-by-side runs on fixed data, and the etcd client against
+// a small server that follows etcd's .proto.
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { EtcdClient } from '../src/clients/etcd-client.js';
 import { startForeign } from '../src/compare/foreign-process.js';
-import { isComparison, parseCompareOptions } from '../src/compare/options.js';
-import { inkColor, plotOf, subjectStyles } from '../src/compare/plot.js';
-import { reportOf } from '../src/compare/report.js';
-import { hasWaitAof } from '../src/compare/rival-server.js';
 import { ratiosOf, spreadOf } from '../src/rounds/ratios.js';
+import { costTable, rateTable, systemRatio } from '../src/rounds/report.js';
 import { runRounds } from '../src/rounds/rounds.js';
 import type { Trial } from '../src/rounds/trial.js';
 import { parseWorkloadOptions } from '../src/workloads/options.js';
 
-const results = [
-  { op: 'set', callers: 1, rates: { sdk: [500, 300, 400], redis: [1_000, 1_000, 500] } },
-  { op: 'set', callers: 1_000, rates: { sdk: [90_000, 90_000], redis: [60_000, 45_000] } },
-] as const;
-
 describe('comparison options', () => {
-  it('are selected by --compare in both of its forms', () => {
-    expect(isComparison(['--ops=set', '--compare', 'redis'])).toBe(true);
-    expect(isComparison(['--compare=etcd'])).toBe(true);
-    expect(isComparison(['--callers=1'])).toBe(false);
-  });
-
-  it('select only the workload that is named, and need no list of servers', () => {
-    expect(parseCompareOptions(['--compare', '--clients=50'])).toMatchObject({
-      rivals: ['redis', 'redis-pipelined', 'redis-replicated'],
-      callers: [],
-      clients: [50],
-    });
-    expect(parseCompareOptions(['--callers=1', '--compare', 'none'])).toMatchObject({
-      rivals: [],
-      clients: [],
-    });
-    expect(() => parseCompareOptions(['--compare', '--baseline=/dev'])).toThrow('npm run build');
-  });
-
   it('have defaults and reject unknown values', () => {
-    expect(parseCompareOptions(['--compare', 'etcd,redis', '--seconds=0.5'])).toMatchObject({
-      rivals: ['redis', 'etcd'],
-      ops: ['set', 'get'],
-      callers: [1, 10, 100, 1_000],
-      valueBytes: 64,
+    expect(parseWorkloadOptions(['--systems', 'etcd,redis', '--seconds=0.5'])).toMatchObject({
+      systems: ['redis', 'etcd'],
       seconds: 0.5,
       rounds: 9,
     });
-    expect(parseCompareOptions(['--compare=redis', '--help'])).toBeUndefined();
-    expect(() => parseCompareOptions(['--compare=mysql'])).toThrow(
-      'redis-replicated, etcd; not mysql',
-    );
-    expect(() => parseCompareOptions(['--compare', '--sync-ms=x'])).toThrow('0 to 100; not x');
-    expect(() => parseCompareOptions(['--compare=redis', '--seconds=0'])).toThrow('0.05 to 60');
+    expect(parseWorkloadOptions(['--help'])).toBeUndefined();
+    expect(() => parseWorkloadOptions(['--systems=mysql'])).toThrow('etcd; not mysql');
+    expect(() => parseWorkloadOptions(['--baseline=/dev'])).toThrow('npm run build');
+    expect(() => parseWorkloadOptions(['--sync-ms=x'])).toThrow('0 to 100; not x');
+    expect(() => parseWorkloadOptions(['--seconds=0'])).toThrow('0.05 to 60');
   });
 });
 
@@ -89,7 +58,8 @@ describe('comparison statistics', () => {
       trialOf('Redis, ioredis', [1, 1_000, 1_000, 500]),
     ];
     const series = await runRounds(trials, { seconds: 1, warmupSeconds: 1, rounds: 3 });
-    expect(reportOf(series, ['sdk', 'redis', 'redis-replicated']).split('\n')).toEqual([
+    const ratios = ['Redis, ioredis', 'etcd'].map((theirs) => systemRatio('Cashe, SDK', theirs));
+    expect(`${rateTable(series, ratios)}\n\n${costTable(series)}`.split('\n')).toEqual([
       '| Case | Cashe, SDK | Redis, ioredis | Cashe, SDK : Redis, ioredis |',
       '| ---- | ---------: | -------------: | --------------------------: |',
       '| set  |        400 |          1,000 |            0.40 (0.30-0.80) |',
@@ -102,50 +72,12 @@ describe('comparison statistics', () => {
   });
 });
 
-/** WCAG 2.1 contrast ratio: 1 for equal colours, 21 for black on white. */
-function contrast(one: string, other: string): number {
-  const luminance = (color: string): number => {
-    const channels = [1, 3, 5].map((at) => Number.parseInt(color.slice(at, at + 2), 16) / 255);
-    const [red = 0, green = 0, blue = 0] = channels.map((value) =>
-      value <= 0.04045 ? value / 12.92 : ((value + 0.055) / 1.055) ** 2.4,
-    );
-    return 0.2126 * red + 0.7152 * green + 0.0722 * blue;
-  };
-  const [dark = 0, light = 0] = [luminance(one), luminance(other)].toSorted((a, b) => a - b);
-  return (light + 0.05) / (dark + 0.05);
-}
-
-describe('the plot', () => {
-  it('draws only the measured subjects', () => {
-    const svg = plotOf(results, 'one & only machine');
-    expect(svg).toMatch(/^<svg xmlns="http:\/\/www\.w3\.org\/2000\/svg" viewBox="0 0 \d+ \d+"/);
-    expect(svg.match(/<circle /g)).toHaveLength(4);
-    expect(svg).toContain('>Redis, ioredis</text>');
-    expect(svg).not.toContain('etcd');
-    expect(svg).toContain('one &amp; only machine');
-    expect(svg).not.toMatch(/NaN|undefined|Infinity/);
-  });
-
-  it('is legible on light and dark pages', () => {
-    for (const page of ['#ffffff', '#0d1117']) {
-      for (const { color } of Object.values(subjectStyles)) {
-        expect(contrast(color, page)).toBeGreaterThan(3);
-      }
-      expect(contrast(inkColor, page)).toBeGreaterThan(4);
-    }
-  });
-});
-
 describe('third-party servers', () => {
   it('report how to install a missing program', async () => {
     const program = { command: 'no-such-server', debianPackage: 'no-such-package' };
     await expect(startForeign(program, [], '/dev/null')).rejects.toThrow(
       'no-such-server is not installed; on Debian: apt-get update && apt-get install -y no-such-pa',
     );
-  });
-
-  it('include a replicated Redis from version 7.2 on', () => {
-    expect(['6.2.1', '7.0.15', '7.2.0', '8.0.0'].filter(hasWaitAof)).toEqual(['7.2.0', '8.0.0']);
   });
 
   it('the etcd client follows the etcd gRPC API', async () => {

@@ -1,9 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseLeadershipOptions } from '../src/leadership/options.js';
 import { runLoad } from '../src/load/load.js';
-import { medianRun } from '../src/throughput/measure.js';
-import { parseBenchOptions } from '../src/throughput/options.js';
-import { tableHead, tableRow } from '../src/throughput/report.js';
+import { medianRun } from '../src/rounds/ratios.js';
 import { Progress } from '../src/trace/progress.js';
 import { traceReport } from '../src/trace/report.js';
 
@@ -53,48 +51,11 @@ describe('progress', () => {
 });
 
 describe('the bench', () => {
-  it('parses lists and rejects unknown values', () => {
-    const options = parseBenchOptions(['--ops=get,set', '--callers=5', '--value-bytes=64,8']);
-    expect(options?.cases).toEqual([
-      { op: 'get', valueBytes: 64, callers: 5 },
-      { op: 'get', valueBytes: 8, callers: 5 },
-      { op: 'set', valueBytes: 64, callers: 5 },
-      { op: 'set', valueBytes: 8, callers: 5 },
-    ]);
-    expect(parseBenchOptions(['--help'])).toBeUndefined();
-    expect(() => parseBenchOptions(['--ops=put'])).toThrow(
-      '--ops takes set, get, unary, rest; not put',
-    );
-    expect(() => parseBenchOptions(['--callers=0'])).toThrow('--callers must be a whole number');
-    expect(() => parseBenchOptions(['--fast'])).toThrow("Unknown option '--fast'");
-  });
-
   it('shows the run with the median rate', () => {
     const runs = [30, 10, 20].map((opsPerSecond) => ({ opsPerSecond }));
     expect(medianRun(runs)).toBe(runs[2]);
     expect(medianRun(runs.slice(0, 2))).toBe(runs[1]);
     expect(() => medianRun([])).toThrow(RangeError);
-  });
-
-  it('aligns row cells with the column headers', () => {
-    const share = { name: 'n0', role: 'leader', cpuMicrosPerOp: 1.25, loopDelayMaxMs: 3 } as const;
-    const median = {
-      ops: 9,
-      seconds: 1,
-      opsPerSecond: 61_234,
-      p50Ms: 1,
-      p99Ms: 2.5,
-      maxMs: 30,
-      shares: Array.from({ length: 4 }, () => ({ ...share, rssBytes: 1 })),
-    };
-    const one = { op: 'set', valueBytes: 64, callers: 1_000, median, runs: [median] } as const;
-    const row = tableRow({ ...one, loopDelaysMaxMs: [1, 2, 3, 4], elections: 0 });
-    const names = tableHead().split('\n')[1] ?? '';
-    const endOf = (text: string, part: string): number => text.indexOf(part) + part.length;
-    expect(endOf(row, '61,234')).toBe(endOf(names, 'ops/s'));
-    expect(endOf(row, '30.00')).toBe(endOf(names, 'max ms'));
-    expect(row.length).toBe(names.length);
-    expect(tableRow({ ...one, loopDelaysMaxMs: [], elections: 2 })).toMatch(/2 elections/);
   });
 });
 

@@ -16,7 +16,7 @@ export function markdownTable(rows: readonly (readonly string[])[]): string {
   return lines.map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
-export function widthsOf(rows: readonly (readonly string[])[]): readonly number[] {
+function widthsOf(rows: readonly (readonly string[])[]): readonly number[] {
   const columns = Math.max(...rows.map((row) => row.length));
   return Array.from({ length: columns }, (_, column) =>
     Math.max(...rows.map((row) => row[column]?.length ?? 0)),

@@ -15,7 +15,8 @@ import { allThreadsMicros, type HasPid } from '../common/thread-time.js';
 import { Delays } from '../delays/delays.js';
 import type { ServerCpu } from '../rounds/trial.js';
 import { type ForeignProgram, startForeign } from './foreign-process.js';
-import type { Rival } from './subjects.js';
+
+type Rival = 'redis' | 'redis-replicated' | 'etcd' | 'bare' | 'valkey';
 
 const redis: ForeignProgram = { command: 'redis-server', debianPackage: 'redis-server' };
 const valkey: ForeignProgram = { command: 'valkey-server', debianPackage: 'valkey-server' };
@@ -46,7 +47,7 @@ export class RivalServer {
 
   /** Resolves when the server is ready. Cleans up if startup fails. */
   static async start(
-    rival: Rival | 'bare' | 'valkey',
+    rival: Rival,
     parentDir: string = tmpdir(),
     delays: Delays = new Delays(),
     ioThreads = 0,
@@ -88,7 +89,7 @@ export class RivalServer {
     return leader === undefined ? undefined : { leader, followers };
   }
 
-  #start(rival: Rival | 'bare' | 'valkey', ioThreads: number): Promise<string> {
+  #start(rival: Rival, ioThreads: number): Promise<string> {
     // Valkey counts its main thread as an I/O thread.
     if (rival === 'valkey') return this.#startRedis(rival, { 'io-threads': `${ioThreads + 1}` });
     if (rival === 'bare') return this.#startBare('leader', ['first', 'second']);
@@ -208,12 +209,6 @@ export class RivalServer {
 export function redisVersion(): string | undefined {
   const { stdout } = spawnSync(redis.command, ['--version'], { encoding: 'utf8' });
   return /\bv=([0-9.]+)/.exec(stdout ?? '')?.[1];
-}
-
-/** WAITAOF was added in Redis 7.2. */
-export function hasWaitAof(version: string): boolean {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  return major > 7 || (major === 7 && minor >= 2);
 }
 
 /** Includes the finished children, which rewrite the AOF. */

@@ -146,7 +146,7 @@ export class LoadedCluster {
           runClusterClient(seed, load, count),
         );
     }
-    const load = this.#loads.get(client) ?? { process: new LoadProcess([]), nodes: 0 };
+    const load = this.#loads.get(client) ?? { process: new LoadProcess(), nodes: 0 };
     this.#loads.set(client, load);
     if (load.nodes !== nodes) {
       load.nodes = nodes;

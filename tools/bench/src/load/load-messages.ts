@@ -1,18 +1,9 @@
 /** IPC messages between LoadProcess and its child. */
 
-export const loadOps = ['set', 'get', 'unary', 'rest'] as const;
-
-/**
- * `set` and `get` use the connected client. `unary` and `rest` send sets to a single node, with the
- * generated gRPC client and over HTTP respectively.
- */
-export type LoadOp = (typeof loadOps)[number];
-
-/** Cashe's SDK, generated gRPC client or REST API, or another server's client. */
+/** Cashe's SDK or generated gRPC client, or another server's client. */
 export type ClientKind =
   | 'sdk'
   | 'grpc'
-  | 'rest'
   | 'redis'
   | 'redis-pipelined'
   | 'redis-cluster'
@@ -55,10 +46,8 @@ export type LoadRequest =
   | {
       readonly kind: 'run';
       /** `mixed` is nine gets for each set. */
-      readonly op: LoadOp | 'mixed';
+      readonly op: 'set' | 'get' | 'mixed';
       readonly callers: number;
       readonly valueBytes: number;
       readonly seconds: number;
-      /** The node that `unary` and `rest` requests are sent to. */
-      readonly nodeEndpoint?: string;
     };

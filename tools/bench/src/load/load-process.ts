@@ -16,9 +16,8 @@ export class LoadProcess {
   readonly #process: Subprocess;
   readonly #calls: ProcessCalls;
 
-  /** `execArgs` are Node.js arguments for the child. */
-  constructor(execArgs: readonly string[]) {
-    this.#process = Subprocess.node([...execArgs, workerFile]);
+  constructor() {
+    this.#process = Subprocess.node([workerFile]);
     this.#calls = new ProcessCalls(this.#process.child, 'load process');
   }
 

@@ -7,7 +7,7 @@ import { type LoadClient, openClient } from '../clients/load-clients.js';
 import { Application } from './application.js';
 import { filled } from './filled.js';
 import { type LoadResult, runLoad } from './load.js';
-import type { ClientKind, LoadRequest } from './load-messages.js';
+import type { LoadRequest } from './load-messages.js';
 // The resource usage probe is imported here rather than preloaded with --import. If preloaded, it
 // would start reading IPC messages before this module listens, and early load requests would be
 // lost.
@@ -25,12 +25,6 @@ const fillersMax = 100;
 /** Clients that connect at the same time. */
 const connectsMax = 50;
 const mixedReadShare = 0.9;
-
-/** Ops that open a dedicated client for each run. */
-const ownClients: Readonly<Partial<Record<RunRequest['op'], ClientKind>>> = {
-  unary: 'grpc',
-  rest: 'rest',
-};
 
 class LoadWorker {
   readonly #keys: readonly string[] = Array.from({ length: keyCount }, (_, i) => `bench:${i}`);
@@ -75,19 +69,8 @@ class LoadWorker {
     if (found?.length !== value.length) throw new Error('a filled key has the wrong value');
   }
 
-  async #run(request: RunRequest): Promise<LoadResult> {
-    const kind = ownClients[request.op];
-    if (kind === undefined) return this.#runWith(this.#connected(), request);
-    const { nodeEndpoint } = request;
-    const client = await openClient(kind, nodeEndpoint === undefined ? [] : [nodeEndpoint]);
-    try {
-      return await this.#runWith([client], request);
-    } finally {
-      await client.close();
-    }
-  }
-
-  #runWith(clients: readonly LoadClient[], { op, valueBytes, callers, seconds }: RunRequest) {
+  #run({ op, valueBytes, callers, seconds }: RunRequest): Promise<LoadResult> {
+    const clients = this.#connected();
     const value = filled(valueBytes);
     const options = { callers, seconds, keys: this.#keysFor(valueBytes) };
     const clientOf = (caller: number) => clients[caller % clients.length] as LoadClient;

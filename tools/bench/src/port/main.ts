@@ -166,7 +166,7 @@ class PortBench {
     const name = `${system} ${kind} ${clients}`;
     const known = this.#clients.get(name);
     if (known !== undefined) return known;
-    const client = new LoadProcess([]);
+    const client = new LoadProcess();
     this.#clients.set(name, client);
     const endpoint =
       kind !== 'redis' && 'leader' in servers

@@ -2,7 +2,7 @@
  * Summary statistics over benchmark rounds, and per-round throughput ratios between two systems.
  */
 
-export interface Spread {
+interface Spread {
   readonly median: number;
   readonly min: number;
   readonly max: number;
@@ -29,4 +29,12 @@ export function ratiosOf(ours: readonly number[], theirs: readonly number[]): Sp
 
 export function median(values: readonly number[]): number {
   return spreadOf(values).median;
+}
+
+/** The run with the median throughput. For an even count, the slower of the middle two. */
+export function medianRun<T extends { readonly opsPerSecond: number }>(runs: readonly T[]): T {
+  const sorted = runs.toSorted((a, b) => a.opsPerSecond - b.opsPerSecond);
+  const middle = sorted[Math.floor((sorted.length - 1) / 2)];
+  if (middle === undefined) throw new RangeError('a median needs at least one run');
+  return middle;
 }

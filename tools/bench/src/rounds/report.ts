@@ -4,10 +4,6 @@ import { ratiosOf, spreadOf } from './ratios.js';
 import type { Series } from './rounds.js';
 import type { Sample } from './trial.js';
 
-export function ratesOf({ samples }: Series): number[] {
-  return samples.map(({ rate }) => rate);
-}
-
 /** The ratio of the medians, then its range over the rounds. Empty if a side is missing. */
 export function ratioText(
   ours: Series | undefined,

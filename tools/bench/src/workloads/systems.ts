@@ -35,7 +35,7 @@ export async function withSystems(
   const started: { stop(): Promise<void> }[] = [];
   const systems: System[] = [];
   const add = (system: Omit<System, 'client'>): number =>
-    systems.unshift({ ...system, client: new LoadProcess([]) });
+    systems.unshift({ ...system, client: new LoadProcess() });
   try {
     // Redis and etcd start first, so that a missing installation is reported at once.
     for (const kind of ['etcd', 'redis-replicated', 'redis'] as const) {
