@@ -100,7 +100,7 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'versions-share-key',
     breaks: "a deployment gets another version's results",
     test: 'one invalidation is final for nested functions',
-    find: 'key: name + this.#version,',
+    find: 'key: name + this.version,',
     put: 'key: name,',
   },
   {
