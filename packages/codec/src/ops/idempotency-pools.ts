@@ -9,6 +9,16 @@
  * - What a write frees pays for its record, so a pop needs no free memory.
  * - `apply` uses the pools other than the allowance only for an entry of format 20, because older
  *   entries must be rejected as they were. Their records have no mark, and never count as data.
+ *
+ * Beyond the allowance, which shards divide by their slots, results may use this much:
+ * - Those of pops, moves and other calls of consumers: nearly the whole cache, so that workers can
+ *   finish a backlog.
+ * - Those of up to 1 KiB: another quarter of the allowance beside the cache, and then half of the
+ *   cache.
+ * - Those above 1 KiB: a quarter of the cache's free or evictable memory.
+ *
+ * Except for the results of consumers, one principal may use 7/8 of the memory that the others are
+ * not using: if they use 8 of 64 MiB, it may use 49.
  */
 import type { Bytes } from '../commands/binary.js';
 

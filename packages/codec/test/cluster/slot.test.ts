@@ -47,7 +47,7 @@ describe('murmur3', () => {
 });
 
 describe('the test vectors', () => {
-  const page = readFileSync(join(__dirname, '../../../../docs/reference/grpc.md'), 'utf8');
+  const page = readFileSync(join(__dirname, '../../../../proto/README.md'), 'utf8');
   const section = page.split(/^#+ /m).find((text) => text.startsWith('Key placement\n')) ?? '';
   const rows = section.split('\n').filter((line) => line.startsWith('| `'));
   const documented = rows.map((row) => row.replaceAll('`', '').slice(2, -2).split(' | '));
@@ -67,7 +67,7 @@ describe('the test vectors', () => {
     ['a{ключ}', 'ключ', '9a592042', '66', '1', '1'],
   ];
 
-  it('are in docs/reference/grpc.md', () => {
+  it('are in proto/README.md', () => {
     expect(documented.length).toBeGreaterThanOrEqual(5);
   });
 

@@ -30,7 +30,8 @@ const WORKING_PER_COUNTED = 0.175;
 const BYTES_PER_COUNTED = STORED_PER_COUNTED + COPIES_PER_COUNTED + WORKING_PER_COUNTED;
 /**
  * The factor of releases before 0.5.0, which had no HISTORY_BYTES. It still gives the larger budget
- * below about 460 MiB, and no node may get less than it had.
+ * below about 460 MiB, and no node may get less than it had. There the maximum is
+ * (memory - 256 MiB - `raft.tail_bytes_max`) / 2.5, and at least 8 MiB.
  */
 const FORMER_BYTES_PER_COUNTED = 2.5;
 /** A limit above this part of the former budget was probably chosen because no more was allowed. */

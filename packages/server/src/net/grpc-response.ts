@@ -1,5 +1,8 @@
 /**
  * The response side of a gRPC call that is served directly on its HTTP/2 stream, without grpc-js.
+ *
+ * gRPC does not retry a call whose response has begun. On Node.js 20 to 26, a response of up to 16
+ * KiB therefore leaves in one write, together with its trailers.
  */
 import { constants, type OutgoingHttpHeaders } from 'node:http2';
 import { framed, framedPieces } from '@cashe/client/core';

@@ -2,6 +2,23 @@
  * The one rule for the order of a client's calls: a call waits while an earlier one that conflicts
  * with it is unfinished, unless it follows that call in the same session. See
  * docs/internals/requests.md#order-of-calls.
+ *
+ * The waiting calls that fit in a batch cost at most eight sequential commits. These calls can each
+ * add commits:
+ * - Blocking commands, `consume`, `work`, locks and elections, which wait for other clients.
+ * - FLUSHDB, FLUSHALL, SWAPDB and changes of functions, if the client has seen several shards. They
+ *   cover every shard before later writes start.
+ * - SORT with a pattern, which waits for the earlier writes, and holds the later ones.
+ * - `clear`, if it alternates with flushes, or with scripts that may use its prefix, or if clears
+ *   of more than 128 prefixes are waiting.
+ * - `invalidateTag`, during a split, a merge or a change of key groups. With several shards, also
+ *   if it alternates with writes that have its tag.
+ * - A transaction across shards that alternates with `invalidateTag`, or with key-value writes on
+ *   its keys.
+ * - A key-value write that alternates with commands on its key, or with commands and
+ *   `invalidateTag`, if it reads more than 4 MiB, or is rejected for lack of memory.
+ * - Commands, and the writes between them, that exceed the leader's limit for one batch (about 30
+ *   ms of work, or 100 ms on a busy machine), such as long commands.
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';

@@ -4,6 +4,13 @@
  * resends a refused stream once, even without a retry policy, and to its next node if it has one.
  * So a cut-off node refuses a few calls, and sees whether they all come back. That fails them if
  * retries are disabled, so it tries only calls with an idempotency key.
+ *
+ * A connection that watches the node's health or has retried a call counts as having other nodes,
+ * and needs no such test. If a refused call does not come back, the node ends the connection's
+ * other calls that have a key.
+ *
+ * Only 1,024 of a connection's calls count against the node's limit on calls. The others wait in
+ * the node while the open requests exceed 1 MiB.
  */
 
 /** A client without another node sends a refused call again within this time. */

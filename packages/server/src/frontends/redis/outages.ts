@@ -1,6 +1,13 @@
 /**
  * A standalone Redis never replies TRYAGAIN or UNKNOWN, so some applications exit on them, although
  * they survive LOADING and a closed connection. See docs/internals/commands.md#outages.
+ *
+ * The node tries a standalone client's blocking command up to 16 more times within its timeout, and
+ * then closes the connection. It closes it at once if the outcome is unknown.
+ *
+ * ioredis gets the null reply of a timeout instead, but an attempt that may have popped an element
+ * still closes the connection first. If the outage has already interrupted the same command from
+ * that host, the timeout counts from the first attempt.
  */
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import type { Calls, Logger } from '@cashe/host';

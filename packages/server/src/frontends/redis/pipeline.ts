@@ -3,6 +3,25 @@
  * order, only one request is in flight at a time, or with order per key one for each lane. It
  * carries all the units that were waiting. A unit stays in the queue until its reply is written.
  * See docs/internals/transactions.md#pipelines.
+ *
+ * Only these commands wait for all earlier replies and hold back all later commands:
+ * - Those that block: BLPOP and the like, and WAIT and WAITAOF for more than a majority.
+ * - Those on whose result later commands depend: WATCH, AUTH, HELLO with options or another
+ *   protocol, RESET, QUIT, CONFIG SET, SCRIPT FLUSH, CLIENT KILL and CLIENT UNBLOCK.
+ * - A transaction that ends in another database, changes the connection with CLIENT or READONLY,
+ *   or has CLIENT INFO or CLIENT LIST, for the same reason.
+ * - Those that start or end a stream: all forms of SUBSCRIBE and UNSUBSCRIBE, CLIENT TRACKING,
+ *   MONITOR and SYNC.
+ * - Those that scan a shard in several steps: CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT.
+ * - With several shards and keyspace events: PUBLISH, SPUBLISH and commands on all keys, such as
+ *   SCAN, because the events must keep their order.
+ * - With several shards: a command on all keys between PUBLISHes that need the leader, because one
+ *   leader must send a connection's messages.
+ * - With several shards: KEYS if a shard has more than 8,192 keys in the database, or 2,048 if the
+ *   meta group's leader has no replica of it, because it would hold them all for too long.
+ *
+ * The first two INFO commands of a burst do not let later writes commit first, so that their
+ * figures are exact.
  */
 import { crossingOf } from '@cashe/client/commands';
 import {
@@ -73,7 +92,12 @@ export class Pipeline implements RequestListener {
     return this.#count;
   }
 
-  /** If so, a PUBLISH must take the same path, or its message could overtake an earlier one. */
+  /**
+   * If so, a PUBLISH must take the same path, or its message could overtake an earlier one. That
+   * holds once the connection has published in a transaction or script, or has run a script whose
+   * source code contains `publish`. In a cluster with one shard and keyspace events, it also holds
+   * once a PUBLISH was pipelined behind a write: the leader keeps it in order with those events.
+   */
   get publishesViaLeader(): boolean {
     return this.#leaderPublishCount > 0;
   }

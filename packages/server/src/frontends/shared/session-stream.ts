@@ -497,7 +497,10 @@ const resized = 'the size limits have changed: reconnect';
 const fullOutput = 'too many responses are unread: retry';
 const waitedTooLong = "the deadline passed behind the stream's earlier reads";
 const retireMsMax = 250;
-/** Less than the grace period of the connection. */
+/**
+ * On a retired connection, a stream goes on for up to this long while its calls are slow, so that
+ * they need not queue a second time. This is less than the grace period of the connection.
+ */
 const retireDelayMsMax = 25_000;
 const slowForMs = 2_000;
 const versionsShownMax = 8;

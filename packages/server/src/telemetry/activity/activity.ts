@@ -37,7 +37,10 @@ const WALK_STEP_MS = 1;
 const WALK_PAUSE_MS = 200;
 const WALK_REST_MS = 3_000;
 const WALK_WANTED_MS = 60_000;
-/** It pauses less in its first steps, and until a quiet node has seen all its keys. */
+/**
+ * It runs 1 ms in every 10 for the first half second, and for the whole first pass if the node
+ * serves at most 100 ops per second.
+ */
 const WALK_SHORT_PAUSE_MS = 10;
 const FIRST_STEPS = 50;
 const QUIET_OPS_MAX = 100;

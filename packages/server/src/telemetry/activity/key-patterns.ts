@@ -1,4 +1,10 @@
-/** Groups keys under patterns such as `user:*:cart`. See docs/operating/console.md#prefixes. */
+/**
+ * Groups keys under patterns such as `user:*:cart`. See docs/operating/console.md#prefixes.
+ *
+ * A name is split at `:`, `/`, `|` and `#` into at most six segments, and those that are ids become
+ * `*`. A segment is an id if it is long, if it has digits (except in names such as `v2:`), or if it
+ * is a rare one among many, such as a user name.
+ */
 import { type Bytes, databaseOfStored, detached, keyOfStored } from '@cashe/codec';
 import type { KeyScopes } from './key-scopes.js';
 

@@ -2,6 +2,10 @@
  * Keeps a restore from mixing two generations of a job queue. BullMQ, Bull and Bee-Queue number
  * their jobs with the counter `QUEUE:id`. After a flush it starts again, so the backup's lists
  * would name new jobs, which then run twice.
+ *
+ * A queue is recognized by its integer counter together with its jobs or lists. It gets its counter
+ * first, then its jobs, and its lists last. Until the restore is complete, and for at most a day,
+ * the key `PREFIX:QUEUE:cashe-restoring` lets another run of the same file continue.
  */
 import { type Bytes, binaryOf, quotedBytes, type Reply, unitOf } from '@cashe/codec';
 import type { Destination, Staging } from '@cashe/migration/writing';
