@@ -9,7 +9,9 @@ export function createKeyv<Value = unknown>(
   connection: Connection = {},
   options: KeyvCasheOptions & Omit<KeyvOptions, 'store'> = {},
 ): Keyv<Value> {
-  const { keyPrefix, loadTokens, loadMsMax, fillsOnly, ...keyvOptions } = options;
+  const { keyPrefix, loadTokens, loadMsMax, fillsOnly, skipFillsInOutage, ...keyvOptions } =
+    options;
+  const storeOptions = { keyPrefix, loadTokens, loadMsMax, fillsOnly, skipFillsInOutage };
   // `throwOnErrors` and `useKeyPrefix` make Keyv 5 behave like Keyv 6, which ignores them. The
   // explicit namespace makes both versions use the same keys.
   const keyv = new Keyv<Value>({
@@ -17,7 +19,7 @@ export function createKeyv<Value = unknown>(
     useKeyPrefix: false,
     ...keyvOptions,
     namespace: keyvOptions.namespace ?? 'keyv',
-    store: new KeyvCashe(connection, { keyPrefix, loadTokens, loadMsMax, fillsOnly }),
+    store: new KeyvCashe(connection, storeOptions),
   });
   explainWrapping(keyv);
   return keyv;

@@ -26,11 +26,13 @@ interface Write {
 export class GuardedEntries {
   readonly #recent: RecentLoads;
   readonly #fillsOnly: boolean;
+  readonly #skipsFillsInOutage: boolean;
   readonly #warned = new Set<string>();
 
-  constructor(loadMsMax: number, fillsOnly: boolean) {
+  constructor(loadMsMax: number, fillsOnly: boolean, skipsFillsInOutage: boolean) {
     this.#recent = new RecentLoads(loadMsMax);
     this.#fillsOnly = fillsOnly;
+    this.#skipsFillsInOutage = skipsFillsInOutage;
   }
 
   async get(client: Cashe, key: string): Promise<string | undefined> {
@@ -57,13 +59,13 @@ export class GuardedEntries {
     return values;
   }
 
-  /**
-   * Returns the error instead of throwing it if an outage stops the `set` after a miss, because
-   * cache-manager's `wrap` would fail although its query has succeeded.
-   */
+  /** Returns the outage's error if it has skipped a fill. */
   async set(client: Cashe, write: Write): Promise<CasheError | undefined> {
     const loads = this.#recent.of(write.key);
-    if (loads?.expectsSet) return this.#fill(client, write, loads).then(() => undefined, ifOutage);
+    if (loads?.expectsSet) {
+      const filled = this.#fill(client, write, loads).then(() => undefined);
+      return this.#skipsFillsInOutage ? filled.catch(ifOutage) : filled;
+    }
     if (loads !== undefined || this.#recent.isIncomplete) {
       // With more sets than misses, one was an update, and this one may be the load that it passed.
       if ((await renewIfEqual(client, write)) !== 'equal') await client.delete(write.key);

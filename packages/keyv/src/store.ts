@@ -23,6 +23,11 @@ export interface KeyvCasheOptions {
    * load then leaves the key alone.
    */
   readonly fillsOnly?: boolean | undefined;
+  /**
+   * With `loadTokens`, a `set` that follows a miss resolves to false in an outage, instead of
+   * rejecting. cache-manager's `wrap` then returns its query's result.
+   */
+  readonly skipFillsInOutage?: boolean | undefined;
 }
 
 interface KeyvEntry {
@@ -110,7 +115,7 @@ export class KeyvCashe extends EventEmitter {
     return Promise.all(keys.map((key) => this.has(key)));
   }
 
-  /** `ttl` is in milliseconds. Resolves to false if an outage keeps a load from being stored. */
+  /** `ttl` is in milliseconds. Resolves to false only with `skipFillsInOutage`. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     if (typeof value !== 'string') {
       throw invalid('Keyv must serialize values to strings: do not disable its serializer');
@@ -206,13 +211,14 @@ export class KeyvCashe extends EventEmitter {
 
 function guardedEntriesOf(options: KeyvCasheOptions): GuardedEntries | undefined {
   const { loadTokens = false, fillsOnly = false, loadMsMax = 60_000 } = options;
-  if (typeof loadTokens !== 'boolean' || typeof fillsOnly !== 'boolean') {
-    throw invalid('loadTokens and fillsOnly must be true or false');
+  const { skipFillsInOutage = false } = options;
+  if ([loadTokens, fillsOnly, skipFillsInOutage].some((flag) => typeof flag !== 'boolean')) {
+    throw invalid('loadTokens, fillsOnly and skipFillsInOutage must be true or false');
   }
   if (!Number.isSafeInteger(loadMsMax) || loadMsMax <= 0) {
     throw invalid('loadMsMax must be a positive whole number of milliseconds');
   }
-  return loadTokens ? new GuardedEntries(loadMsMax, fillsOnly) : undefined;
+  return loadTokens ? new GuardedEntries(loadMsMax, fillsOnly, skipFillsInOutage) : undefined;
 }
 
 /** Keyv allows fractions, and uses 0 and Infinity for "no TTL". */

@@ -81,6 +81,7 @@ async function settled(call: Promise<unknown>): Promise<unknown> {
 
 // cache-manager's `wrap` ignores a failed `get`, but rejects if its `set` does.
 it.each(['before', 'after'])('fails no load if an outage begins %s its miss', async (when) => {
+  a = instance({ skipFillsInOutage: true });
   if (when === 'before') cluster.stop();
   await settled(a.get('k'));
   if (when === 'after') cluster.stop();
@@ -92,9 +93,16 @@ it.each(['before', 'after'])('fails no load if an outage begins %s its miss', as
   expect(await settled(a.set('never read', 'updated'))).toBe('rejected');
 });
 
+it.each([false, true])('rejects that set by default (fillsOnly: %s)', async (fillsOnly) => {
+  const keyv = instance({ fillsOnly });
+  await keyv.get('k');
+  cluster.stop();
+  expect(await settled(keyv.set('k', 'updated'))).toBe('rejected');
+});
+
 it('rejects a load that fails for another reason', async () => {
   const client = cluster.connect();
-  const keyv = createKeyv(client, { loadTokens: true });
+  const keyv = createKeyv(client, { loadTokens: true, skipFillsInOutage: true });
   await keyv.get('k');
   await client.close();
   await expect(keyv.set('k', 'loaded')).rejects.toMatchObject({ code: 'CLOSED' });
