@@ -127,7 +127,15 @@ function* genericBodies() {
   yield `<T,>(o: client.LoadedTtl<T>): client.NamespaceOptions<T> => o;`;
 }
 
+/** Programs export every count as a metric, or sum them in a record of their own. */
+const counts = [
+  `(x: client.CachedFunction<[], 1>, s = x.stats()) => (name: keyof typeof s): number => s[name];`,
+  `(): Record<keyof client.CachedStats, number> ` +
+    `=> ({ localHits: 0, hits: 0, misses: 0, loads: 0, loadErrors: 0, loadMs: 0 });`,
+];
+
 export const inferredUses = [
+  ...counts,
   ...loaderWrappers(),
   ...namespaceWrappers(),
   ...genericFactories(),

@@ -102,6 +102,7 @@ export type {
   CachedExplanation,
   CachedFunction,
   CachedOptions,
+  CachedPayoff,
   CachedStats,
   ChangeLog,
   DataSource,

@@ -1,5 +1,5 @@
 /** Measures whether caching a function pays. Calls that fail count for neither side. */
-import type { CachedStats } from '../options/cached-options.js';
+import type { CachedPayoff } from '../options/cached-options.js';
 
 export class Payoff {
   #runCount = 0;
@@ -18,7 +18,7 @@ export class Payoff {
     this.#addedMs += Math.max(0, durationMs - (ownRunMs ?? 0));
   }
 
-  get stats(): Pick<CachedStats, 'savedMs' | 'addedMs'> {
+  get stats(): CachedPayoff {
     const addedMs = this.#addedMs;
     if (this.#runCount === 0) return { addedMs };
     return { savedMs: (this.#sparedCount * this.#runsMs) / this.#runCount, addedMs };

@@ -52,19 +52,26 @@ export interface CachedFunction<Args extends unknown[], Value> {
   tagOf(...args: Args): string;
   /** Says what the result depends on, or why it is not cached. It does not run the function. */
   explain(...args: Args): Promise<CachedExplanation>;
-  stats(): CachedStats;
+  stats(): CachedStats & CachedPayoff;
 }
 
 export interface CachedStats extends CacheStats {
   /** The time spent in the function, including that of its inner functions. */
   readonly loadMs: number;
+}
+
+/**
+ * Both are numbers. Released programs fake `stats` without them, and also read each of its values
+ * as a number, so they can be neither required nor `number | undefined`.
+ */
+export interface CachedPayoff {
   /**
    * An estimate of the time that the calls without a run of their own would have spent in the
    * function. It is missing until the function has run in this process.
    */
-  readonly savedMs?: number | undefined;
+  readonly savedMs?: Untyped;
   /** The time that calls have spent outside a run of their own. Caching pays if it is smaller. */
-  readonly addedMs?: number | undefined;
+  readonly addedMs?: Untyped;
 }
 
 export interface CachedExplanation {
