@@ -167,3 +167,10 @@ describe('stats', () => {
     expect(quick.stats().addedMs).toBeGreaterThanOrEqual(100);
   });
 });
+
+it('returns a result whose TTL is too large, and reports its failed store', async () => {
+  const page = cashe.cached('page', () => 'row', { ttlMs: 1, ttlMsOf: () => 1e30 });
+  expect(await page()).toBe('row');
+  await cluster.advance(0);
+  expect(warnings).toEqual([expect.stringMatching(/^could not store the value of "page:/)]);
+});

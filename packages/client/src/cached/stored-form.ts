@@ -7,6 +7,7 @@ import type { Stamp } from '../options/cached-options.js';
 
 const SPACE = 0x20;
 const PLUS = 0x2b;
+const EXPONENT = 0x65;
 const ZERO = 0x30;
 
 export function storedForm(
@@ -49,7 +50,8 @@ export function stampsIn(bytes: Uint8Array): Stamp[] {
 function stampBytesIn(bytes: Uint8Array, space: number): number {
   let length = 0;
   for (let at = space - 1, scale = 1; at > 0; at--, scale *= 10) {
-    if (bytes[at] === PLUS) return length;
+    // A huge TTL is written with an exponent, as in `1e+30`.
+    if (bytes[at] === PLUS) return bytes[at - 1] === EXPONENT ? 0 : length;
     const digit = bytes[at]! - ZERO;
     if (digit < 0 || digit > 9) break;
     length += scale * digit;

@@ -216,13 +216,15 @@ export class LoadCall<T> implements Reading {
   }
 
   /** Reports a failure that no caller sees. */
-  report(error: unknown, key: string): void {
+  report(error: unknown, key: string, step: 'refresh' | 'store'): void {
     if (error instanceof CasheError && error.code === 'CLOSED') return;
     const { onRefreshError } = this.options;
     const warn = (cause: unknown): void => {
       const reason = cause instanceof Error ? `: ${printable(cause.message)}` : '';
       const advice = 'handle such errors with onRefreshError';
-      this.#caching.warnOfRefresh(`getOrSet could not refresh ${quoted(key)}${reason}; ${advice}`);
+      this.#caching.warnOfRefresh(
+        `could not ${step} the value of ${quoted(key)}${reason}; ${advice}`,
+      );
     };
     if (onRefreshError === undefined) warn(error);
     else

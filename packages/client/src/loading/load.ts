@@ -277,7 +277,7 @@ export class Load {
     const isClosed = error instanceof CasheError && error.code === 'CLOSED';
     if (!isClosed && this.#hidesErrors(key)) {
       this.#pauseRefreshes(key);
-      this.#owner.report(error, key);
+      this.#owner.report(error, key, 'refresh');
     }
     if (options.signal?.aborted) return { tick: 0, error };
     if (this.#phase === 'waiting') return { tick: 0, error };
@@ -358,7 +358,8 @@ export class Load {
       this.#owner.source.storeFailed?.(error);
       const isReported = error instanceof CasheError && REPORTED_ERRORS.has(error.code);
       const isBehind = this.#owner.options.storeInBackground;
-      if (isReported && (isBehind || this.#hidesErrors(key))) this.#owner.report(error, key);
+      if (isReported && (isBehind || this.#hidesErrors(key)))
+        this.#owner.report(error, key, 'store');
       if (isReported && !isBehind) ends.push({ tick: 0, error });
     }
     this.#pauseRefreshes(key);
