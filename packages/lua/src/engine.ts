@@ -8,6 +8,7 @@ import type {
   ScriptEngine,
 } from '@cashe/commands';
 import { Interpreter, type Script } from './interpreter.js';
+import { keepsValues } from './keeps-values.js';
 import { sha1 } from './libraries/redis.js';
 import {
   CACHED_BYTES_MAX,
@@ -16,7 +17,6 @@ import {
   MOVED_BYTES_PER_STEP,
 } from './limits.js';
 import { ScriptLru } from './lru.js';
-import { onlyReads } from './only-reads.js';
 import { ScriptLog, type ScriptLogLine } from './script-log.js';
 import type { NodeCommands } from './script-run.js';
 import { compileLua, type LuaModule, readLua } from './wasm/instantiate.js';
@@ -84,8 +84,8 @@ export class LuaEngine implements ScriptEngine {
     return this.#scripts.use(digest)?.source;
   }
 
-  onlyReads(source: Bytes): boolean {
-    return onlyReads(source);
+  keepsValues(source: Bytes, argv: readonly Bytes[]): boolean {
+    return keepsValues(source, argv);
   }
 
   flush(): void {

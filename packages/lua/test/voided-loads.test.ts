@@ -61,6 +61,35 @@ describe.each<[string, (server: ModelServer, source: string) => unknown]>([
   });
 });
 
+describe('a script that sets the TTL of a key that it has found', () => {
+  const voided = (time: string, argument: string, before = '') => {
+    const renew = `if redis.call('GET', KEYS[1]) then redis.call('PEXPIRE', KEYS[1], ${time}) end`;
+    return voidedBy((server) => server.run('eval', `${before} ${renew}`, 1, 'k', '0', argument));
+  };
+
+  it.each(['500', 'ARGV[2]', 'tonumber(ARGV[2])', "ARGV[2], 'GT'"])(
+    'only renews with %s',
+    (time) => {
+      expect(voided(time, '500')).toEqual([]);
+    },
+  );
+
+  it.each([
+    ['0', '500', ''],
+    ['-1', '500', ''],
+    ['ARGV[1]', '500', ''],
+    ['ARGV[2]', '-1', ''],
+    ['ARGV[2] - 500', '500', ''],
+    ['tonumber(ARGV[2]) - 500', '500', ''],
+    ['ARGV[2]', '500', 'ARGV[2] = 0'],
+    ['ARGV[2]', '500', 'ARGV[2], ARGV[3] = 0, 0'],
+    ['ARGV[1]', '500', 'table.remove(ARGV)'],
+    ['ms', '500', 'local ms = 0'],
+  ])('may delete with %s, given %s %s', (time, argument, before) => {
+    expect(voided(time, argument, before)).toEqual(['k']);
+  });
+});
+
 it('voids no load if the script declares that it does not write', () => {
   const source = deleteIfFound('KEYS[1]');
   const voided = voidedBy((server) => {

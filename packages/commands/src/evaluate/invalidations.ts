@@ -40,7 +40,7 @@ export function invalidatedBy(
     .filter((key) => key !== '');
 }
 
-/** Whether this command of the group `scripting` runs code that may write. */
+/** Whether this command of the group `scripting` runs code that may change or delete a value. */
 export function runsWritingScript(
   command: Command,
   args: CommandArgs,
@@ -55,7 +55,8 @@ export function runsWritingScript(
     if (found?.flags.includes('no-writes')) return false;
     source = library?.code;
   } else return false;
-  return source === undefined || scripts?.onlyReads?.(source) !== true;
+  const argv = args.slice(3 + Number(args[2]));
+  return source === undefined || scripts?.keepsValues?.(source, argv) !== true;
 }
 
 /** A time that has passed deletes the key. */

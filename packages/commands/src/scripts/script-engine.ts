@@ -41,8 +41,8 @@ export interface ScriptEngine {
   load(source: Bytes, context?: ScriptContext): Bytes;
   has(digest: Bytes): boolean;
   sourceOf?(digest: Bytes): Bytes | undefined;
-  /** Whether a script or a library certainly calls no command that writes. */
-  onlyReads?(source: Bytes): boolean;
+  /** Whether a script or a library certainly only reads keys or renews their TTLs. */
+  keepsValues?(source: Bytes, argv: readonly Bytes[]): boolean;
   flush(): void;
   /** Runs a loaded script. An error in the script is returned as a reply, and its writes stay. */
   run(call: ScriptCall, context: ScriptContext): Reply;
