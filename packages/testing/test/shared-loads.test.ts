@@ -1,4 +1,6 @@
 // How many queries getOrSet runs, who gets their results, and what is stored.
+import { stalePeriodOf } from '@cashe/codec';
+import { withAssumedStalePeriod } from '@cashe/codec/api';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 import { gated } from './support/gated.js';
@@ -132,6 +134,18 @@ describe('the cluster lock', () => {
     for (const one of finish) one('row');
     await Promise.all(calls);
   });
+
+  // Waiters of 0.10.0 all load as soon as that key exists, whatever its value.
+  it('does not mark a rejected store as a load without a value', async () => {
+    const { finish, load } = gated();
+    const call = cashe.getOrSet('k', load, { lock: 'cluster' });
+    await cluster.advance(500);
+    await other.delete('k');
+    finish[0]('row');
+    await call;
+    const marks = await cashe.getMany(['loading:{k}:no-value', 'loading:{k}:rejected']);
+    expect(marks).toEqual([undefined, expect.stringMatching(/^\d+$/)]);
+  });
 });
 
 describe('a tag that the query finds', () => {
@@ -248,6 +262,23 @@ describe('a stale period', () => {
       await cluster.advance(101);
       expect([at, await read()]).toEqual([at, 'new']);
     }
+  });
+
+  it('begins at the same time after keepTtl for a value that a near get has kept', async () => {
+    const rows = cashe.namespace('rows', { ttlMs: 1_000, staleIfErrorMs: 60_000, near: true });
+    for (const write of [firstWrites[0], firstWrites[3]]) {
+      await write(rows);
+      await updates.set(rows);
+      await rows.get('k');
+      expect(await rows.getOrSet('k', () => 'new')).toBe('patched');
+      await cluster.advance(1_001);
+      expect(await rows.getOrSet('k', () => 'new')).toBe('new');
+    }
+  });
+
+  // A node of 0.10.0 would otherwise take a written value with a shorter TTL for stale at once.
+  it('is recorded by keepTtl in a form that 0.10.0 reads as none', () => {
+    expect(stalePeriodOf(withAssumedStalePeriod(['t']))).toBe(0);
   });
 
   it.each(['staleWhileRevalidateMs', 'staleIfErrorMs'])(

@@ -495,9 +495,8 @@ export class Namespace<T, Given = T> {
   #writtenTags({ keepTtl, tags }: Pick<SetOptions, 'keepTtl' | 'tags'>): SetOptions['tags'] {
     const full = tags && checkedTags(tags).map((tag) => this.#fullKey(tag));
     const { staleIfErrorMs, staleWhileRevalidateMs } = this.#options;
-    const periodMs = Math.max(staleIfErrorMs || 0, staleWhileRevalidateMs || 0);
-    if (!periodMs) return full;
-    return nativeSourceOf(this)!.caching.ops.writtenTags(full ?? [], keepTtl ? periodMs : 0);
+    if (!staleIfErrorMs && !staleWhileRevalidateMs) return full;
+    return nativeSourceOf(this)!.caching.ops.writtenTags(full ?? [], keepTtl === true);
   }
 
   #decodeSetResult(key: string, result: SetResult<Uint8Array>): SetResult<T> {

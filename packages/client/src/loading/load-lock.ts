@@ -22,13 +22,16 @@ import type { Found, Read } from './source.js';
 const TTL_MS_MIN = 300;
 const TTL_MS_MAX = 2_000;
 /** The waiters poll more often than this, so they all see that a load has stored nothing. */
-const NO_VALUE_TTL_MS = 2_000;
+const MARK_TTL_MS = 2_000;
 /** A shorter load that met no other process probably has no waiters. */
 const CONTENDED_MS_MIN = 100;
 /** A waiter reads the key at least this often within its timeout, to notice invalidations. */
 const READS_MIN = 8;
 /** A waiter keeps this many times a holder's query time for its last requests and its query. */
 const QUERY_MARGIN = 1.5;
+
+/** Each has its own key, because all waiters of release 0.10.0 load once `no-value` exists. */
+const MARKS = ['no-value', 'rejected'] as const;
 
 const LOCK_HELD = 'another process holds the lock and is still loading the value';
 
@@ -110,9 +113,11 @@ export class LoadLock {
   }
 
   async #hasNoValue(deadlineMs: number): Promise<boolean> {
-    const mark = await this.#read(`${this.#lockKey}:no-value`, deadlineMs, undefined);
-    this.#rejectedMs = Number(mark) || this.#rejectedMs;
-    return mark === '';
+    const [noValue, rejectedMs] = await Promise.all(
+      MARKS.map((mark) => this.#read(`${this.#lockKey}:${mark}`, deadlineMs, undefined)),
+    );
+    this.#rejectedMs = Number(rejectedMs) || this.#rejectedMs;
+    return noValue !== undefined;
   }
 
   /** The result is only a hint, which a role may not be allowed to read. */
@@ -172,7 +177,7 @@ export class LoadLock {
 
   /** Notifies the waiters that the load has found nothing that the cluster could store. */
   markNoValue(): void {
-    this.#mark('');
+    this.#mark('no-value', '');
   }
 
   /**
@@ -180,16 +185,14 @@ export class LoadLock {
    * does not release them, because the next holder's query may serve them all.
    */
   markRejected(queryMs: number): void {
-    this.#mark(`${Math.ceil(queryMs)}`);
+    this.#mark('rejected', `${Math.ceil(queryMs)}`);
   }
 
-  #mark(text: string): void {
+  #mark(mark: (typeof MARKS)[number], text: string): void {
     const isBrief = this.#time.nowMs() - this.#beganMs < CONTENDED_MS_MIN;
     if (this.#lock === undefined || !this.#hasToken || (isBrief && !this.#hasWaited)) return;
     // Without the mark, the next holder loads and tries to write it.
-    this.#client
-      .set(`${this.#lockKey}:no-value`, text, { ttlMs: NO_VALUE_TTL_MS })
-      .catch(() => false);
+    this.#client.set(`${this.#lockKey}:${mark}`, text, { ttlMs: MARK_TTL_MS }).catch(() => false);
   }
 
   /** Returns whether the lock was held until now. If the release fails, the lock expires. */

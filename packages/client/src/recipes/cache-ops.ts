@@ -154,8 +154,8 @@ export class CacheOps {
    * miss has shown the new format, it is left out where one more tag could exceed an older
    * release's limit of 8 or 256.
    */
-  writtenTags(tags: readonly string[], keptMs: number): readonly string[] {
-    const all = keptMs > 0 ? withAssumedStalePeriod(tags, keptMs) : withStalePeriod(tags, 0);
+  writtenTags(tags: readonly string[], keepsTtl: boolean): readonly string[] {
+    const all = keepsTtl ? withAssumedStalePeriod(tags) : withStalePeriod(tags, 0);
     if (this.#hasLateTags) return all;
     const needsManyTags = exceedsOldTagLimits(all) && !exceedsOldTagLimits(tags);
     return needsManyTags || needsRoomForStalePeriod(all) ? tags : all;

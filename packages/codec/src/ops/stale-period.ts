@@ -5,27 +5,20 @@
  */
 
 const PERIOD_TAG = /^<cashe-stale-ms=(\d{1,16})>$/;
-const ASSUMED_TAG = /^<cashe-stale-ms=0\d{1,15}>$/;
-const ASSUMED_MS_MAX: number = 10 ** 15 - 1;
+/** Release 0.10.0 reads it as a period of 0, which is what its own SDK records for such a write. */
+const ASSUMED_TAG = '<cashe-stale-ms=00>';
 
 export function withStalePeriod(tags: readonly string[], periodMs: number): readonly string[] {
   return [...withoutStalePeriod(tags), `<cashe-stale-ms=${Math.ceil(periodMs)}>`];
 }
 
-/**
- * For a write that keeps a TTL, and so cannot know whether that includes a stale period. The mark
- * is a leading zero, with which 0.10.0 still reads the period.
- */
-export function withAssumedStalePeriod(
-  tags: readonly string[],
-  periodMs: number,
-): readonly string[] {
-  const digits = Math.min(Math.ceil(periodMs), ASSUMED_MS_MAX);
-  return [...withoutStalePeriod(tags), `<cashe-stale-ms=0${digits}>`];
+/** For a write that keeps a TTL, and so cannot know whether that includes a stale period. */
+export function withAssumedStalePeriod(tags: readonly string[]): readonly string[] {
+  return [...withoutStalePeriod(tags), ASSUMED_TAG];
 }
 
 export function hasAssumedStalePeriod(tags: readonly string[]): boolean {
-  return tags.length > 0 && ASSUMED_TAG.test(tags.at(-1)!);
+  return tags.at(-1) === ASSUMED_TAG;
 }
 
 /** Returns the period in ms, or undefined if the tags record none. */

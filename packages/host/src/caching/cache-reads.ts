@@ -259,15 +259,14 @@ function tagsOf(stored: Stored): readonly string[] {
 }
 
 /**
- * A new TTL that leaves no time before the stale period cancels that period. Of an assumed period
- * and the reader's, the longer one that the TTL can include applies.
+ * Undefined stands for the reader's period. A kept TTL is assumed to include that if it is longer.
+ * A new TTL that leaves no time before a recorded period cancels it.
  */
 function periodOf(stored: Stored, tags: readonly string[], query: CacheRead): number | undefined {
+  const ttlMs = (): number => stored?.fullTtlMs?.() ?? 0;
+  if (hasAssumedStalePeriod(tags)) return query.staleWithinMs < ttlMs() ? undefined : 0;
   const periodMs = stalePeriodOf(tags);
-  if (!periodMs) return periodMs;
-  const ttlMs = stored?.fullTtlMs?.() ?? 0;
-  if (!hasAssumedStalePeriod(tags)) return periodMs < ttlMs ? periodMs : undefined;
-  return Math.max(0, ...[periodMs, query.staleWithinMs].filter((ms) => ms < ttlMs));
+  return periodMs && periodMs >= ttlMs() ? undefined : periodMs;
 }
 
 function hasPrefix(key: Bytes, prefixes: readonly Bytes[]): boolean {
