@@ -61,7 +61,20 @@ it('keeps sharing a load while all connections are busy', async () => {
   });
   const calls = Array.from({ length: 5 }, () => price(1));
   await queued();
-  await outsider.query('SELECT pg_sleep(0.1); ROLLBACK');
+  // Each check for a stall asks each connection whether it is idle.
+  let checks = 0;
+  let { readyForQuery } = clients[0];
+  Object.defineProperty(clients[0], 'readyForQuery', {
+    get() {
+      checks++;
+      return readyForQuery;
+    },
+    set(value) {
+      readyForQuery = value;
+    },
+  });
+  await eventually(async () => expect(checks).toBeGreaterThan(5));
+  await outsider.query('ROLLBACK');
   await Promise.all([...busy, ...calls]);
   expect(price.stats().loads).toBe(1);
 });
