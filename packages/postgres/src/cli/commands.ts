@@ -11,7 +11,7 @@ import {
   tablesToTrackSql,
   trackSql,
 } from '../schema/migration.js';
-import { isOwnFunctionSql, literal, OWN_SCHEMAS } from '../schema/sql.js';
+import { isOwnFunctionSql, literal, RECORDER_NAMES } from '../schema/sql.js';
 
 const LOCK_ATTEMPTS_MAX = 3;
 /** Lets the writes through that have queued up behind a failed attempt. */
@@ -21,7 +21,7 @@ const OUTDATED = 'The database has the triggers of release 0.10.0, which have se
 const REPAIR = 'To repair this, run: npx cashe-postgres install';
 /** Found through the catalog alone, so that this works for any format, and without `cashe`. */
 const TRIGGERS = `pg_trigger JOIN pg_proc p ON p.oid = tgfoid
-  WHERE ${isOwnFunctionSql('p')} AND proname ~ '^(log|record)_' AND tgparentid = 0`;
+  WHERE ${isOwnFunctionSql('p')} AND proname ~ ${RECORDER_NAMES} AND tgparentid = 0`;
 
 /** Each command resolves to whether all went well. */
 export class Commands {
@@ -49,7 +49,7 @@ export class Commands {
     }
     const chosen = await this.#chosenTables();
     const source = tablesToTrackSql(chosen && [...chosen, ...changes.keys()]);
-    // The trigger functions of one transaction share a schema.
+    // Only the first transaction puts all trigger functions in the schema `cashe`.
     await this.#withLocks(`${setUpSql(roles)} PERFORM cashe.prepare(relid, NULL, NULL)
       FROM ${source} JOIN cashe.trackable USING (relid)
       WHERE is_owned AND cashe.recorder_of(relid) IS NULL;`);
@@ -79,14 +79,19 @@ export class Commands {
               AND tgrelid = ${literal(table)}::regclass), '');`;
     if (!(await this.#forEach(chosen ?? tracked, 'untracked', untrack))) return false;
     if (chosen !== undefined) return true;
-    const schemas = `pg_namespace WHERE nspname ~ ${OWN_SCHEMAS}
-      AND (nspname <> 'cashe' OR ${isInstalled})`;
-    const [foreign] = await this.#tablesIn(`(SELECT oid AS relid FROM pg_class
-      WHERE relnamespace IN (SELECT oid FROM ${schemas}) AND relkind IN ('r', 'p') AND relname
-        NOT IN ('log', 'log_marks', 'log_state', 'installation', 'state', 'outbox')) others`);
-    if (foreign !== undefined) throw new Error(`move ${foreign} to another schema, and try again`);
-    await this.#withLocks(`EXECUTE (SELECT format('DROP SCHEMA %s CASCADE',
-      string_agg(nspname, ', ')) FROM ${schemas});`);
+    if (isInstalled) {
+      const [foreign] = await this.#tablesIn(`(SELECT oid AS relid FROM pg_class
+        WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'p') AND relname
+          NOT IN ('log', 'log_marks', 'log_state', 'installation', 'state', 'outbox')) others`);
+      if (foreign !== undefined) {
+        throw new Error(`move ${foreign} to another schema, and try again`);
+      }
+      await this.#withLocks('DROP SCHEMA cashe CASCADE;');
+    }
+    await this.#withLocks(`EXECUTE coalesce((
+      SELECT 'DROP FUNCTION ' || string_agg(oid::regprocedure::text, ', ') FROM pg_proc p
+      WHERE ${isOwnFunctionSql('p')} AND proname ~ ${RECORDER_NAMES}
+        AND pg_has_role(proowner, 'USAGE')), '');`);
     this.#print('Removed the schema "cashe".');
     return true;
   }

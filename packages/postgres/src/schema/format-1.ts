@@ -59,8 +59,10 @@ END LOOP;
 
 -- With the same id, each drain of those pools invalidates what they had cached.
 EXECUTE format($$CREATE OR REPLACE FUNCTION cashe.identity() RETURNS json LANGUAGE sql
-  RETURN json_build_object('id', %L, 'secret', '', 'format', 1, 'isReplica', pg_is_in_recovery())$$,
-  coalesce((SELECT nullif(id, '') FROM cashe.installation), 'retired'));
+  RETURN json_build_object('id', %L, 'secret', '', 'format', 1, 'isReplica', pg_is_in_recovery(),
+    'retiredAt', %L)$$,
+  coalesce((SELECT nullif(id, '') FROM cashe.installation), 'retired'),
+  (SELECT extract(epoch FROM now()) FROM cashe.installation WHERE id <> ''));
 
 CREATE OR REPLACE FUNCTION cashe.poll(
   cluster_id text, checks_schema boolean, last_epoch uuid, last_snapshot pg_snapshot, checked text

@@ -131,7 +131,8 @@ BEGIN
   END IF;
   IF FOUND AND checks_schema THEN FOUND := known.fingerprint = cashe.catalog_fingerprint(); END IF;
   IF FOUND IS NOT TRUE THEN
-    RETURN concat('{"epoch":null,"snapshot":"', snapshot, '","prune":false,"rows":[],"next":null}');
+    RETURN concat('{"epoch": null,"snapshot":"', snapshot,
+      '","prune": false,"rows":[],"next": null}');
   END IF;
   -- Equal snapshots mean that no transaction has ended.
   IF since::text IS DISTINCT FROM snapshot::text AND relids IS DISTINCT FROM '{}' THEN

@@ -55,6 +55,7 @@ END IF;
   caller_path text := ${callerSetting('search_path')};
   caller_role text := current_setting('role');
   allowed text[];
+  dumpers oid[];
   one text;
 BEGIN
 ${isCurrentSql}
@@ -83,6 +84,10 @@ PERFORM set_config('search_path', 'pg_catalog, pg_temp', true);
 allowed := ARRAY(SELECT CASE grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(grantee) END
   FROM pg_proc, aclexplode(proacl)
   WHERE pronamespace = 'cashe'::regnamespace AND proname = 'poll' AND grantee <> proowner);
+-- These roles could dump the schema so far, perhaps with only some of the other schemas.
+dumpers := ARRAY(SELECT grantee FROM pg_class, aclexplode(relacl)
+  WHERE oid = to_regclass('cashe.outbox') AND privilege_type = 'SELECT'
+    AND grantee NOT IN (0, relowner) AND has_schema_privilege(grantee, 'cashe', 'USAGE'));
 ${retireFormat1Sql}
 IF to_regclass('cashe.log') IS NULL THEN
 ${logTablesSql}${trackingViewsSql}
@@ -90,6 +95,8 @@ END IF;
 ${secretSql}${recordingSql}${fingerprintSql}${logSql}${trackingSql}${rightsSql}
 CREATE OR REPLACE FUNCTION cashe.revision() RETURNS integer LANGUAGE sql RETURN ${REVISION};
 ${revokeSql}
+PERFORM cashe.allow_dumps(dumper) FROM unnest(dumpers) dumper;
+PERFORM cashe.revoke_log();
 PERFORM cashe.allow(name) FROM unnest(allowed) name;
 PERFORM set_config('search_path', caller_path, true);
 IF current_setting('role') <> caller_role THEN

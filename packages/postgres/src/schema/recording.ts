@@ -35,7 +35,7 @@ export const END_EPOCH = "setval('cashe.log_gap', uuid_hash_extended(gen_random_
  */
 const recorderBody = `-- %s
 DECLARE keys text;
-BEGIN
+BEGIN%s
   BEGIN
     keys := %s;
     IF %s THEN RETURN OLD; END IF;
@@ -178,6 +178,7 @@ DECLARE
         SELECT FROM pg_index JOIN pg_class i ON i.oid = indexrelid JOIN pg_am am ON am.oid = relam
         WHERE indrelid = target AND attnum = ANY (indkey) AND indpred IS NULL AND amname = 'btree')
     ORDER BY attnum);
+  is_partitioned boolean := (SELECT relkind = 'p' FROM pg_class WHERE oid = target);
   sizes text[] := ARRAY(SELECT format('pg_column_size(OLD.%I)', name) FROM unnest(large) name);
   keys record;
 BEGIN
@@ -188,7 +189,11 @@ BEGIN
   JOIN pg_attribute ON attrelid = target AND attname = name WHERE has_digests;
   RETURN format($body$${recorderBody}$body$,
     -- A new type needs a new source, because connections keep their plans for the old one.
-    jsonb_build_object('recorded', recorded, 'named', named, 'types', keys.types),
+    jsonb_build_object('recorded', recorded, 'named', named, 'types', keys.types,
+      'partitioned', is_partitioned),
+    -- Any role may use this function, and could test guesses in a temporary table.
+    CASE WHEN is_partitioned
+      THEN ' IF starts_with(TG_TABLE_SCHEMA, ''pg_temp_'') THEN RETURN NULL; END IF;' END,
     keys.quoted,
     -- Comparing rows reads their large values. So it is done only if all values are small, and no
     -- column has been added since.

@@ -1,5 +1,5 @@
 /** Which roles may use the schema. See docs/internals/postgres-schema.md. */
-import { AS_OWNER, SAFE_PATH } from './sql.js';
+import { AS_OWNER, isOwnFunctionSql, OWNER, SAFE_PATH } from './sql.js';
 
 /** By default, a schema comes first on the search path of the role that has its name. */
 export const ON_SEARCH_PATH =
@@ -11,7 +11,6 @@ const GRANTED_FUNCTIONS = `'{read,maintain,describe,end_epoch,revision,allow,sec
   is_up_to_date,identity,assign,poll,acknowledge,session}'::name[]`;
 const GRANTED_VIEWS =
   'cashe.recorders, cashe.log_triggers, cashe.possible_keys, cashe.tracked, cashe.trackable';
-const OWNER = "(SELECT relowner FROM pg_class WHERE oid = 'cashe.log'::regclass)";
 const READ = "'cashe.read(pg_snapshot, xid8, oid[], boolean)'::regprocedure";
 const canRead = (role: string): string => `(has_schema_privilege(${role}, relnamespace, 'USAGE')
   AND has_table_privilege(${role}, c.oid, 'SELECT'))`;
@@ -23,6 +22,8 @@ WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'm', 'S');
 PERFORM cashe.revoke_all('FUNCTION', oid::regprocedure::text, proowner,
   coalesce(proacl, acldefault('f', proowner))) FROM pg_proc
 WHERE pronamespace = 'cashe'::regnamespace AND prorettype <> 'trigger'::regtype;
+-- For cashe-postgres check.
+GRANT EXECUTE ON FUNCTION cashe.is_up_to_date, cashe.keys_of, cashe.log_size TO pg_read_all_data;
 `;
 
 export const rightsSql: string = `
@@ -71,36 +72,59 @@ LANGUAGE plpgsql STABLE AS $$ BEGIN
         AND (relforcerowsecurity OR NOT pg_has_role(role, relowner, 'USAGE'))));
 END $$;
 
+-- Whether the role could put a trigger on a table that is not temporary.
+CREATE OR REPLACE FUNCTION cashe.can_add_triggers(role oid) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$ BEGIN
+  RETURN EXISTS (SELECT FROM pg_roles r WHERE CASE WHEN pg_has_role(role, r.oid, 'MEMBER') THEN
+    has_database_privilege(r.oid, current_database(), 'CREATE')
+    OR EXISTS (SELECT FROM pg_namespace n
+      WHERE nspname !~ '^pg_temp_' AND has_schema_privilege(r.oid, n.oid, 'CREATE'))
+    OR EXISTS (SELECT FROM pg_class c WHERE relpersistence <> 't'
+      AND (relowner = r.oid OR has_table_privilege(r.oid, c.oid, 'TRIGGER'))) END);
+END $$;
+
 -- A role could test its guess of a hidden value with the secret, or by writing the value, which it
--- can also do in a temporary table with a trigger of its own. A group's members count too.
+-- can also do in any table with a trigger of its own. A group's members count too.
 CREATE OR REPLACE FUNCTION cashe.revoke_log() RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
   reader oid;
   tables oid[];
   functions oid[];
   homes oid[];
+  partitioned boolean[];
 BEGIN
   FOR reader IN SELECT DISTINCT grantee FROM pg_class, aclexplode(relacl)
     WHERE oid = 'cashe.log'::regclass AND grantee NOT IN (0, relowner)
   LOOP
     CONTINUE WHEN NOT cashe.has_hidden_rows(reader);
     tables := ARRAY(SELECT DISTINCT relid FROM cashe.log_triggers);
-    SELECT array_agg(function), array_agg(pronamespace) INTO functions, homes
-    FROM cashe.recorders JOIN pg_proc p ON p.oid = function WHERE starts_with(name, 'log_');
+    SELECT array_agg(function), array_agg(pronamespace),
+      array_agg(header ->> 'partitioned' = 'true')
+    INTO functions, homes, partitioned
+    FROM cashe.recorders JOIN pg_proc p ON p.oid = function WHERE header IS NOT NULL;
     IF EXISTS (SELECT FROM pg_roles r WHERE CASE
       WHEN NOT pg_has_role(r.oid, reader, 'MEMBER') OR pg_has_role(r.oid, ${OWNER}, 'USAGE')
       THEN false
       WHEN has_function_privilege(r.oid, ${READ}, 'EXECUTE')
         OR EXISTS (SELECT FROM unnest(tables) relid
           WHERE has_any_column_privilege(r.oid, relid, 'INSERT, UPDATE'))
-        OR EXISTS (SELECT FROM unnest(functions, homes) one (function, home)
+        OR EXISTS (
+          SELECT FROM unnest(functions, homes, partitioned) one (function, home, skips_temp)
           WHERE has_function_privilege(r.oid, function, 'EXECUTE')
-            AND has_schema_privilege(r.oid, home, 'USAGE'))
+            AND has_schema_privilege(r.oid, home, 'USAGE')
+            AND (NOT skips_temp OR cashe.can_add_triggers(r.oid)))
       THEN cashe.has_hidden_rows(r.oid) END)
     THEN
       EXECUTE format('REVOKE SELECT ON cashe.log FROM %s CASCADE', reader::regrole);
     END IF;
   END LOOP;
+END $$;
+
+CREATE OR REPLACE FUNCTION cashe.allow_dumps(reader oid) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+  EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON %2$s TO %1$s',
+    reader::regrole, (SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
+      WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'S')
+        AND relowner = ${OWNER}));
 END $$;
 
 CREATE OR REPLACE FUNCTION cashe.secure() RETURNS void ${AS_OWNER} SET jit = off AS $$
@@ -112,8 +136,8 @@ DECLARE
 BEGIN
   -- A restore without privileges makes functions public.
   PERFORM cashe.revoke_all('FUNCTION', oid::regprocedure::text, proowner, acldefault('f', proowner))
-  FROM pg_proc WHERE pronamespace = 'cashe'::regnamespace AND prorettype <> 'trigger'::regtype
-    AND proacl IS NULL AND proowner = ${OWNER};
+  FROM pg_proc p WHERE ${isOwnFunctionSql('p')} AND proacl IS NULL AND proowner = ${OWNER}
+    AND (prorettype <> 'trigger'::regtype OR pronamespace <> 'cashe'::regnamespace);
   PERFORM cashe.revoke_log();
   -- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours.
   FOR reader IN SELECT oid FROM pg_roles r
@@ -129,10 +153,7 @@ BEGIN
     CONTINUE WHEN EXISTS (SELECT FROM pg_class c WHERE oid = ANY (tables)
       AND NOT ${canRead('reader')})
       OR cashe.has_hidden_rows(reader);
-    EXECUTE format('GRANT USAGE ON SCHEMA cashe TO %1$s; GRANT SELECT ON %2$s TO %1$s',
-      reader::regrole, (SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
-        WHERE relnamespace = 'cashe'::regnamespace AND relkind IN ('r', 'S')
-          AND relowner = ${OWNER}));
+    PERFORM cashe.allow_dumps(reader);
   END LOOP;
   -- Writers of format 1 that ran during the migration may have added digests without a key.
   IF EXISTS (TABLE cashe.outbox) THEN

@@ -14,13 +14,20 @@ export const INSTALLING = 1;
 /** Shared by the transactions that have written while there was no log. */
 export const WRITING_WITHOUT_LOG = 2;
 
-/** Matches the name of `cashe`, and of the schemas that hold later tables' trigger functions. */
-export const OWN_SCHEMAS = "'^cashe(_[0-9a-f]{12})?$'";
+/** The role that owns all of Cashe's objects. */
+export const OWNER = "(SELECT relowner FROM pg_class WHERE oid = 'cashe.log'::regclass)";
+
+/** The start of the name of a table's trigger function, which is in `cashe` or in `public`. */
+export const RECORDER_PREFIX = 'cashe_log_';
+/** Matches the names of the trigger functions, including those of format 1. */
+export const RECORDER_NAMES: string = `'^(${RECORDER_PREFIX}|record_)'`;
 
 /** A condition on a row of `pg_proc`, which is true for Cashe's own functions. */
 export function isOwnFunctionSql(alias: string): string {
   return `(${alias}.pronamespace IN (
-    SELECT own.oid FROM pg_catalog.pg_namespace own WHERE own.nspname ~ ${OWN_SCHEMAS}))`;
+    SELECT own.oid FROM pg_catalog.pg_namespace own WHERE own.nspname = 'cashe')
+    OR pg_catalog.starts_with(${alias}.proname, '${RECORDER_PREFIX}')
+      AND ${alias}.prorettype = 'pg_catalog.trigger'::regtype)`;
 }
 
 /** Quotes text for SQL, under any value of `standard_conforming_strings`. */

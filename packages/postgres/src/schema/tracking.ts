@@ -5,7 +5,9 @@ import {
   CALLER,
   INSTALLING,
   isOwnFunctionSql,
-  OWN_SCHEMAS,
+  OWNER,
+  RECORDER_NAMES,
+  RECORDER_PREFIX,
   SAFE_PATH,
 } from './sql.js';
 
@@ -20,10 +22,9 @@ export const trackingViewsSql: string = `
 -- The trigger functions. One that belongs to another role cannot write to the log.
 CREATE VIEW cashe.recorders AS
 SELECT p.oid AS function, proname AS name, prosrc AS source,
-  CASE WHEN starts_with(prosrc, '-- {') THEN substr(split_part(prosrc, chr(10), 1), 4)::jsonb END
-    AS header,
-  proowner = (SELECT relowner FROM pg_class WHERE oid = 'cashe.log'::regclass) AS is_working
-FROM pg_proc p
+  CASE WHEN is_working AND starts_with(prosrc, '-- {')
+    THEN substr(split_part(prosrc, chr(10), 1), 4)::jsonb END AS header, is_working
+FROM pg_proc p, LATERAL (SELECT proowner = ${OWNER} AS is_working) ownership
 WHERE p.oid >= 16384 AND prorettype = 'trigger'::regtype AND ${isOwnFunctionSql('p')};
 
 -- Their triggers, including those of format 1.
@@ -32,7 +33,7 @@ SELECT t.oid, t.xmin AS version, tgrelid AS relid, tgname AS name, function, hea
   tgtype & 1 = 1 AS is_row, tgparentid <> 0 AS is_clone, starts_with(r.name, 'record_') AS is_old,
   tgenabled = 'A' AND is_working AND starts_with(source, '-- {') AS is_enabled
 FROM pg_trigger t JOIN cashe.recorders r ON function = tgfoid
-WHERE r.name ~ '^(log|record)_';
+WHERE r.name ~ ${RECORDER_NAMES};
 
 -- The columns whose equal values have one spelling.
 CREATE VIEW cashe.possible_keys AS
@@ -64,23 +65,31 @@ WHERE NOT EXISTS (
 CREATE VIEW cashe.trackable AS
 SELECT c.oid::regclass AS relid, nspname !~ '^(pg_|information_schema$)' AND NOT EXISTS (
     SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
-  AS is_default, pg_has_role(relowner, 'USAGE') AS is_owned
+  AS is_default, pg_has_role(relowner, 'USAGE') AS is_owned,
+  -- pg_restore --clean drops functions by name, so these must be the same in every database.
+  '${RECORDER_PREFIX}' || left(encode(sha256(convert_to(
+    concat(relkind, nspname, '.', relname), getdatabaseencoding())), 'hex'), 12) AS prefix
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND nspname <> 'cashe';
 `;
+
+const UNUSED_RECORDERS = `SELECT function::regprocedure FROM cashe.recorders
+    WHERE name ~ ${RECORDER_NAMES} AND is_working
+      AND function NOT IN (SELECT tgfoid FROM pg_trigger)
+      AND regexp_replace(name, '_[0-9]+$', '') NOT IN (SELECT prefix FROM cashe.trackable)`;
 
 const recordersSql = `
 -- A table's trigger function, which may have been prepared and not be in use yet.
 CREATE OR REPLACE FUNCTION cashe.recorder_of(target regclass) RETURNS oid
 LANGUAGE plpgsql STABLE ${SAFE_PATH} SET jit = off AS $$
 DECLARE
-  prefix text := format('log_%s_', target::oid);
+  first name := (SELECT prefix FROM cashe.trackable WHERE relid = target);
 BEGIN
   RETURN (SELECT function FROM cashe.recorders r
     WHERE function = ANY (ARRAY(SELECT tgfoid FROM pg_trigger WHERE tgrelid = target)
         || ARRAY(SELECT oid FROM pg_proc
-          WHERE proname BETWEEN prefix::name AND (prefix || 'g')::name))
-      AND is_working AND starts_with(name, 'log_') AND NOT EXISTS (
+          WHERE proname BETWEEN first AND (first || 'g')::name))
+      AND is_working AND starts_with(name, '${RECORDER_PREFIX}') AND NOT EXISTS (
         SELECT FROM pg_depend JOIN pg_trigger t ON classid = t.tableoid AND objid = t.oid
         WHERE refclassid = 'pg_proc'::regclass AND refobjid = function AND tgrelid <> target
           AND tgparentid = 0)
@@ -89,45 +98,38 @@ BEGIN
 END $$;
 
 -- Creates a table's trigger function if it has none. With columns, also writes its body.
-CREATE OR REPLACE FUNCTION cashe.prepare(target regclass, recorded text[], named text[])
+CREATE OR REPLACE FUNCTION cashe.write_recorder(target regclass, recorded text[], named text[])
 RETURNS regproc ${AS_OWNER} AS $$
 DECLARE
-  definition text := 'CREATE OR REPLACE FUNCTION %s() RETURNS trigger '
+  definition text := 'FUNCTION %s RETURNS trigger '
     -- A printed plan would show the secret.
     '${AS_OWNER} SET debug_print_plan = off AS %L';
   wanted text := CASE WHEN recorded IS NOT NULL
     THEN cashe.recorder_source(target, recorded, named) END;
-  recorder regproc := cashe.recorder_of(target);
-  owner regrole;
+  recorder regproc;
   is_partitioned boolean;
   home text;
+  suffix integer := 1;
 BEGIN
-  SELECT relowner, relkind = 'p' INTO owner, is_partitioned FROM pg_class
-  WHERE oid = target AND oid IN (SELECT relid FROM cashe.trackable);
-  IF pg_has_role(session_user, owner::oid, 'MEMBER') IS NOT TRUE
-    AND NOT pg_has_role(session_user, current_user, 'MEMBER') OR owner IS NULL
-  THEN
-    RAISE insufficient_privilege USING MESSAGE = format('must be owner of table %s', target);
-  END IF;
+  ${LOCK_INSTALLATION};
+  recorder := cashe.recorder_of(target);
   IF recorder IS NULL THEN
-    -- pg_restore --clean drops each schema and function of its dump, and fails if the trigger of a
-    -- later table needs one. So a schema never gains a function after its first transaction.
-    -- A partitioned table's function is public, so it avoids the schema that backups can use.
-    home := CASE WHEN NOT has_database_privilege(current_database(), 'CREATE') OR NOT is_partitioned
-        AND (SELECT xmin FROM pg_type WHERE oid = 'cashe.log'::regtype) = pg_current_xact_id()::xid
-      THEN 'cashe' ELSE 'cashe_' || left(encode(sha256(
-        timestamptz_send(now()) || xid8send(pg_current_xact_id())), 'hex'), 12) END;
-    IF to_regnamespace(home) IS NULL THEN
-      EXECUTE format('CREATE SCHEMA %I', home);
-    ELSIF home <> 'cashe' AND NOT EXISTS (
-      SELECT FROM pg_namespace WHERE nspname = home
-        AND nspowner = to_regrole(quote_ident(current_user)))
-    THEN
-      RAISE 'the schema "%" belongs to another role', home;
-    END IF;
-    home := format('%I.log_%s_%s', home, target::oid, left(gen_random_uuid()::text, 8));
-    EXECUTE format(definition, home, 'BEGIN RETURN NULL; END');
-    recorder := home::regproc;
+    -- pg_restore --clean drops the schema cashe, and fails if a later table's trigger needs it.
+    -- It leaves public alone, and each dump of a table in public has that schema's functions.
+    -- In any other schema, a function would keep the application from dropping that schema.
+    -- A partitioned table's function is for all roles, so it stays where few can name it.
+    SELECT relkind = 'p', concat(CASE WHEN relkind = 'r' AND nspname = 'public'
+        AND has_schema_privilege(n.oid, 'CREATE')
+        AND (SELECT age(xmin) FROM pg_type WHERE oid = 'cashe.log'::regtype) > 0
+      THEN 'public.' ELSE 'cashe.' END, prefix, '_')
+    INTO STRICT is_partitioned, home
+    FROM cashe.trackable JOIN pg_class c ON c.oid = relid
+    JOIN pg_namespace n ON n.oid = relnamespace WHERE relid = target;
+    -- A table that was renamed keeps its function, and with it the name.
+    WHILE to_regprocedure(home || suffix || '()') IS NOT NULL LOOP suffix := suffix + 1; END LOOP;
+    home := home || suffix || '()';
+    EXECUTE format('CREATE ' || definition, home, 'BEGIN RETURN NULL; END');
+    recorder := home::regprocedure::oid;
     PERFORM cashe.revoke_all('FUNCTION', recorder::text || '()', proowner,
       coalesce(proacl, acldefault('f', proowner))) FROM pg_proc WHERE oid = recorder;
     -- Whichever role adds a partition needs this right.
@@ -136,40 +138,43 @@ BEGIN
     END IF;
   END IF;
   IF wanted <> (SELECT prosrc FROM pg_proc WHERE oid = recorder) THEN
-    ${LOCK_INSTALLATION};
-    EXECUTE format(definition, recorder, wanted);
-  END IF;
-  -- A second owner needs rights to create the triggers.
-  IF pg_has_role(${CALLER}, current_user, 'USAGE') THEN RETURN recorder; END IF;
-  IF NOT has_function_privilege(owner::oid, recorder::oid, 'EXECUTE') THEN
-    EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO %s', recorder, owner);
-  END IF;
-  SELECT pronamespace::regnamespace INTO home FROM pg_proc WHERE oid = recorder;
-  IF home <> 'cashe' AND NOT has_schema_privilege(owner::oid, home, 'USAGE') THEN
-    EXECUTE format('GRANT USAGE ON SCHEMA %s TO %s', home, owner);
+    EXECUTE format('CREATE OR REPLACE ' || definition, recorder::oid::regprocedure, wanted);
   END IF;
   RETURN recorder;
 END $$;
 
--- Drops the unused functions of format 1 and of tables that are gone, and their empty schemas.
+-- The same for a second owner, who also needs rights to create the triggers.
+CREATE OR REPLACE FUNCTION cashe.prepare(target regclass, recorded text[], named text[])
+RETURNS regproc ${AS_OWNER} AS $$
+DECLARE
+  owner regrole := (SELECT relowner FROM pg_class
+    WHERE oid = target AND oid IN (SELECT relid FROM cashe.trackable));
+  recorder regproc;
+BEGIN
+  IF pg_has_role(session_user, owner::oid, 'MEMBER') IS NOT TRUE
+    AND NOT pg_has_role(session_user, current_user, 'MEMBER') OR owner IS NULL
+  THEN
+    RAISE insufficient_privilege USING MESSAGE = format('must be owner of table %s', target);
+  END IF;
+  recorder := cashe.write_recorder(target, recorded, named);
+  IF NOT pg_has_role(${CALLER}, current_user, 'USAGE')
+    AND NOT has_function_privilege(owner::oid, recorder::oid, 'EXECUTE')
+  THEN
+    EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO %s', recorder, owner);
+  END IF;
+  RETURN recorder;
+END $$;
+
+-- Drops the unused functions of format 1 and of tables that are gone.
 CREATE OR REPLACE FUNCTION cashe.tidy() RETURNS void ${AS_OWNER} SET jit = off AS $$
 DECLARE
   unused text;
 BEGIN
-  FOR unused IN SELECT function::regprocedure FROM cashe.recorders
-    WHERE name ~ '^(log|record)_' AND is_working
-      AND function NOT IN (SELECT tgfoid FROM pg_trigger)
-      AND split_part(name, '_', 2) NOT IN (SELECT oid::text FROM pg_class
-        WHERE relkind IN ('r', 'p'))
-  LOOP
+  IF NOT EXISTS (${UNUSED_RECORDERS}) THEN RETURN; END IF;
+  -- A new table may be about to take over the function of an earlier one with its name.
+  ${LOCK_INSTALLATION};
+  FOR unused IN ${UNUSED_RECORDERS} LOOP
     EXECUTE format('DROP FUNCTION IF EXISTS %s', unused);
-  END LOOP;
-  FOR unused IN SELECT nspname FROM pg_namespace n
-    WHERE nspname ~ ${OWN_SCHEMAS} AND nspowner = to_regrole(quote_ident(current_user))
-      AND NOT EXISTS (
-        SELECT FROM pg_depend WHERE refclassid = n.tableoid AND refobjid = n.oid)
-  LOOP
-    EXECUTE format('DROP SCHEMA IF EXISTS %I', unused);
   END LOOP;
 END $$;
 `;
@@ -204,6 +209,7 @@ DECLARE
   named text[] := ARRAY(SELECT name FROM cashe.possible_keys WHERE relid = target
     AND name = ANY (${namesIn('named')} || added) AND name <> ALL (removed) ORDER BY attnum);
   recorded text[] := cashe.keys_of(target, named);
+  keeps_triggers boolean;
   for_rows boolean;
   one text;
 BEGIN
@@ -221,20 +227,24 @@ BEGIN
   IF cardinality(named) > ${COLUMNS_MAX} THEN
     RAISE 'at most ${COLUMNS_MAX} key columns can be named for %', target;
   END IF;
-  IF recorded = ${namesIn('recorded')} AND cashe.is_up_to_date(target) AND NOT EXISTS (
-    SELECT FROM cashe.log_triggers WHERE relid = target AND function <> recorder)
+  -- If running writers record the same columns, they need not be waited for.
+  keeps_triggers := recorded = ${namesIn('recorded')} AND cashe.is_up_to_date(target)
+    AND NOT EXISTS (SELECT FROM cashe.log_triggers WHERE relid = target AND function <> recorder);
+  IF keeps_triggers IS NOT TRUE THEN
+    EXECUTE format('LOCK %s %s IN SHARE ROW EXCLUSIVE MODE',
+      (SELECT CASE relkind WHEN 'r' THEN 'ONLY' END FROM pg_class WHERE oid = target), target);
+  ELSIF cashe.recorder_source(target, recorded, named)
+    = (SELECT prosrc FROM pg_proc WHERE oid = recorder)
   THEN
-    -- Running writers record the same columns, so they need not be waited for.
-    IF cashe.recorder_source(target, recorded, named)
-      <> (SELECT prosrc FROM pg_proc WHERE oid = recorder)
-    THEN
-      PERFORM cashe.prepare(target, recorded, named);
-    END IF;
     RETURN;
   END IF;
-  EXECUTE format('LOCK %s %s IN SHARE ROW EXCLUSIVE MODE',
-    (SELECT CASE relkind WHEN 'r' THEN 'ONLY' END FROM pg_class WHERE oid = target), target);
-  recorder := cashe.prepare(target, recorded, named);
+  -- prepare sees only the session's role, and not that of a calling SECURITY DEFINER function.
+  IF pg_has_role(${OWNER}, 'USAGE') THEN
+    recorder := cashe.write_recorder(target, recorded, named);
+  ELSE
+    recorder := cashe.prepare(target, recorded, named);
+  END IF;
+  IF keeps_triggers THEN RETURN; END IF;
   FOREACH for_rows IN ARRAY ARRAY[true, false] LOOP
     -- The names differ between tables, so that one can be attached to another as a partition.
     FOREACH one IN ARRAY coalesce(

@@ -44,8 +44,8 @@ it('installs, checks, repairs, releases and uninstalls, without a superuser', as
   expect(await cli(0, 'check')).toMatch(/products: tracked by id, price, code\n/);
   expect(await cli(0, 'uninstall', 'notes')).toBe('notes: untracked\n');
   await cli(0, 'uninstall');
-  const left =
-    "SELECT oid FROM pg_namespace WHERE nspname ~ 'cashe' UNION SELECT oid FROM pg_trigger";
+  const left = `SELECT oid FROM pg_namespace WHERE nspname ~ 'cashe'
+    UNION SELECT oid FROM pg_trigger UNION SELECT oid FROM pg_proc WHERE proname ~ 'cashe'`;
   expect(await app.sql(left)).toEqual([]);
 });
 
@@ -117,6 +117,16 @@ it('keeps pg_dump working for a role that reads all tables, and tells no other',
   const urlFor = (role) => app.url.replace(/user=\w+/, `user=${role}`);
   await promisify(execFile)(join(server.bin, 'pg_dump'), [urlFor('backup')]);
   await expect(app.sql('TABLE cashe.log', urlFor('guest'))).rejects.toThrow('denied');
+});
+
+it('lets a role with pg_read_all_data check', async () => {
+  await server.query('CREATE ROLE monitor LOGIN IN ROLE pg_read_all_data');
+  await cli(0, 'install');
+  await cli(0, 'check', 'products', '--url', app.url.replace(/user=\w+/, 'user=monitor'));
+});
+
+it('prints nothing that Knex, Flyway or SQLAlchemy would take for a placeholder', async () => {
+  expect((await cli(0, 'install', '--print')).match(/\?|\$\{|(?<![:\w]):\w+/g)).toBeNull();
 });
 
 it('names the cause of a mistake', async () => {

@@ -107,7 +107,7 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
       'owner',
     );
     const unsafe = await app.sql(`SELECT proname FROM pg_proc
-      WHERE pronamespace::regnamespace::text ~ '^cashe' AND proname <> 'keep_flushing' AND (
+      WHERE oid::regproc::text ~ '^cashe' AND proname <> 'keep_flushing' AND (
         has_function_privilege('public', oid, 'EXECUTE')
         OR prosecdef AND proconfig[1] IS DISTINCT FROM 'search_path=pg_catalog, pg_temp')`);
     expect(unsafe).toEqual([]);
@@ -155,10 +155,14 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     const [{ name }] = await app.sql(
       "SELECT tgfoid::regproc AS name FROM pg_trigger WHERE tgrelid = 'events'::regclass",
     );
-    const guess = `CREATE TEMPORARY TABLE guesses (id int);
-      CREATE TRIGGER guess AFTER INSERT ON guesses FOR EACH ROW EXECUTE FUNCTION ${name}()`;
-    await expect(app.sql(guess, urlFor('backup'))).rejects.toThrow('denied');
-    await app.sql(`GRANT USAGE ON SCHEMA ${name.split('.')[0]} TO backup; ${install()}`);
+    await app.sql(
+      `CREATE TEMPORARY TABLE guesses (id int);
+      CREATE TRIGGER guess AFTER INSERT ON guesses FOR EACH ROW EXECUTE FUNCTION ${name}();
+      INSERT INTO guesses VALUES (1)`,
+      urlFor('backup'),
+    );
+    expect(await app.sql('TABLE cashe.log', urlFor('backup'))).toEqual([]);
+    await app.sql(`GRANT CREATE ON SCHEMA public TO backup; ${install()}`);
     await expect(app.sql('TABLE cashe.log', urlFor('backup'))).rejects.toThrow('denied');
   });
 
@@ -233,18 +237,56 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     await app.sql(install());
     await app.sql(`CREATE TABLE second (id int PRIMARY KEY); ${install()}`);
     await run('pg_dump', '-Fc', '-f', dump, app.url);
-    await app.sql(`CREATE SCHEMA tenant CREATE TABLE third (id int PRIMARY KEY);
+    await app.sql(`CREATE TABLE third (id int PRIMARY KEY);
       CREATE INDEX ON products (price); DELETE FROM products; ${install()}`);
     const writer = await app.outsider();
-    await writer.query('INSERT INTO tenant.third VALUES (1)');
+    await writer.query('INSERT INTO third VALUES (1)');
     await run('pg_restore', '--clean', '--single-transaction', '-d', app.url, dump);
     const { price, rows } = await app.instance();
-    const text = 'SELECT id FROM tenant.third WHERE id = 2';
+    const text = 'SELECT id FROM third WHERE id = 2';
     expect([await price.warm(1), await rows.warm(text)]).toEqual([10, []]);
-    await writer.query('INSERT INTO tenant.third VALUES (2); UPDATE products SET price = 0');
+    await writer.query('INSERT INTO third VALUES (2); UPDATE products SET price = 0');
     expect([await price(1), await rows(text)]).toEqual([0, [{ id: 2 }]]);
-    await app.sql(`DROP TABLE tenant.third; DROP SCHEMA tenant; DROP TABLE second; ${install()}`);
-    expect(await app.sql("SELECT FROM pg_namespace WHERE nspname ~ '^cashe_'")).toEqual([]);
+    await app.sql(`DROP TABLE third, second; ${install()}`);
+    expect(await app.sql("SELECT FROM pg_proc WHERE proname ~ '^cashe_'")).toHaveLength(1);
+  });
+
+  it('a dump of some schemas restores later and partitioned tables', async () => {
+    const dump = join(server.directory, 'dump');
+    await app.sql(install());
+    await app.sql(`CREATE TABLE later (id int PRIMARY KEY); CREATE SCHEMA shop
+      CREATE TABLE orders (id int) CREATE TABLE events (id int) PARTITION BY LIST (id);
+      ${install()}`);
+    await run('pg_dump', '-Fc', '-n', 'public', '-n', 'shop', '-n', 'cashe', '-f', dump, app.url);
+    const url = await server.createDatabase();
+    await app.sql('DROP SCHEMA public', url);
+    await run('pg_restore', '--exit-on-error', '-Ox', '-d', url, dump);
+    expect(await app.sql('TABLE cashe.tracked', url)).toHaveLength(4);
+    await app.sql(`${install()} DROP TABLE shop.orders, shop.events; DROP SCHEMA shop`, url);
+    const open = `SELECT FROM pg_proc WHERE pronamespace = 'public'::regnamespace
+      AND has_function_privilege('public', oid, 'EXECUTE')`;
+    expect(await app.sql(open, url)).toEqual([]);
+  });
+
+  it('a dump is restored over another database with the same tables', async () => {
+    const dump = join(server.directory, 'dump');
+    const url = await server.createDatabase();
+    await app.sql(PRODUCTS, url);
+    for (const one of [app.url, url]) await app.sql(install(), one);
+    await run('pg_dump', '-Fc', '-f', dump, app.url);
+    await run('pg_restore', '--clean', '--if-exists', '--exit-on-error', '-Ox', '-d', url, dump);
+  });
+
+  it('a SECURITY DEFINER function tracks a table, whose name another has had', async () => {
+    await app.sql(`${install()} ALTER TABLE products RENAME TO earlier;
+      CREATE FUNCTION add() RETURNS void SECURITY DEFINER LANGUAGE plpgsql AS $$ BEGIN
+        CREATE TABLE products (name text UNIQUE); PERFORM cashe.track('products');
+      END $$`);
+    await app.sql('SELECT add()', urlFor('pool'));
+    expect(await app.sql('SELECT recorded FROM cashe.tracked ORDER BY name')).toEqual([
+      { recorded: ['id', 'code'] },
+      { recorded: ['name'] },
+    ]);
   });
 
   it('definitions and data are restored one after the other', async () => {
