@@ -10,6 +10,7 @@ const TIMEOUT_MS = 30_000;
 const HUNG_MS = 8_000;
 /** A longer list would cost more to send with each read than the rows that it saves. */
 const LISTED_TABLES_MAX = 500;
+const NOT_INSTALLED = 'the database has no Cashe triggers: run npx cashe-postgres install';
 
 interface Request {
   readonly since: string;
@@ -96,7 +97,11 @@ export class LogConnection {
   }
 
   format1Id(): Promise<string | null> {
-    return this.#query("SELECT cashe.identity() ->> 'id'");
+    return this.#query("SELECT cashe.identity() ->> 'id'").catch((error) => {
+      // Every format has this function, so the schema is not Cashe's, or is still empty.
+      const isMissing = error instanceof Unusable && error.kind === 'outdated';
+      throw isMissing ? new Unusable('missing', NOT_INSTALLED, { cause: error.cause }) : error;
+    });
   }
 
   /** Fails the query in flight, whose server may never answer. */
@@ -150,7 +155,7 @@ function explained(cause: Error & { code?: string }): Error {
   const install = 'run npx cashe-postgres install';
   switch (cause.code) {
     case '3F000':
-      return new Unusable('missing', `the database has no Cashe triggers: ${install}`, { cause });
+      return new Unusable('missing', NOT_INSTALLED, { cause });
     case '42883':
     case '42P01':
       return new Unusable('outdated', `the triggers are outdated or incomplete: ${install}`, {

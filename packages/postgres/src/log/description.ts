@@ -12,7 +12,12 @@ export interface Description {
   readonly isSerializable: boolean;
   /** Whether a function, and so any statement, might change the schema or its session. */
   readonly hasActiveCode: boolean;
+  /** The id of format 1, if `install` has replaced that format recently. */
+  readonly format1Id: string | null;
 }
+
+/** An instance of 0.10.0 notices `install` within its `maxLagMs`, which is taken to be less. */
+const RECENT_SECONDS = 3_600;
 
 /** Differs between a server and its standby, and between a database and its copy. */
 export const serverSql: string = `extract(epoch FROM pg_catalog.pg_postmaster_start_time()) || ' '
@@ -30,6 +35,8 @@ const activeWords = [
 export const describeSql: string = `SELECT pg_catalog.json_build_object(
   'log', cashe.describe()::json, 'server', ${serverSql},
   'isSerializable', pg_catalog.current_setting('default_transaction_isolation') = 'serializable',
+  'format1Id', (SELECT old ->> 'id' FROM cashe.identity() old
+    WHERE (old ->> 'retiredAt')::numeric + ${RECENT_SECONDS} > extract(epoch FROM now())),
   'hasActiveCode', EXISTS (
     SELECT FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_language l ON l.oid = prolang
     WHERE p.oid >= 16384 AND lanname NOT IN ('c', 'internal') AND NOT (${isOwnFunctionSql('p')})

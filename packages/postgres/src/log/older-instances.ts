@@ -3,7 +3,6 @@
  * on every tracked commit to invalidate their results. So a commit here removes them all.
  */
 import type { Cashe } from '@cashe/client';
-import type { LogConnection } from './connection.js';
 
 export class OlderInstances {
   readonly #cashe: Pick<Cashe, 'invalidateTags'>;
@@ -14,10 +13,9 @@ export class OlderInstances {
     this.#cashe = cashe;
   }
 
-  /** Call it when the triggers turn out to be outdated. */
-  async find(connection: LogConnection): Promise<void> {
-    const id = await connection.format1Id().catch(() => null);
-    if (id !== null) this.#tag = `pg:${id}:all`;
+  /** Takes the id of their triggers, or null if the database has none and had none recently. */
+  note(id: string | null): void {
+    if (id) this.#tag = `pg:${id}:all`;
   }
 
   /** Returns undefined if there is nothing to do. */

@@ -162,21 +162,28 @@ export class LogReader implements ChangeLog {
       this.#mustCheckSchema = false;
       try {
         // The second attempt covers a connection that broke while it was idle.
-        await this.#advance(checksSchema).catch((error) => {
+        await this.#attempt(checksSchema).catch((error) => {
           if (error instanceof Unusable) throw error;
-          return this.#advance(true);
+          return this.#attempt(true);
         });
         this.failure = undefined;
         this.#mustReport = true;
         this.#older.dismiss();
       } catch (error) {
-        const isOutdated = error instanceof Unusable && error.kind === 'outdated';
-        if (isOutdated) await this.#older.find(this.#connection);
         this.#fail(error as Error);
         throw error;
       }
     });
     return this.#nextRead;
+  }
+
+  /** If the search for older instances fails, so does `start`: no write may go past them. */
+  #attempt(checksSchema: boolean): Promise<void> {
+    return this.#advance(checksSchema).catch(async (error) => {
+      const isOutdated = error instanceof Unusable && error.kind === 'outdated';
+      if (isOutdated) this.#older.note(await this.#connection.format1Id());
+      throw error;
+    });
   }
 
   async #advance(checksSchema: boolean): Promise<void> {
@@ -199,6 +206,7 @@ export class LogReader implements ChangeLog {
     if (id === null || id !== description.log.epoch) {
       throw new Error('the schema keeps changing');
     }
+    this.#older.note(description.format1Id);
     this.#epoch = new Epoch(id, description, snapshot, this.#settings.tagsMax);
   }
 

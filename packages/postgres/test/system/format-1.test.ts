@@ -1,7 +1,10 @@
 // The migration from release 0.10.0, and what that release's pools and migration then meet.
+import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { Client } from 'pg';
 import { migrationSql } from '../../src/index.js';
 import { blockSql, setUpSql } from '../../src/schema/migration.js';
 import { Application, eventually, NEVER_MS, PRODUCTS } from '../support/application.js';
@@ -61,6 +64,51 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
       UNION SELECT relname FROM pg_class
       WHERE relnamespace = 'cashe'::regnamespace AND relkind = 'r' AND relpersistence = 'p'`;
     expect(await app.sql(left)).toEqual([]);
+  });
+
+  /** Stores an entry with the tag that all results of an old pool have. */
+  async function oldResult() {
+    const cashe = app.cluster.connect();
+    const [{ id }] = await app.sql('SELECT id FROM cashe.installation');
+    await cashe.set('old', 'result', { tags: [`pg:${id}:all`] });
+    return () => cashe.get('old');
+  }
+
+  it("starts only if it knows how to remove old pools' results", async () => {
+    await app.sql(FORMAT_1);
+    let failures = 3;
+    class Flaky extends Client {
+      query(config, ...rest) {
+        const fails = /identity/.test(config.text) && failures-- > 0;
+        return fails ? Promise.reject(new Error('reset')) : super.query(config, ...rest);
+      }
+    }
+    await expect(app.instance({}, { Client: Flaky })).rejects.toThrow('reset');
+    const { pool } = await app.instance({}, { Client: Flaky });
+    const result = await oldResult();
+    await pool.query(UPDATE);
+    expect(await result()).toBeUndefined();
+  });
+
+  it('removes the results of old pools that have not noticed the migration yet', async () => {
+    await app.sql(FORMAT_1);
+    const result = await oldResult();
+    await app.sql(install());
+    await (await app.instance()).pool.query(UPDATE);
+    expect(await result()).toBeUndefined();
+  });
+
+  it('does not take an empty schema for old triggers', async () => {
+    await app.sql('CREATE SCHEMA cashe');
+    await expect(app.instance()).rejects.toThrow('no Cashe triggers');
+  });
+
+  it('lets a role go on that dumps only some schemas', async () => {
+    await app.sql(`${FORMAT_1} CREATE SCHEMA private CREATE TABLE users ();
+      GRANT USAGE ON SCHEMA cashe TO pool;
+      GRANT SELECT ON ALL TABLES IN SCHEMA public, cashe TO pool; ${install({ tables: [] })}`);
+    const args = ['-n', 'public', '-n', 'cashe', '-T', 'notes*', urlFor('pool')];
+    await promisify(execFile)(join(server.bin, 'pg_dump'), args);
   });
 
   it('repairs the triggers of a table that it cannot lock', async () => {

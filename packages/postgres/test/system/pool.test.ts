@@ -1,4 +1,7 @@
 // What a tracked pool promises, with plain pg.
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Pool, Query } from 'pg';
 import { migrationSql, trackPool } from '../../src/index.js';
@@ -248,8 +251,13 @@ describe('a load', () => {
     const replica = await startPostgres(18, server);
     try {
       const connectionString = app.url.replace(server.directory, replica.directory);
-      const { price, errors } = await app.instance({}, { connectionString });
+      const { cashe, cached, price, errors } = await app.instance({}, { connectionString });
       expect(await price.whyNotCached(1)).toMatch(/replica/);
+      // The same client still caches what it reads from the primary.
+      const primary = await trackPool(cashe, new Pool({ connectionString: app.url }));
+      const fromPrimary = cached('primary', async () => (await primary.query(PRICE, [1])).rows);
+      await fromPrimary.warm().finally(() => primary.end());
+      await promisify(execFile)(join(server.bin, 'pg_dump'), [connectionString]);
       expect(errors).toEqual([]);
     } finally {
       await replica.stop();
