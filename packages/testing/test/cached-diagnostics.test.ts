@@ -46,9 +46,11 @@ describe('a name that is defined again with the same text', () => {
     expect(warnings).toEqual(once);
   });
 
-  it('still warns of another text afterwards', async () => {
+  it('still warns of another text and another name afterwards', async () => {
     await load(`${define}; ${define}; cashe.cached('invoice', () => 1)`);
-    expect(warnings).toEqual([...once, expect.stringMatching(/"invoice".*share results$/)]);
+    await load(`${define}; ${define}`.replaceAll('invoice', 'order'));
+    const later = [/"invoice".*new version/, /"order".*tenant/].map(expect.stringMatching);
+    expect(warnings).toEqual([...once, ...later]);
   });
 
   it.each([

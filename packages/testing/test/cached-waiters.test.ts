@@ -93,3 +93,26 @@ it('sends a hung database a limited number of runs', async () => {
   expect(blocked.length).toBeLessThan(90);
   free();
 });
+
+it.each([
+  ['before the call', true],
+  ['before the call', false],
+  ['during its run', true],
+])('waits for one timeout in an outage that begins %s (near: %s)', async (when, near) => {
+  const cashe = cluster.connect();
+  const row = cashe.cached('row', (id) => id, { near });
+  const section = cashe.cached('section', (id) => row(id), { near });
+  const page = cashe.cached('page', async () => {
+    if (when === 'during its run') cluster.stop();
+    let sum = 0;
+    for (let id = 0; id < 20; id++) sum += await section(id);
+    return sum;
+  });
+  await section(0);
+  if (when === 'before the call') cluster.stop();
+  let sum: number;
+  page().then((value) => (sum = value), String);
+  await cluster.advance(7_000);
+  expect(sum).toBe(190);
+  cluster.start();
+});

@@ -11,9 +11,12 @@ import { CatchUps } from './catch-ups.js';
 import { ChangeLogs, type FollowedLog } from './change-logs.js';
 import type { Dependencies } from './dependencies.js';
 import { FunctionNames } from './function-names.js';
+import { withNarrowerTags } from './function-tags.js';
 
 /** After this many different warnings, a client gives no more. `explain` still has the reasons. */
 const WARNINGS_MAX = 1_024;
+/** A dependency on the `tagOf` of any further function takes one more tag. */
+const LENGTHS_MAX = 4_096;
 
 export class CachedFunctions {
   readonly sources: Map<string, CatchUps> = new Map();
@@ -23,6 +26,7 @@ export class CachedFunctions {
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
   readonly #warnings = new Set<string>();
+  readonly #lengths = new Map<string, number>();
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
   readonly #busyClients = busyClients();
   readonly #excludeCaller: ExcludeCaller = (reason, sharing) => {
@@ -69,9 +73,21 @@ export class CachedFunctions {
     }
   }
 
+  /** The tags that a result needs if the application says that it depends on these. */
+  tagsFor(tags: readonly string[]): string[] {
+    return tags.flatMap((tag) => withNarrowerTags(tag, (name) => this.#lengths.get(name) ?? 0));
+  }
+
+  /** Versions share their tags, so the one that needs more of them counts. */
+  noteLength(name: string, length: number): void {
+    const earlier = this.#lengths.get(name);
+    if (earlier === undefined && this.#lengths.size >= LENGTHS_MAX) return;
+    this.#lengths.set(name, (earlier ?? length) === length ? length : 0);
+  }
+
   dependOn(tags: readonly string[]): void {
     const checked = fullTags('', tags);
-    this.current?.addTags(checked);
+    this.current?.addTags(this.tagsFor(checked));
     if (this.current !== undefined || checked.length === 0) return;
     this.#warnOfStrayTag(
       `dependOn(${quoted(checked[0]!)}) has no effect outside a cached function; ` +

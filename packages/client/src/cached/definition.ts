@@ -84,7 +84,8 @@ export class Definition<Args extends unknown[], Value> {
     this.allTag = allTagOf(name);
     const { loadTimeoutMs = LOAD_TIMEOUT_MS_DEFAULT, storeInBackground = true } = options;
     this.hasOwnTimeout = options.loadTimeoutMs !== undefined;
-    const given = checkedTags([this.allTag, ...(options.tags ?? [])]);
+    caching.functions.noteLength(name, key === undefined ? run.length : 1);
+    const given = caching.functions.tagsFor(checkedTags([this.allTag, ...(options.tags ?? [])]));
     const tags = coarsenTags(given.flatMap(withWiderTags), TAGS_MAX - CALL_TAGS_MAX);
     this.options = { ...options, loadTimeoutMs, storeInBackground, tags };
     const nearOptions = near && checkedOptions(near === true ? {} : near, optionTables.near);

@@ -23,6 +23,8 @@ export class Dependencies {
   /** The shard that will store the result, if any. Only its own entries may be used. */
   readonly group: number | undefined;
   readonly outer: Dependencies | undefined;
+  /** The shards that have failed a read of the outermost call or of one inside it. */
+  readonly downGroups: Set<number>;
   isRunning = true;
   /** How other calls wait for this run, if they can. */
   shared: SharedLoad | undefined;
@@ -41,10 +43,16 @@ export class Dependencies {
   #staleAtMs = Number.POSITIVE_INFINITY;
   #expiryMs = Number.POSITIVE_INFINITY;
 
-  constructor(name: string, group: number | undefined, outer: Dependencies | undefined) {
+  constructor(
+    name: string,
+    group: number | undefined,
+    outer: Dependencies | undefined,
+    downGroups: Set<number>,
+  ) {
     this.name = name;
     this.group = group;
     this.outer = outer;
+    this.downGroups = downGroups;
   }
 
   addTags(tags: Iterable<string>): void {

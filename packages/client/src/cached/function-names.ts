@@ -4,10 +4,11 @@
  */
 import { quoted } from '@cashe/codec/api';
 import { callSiteOf } from '../platform/call-site.js';
-import { warnerOf } from '../platform/warnings.js';
 
 /** Only this many names are checked. */
 const NAMES_MAX = 4_096;
+/** A program that defines functions in each request may have a name for each user. */
+const WARNINGS_MAX = 32;
 
 /** The functions that have had one name since its last reload. */
 interface Claims {
@@ -22,8 +23,7 @@ interface Claims {
 
 export class FunctionNames {
   readonly #claims = new Map<string, Claims>();
-  readonly #warnOfOtherText = warnerOf('CASHE_NAME_REUSED');
-  readonly #warnOfSameText = warnerOf('CASHE_NAME_REUSED');
+  readonly #warnings = new Set<string>();
 
   /**
    * `method` is the running method that the application has called. Returns what to do at the
@@ -35,8 +35,7 @@ export class FunctionNames {
     return () => {
       claims.firstCalled ??= new WeakRef(run);
       if (claims.firstCalled.deref() === run) return;
-      const advice = 'define it once, and make what differs, such as the tenant, an argument';
-      this.#warnOfSameText(`${sharing(name)}: ${advice}`);
+      this.#warn(name, 'define it once, and make what differs, such as the tenant, an argument');
     };
   }
 
@@ -46,8 +45,9 @@ export class FunctionNames {
     const [latest, text, site] = [new WeakRef(run), String(run), callSiteOf(method)];
     // Bundlers put copies of one module into several files.
     const file = site?.getScriptNameOrSourceURL?.();
-    if (earlier !== undefined && earlier.text !== text) this.#warnOfOtherText(sharing(name));
-    else if (earlier && earlier.file === file && (earlier.isNew || !mayBeReload(site))) {
+    if (earlier !== undefined && earlier.text !== text) {
+      this.#warn(name, 'rename one, or give an edited function a new version');
+    } else if (earlier && earlier.file === file && (earlier.isNew || !mayBeReload(site))) {
       earlier.latest = latest;
       return earlier;
     }
@@ -58,10 +58,14 @@ export class FunctionNames {
     });
     return claims;
   }
-}
 
-function sharing(name: string): string {
-  return `two cached functions have the name ${quoted(name)}, so they share results`;
+  #warn(name: string, advice: string): void {
+    const cause = `two cached functions have the name ${quoted(name)}`;
+    const message = `${cause}, so they share results: ${advice}`;
+    if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
+    this.#warnings.add(message);
+    process.emitWarning(message, { code: 'CASHE_NAME_REUSED' });
+  }
 }
 
 /** A development server wraps each module in a function, which hides the module's top level. */

@@ -6,6 +6,7 @@
  * - `NAME:(A,B)`: the results whose arguments begin with A and B.
  * - `NAME:[A,B]`: those that leave the next argument to a default. `NAME:(-)` if that is the first.
  */
+import { wildcardsOf } from '@cashe/codec/api';
 import { argumentKey, withoutUndefined } from './argument-key.js';
 import { isMapped } from './mapped-calls.js';
 
@@ -17,24 +18,44 @@ export function allTagOf(name: string): string {
   return `${name}:<all>`;
 }
 
-/** Adds the tags of the wider invalidations that remove a result, so that they reach its users. */
-export function withWiderTags(tag: string): string[] {
+/** Returns the function's name, and the texts of the first argument, the first two, and so on. */
+function parsed(tag: string): { name: string; leading: string[] } | undefined {
   // The text of the arguments has no colon.
   const end = tag.lastIndexOf(':');
-  if (end <= 0 || tag[end + 1] !== '(' || !tag.endsWith(')')) return [tag];
-  const tags = [tag, allTagOf(tag.slice(0, end))];
-  if (!tag.includes(',', end)) return tags;
+  if (end <= 0 || tag[end + 1] !== '(' || !tag.endsWith(')')) return undefined;
+  const [text, leading] = [tag.slice(end + 2, -1), [] as string[]];
   let depth = 0;
-  for (const { 0: token, index } of tag.slice(end).matchAll(SYNTAX)) {
+  for (const { 0: token, index } of text.includes(',') ? text.matchAll(SYNTAX) : []) {
     if (token === '(' || token === '[') depth += 1;
     else if (token === ')' || token === ']') depth -= 1;
-    else if (token === ',' && depth === 1 && tags.length < 2 + LEADING_MAX) {
-      const leading = tag.slice(0, end + index);
-      if (leading.endsWith('undefined')) break;
-      tags.push(`${leading})`);
-    }
+    else if (token === ',' && depth === 0) leading.push(text.slice(0, index));
   }
-  return tags;
+  if (text !== '-') leading.push(text);
+  const omitted = leading.findIndex((one) => one.endsWith('undefined'));
+  leading.length = Math.min(omitted < 0 ? leading.length : omitted, LEADING_MAX);
+  return { name: tag.slice(0, end), leading };
+}
+
+/** Adds the tags of the wider invalidations that remove a result, so that they reach its users. */
+export function withWiderTags(tag: string): string[] {
+  const call = parsed(tag);
+  if (call === undefined) return [tag];
+  const wider = call.leading.map((text) => `${call.name}:(${text})`).filter((one) => one !== tag);
+  return [tag, allTagOf(call.name), ...wider];
+}
+
+/**
+ * Adds the tags of the invalidations with more arguments, which also remove the result that a tag
+ * from `tagOf` names. `lengthOf` returns a function's `length`, or 0 if that is unknown.
+ */
+export function withNarrowerTags(tag: string, lengthOf: (name: string) => number): string[] {
+  const call = parsed(tag);
+  if (call === undefined) return [tag];
+  const [length, given] = [lengthOf(call.name), call.leading.at(-1)];
+  // A hash does not show how many arguments it stands for, or which come first.
+  if (given?.startsWith('#')) return length === 1 ? [tag] : [tag, wildcardsOf(tag).at(-1)!];
+  if (length > 0 && call.leading.length >= length) return [tag];
+  return [tag, given === undefined ? `${call.name}:(-)` : `${call.name}:[${given}]`];
 }
 
 /** The tags of one call. They ignore the order of properties, and those that are `undefined`. */

@@ -28,6 +28,8 @@ const OLD_CLUSTER =
 const NO_GROUP = -1;
 /** A load shares this many of the inner results that it has computed itself. */
 const RERUNS_MAX = 16_384;
+/** Once this many shards have failed a call and its inner calls, it asks no others. */
+const DOWN_GROUPS_MAX = 2;
 
 /** Thrown to leave the cache: to run the function without it, or to read again. */
 class Bypass {
@@ -97,6 +99,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   #run: Dependencies | undefined;
   #shared: SharedLoad | undefined;
   #mayRelease = false;
+  #downGroups: Set<number> | undefined;
 
   constructor(
     caching: FunctionPorts,
@@ -109,6 +112,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     this.#definition = definition;
     this.#identity = identity;
     this.#outer = outer;
+    this.#downGroups = outer?.downGroups;
   }
 
   get #logView(): LogView {
@@ -234,7 +238,18 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     return sinceMs;
   }
 
+  /** Otherwise the timeouts of inner calls would add up, until the outer call's load times out. */
+  isKnownDown(key: string): boolean {
+    const down = this.#downGroups;
+    if (down === undefined || down.size === 0) return false;
+    return down.size >= DOWN_GROUPS_MAX || down.has(this.#caching.client.groupOf(key));
+  }
+
   check(found: Found): void {
+    if (found === undefined) {
+      this.#downGroups ??= new Set();
+      this.#downGroups.add(this.#caching.client.groupOf(this.#storedKey()));
+    }
     const isMiss = found?.entry === undefined || found.token !== undefined;
     if (found !== undefined && (isMiss ? !found.coversLateTags : found.near === undefined)) {
       this.#caching.warnOfUncached(OLD_CLUSTER);
@@ -287,7 +302,12 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const definition = this.#definition;
     const { functions, time } = this.#caching;
     const { args, key } = this.#identity;
-    const run = new Dependencies(definition.name, group, this.#outer);
+    const run = new Dependencies(
+      definition.name,
+      group,
+      this.#outer,
+      this.#downGroups ?? new Set(),
+    );
     if (reruns !== undefined) run.reruns = reruns;
     this.#run = run;
     if (functions.logs.all.size > 0) {
@@ -323,7 +343,9 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     const { keys, options } = definition;
     const { key } = this.#identity;
     const ownKey = key.slice(keys.prefix.length);
-    run.addTags(fullTags('', options.tagsOfValue?.(value, ownKey)));
+    run.addTags(
+      this.#caching.functions.tagsFor(fullTags('', options.tagsOfValue?.(value, ownKey))),
+    );
     const freshMs = freshMsOf(options, value, ownKey);
     const graceMs = freshMs ? graceMsOf(options) : 0;
     const lifetime = run.lifetime(

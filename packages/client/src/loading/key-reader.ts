@@ -17,6 +17,8 @@ export interface Reading {
   readonly graceMs: number;
   queryOf(key: string): CacheRead;
   failsOpenOn(error: unknown): boolean;
+  /** Whether the read fails open at once, unless the value is in memory. */
+  skipsCluster?(key: string): boolean;
 }
 
 export class KeyReader {
@@ -51,7 +53,9 @@ export class KeyReader {
     const near = this.#near;
     if (near === undefined) {
       return withSharedSignal(reading.options.signal, (signal) =>
-        readAll(keys, (key) => this.#read(key, reading, signal)),
+        readAll(keys, (key) =>
+          reading.skipsCluster?.(key) ? undefined : this.#read(key, reading, signal),
+        ),
       );
     }
     const { scopes } = this.#caching;
@@ -73,7 +77,8 @@ export class KeyReader {
       return readAll(keys, (key, at) => {
         const afterSync = (): Found | Promise<Found> =>
           local(key) ?? this.#read(key, reading, signal);
-        return found[at] ?? confirm(key)?.then(afterSync) ?? afterSync();
+        if (found[at] !== undefined || reading.skipsCluster?.(key)) return found[at];
+        return confirm(key)?.then(afterSync) ?? afterSync();
       });
     });
   }

@@ -102,6 +102,10 @@ export class LoadCall<T> implements Reading {
     return this.failsOpen && error instanceof CasheError && isUnavailable(error);
   }
 
+  skipsCluster(key: string): boolean {
+    return this.failsOpen && this.source.isKnownDown?.(key) === true;
+  }
+
   decoded(key: string, result: Result): PromiseSettledResult<T> {
     try {
       return { status: 'fulfilled', value: this.source.decode(key, result) };

@@ -44,6 +44,8 @@ export interface Source<T> {
   query(keys: readonly string[], group: number | undefined): Promise<(key: string) => Result>;
   /** A cached value for which this throws is deleted and loaded again. */
   decode(key: string, result: Result): T;
+  /** Whether a call that fails open should do so without asking the cluster. */
+  isKnownDown?(key: string): boolean;
   /** Sees each response before it is used, and can end the call by throwing. */
   check?(found: Found): void;
   /** Whether the store of a result that the process serves meanwhile may wait for others. */

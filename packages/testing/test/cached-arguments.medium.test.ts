@@ -53,6 +53,27 @@ describe.each(Object.keys(forms))('a function that is %s', (form) => {
     }
   });
 
+  it.each([7, 'x'.repeat(300)])('removes the users of tagOf with its result: %#', async (id) => {
+    const calls = [[], [id], [id, 0], [id, 2], [id, undefined, [9]], [undefined, 2], [id, 2, [9]]];
+    const f = define(() => 1);
+    const users = calls.flatMap((args, at) =>
+      [
+        cashe.cached(`body${at}`, () => cashe.dependOn(f.tagOf(...args))),
+        cashe.cached(`option${at}`, () => 1, { tags: [f.tagOf(...args)] }),
+        cashe.cached(`value${at}`, () => 1, { tagsOfValue: () => [f.tagOf(...args)] }),
+      ].map((user) => ({ user, args })),
+    );
+    const isCached = async (one, ...args) => (await one.explain(...args)).isCached;
+    for (const invalidated of calls) {
+      await Promise.all(users.flatMap(({ user, args }) => [user(), f(...args)]));
+      await f.invalidate(...invalidated);
+      for (const { user, args } of users) {
+        const isStale = (await isCached(user)) && !(await isCached(f, ...args));
+        expect([invalidated, args, isStale]).toEqual([invalidated, args, false]);
+      }
+    }
+  });
+
   it('takes the results that depend on the tag of one page with it', async () => {
     const f = define(() => 1);
     const id = { name: 'a,(b', list: [1, 2] };
@@ -77,6 +98,15 @@ it.each(['(page = 1) => read()', '(page) => read()'])('has a default in %s', asy
   version = 3;
   await f.invalidate();
   expect(await readAll()).toEqual([3, 3, 3]);
+});
+
+it('keeps the users of another row, and gives each row of a list one tag', async () => {
+  const [row, post] = [cashe.cached('row', (id) => id), cashe.cached('post', (_user, id) => id)];
+  const list = cashe.cached('list', () => cashe.dependOn(row.tagOf(1), post.tagOf('ada', 1)));
+  await list();
+  await Promise.all([row.invalidate(2), post.invalidate('ada', 2)]);
+  const { tags } = await list.explain();
+  expect(tags.filter((tag) => tag.startsWith('row:')).sort()).toEqual(['row:(1)', 'row:<all>']);
 });
 
 it('keeps the results of other required arguments, and of other keys', async () => {
