@@ -268,7 +268,7 @@ describe('a load', () => {
     const text = 'SELECT id FROM products WHERE price = 20';
     const outer = a.cached('outer', () => a.rows(text));
     await outer.warm();
-    const hint = expect.stringMatching(/install --key public\.products\.price$/);
+    const hint = expect.stringMatching(/install public.products --key public.products.price$/);
     expect((await outer.explain()).hints).toEqual([hint]);
     await a.pool.query(migrationSql({ keys: ['public.products.price'], lockTimeoutMs: NEVER_MS }));
     await outer.warm();
