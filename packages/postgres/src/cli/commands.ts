@@ -11,7 +11,7 @@ import {
   tablesToTrackSql,
   trackSql,
 } from '../schema/migration.js';
-import { isOwnFunctionSql, literal, RECORDER_NAMES } from '../schema/sql.js';
+import { isOwnFunctionSql, isRecorderSql, literal, RECORDER_NAMES } from '../schema/sql.js';
 
 const LOCK_ATTEMPTS_MAX = 3;
 /** Lets the writes through that have queued up behind a failed attempt. */
@@ -22,6 +22,10 @@ const REPAIR = 'To repair this, run: npx cashe-postgres install';
 /** Found through the catalog alone, so that this works for any format, and without `cashe`. */
 const TRIGGERS = `pg_trigger JOIN pg_proc p ON p.oid = tgfoid
   WHERE ${isOwnFunctionSql('p')} AND proname ~ ${RECORDER_NAMES} AND tgparentid = 0`;
+/** Those in `public` outlast their tables and the schema `cashe`. */
+const DROP_RECORDERS = `EXECUTE coalesce((
+  SELECT 'DROP FUNCTION ' || string_agg(oid::regprocedure::text, ', ') FROM pg_proc p
+  WHERE ${isRecorderSql('p')} AND pg_has_role(proowner, 'USAGE')), '');`;
 
 /** Each command resolves to whether all went well. */
 export class Commands {
@@ -67,6 +71,7 @@ export class Commands {
     const tracked = await this.#tablesIn(`(SELECT tgrelid AS relid FROM ${TRIGGERS}) tracked`);
     const isInstalled = (await this.#format()) !== undefined;
     if (!isInstalled && tracked.length === 0) {
+      if (this.#options.tables === undefined) await this.#withLocks(DROP_RECORDERS);
       this.#print(NOT_INSTALLED);
       return true;
     }
@@ -88,10 +93,7 @@ export class Commands {
       }
       await this.#withLocks('DROP SCHEMA cashe CASCADE;');
     }
-    await this.#withLocks(`EXECUTE coalesce((
-      SELECT 'DROP FUNCTION ' || string_agg(oid::regprocedure::text, ', ') FROM pg_proc p
-      WHERE ${isOwnFunctionSql('p')} AND proname ~ ${RECORDER_NAMES}
-        AND pg_has_role(proowner, 'USAGE')), '');`);
+    await this.#withLocks(DROP_RECORDERS);
     this.#print('Removed the schema "cashe".');
     return true;
   }

@@ -6,7 +6,7 @@ import { type KeyChange, keyChangesOf } from './keys.js';
 import { logSql, logTablesSql } from './log.js';
 import { recordingSql } from './recording.js';
 import { ON_SEARCH_PATH, revokeSql, rightsSql } from './rights.js';
-import { ADVISORY_CLASS, arrayLiteral, INSTALLING, literal } from './sql.js';
+import { arrayLiteral, LOCK_INSTALLATION, literal } from './sql.js';
 import { trackingSql, trackingViewsSql } from './tracking.js';
 
 export { SCHEMA_FORMAT } from './log.js';
@@ -59,7 +59,7 @@ END IF;
   one text;
 BEGIN
 ${isCurrentSql}
-PERFORM pg_advisory_xact_lock(${ADVISORY_CLASS}, ${INSTALLING});
+${LOCK_INSTALLATION};
 -- Another migration may have held that lock.
 ${isCurrentSql}
 IF ${OWNER} IS NULL THEN

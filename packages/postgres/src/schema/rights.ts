@@ -1,5 +1,5 @@
 /** Which roles may use the schema. See docs/internals/postgres-schema.md. */
-import { AS_OWNER, isOwnFunctionSql, OWNER, SAFE_PATH } from './sql.js';
+import { AS_OWNER, LOCK_INSTALLATION, OWNER, SAFE_PATH } from './sql.js';
 
 /** By default, a schema comes first on the search path of the role that has its name. */
 export const ON_SEARCH_PATH =
@@ -39,8 +39,34 @@ BEGIN
   END LOOP;
 END $$;
 
+-- A restore without privileges makes all functions public, and any restore applies default
+-- privileges. This must run before a role is allowed, because it may revoke all grants.
+CREATE OR REPLACE FUNCTION cashe.revoke_restored() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  one text;
+BEGIN
+  IF has_function_privilege('public', 'cashe.revoke_restored()', 'EXECUTE') THEN
+    ${LOCK_INSTALLATION};
+    -- Another migration may have held that lock.
+    IF (SELECT coalesce(proacl, acldefault('f', proowner)) @> makeaclitem(0, proowner, 'EXECUTE',
+      false) FROM pg_proc WHERE oid = 'cashe.revoke_restored'::regproc)
+    THEN
+      ${revokeSql}
+    END IF;
+  END IF;
+  PERFORM cashe.revoke_all('TABLE', 'cashe.secret', relowner, relacl) FROM pg_class
+  WHERE oid = 'cashe.secret'::regclass;
+  FOR one IN SELECT function::regprocedure FROM cashe.recorders
+    WHERE header ->> 'partitioned' = 'false'
+      AND has_function_privilege('public', function, 'EXECUTE')
+  LOOP
+    EXECUTE format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', one);
+  END LOOP;
+END $$;
+
 CREATE OR REPLACE FUNCTION cashe.allow(role_name text) RETURNS void
 LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
+  IF pg_has_role(${OWNER}, 'USAGE') THEN PERFORM cashe.revoke_restored(); END IF;
   IF role_name = 'cashe' AND NOT EXISTS (
     SELECT FROM pg_roles WHERE rolname = role_name AND rolconfig::text ~ 'search_path=') THEN
     RAISE '${ON_SEARCH_PATH}', role_name;
@@ -134,10 +160,7 @@ DECLARE
   parents oid[] := ARRAY(SELECT DISTINCT roleid FROM pg_auth_members);
   reader oid;
 BEGIN
-  -- A restore without privileges makes functions public.
-  PERFORM cashe.revoke_all('FUNCTION', oid::regprocedure::text, proowner, acldefault('f', proowner))
-  FROM pg_proc p WHERE ${isOwnFunctionSql('p')} AND proacl IS NULL AND proowner = ${OWNER}
-    AND (prorettype <> 'trigger'::regtype OR pronamespace <> 'cashe'::regnamespace);
+  PERFORM cashe.revoke_restored();
   PERFORM cashe.revoke_log();
   -- pg_dump fails on a table that it cannot read. So roles that can read all others may read ours.
   FOR reader IN SELECT oid FROM pg_roles r

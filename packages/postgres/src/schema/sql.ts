@@ -10,7 +10,9 @@ export const CALLER = "coalesce(nullif(current_setting('role'), 'none'), session
 /** Our advisory locks have two keys, of which this is the first: "cash" in ASCII. */
 export const ADVISORY_CLASS = 1_667_330_920;
 /** Held by a transaction that changes the schema or a trigger function. */
-export const INSTALLING = 1;
+const INSTALLING = 1;
+export const LOCK_INSTALLATION: string = `PERFORM
+  pg_advisory_xact_lock(${ADVISORY_CLASS}, ${INSTALLING})`;
 /** Shared by the transactions that have written while there was no log. */
 export const WRITING_WITHOUT_LOG = 2;
 
@@ -22,12 +24,17 @@ export const RECORDER_PREFIX = 'cashe_log_';
 /** Matches the names of the trigger functions, including those of format 1. */
 export const RECORDER_NAMES: string = `'^(${RECORDER_PREFIX}|record_)'`;
 
+/** A condition on a row of `pg_proc`, which is true for a table's trigger function. */
+export function isRecorderSql(alias: string): string {
+  return `(${alias}.prorettype = 'pg_catalog.trigger'::regtype
+    AND ${alias}.proname ~ '^${RECORDER_PREFIX}[0-9a-f]{12}_[0-9]+$')`;
+}
+
 /** A condition on a row of `pg_proc`, which is true for Cashe's own functions. */
 export function isOwnFunctionSql(alias: string): string {
   return `(${alias}.pronamespace IN (
     SELECT own.oid FROM pg_catalog.pg_namespace own WHERE own.nspname = 'cashe')
-    OR pg_catalog.starts_with(${alias}.proname, '${RECORDER_PREFIX}')
-      AND ${alias}.prorettype = 'pg_catalog.trigger'::regtype)`;
+    OR ${isRecorderSql(alias)})`;
 }
 
 /** Quotes text for SQL, under any value of `standard_conforming_strings`. */

@@ -1,10 +1,9 @@
 /** The SQL that puts triggers on tables, and that says which tables have them. */
 import {
-  ADVISORY_CLASS,
   AS_OWNER,
   CALLER,
-  INSTALLING,
   isOwnFunctionSql,
+  LOCK_INSTALLATION,
   OWNER,
   RECORDER_NAMES,
   RECORDER_PREFIX,
@@ -13,8 +12,9 @@ import {
 
 /** Of the columns of indexes and foreign keys. As many again may be named. */
 const COLUMNS_MAX = 16;
+/** A savepoint's id is at most this far ahead of its transaction's. Others have wrapped around. */
+const SAVEPOINT_IDS_MAX = 1_000_000;
 
-const LOCK_INSTALLATION = `PERFORM pg_advisory_xact_lock(${ADVISORY_CLASS}, ${INSTALLING})`;
 const namesIn = (list: string): string =>
   `ARRAY(SELECT jsonb_array_elements_text(header -> '${list}'))`;
 
@@ -77,6 +77,14 @@ const UNUSED_RECORDERS = `SELECT function::regprocedure FROM cashe.recorders
     WHERE name ~ ${RECORDER_NAMES} AND is_working
       AND function NOT IN (SELECT tgfoid FROM pg_trigger)
       AND regexp_replace(name, '_[0-9]+$', '') NOT IN (SELECT prefix FROM cashe.trackable)`;
+/** Those that a table has left behind in `public`, where its dumps would miss them. */
+const STRANDED_RECORDERS = `SELECT DISTINCT ON (name) function::regprocedure
+    FROM cashe.recorders JOIN pg_proc p ON p.oid = function
+    WHERE is_working AND pronamespace <> 'cashe'::regnamespace
+      AND to_regprocedure(format('cashe.%I()', name)) IS NULL
+      AND function IN (SELECT tgfoid FROM pg_trigger)
+      AND (function, pronamespace) NOT IN (
+        SELECT tgfoid, relnamespace FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid)`;
 
 const recordersSql = `
 -- A table's trigger function, which may have been prepared and not be in use yet.
@@ -120,13 +128,16 @@ BEGIN
     -- A partitioned table's function is for all roles, so it stays where few can name it.
     SELECT relkind = 'p', concat(CASE WHEN relkind = 'r' AND nspname = 'public'
         AND has_schema_privilege(n.oid, 'CREATE')
-        AND (SELECT age(xmin) FROM pg_type WHERE oid = 'cashe.log'::regtype) > 0
+        AND (SELECT age(xmin) FROM pg_type WHERE oid = 'cashe.log'::regtype)
+          NOT BETWEEN -${SAVEPOINT_IDS_MAX} AND 0
       THEN 'public.' ELSE 'cashe.' END, prefix, '_')
     INTO STRICT is_partitioned, home
     FROM cashe.trackable JOIN pg_class c ON c.oid = relid
     JOIN pg_namespace n ON n.oid = relnamespace WHERE relid = target;
-    -- A table that was renamed keeps its function, and with it the name.
-    WHILE to_regprocedure(home || suffix || '()') IS NOT NULL LOOP suffix := suffix + 1; END LOOP;
+    -- A table that was renamed keeps its function, and with it the name. tidy may move it to cashe.
+    WHILE to_regprocedure(home || suffix || '()') IS NOT NULL
+      OR to_regprocedure(replace(home, 'public.', 'cashe.') || suffix || '()') IS NOT NULL
+    LOOP suffix := suffix + 1; END LOOP;
     home := home || suffix || '()';
     EXECUTE format('CREATE ' || definition, home, 'BEGIN RETURN NULL; END');
     recorder := home::regprocedure::oid;
@@ -135,6 +146,10 @@ BEGIN
     -- Whichever role adds a partition needs this right.
     IF is_partitioned THEN
       EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO PUBLIC', recorder);
+    ELSIF starts_with(home, 'public.') THEN
+      -- The table's owner could otherwise no longer run GRANT ON ALL FUNCTIONS IN SCHEMA public.
+      EXECUTE format('GRANT EXECUTE ON FUNCTION %s() TO %s', recorder,
+        (SELECT relowner::regrole FROM pg_class WHERE oid = target));
     END IF;
   END IF;
   IF wanted <> (SELECT prosrc FROM pg_proc WHERE oid = recorder) THEN
@@ -165,16 +180,19 @@ BEGIN
   RETURN recorder;
 END $$;
 
--- Drops the unused functions of format 1 and of tables that are gone.
+-- Drops the unused functions of format 1 and of tables that are gone, and moves stranded ones.
 CREATE OR REPLACE FUNCTION cashe.tidy() RETURNS void ${AS_OWNER} SET jit = off AS $$
 DECLARE
-  unused text;
+  one text;
 BEGIN
-  IF NOT EXISTS (${UNUSED_RECORDERS}) THEN RETURN; END IF;
+  IF NOT EXISTS (${UNUSED_RECORDERS}) AND NOT EXISTS (${STRANDED_RECORDERS}) THEN RETURN; END IF;
   -- A new table may be about to take over the function of an earlier one with its name.
   ${LOCK_INSTALLATION};
-  FOR unused IN ${UNUSED_RECORDERS} LOOP
-    EXECUTE format('DROP FUNCTION IF EXISTS %s', unused);
+  FOR one IN ${UNUSED_RECORDERS} LOOP
+    EXECUTE format('DROP FUNCTION IF EXISTS %s', one);
+  END LOOP;
+  FOR one IN ${STRANDED_RECORDERS} LOOP
+    EXECUTE format('ALTER FUNCTION %s SET SCHEMA cashe', one);
   END LOOP;
 END $$;
 `;

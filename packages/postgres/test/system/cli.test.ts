@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { escapeIdentifier } from 'pg';
+import { migrationSql } from '../../src/index.js';
 import { Application, PRODUCTS } from '../support/application.js';
 import { type Server, startPostgres } from '../support/servers.js';
 
@@ -47,6 +48,24 @@ it('installs, checks, repairs, releases and uninstalls, without a superuser', as
   const left = `SELECT oid FROM pg_namespace WHERE nspname ~ 'cashe'
     UNION SELECT oid FROM pg_trigger UNION SELECT oid FROM pg_proc WHERE proname ~ 'cashe'`;
   expect(await app.sql(left)).toEqual([]);
+});
+
+it('uninstalls the functions that have outlasted their tables and the schema', async () => {
+  await cli(0, 'install', 'products');
+  await cli(0, 'install', 'notes');
+  await app.sql('DROP TABLE notes; DROP SCHEMA cashe CASCADE');
+  await cli(0, 'uninstall');
+  expect(await app.sql("SELECT proname FROM pg_proc WHERE proname ~ 'cashe'")).toEqual([]);
+});
+
+it("leaves the application's trigger alone, whose function has a similar name", async () => {
+  await app.sql(`CREATE FUNCTION cashe_log_note() RETURNS trigger LANGUAGE plpgsql
+      AS $$ BEGIN RAISE 'audited'; END $$;
+    CREATE TRIGGER audit AFTER INSERT ON notes FOR EACH ROW EXECUTE FUNCTION cashe_log_note()`);
+  for (const command of ['install', 'uninstall']) {
+    await cli(0, command);
+    await expect(app.sql("INSERT INTO notes VALUES ('a')")).rejects.toThrow('audited');
+  }
 });
 
 it('remembers further key columns until it is told to forget them', async () => {
@@ -145,4 +164,24 @@ it("neither attracts nor drops the application's tables", async () => {
   await cli(0, 'install');
   await app.sql('CREATE TABLE cashe.mine ()');
   expect(await cli(1, 'uninstall')).toContain('move cashe.mine');
+});
+
+it('tells later tables from the first, also after two billion transactions', async () => {
+  const aged = await startPostgres(15);
+  const query = (text: string) => aged.query(text);
+  try {
+    await query(`CREATE TABLE first (); BEGIN; SAVEPOINT one; ${migrationSql()} COMMIT`);
+    await query('VACUUM FREEZE');
+    await aged.skipToTransaction(0x9000_0000);
+    await query(`CREATE TABLE later (); ${migrationSql()}`);
+    const { rows } = await query(`SELECT DISTINCT tgrelid::regclass::text AS name,
+        pronamespace::regnamespace::text AS home
+      FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE tgname ~ '^cashe_' ORDER BY 1`);
+    expect(rows).toEqual([
+      { name: 'first', home: 'cashe' },
+      { name: 'later', home: 'public' },
+    ]);
+  } finally {
+    await aged.stop();
+  }
 });

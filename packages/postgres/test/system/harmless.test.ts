@@ -277,6 +277,52 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     await run('pg_restore', '--clean', '--if-exists', '--exit-on-error', '-Ox', '-d', url, dump);
   });
 
+  it.each(['', 'FUNCTIONS', 'TABLES'])(
+    'install closes what a restore without privileges has opened (default privileges: %s)',
+    async (kind) => {
+      const dump = join(server.directory, 'dump');
+      await app.sql(install());
+      await app.sql(`CREATE TABLE later (id int PRIMARY KEY); ${install()}`);
+      await run('pg_dump', '-Fc', '-f', dump, app.url);
+      const url = await server.createDatabase();
+      if (kind) await app.sql(`ALTER DEFAULT PRIVILEGES GRANT ALL ON ${kind} TO backup`, url);
+      await run('pg_restore', '--exit-on-error', '-Ox', '-d', url, dump);
+      await app.sql(
+        `GRANT SELECT ON products, later TO backup; ${install({ roles: ['pool'] })}`,
+        url,
+      );
+      await run('pg_dump', urlFor('backup', url));
+      await app.sql('SELECT cashe.maintain(true), cashe.describe()', urlFor('pool', url));
+      for (const text of ['SELECT cashe.describe()', 'TABLE cashe.secret'])
+        await expect(app.sql(text, urlFor('backup', url))).rejects.toThrow('denied');
+      const open = `SELECT proname FROM pg_proc WHERE oid::regproc::text ~ '^cashe'
+        AND proname <> 'keep_flushing' AND has_function_privilege('public', oid, 'EXECUTE')`;
+      expect(await app.sql(open, url)).toEqual([]);
+    },
+  );
+
+  it("a table's owner grants all functions of public, after another role's install", async () => {
+    await app.sql(install(), urlFor('postgres'));
+    await app.sql('CREATE TABLE later (id int PRIMARY KEY)');
+    await app.sql(install(), urlFor('postgres'));
+    await app.sql('GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO pool');
+  });
+
+  it('a table that has left public needs nothing in it', async () => {
+    await app.sql(install());
+    for (const schema of ['one', 'two']) {
+      await app.sql(`CREATE TABLE later (id int PRIMARY KEY); ${install()}`);
+      await app.sql(
+        `CREATE SCHEMA ${schema}; ALTER TABLE later SET SCHEMA ${schema}; ${install()}`,
+      );
+    }
+    await app.sql('DROP SCHEMA public CASCADE');
+    expect(await app.sql('SELECT name FROM cashe.tracked ORDER BY name')).toEqual([
+      { name: 'one.later' },
+      { name: 'two.later' },
+    ]);
+  });
+
   it('a SECURITY DEFINER function tracks a table, whose name another has had', async () => {
     await app.sql(`${install()} ALTER TABLE products RENAME TO earlier;
       CREATE FUNCTION add() RETURNS void SECURITY DEFINER LANGUAGE plpgsql AS $$ BEGIN
