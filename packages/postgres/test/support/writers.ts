@@ -55,7 +55,8 @@ export function writerProgram(random: SeededRandom): string[] {
       ]),
     ]);
   };
-  return ['SELECT setseed(0.5)', ...Array.from({ length: STEPS }, next)];
+  // pg_settings lists PL/pgSQL's settings only once it is loaded, as it is by any such trigger.
+  return ['DO $$ BEGIN END $$', 'SELECT setseed(0.5)', ...Array.from({ length: STEPS }, next)];
 }
 
 const STATE = `SELECT random(), current_user = session_user AS is_itself,
