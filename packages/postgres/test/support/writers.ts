@@ -56,7 +56,7 @@ export function writerProgram(random: SeededRandom): string[] {
     ]);
   };
   // pg_settings lists PL/pgSQL's settings only once it is loaded, as it is by any such trigger.
-  return ['DO $$ BEGIN END $$', 'SELECT setseed(0.5)', ...Array.from({ length: STEPS }, next)];
+  return ['SELECT setseed(0.5); DO $$ BEGIN END $$', ...Array.from({ length: STEPS }, next)];
 }
 
 const STATE = `SELECT random(), current_user = session_user AS is_itself,
