@@ -1,7 +1,8 @@
 // Builds earlier releases from git history, once, and prints their directories.
 //
-//   node test/compatibility/build-release.mjs [COMMIT...]   default: all of releases.json
+//   node test/compatibility/build-release.mjs [--sdk] [COMMIT...]   default: all of releases.json
 //
+// With --sdk, it compiles only the SDK. The latest release is always built in full.
 // A release is built below .tsbuild/, so it uses this checkout's compiler and libraries.
 // That is why @grpc/reflection, which only releases up to 0.5.0 import, is a dev dependency.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
@@ -10,11 +11,20 @@ import * as fs from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = join(root, '.tsbuild/releases');
 const run = (program, args, cwd) => execFileSync(program, args, { cwd, stdio: ['ignore', 2, 2] });
 const readJson = (file) => JSON.parse(fs.readFileSync(file, 'utf8'));
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { sdk: { type: 'boolean' } },
+});
+const all = Object.values(readJson(new URL('releases.json', import.meta.url)));
+const isSdkOnly = (commit) => values.sdk && commit !== all.at(-1);
+const homeOf = (commit) => join(cache, isSdkOnly(commit) ? `${commit}.sdk` : commit);
 
 function requireHistory(commit) {
   if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: root }).status === 0)
@@ -49,6 +59,7 @@ async function build(commit, home) {
     const { name } = readJson(join(home, folder, 'package.json'));
     fs.symlinkSync(`../../${folder}`, join(home, 'node_modules', name));
   }
+  if (isSdkOnly(commit)) return compile(['packages/client'], home);
   const projects = packages.filter((folder) => fs.existsSync(join(home, folder, 'tsconfig.json')));
   await compile(projects, home);
   // From 0.11.0 on, the build also embeds the SQL parser.
@@ -57,7 +68,7 @@ async function build(commit, home) {
 }
 
 async function ensureBuilt(commit) {
-  const home = join(cache, commit);
+  const home = homeOf(commit);
   if (fs.existsSync(home)) return;
   requireHistory(commit);
   fs.mkdirSync(cache, { recursive: true });
@@ -73,12 +84,10 @@ async function ensureBuilt(commit) {
   }
 }
 
-const named = process.argv.slice(2);
-const all = Object.values(readJson(new URL('releases.json', import.meta.url)));
-const commits = named.length > 0 ? named : all;
+const commits = positionals.length > 0 ? positionals : all;
 const waiting = [...commits];
 async function buildWaiting() {
   while (waiting.length > 0) await ensureBuilt(waiting.pop());
 }
 await Promise.all(Array.from({ length: availableParallelism() }, buildWaiting));
-for (const commit of commits) console.log(join(cache, commit));
+for (const commit of commits) console.log(homeOf(commit));

@@ -3,7 +3,7 @@ import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { collidingKeys, LOW, MIDDLE, migrated, range, splitWithGroups } from './grouped-keys.js';
-import { builtRelease, releases, sdkOf } from './releases.js';
+import { builtSdk, releases, sdkOf } from './releases.js';
 
 const timeoutMs = 60_000;
 jest.setTimeout(400_000);
@@ -53,7 +53,7 @@ async function crossSlotErrors(): Promise<number> {
 describe.each(releases)('with key groups, the SDK of %s', (release) => {
   let cashe: Cashe;
   beforeAll(async () => {
-    const sdk = sdkOf(builtRelease(release));
+    const sdk = sdkOf(builtSdk(release));
     cashe = await sdk.connect({ endpoints: cluster.endpoints, timeoutMs });
   });
   afterAll(() => cashe.close());
@@ -178,7 +178,7 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
 
 describe('calls that are not awaited', () => {
   const connected = (release: string, { endpoints }: ClusterProcess) =>
-    sdkOf(builtRelease(release)).connect({ endpoints, timeoutMs });
+    sdkOf(builtSdk(release)).connect({ endpoints, timeoutMs });
 
   /** Each call on many keys must see the writes before it, and none after it. */
   async function expectOrder(cashe: Cashe, keys: string[]): Promise<void> {

@@ -27,14 +27,18 @@ export function once<A extends unknown[], T>(work: (...args: A) => T): (...args:
   };
 }
 
-const outputOf = once((script: string, argument: string): string => {
-  const args = [join(__dirname, script), argument];
+const outputOf = once((script: string, ...words: string[]): string => {
+  const args = [join(__dirname, script), ...words];
   return execFileSync(process.execPath, args, { encoding: 'utf8', stdio: 'pipe' }).trim();
 });
 
 /** Returns the release's directory, and builds it first if necessary. */
 export const builtRelease = (release: string): string =>
   outputOf('build-release.mjs', commits[release] ?? release);
+
+/** Like `builtRelease`, but the directory may have only the SDK, which is faster to build. */
+export const builtSdk = (release: string): string =>
+  outputOf('build-release.mjs', '--sdk', commits[release] ?? release);
 
 /** Worth its cost for many nodes. It replaces the last bundle, so only one test file may use it. */
 export const bundledCommandOf = (home: string): string =>

@@ -26,6 +26,7 @@ import {
 } from './checked-load.js';
 import {
   builtRelease,
+  builtSdk,
   bundledCommandOf,
   commandOf,
   current,
@@ -258,7 +259,7 @@ it('merges the shards that the old release split, under the SDKs of all releases
 
   const options = { endpoints: hand.endpoints(...initial), ...timeouts };
   const lanes = releases.map(async (release) => {
-    const sdk = await sdkOf(builtRelease(release)).connect(options);
+    const sdk = await sdkOf(builtSdk(release)).connect(options);
     closers.push(() => sdk.close());
     return keyValueLane(sdk, release);
   });

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { ClusterProcess, ownCommand } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { builtRelease, sdkOf } from './releases.js';
+import { builtSdk, sdkOf } from './releases.js';
 
 jest.setTimeout(400_000);
 const timeoutMs = 60_000;
@@ -25,7 +25,7 @@ async function start(args: string[], sdk = { connect }) {
 }
 
 it('warns of an SDK that does not know the hash of Redis, then rejects its calls', async () => {
-  const sdk = sdkOf(builtRelease('0.6.0'));
+  const sdk = sdkOf(builtSdk('0.6.0'));
   const { cashe, endpoints, run } = await start([], sdk);
   const change = ['config', 'set', 'cluster.slot_hash', 'redis'];
   await expect(run(...change)).rejects.toThrow(/SDKs before 0.7.0 are connected/);
