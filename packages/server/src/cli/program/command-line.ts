@@ -7,6 +7,8 @@ import { CommandError, exitCodes } from './exit-codes.js';
 
 const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '--help']);
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['-V', '--version']);
+/** The names of the arguments that hold a user's data, which may start with a dash. */
+const TEXT_ARGUMENTS: readonly string[] = ['key', 'value', 'prefix', 'tag', 'channels', 'command'];
 export const DASH_HINT = 'put -- before an argument that starts with a dash';
 
 interface CommandLine {
@@ -37,6 +39,9 @@ export function readCommandLine(program: Command, argv: readonly string[]): Comm
   if (others.hasInfoFlag) rejectAmbiguousInfoFlag(command, others.words);
   if (others.hasInfoFlag && others.words.some((word) => VERSION_FLAGS.has(word))) {
     return { command, words: ['--version'] };
+  }
+  if (command.commands.length > 0 && rest[0] === 'help' && HELP_FLAGS.has(rest[1] ?? '')) {
+    return { command, words: [...path, 'help', ...rest.slice(2)] };
   }
   if (command !== program) return { command, words: [...path, ...own] };
   // A mistyped command is reported, rather than the options that it would have taken.
@@ -102,16 +107,20 @@ function withoutOptions(command: Command, given: readonly string[]): Remainder {
 }
 
 /**
- * The help and the version exit with 0, which a script takes for the success of its command. So the
- * flag must stand alone, or follow all arguments that the command can take.
+ * The help and the version exit with 0, which a script takes for the success of its command. So in
+ * a command that takes data, the flag must stand alone, or follow all arguments that it can take.
+ * Elsewhere only `-h WORD` is ambiguous, because redis-cli names a host that way.
  */
 function rejectAmbiguousInfoFlag(command: Command, words: readonly string[]): void {
   const expected = command.registeredArguments;
   const at = words.findIndex(isInfoFlag);
   const isUnknown = command.commands.length > 0 && at > 0 && words[0] !== 'help';
-  const hasRoom = isUnknown || at < expected.length || expected.some(({ variadic }) => variadic);
-  if (words.length === 1 || (!hasRoom && words.slice(at).every(isInfoFlag))) return;
   const flag = words[at] ?? '';
+  const hasRoom = at < expected.length || expected.some(({ variadic }) => variadic);
+  const isLast = words.slice(at).every(isInfoFlag);
+  const takesText = expected.some((one) => TEXT_ARGUMENTS.includes(one.name()));
+  const isAmbiguous = takesText ? hasRoom || !isLast : isUnknown || (flag === '-h' && !isLast);
+  if (words.length === 1 || !isAmbiguous) return;
   const advice = [
     `for the ${HELP_FLAGS.has(flag) ? 'help' : 'version'}, run ${fullName(command)} ${flag}`,
     ...(expected.length > 0 ? [DASH_HINT] : []),

@@ -447,6 +447,10 @@ describe('options around the command', () => {
     ['set --ttl 5 -h', 'Usage: cashe set'],
     ['set k v --help', 'Usage: cashe set'],
     ['access --help', 'Usage: cashe access'],
+    ['init host --help', 'Usage: cashe init'],
+    ['move 1 a -h', 'Usage: cashe move'],
+    ['backup --help file', 'Usage: cashe backup'],
+    ['help --help', 'Usage: cashe [serve]'],
   ])('cashe %s prints %s', async (line, text) => {
     const { code, calls, io } = await run(line.split(' '));
     expect([code, calls, io.out]).toEqual([0, [], [expect.stringContaining(text)]]);
