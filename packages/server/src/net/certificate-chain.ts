@@ -10,9 +10,29 @@ export type Chain = readonly X509Certificate[];
 const certificatePattern =
   /-----BEGIN (TRUSTED |X509 |)CERTIFICATE-----[^-]*-----END \1CERTIFICATE-----/g;
 
-/** Throws if a certificate is malformed. */
+/** Throws if a plain certificate is malformed. */
 export function certificatesIn(pem: string): readonly X509Certificate[] {
-  return (pem.match(certificatePattern) ?? []).map((block) => new X509Certificate(block));
+  return (pem.match(certificatePattern) ?? []).flatMap((block) => certificateOf(block) ?? []);
+}
+
+/** OpenSSL tolerates a malformed block, and nodes have always started with one of a rare kind. */
+function certificateOf(block: string): X509Certificate | undefined {
+  try {
+    return new X509Certificate(block);
+  } catch (error) {
+    if (block.startsWith('-----BEGIN CERTIFICATE')) throw error;
+    return undefined;
+  }
+}
+
+function replaceCertificates(
+  pem: string,
+  replace: (one: X509Certificate, block: string) => string,
+): string {
+  return pem.replace(certificatePattern, (block) => {
+    const one = certificateOf(block);
+    return one === undefined ? block : replace(one, block);
+  });
 }
 
 /**
@@ -84,8 +104,7 @@ export function trustStoreOf(pem: string): TrustStore {
   const all = certificatesIn(pem);
   const hasRoot = all.some(({ issuer, subject }) => issuer === subject);
   const rootless: X509Certificate[] = [];
-  const marked = pem.replace(certificatePattern, (block) => {
-    const one = new X509Certificate(block);
+  const marked = replaceCertificates(pem, (one, block) => {
     const hasIssuer = all.some(({ subject }) => subject === one.issuer);
     if (hasIssuer || block.startsWith(TRUSTED_BEGIN)) return block;
     if (!hasRoot && one.ca) return asAnchor(one);
@@ -107,8 +126,7 @@ export function withoutSupersededCas(
 ): string {
   const all = certificatesIn(pem);
   const unrevoked = all.filter((one) => !chainsOf([one], all, nowMs).every(isRevoked));
-  return pem.replace(certificatePattern, (block) => {
-    const { subject, publicKey, raw } = new X509Certificate(block);
+  return replaceCertificates(pem, ({ subject, publicKey, raw }, block) => {
     const forms = unrevoked.filter(
       (one) => one.subject === subject && one.publicKey.equals(publicKey),
     );

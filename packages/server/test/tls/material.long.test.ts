@@ -67,6 +67,13 @@ describe('certificate files', () => {
     expect(logged('not used')).toEqual([]);
   });
 
+  it.each(['TRUSTED', 'X509'])('may end in a malformed %s CERTIFICATE', async (kind) => {
+    const files = filesOf(ca.node('n1'));
+    const block = `-----BEGIN ${kind} CERTIFICATE-----\nAAAA\n-----END ${kind} CERTIFICATE-----\n`;
+    writeFileSync(files.caFile, `${ca.cert}\n${block}`);
+    expect((await load(files)).current.chain).toHaveLength(2);
+  });
+
   it('are reloaded after a Kubernetes-style symlink swap', async () => {
     const place = (name: string, pair: TestPair): void => {
       mkdirSync(join(directory, name));
