@@ -164,6 +164,9 @@ BEGIN
           SELECT relowner FROM pg_class WHERE oid = target
           UNION SELECT proowner FROM pg_proc JOIN pg_roles r ON r.oid = proowner
           WHERE pg_proc.oid >= 16384 AND pronamespace = 'public'::regnamespace AND NOT rolsuper
+          UNION SELECT grantee FROM pg_namespace, aclexplode(nspacl)
+            JOIN pg_roles r ON r.oid = grantee
+          WHERE nspname = 'public' AND privilege_type = 'CREATE' AND NOT rolsuper
         ) owners (owner)));
     END IF;
   END IF;

@@ -113,6 +113,16 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     expect(await app.sql(allowed)).toEqual([{ proname: 'one' }]);
   });
 
+  it('a role that creates its first function later can grant all functions in public', async () => {
+    await app.sql('GRANT CREATE ON SCHEMA public TO backup', asRole('postgres', app.url));
+    await app.sql(PRODUCTS + install());
+    const migration = `CREATE FUNCTION one() RETURNS int LANGUAGE sql RETURN 1;
+      REVOKE ALL ON FUNCTION one FROM PUBLIC;
+      GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO pool`;
+    await app.sql(migration, asRole('backup', app.url));
+    expect(await app.sql('SELECT one()', asRole('pool', app.url))).toEqual([{ one: 1 }]);
+  });
+
   it('a role named cashe keeps its search path, and others their dumps', async () => {
     await server.query('CREATE ROLE cashe LOGIN');
     await app.sql(`${PRODUCTS} GRANT SELECT ON products TO backup, cashe; ${install()}`);
