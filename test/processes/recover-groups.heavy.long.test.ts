@@ -180,6 +180,9 @@ it('a node recovers with the shards of another surviving node', async () => {
 it('a shard that moved while the survivor was down is not lost', async () => {
   for (const id of ids) start(id);
   await Promise.all(ids.map((id) => nodes.get(id)?.serves()));
+  // These directories predate the recoveries above, so a client that has seen those rejects them.
+  await cashe.close();
+  cashe = await connect({ endpoints: hand.endpoints(...ids), timeoutMs: withinMs });
   // n0's old directory knows only n1 and n2. Stop n1, and pick a group that n2 does not have.
   const moved = GROUPS.find((group) => !hosts(group).includes('n2'));
   await killAll('n1');
