@@ -93,12 +93,15 @@ describe('a cluster of nodes with little memory', () => {
     const node = await place.node({ rest: '127.0.0.1:0', ...having(32) });
     const value = Buffer.alloc(3 * MIB, 'x');
     const sdk = await Promise.all([place.client(node), place.client(node)]);
+    // The writes take turns, so on a busy machine the last one would miss the default deadline.
+    const timeoutMs = 60_000;
+    const request = SetRequest.fromPartial({ key: 'k', value });
+    const options = { deadline: Date.now() + timeoutMs };
+    const url = `http://${node.restAddress}/v1/keys/k?timeout=${timeoutMs}`;
     const writes = sdk.flatMap((cashe) => [
-      cashe.set('k', value, { timeoutMs: 60_000 }),
-      responseOf((done) => place.kv(node).set(SetRequest.fromPartial({ key: 'k', value }), done)),
-      fetch(`http://${node.restAddress}/v1/keys/k`, { method: 'PUT', body: value }).then(({ ok }) =>
-        expect(ok).toBe(true),
-      ),
+      cashe.set('k', value, { timeoutMs }),
+      responseOf((done) => place.kv(node).set(request, new Metadata(), options, done)),
+      fetch(url, { method: 'PUT', body: value }).then(({ ok }) => expect(ok).toBe(true)),
     ]);
     await Promise.all(writes);
     expect(await sdk[0].get('k')).toHaveLength(value.length);
