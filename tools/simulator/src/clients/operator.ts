@@ -145,6 +145,8 @@ export class Operator {
     } else if (isLate && (this.#isSplitDue(leader, records) || this.#isMergeDue(leader, records))) {
       // Splits and merges wait for pending replica moves, which a full shard may block.
       this.#letEvict(leader);
+    } else if (isLate && lacksRoomForKeyMove(leader, nodes)) {
+      this.#enableEviction(leader);
     }
     for (const node of nodes) {
       if (node.isUp) this.#endIfCutOff(node, records);
@@ -181,8 +183,11 @@ export class Operator {
   /** Enables eviction, because a shard that is over its limits cannot move to another node. */
   #letEvict(leader: SimulatedNode): void {
     const { groups, nodes } = this.#world;
-    const isTooFull = groups.all.some(({ group }) => isAboveLimits(nodes, group));
-    if (!isTooFull || leader.replica?.store.settings().eviction === 'lru') return;
+    if (groups.all.some(({ group }) => isAboveLimits(nodes, group))) this.#enableEviction(leader);
+  }
+
+  #enableEviction(leader: SimulatedNode): void {
+    if (leader.replica?.store.settings().eviction === 'lru') return;
     const call = { kind: 'changeSettings', changes: { eviction: 'lru' } } as const;
     leader.calls?.admin(call, OPERATOR, CALL_MS, () => {
       this.#world.trace(() => 'operator enables eviction');
@@ -225,6 +230,19 @@ export class Operator {
     this.#world.trace(() => `operator wipes ${node.nodeId}: all its known peers are gone`);
     node.wipe();
   }
+}
+
+/** A move of keys needs one node with both shards, so it waits while their data is too large. */
+function lacksRoomForKeyMove({ replica }: SimulatedNode, nodes: readonly SimulatedNode[]): boolean {
+  const move = replica?.store.slots.keys.moves.move;
+  if (replica === undefined || move === undefined) return false;
+  const stats = [move.source, move.target].map((group) =>
+    currentLeader(nodes, group)?.replicaOf(group)?.store.stats(),
+  );
+  const exceeds = (field: 'entries' | 'bytes', max: number): boolean =>
+    max > 0 && stats.reduce((sum, one) => sum + (one?.[field] ?? 0), 0) > max;
+  const { entriesMax, bytesMax } = replica.store.settings();
+  return exceeds('entries', entriesMax) || exceeds('bytes', bytesMax);
 }
 
 function isAboveLimits(nodes: readonly SimulatedNode[], group: number): boolean {
