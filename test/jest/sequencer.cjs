@@ -5,7 +5,7 @@ const { default: Sequencer } = require('@jest/test-sequencer');
 
 /** The files of each kind are spread evenly over this first share of the run. */
 const kinds = [
-  [/\/release-records\./, 0],
+  [/\/(release-records|damage|series)\.heavy\./, 0],
   [/\/(install|start|tidy|raft-citations|gen|mutants)\.(medium\.)?test\./, 0],
   [
     /\/(chaos|rolling-upgrade|key-groups-failover|grow-and-shrink|redis-(workloads|scaling|failover|cluster))\./,
