@@ -76,7 +76,8 @@ function takesNext(parent: Command, word: string, next: string | undefined): boo
   const named = subcommand(parent, next);
   if (meanings.some(({ required }) => required)) {
     // An option such as --tags takes a value in one command, and none in another.
-    return named === undefined || optionOf(named, word)?.required !== false;
+    if (named !== undefined) return optionOf(named, word)?.required !== false;
+    return meanings.every(({ required }) => required) || meaningsOf(parent, next).length === 0;
   }
   const isSwitch = meanings.length > 0 && meanings.every(({ optional }) => !optional);
   return !isSwitch && named === undefined && !isOption(next);

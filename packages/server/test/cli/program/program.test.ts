@@ -411,7 +411,8 @@ describe('options around the command', () => {
       expect(JSON.stringify(usual.calls)).toContain(`"token":"${token}"`);
       expect((await run(mixed.join(' ').split(' '))).calls).toEqual(usual.calls);
     });
-    await fc.assert(property, { numRuns: 40 });
+    const switchBeforeOption = [['get set', '--tags'], 'v', [0, 1, 4]];
+    await fc.assert(property, { numRuns: 40, examples: [switchBeforeOption] });
   });
 
   it.each(['set', 'delete-many', 'exec SET', 'config set'])(
