@@ -77,7 +77,7 @@ function takesNext(parent: Command, word: string, next: string | undefined): boo
   if (meanings.some(({ required }) => required)) {
     // An option such as --tags takes a value in one command, and none in another.
     if (named !== undefined) return optionOf(named, word)?.required !== false;
-    return meanings.every(({ required }) => required) || meaningsOf(parent, next).length === 0;
+    return meanings.every(({ required }) => required) || !isOption(next);
   }
   const isSwitch = meanings.length > 0 && meanings.every(({ optional }) => !optional);
   return !isSwitch && named === undefined && !isOption(next);

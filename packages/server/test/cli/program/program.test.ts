@@ -415,6 +415,15 @@ describe('options around the command', () => {
     await fc.assert(property, { numRuns: 40, examples: [switchBeforeOption] });
   });
 
+  it.each([
+    ['--tags --nonsense get k', "unknown option '--nonsense'"],
+    ['--tags -h get k', '-h among arguments is ambiguous'],
+    ['--tags -h set k v', "missing required argument 'key'"],
+  ])('cashe %s does nothing, and reports %s', async (line, text) => {
+    const { code, calls, io } = await run(line.split(' '));
+    expect([code, calls, io.errorLines]).toEqual([2, [], [expect.stringContaining(text)]]);
+  });
+
   it.each(['set', 'delete-many', 'exec SET', 'config set'])(
     'let %s exit with 0 only if it ran with its arguments',
     async (command) => {
