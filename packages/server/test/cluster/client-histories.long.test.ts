@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts, waitUntil } from '@cashe/bench';
-import { connect } from '@cashe/client';
+import { connect, MemberRole } from '@cashe/client';
 import { startNode } from '@cashe/server';
 import { afterAll, expect, it, jest } from '@jest/globals';
 import { openRecovery } from '../../src/node/offline/recover.js';
@@ -62,6 +62,11 @@ it(
     const message = expect.stringContaining('from before a recovery');
     expect(cashe.status().mismatches).toEqual([{ address: oldAt, message, resolved: false }]);
 
+    // A new node serves by forwarding, but a recovery needs the membership in its own log.
+    await until("the new member's log", async () => {
+      const { members } = await cashe.admin.status({}, { endpoint: joinerAt });
+      return members.some(({ nodeId, role }) => nodeId === 'n2' && role === MemberRole.LEARNER);
+    });
     await joiner.stop();
     await recovered.stop();
     await expect(cashe.get('k', { timeoutMs: 200 })).rejects.toThrow();
