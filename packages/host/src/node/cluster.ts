@@ -19,6 +19,7 @@ import type { ReplicaView } from '../context/replica-context.js';
 import { Host } from '../loop/host.js';
 import { DRAINED_REPORT_MS, DrainReporter } from '../membership/client-drain.js';
 import { memberViews } from '../membership/member-views.js';
+import { recordedFormat } from '../membership/recorded-format.js';
 import { GroupHeartbeats } from '../placement/group-heartbeats.js';
 import { KeyLearner } from '../placement/key-learning.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
@@ -267,6 +268,11 @@ export class Cluster {
 
   members(): readonly NodeRecord[] {
     return this.#peers.all();
+  }
+
+  /** The newest log format that this node has announced, according to its log. */
+  recordedFormat(): number {
+    return recordedFormat(this.#meta(), this.#identity.nodeUid);
   }
 
   /**

@@ -1,7 +1,6 @@
 /** This node's listen and advertised addresses, and the routes to the initial members. */
 
 import { FORMAT_VERSION } from '@cashe/codec';
-import type { NodeRecord } from '@cashe/store';
 import { advertisedAddress, type BindPlan, bindPlan, thisMachine } from '../config/listen.js';
 import { localAddressTowards } from '../config/local-address.js';
 import { memoryBudgetIn } from '../config/memory.js';
@@ -16,18 +15,18 @@ export class AddressBook implements LocalIdentity {
   readonly roomBytes: number;
   readonly zone: string;
   readonly #options: NodeOptions;
-  readonly #members: () => readonly NodeRecord[];
+  readonly #recordedFormat: () => number;
   #clientAddress = '';
   #raftAddress = '';
 
-  /** `members` returns the node records that this node has applied. */
+  /** `recordedFormat` returns the log format in this node's record, or 0 while that is unknown. */
   constructor(
     options: NodeOptions,
     nodeUid: string,
     memoryBytes: number,
-    members: () => readonly NodeRecord[],
+    recordedFormat: () => number,
   ) {
-    this.#members = members;
+    this.#recordedFormat = recordedFormat;
     this.nodeId = options.id;
     this.zone = options.zone;
     this.nodeUid = nodeUid;
@@ -38,8 +37,8 @@ export class AddressBook implements LocalIdentity {
   /** The option never takes back a format, because the cluster may already have written it. */
   get formatVersionMax(): number {
     const { maxLogFormat = FORMAT_VERSION } = this.#options;
-    const record = this.#members().find(({ nodeUid }) => nodeUid === this.nodeUid);
-    return Math.min(FORMAT_VERSION, Math.max(maxLogFormat, record?.formatVersionMax ?? 0));
+    if (maxLogFormat >= FORMAT_VERSION) return FORMAT_VERSION;
+    return Math.min(FORMAT_VERSION, Math.max(maxLogFormat, this.#recordedFormat()));
   }
 
   /** The advertised client address. Empty until the ports are bound. */

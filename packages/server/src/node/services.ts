@@ -124,7 +124,7 @@ export class NodeServices {
       options,
       storage.nodeUid,
       memory.bytes,
-      () => this.state.cluster?.host.replicas.get(0)?.store.nodes() ?? [],
+      () => this.state.cluster?.recordedFormat() ?? 0,
     );
     this.calls = new NodeCalls({
       clock: realClock,
