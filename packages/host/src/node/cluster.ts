@@ -19,7 +19,7 @@ import type { ReplicaView } from '../context/replica-context.js';
 import { Host } from '../loop/host.js';
 import { DRAINED_REPORT_MS, DrainReporter } from '../membership/client-drain.js';
 import { memberViews } from '../membership/member-views.js';
-import { recordedFormat } from '../membership/recorded-format.js';
+import { trackRecordedFormat } from '../membership/recorded-format.js';
 import { GroupHeartbeats } from '../placement/group-heartbeats.js';
 import { KeyLearner } from '../placement/key-learning.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
@@ -54,6 +54,8 @@ const HISTORY_CHECK_TICKS = 2;
 
 export class Cluster {
   readonly host: Host;
+  /** Returns the log format in this node's membership record, or 0 without one. */
+  readonly recordedFormat: () => number;
   readonly #identity: ClusterIdentity;
   readonly #ports: ClusterPorts;
   readonly #peers: Peers;
@@ -98,6 +100,7 @@ export class Cluster {
     this.#ports = ports;
     this.host = host;
     this.#replicas = replicas;
+    this.recordedFormat = trackRecordedFormat(this.#meta(), identity.nodeUid);
     this.#hellos = new HelloCache(identity, ports.config.payloadBytesDefault);
     this.#peers = new Peers(identity, this.#meta().store.placement());
     this.#groupHeartbeats = new GroupHeartbeats({
@@ -268,11 +271,6 @@ export class Cluster {
 
   members(): readonly NodeRecord[] {
     return this.#peers.all();
-  }
-
-  /** The newest log format that this node has announced, according to its log. */
-  recordedFormat(): number {
-    return recordedFormat(this.#meta(), this.#identity.nodeUid);
   }
 
   /**
