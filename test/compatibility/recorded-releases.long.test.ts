@@ -23,6 +23,7 @@ const releases = {
   'release-7a3d67d5': ['loaded'],
   'release-3562da40': ['dependent'],
   'release-ffb43ce5': ['dependent'],
+  'release-184dbaee': ['dependent'],
 };
 
 async function cashe(...args: string[]): Promise<string> {
