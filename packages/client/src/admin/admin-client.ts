@@ -2,7 +2,6 @@
  * Runs the calls of the Cluster service, with failover between nodes. Admin calls have no session
  * that deduplicates them, so a write is resent only if it is known to have had no effect.
  */
-import { setMaxListeners } from 'node:events';
 import { CasheError } from '../core/error.js';
 import { type OptionTable, rule } from '../core/option-check.js';
 import type { ClientStatus } from '../core/status.js';
@@ -68,8 +67,6 @@ export class AdminClient implements AdminInvoker {
   constructor(settings: AdminSettings) {
     this.#settings = settings;
     this.#authorization = authorizationOf(settings.token);
-    // Every call in flight adds an abort listener, so disable Node's listener-count warning.
-    setMaxListeners(0, this.#closed.signal);
   }
 
   async unary(name: string, request: unknown = {}, given: AdminCallOptions = {}): Promise<unknown> {

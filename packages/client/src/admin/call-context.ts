@@ -1,6 +1,8 @@
 /** The deadline and the cancellation of one admin call, across all its attempts. */
+
 import { CasheError } from '../core/error.js';
 import { realTimers } from '../core/real-timers.js';
+import { watchSignal } from '../platform/watch-signal.js';
 import { RpcError } from './rpc-error.js';
 
 export class CallContext {
@@ -44,7 +46,7 @@ export class CallContext {
       interrupt = () => reject(new RpcError(endpoint, 'DEADLINE_EXCEEDED', 'timed out'));
     });
     const signals = [this.#closed, this.#signal];
-    for (const signal of signals) signal?.addEventListener('abort', interrupt);
+    const unwatches = signals.map((signal) => signal && watchSignal(signal, interrupt));
     if (signals.some((signal) => signal?.aborted)) interrupt();
     const cancelTimer = Number.isFinite(limitMs)
       ? realTimers.after(limitMs, interrupt, true)
@@ -56,7 +58,7 @@ export class CallContext {
       throw error;
     } finally {
       cancelTimer?.();
-      for (const signal of signals) signal?.removeEventListener('abort', interrupt);
+      for (const unwatch of unwatches) unwatch?.();
     }
   }
 

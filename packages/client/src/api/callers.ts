@@ -120,12 +120,6 @@ export class SingleCaller<T> implements Caller {
   }
 }
 
-/** Calls `onAbort` when the signal is aborted. Returns a function that removes the listener. */
-export function watchSignal(signal: AbortSignal, onAbort: () => void): () => void {
-  signal.addEventListener('abort', onAbort, { once: true });
-  return () => signal.removeEventListener('abort', onAbort);
-}
-
 export function abortedError(signal: AbortSignal, key: string | undefined): CasheError {
   const cause: unknown = signal.reason;
   const message = 'the signal was aborted before the call';

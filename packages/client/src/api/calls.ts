@@ -5,6 +5,7 @@ import type { AnnouncedPauses, Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, requireKey } from '../options/known-options.js';
 import type { ReadOptions } from '../options/options.js';
+import { watchSignal } from '../platform/watch-signal.js';
 import { LOCK_TTL_MS_DEFAULT } from '../recipes/lock.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import {
@@ -13,7 +14,6 @@ import {
   type Conversion,
   SingleCaller,
   type StartSpan,
-  watchSignal,
 } from './callers.js';
 import { ManyCaller } from './many-caller.js';
 

@@ -1,6 +1,5 @@
 /** Connects the driver to the SDK's core, and keeps a unit's ops in the order of the calls. */
 
-import { setMaxListeners } from 'node:events';
 import {
   asWoken,
   type Bytes,
@@ -19,7 +18,7 @@ import {
   unitOf,
   unlessMalformed,
 } from '@cashe/codec';
-import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api/callers.js';
+import { abortedError, type CallSpan, type StartSpan } from '../api/callers.js';
 import {
   type AnnouncedPauses,
   CasheError,
@@ -29,6 +28,7 @@ import {
 } from '../core/index.js';
 import type { Time } from '../platform/time.js';
 import { warnerOf } from '../platform/warnings.js';
+import { watchSignal } from '../platform/watch-signal.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
@@ -143,7 +143,6 @@ export class UnitRunner {
   get closing(): AbortSignal {
     if (this.#closing !== undefined) return this.#closing;
     const closing = new AbortController();
-    setMaxListeners(0, closing.signal);
     this.#ports.core.onClosing(() => closing.abort());
     this.#closing = closing.signal;
     return closing.signal;

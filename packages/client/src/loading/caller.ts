@@ -2,8 +2,9 @@
  * A call that has found no fresh value for some of its keys. It waits for the loads that may serve
  * it, and otherwise starts one, at most once. See docs/internals/caching.md#sharing-loads.
  */
-import { watchSignal } from '../api/callers.js';
+
 import { CasheError } from '../core/error.js';
+import { watchSignal } from '../platform/watch-signal.js';
 import { type ClientLoads, Load, type Outcome, SHARED_MS_MAX } from './load.js';
 import type { LoadCall } from './load-call.js';
 import { type Found, type Result, usable } from './source.js';

@@ -5,7 +5,6 @@ import type { NearStore, Unstored } from '../near/near-store.js';
 import type { NearOptions } from '../options/caching-options.js';
 import type { Lookup } from '../recipes/cache-ops.js';
 import type { LoadPorts } from './ports.js';
-import { withSharedSignal } from './shared-signal.js';
 import { type Found, type Result, usable } from './source.js';
 
 /** A call reads this many keys from the cluster at a time, so that it fits the client's queue. */
@@ -53,10 +52,8 @@ export class KeyReader {
   ): Found[] | Promise<Found[]> {
     const near = this.#near;
     if (near === undefined) {
-      return withSharedSignal(reading.options.signal, (signal) =>
-        readAll(keys, (key) =>
-          reading.skipsCluster?.(key) ? undefined : this.#read(key, reading, signal),
-        ),
+      return readAll(keys, (key) =>
+        reading.skipsCluster?.(key) ? undefined : this.#read(key, reading),
       );
     }
     const { scopes } = this.#caching;
@@ -73,16 +70,14 @@ export class KeyReader {
     // The scope's later reads will need the other shards, so syncing them now saves round trips.
     // This read waits only for its own, so a shard that is down affects only its keys.
     if (scopes.isInside) near.syncAll(sinceMs);
-    return withSharedSignal(reading.options.signal, (signal) => {
-      const confirm = near.confirmer(sinceMs, { deadlineMs: reading.policy.deadlineMs, signal });
-      return readAll(keys, (key, at) => {
-        const afterSync = (): Found | Promise<Found> =>
-          local(key) ?? this.#read(key, reading, signal);
-        if (found[at] !== undefined || reading.skipsCluster?.(key)) return found[at];
-        // A sync could be the breaker's probe, or be queued after it.
-        if (reading.failsOpen && this.#caching.calls.failsFast(key)) return afterSync();
-        return confirm(key)?.then(afterSync) ?? afterSync();
-      });
+    const { signal } = reading.options;
+    const confirm = near.confirmer(sinceMs, { deadlineMs: reading.policy.deadlineMs, signal });
+    return readAll(keys, (key, at) => {
+      const afterSync = (): Found | Promise<Found> => local(key) ?? this.#read(key, reading);
+      if (found[at] !== undefined || reading.skipsCluster?.(key)) return found[at];
+      // A sync could be the breaker's probe, or be queued after it.
+      if (reading.failsOpen && this.#caching.calls.failsFast(key)) return afterSync();
+      return confirm(key)?.then(afterSync) ?? afterSync();
     });
   }
 
@@ -95,7 +90,8 @@ export class KeyReader {
     return sinceMs;
   }
 
-  #read(key: string, reading: Reading, signal: AbortSignal | undefined): Promise<Found> {
+  #read(key: string, reading: Reading): Promise<Found> {
+    const { signal } = reading.options;
     return this.fetch(key, reading.queryOf(key), reading.policy, signal).catch((error: unknown) => {
       if (reading.failsOpenOn(error)) return undefined;
       throw error;

@@ -1,5 +1,4 @@
 /** The option `verify`: loads a share of the hits again, to find forgotten invalidations. */
-import { setMaxListeners } from 'node:events';
 import { nearRead, printable, quoted } from '@cashe/codec/api';
 import { firstDifference } from '../cached/first-difference.js';
 import type { Mismatch } from '../options/caching-options.js';
@@ -26,7 +25,6 @@ export class Verifier {
 
   constructor(caching: LoadPorts) {
     this.#caching = caching;
-    setMaxListeners(0, this.#closing.signal);
   }
 
   /** Takes a call whose keys were all hits, so that its loader has not run. */

@@ -1,3 +1,5 @@
+import { watchSignal } from './watch-signal.js';
+
 /** The clock and timers for background work, such as lock renewal. */
 export interface Time {
   /** Monotonic milliseconds. */
@@ -28,11 +30,11 @@ export function sleep(
   return new Promise((resolve) => {
     const end = (): void => {
       cancel();
-      signal?.removeEventListener('abort', end);
+      unwatch?.();
       resolve();
     };
     const cancel = time.after(delayMs, end, true);
-    signal?.addEventListener('abort', end);
+    const unwatch = signal && watchSignal(signal, end);
     begun?.(end);
     if (signal?.aborted) end();
   });

@@ -1,5 +1,4 @@
 /** Sends the ops of `getOrSet` and near caches, or plain reads to a release that lacks them. */
-import { setMaxListeners } from 'node:events';
 import {
   type CacheRead,
   cacheGet,
@@ -86,7 +85,6 @@ export class CacheOps {
   constructor(calls: Calls, time: Time) {
     this.#calls = calls;
     this.#time = time;
-    setMaxListeners(0, this.#closed.signal);
   }
 
   read(key: string, query: CacheRead, policy: CallPolicy, signal?: AbortSignal): Promise<Lookup> {

@@ -4,13 +4,13 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { quoted } from '@cashe/codec';
-import { watchSignal } from '../api/callers.js';
 import type { ValueFormat, ValueOf } from '../api/values.js';
 import { Backoff } from '../core/connections/backoff.js';
 import { CasheError, type CasheErrorCode, type Core } from '../core/index.js';
 import { invalid } from '../core/option-check.js';
 import type { LinkFailure } from '../core/ports.js';
 import type { Time } from '../platform/time.js';
+import { watchSignal } from '../platform/watch-signal.js';
 import { Inbox } from './inbox.js';
 import type { SubscriptionEvent } from './types.js';
 

@@ -11,7 +11,6 @@ import {
   type WatchPart,
   type WatchQuery,
 } from '@cashe/codec/api';
-import { watchSignal } from '../api/callers.js';
 import type { Convert } from '../api/conversions.js';
 import type { ValueFormat } from '../api/values.js';
 import { Backoff } from '../core/connections/backoff.js';
@@ -22,6 +21,7 @@ import { realTimers } from '../core/real-timers.js';
 import { invalid } from '../options/known-options.js';
 import type { WatchEvent, Watching, WatchOptions } from '../options/options.js';
 import type { Time } from '../platform/time.js';
+import { watchSignal } from '../platform/watch-signal.js';
 import type { OwnWrites, WriteListener } from '../recipes/own-writes.js';
 
 /** The dependencies of a watch. */

@@ -1,4 +1,4 @@
-import { once } from 'node:events';
+import { getEventListeners, once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { StatusResponse, WatchTopologyResponse } from '@cashe/proto';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -24,6 +24,18 @@ async function cluster(handlers, options = {}) {
   opened.push(admin, ...nodes);
   return { admin, calls: () => nodes.map(({ calls }) => calls) };
 }
+
+it('has one listener for all calls on a signal, and none afterwards', async () => {
+  const { signal } = new AbortController();
+  const counts = new Set();
+  const count = (call) => {
+    counts.add(getEventListeners(signal, 'abort').length);
+    succeed(call);
+  };
+  const { admin } = await cluster([count]);
+  await Promise.all(Array.from({ length: 12 }, () => admin.status({}, { signal })));
+  expect([...counts, getEventListeners(signal, 'abort').length]).toEqual([1, 0]);
+});
 
 describe('a write', () => {
   it.each([

@@ -1,6 +1,7 @@
 /** The adapter for handlers from `Request` to `Response`, as in Hono and Next.js. */
 import { setImmediate } from 'node:timers/promises';
 import { invalid } from '../../options/known-options.js';
+import { watchSignal } from '../../platform/watch-signal.js';
 import type { ClientSource } from '../options.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';
@@ -31,7 +32,7 @@ export function fetchCache<Req extends Request, Rest extends unknown[]>(
       pass: async (status) => withHeader(await handler(request, ...rest), 'cache-status', status),
       async render(recording) {
         if (request.signal.aborted) recording.reject('aborted');
-        request.signal.addEventListener('abort', () => recording.reject('aborted'), { once: true });
+        watchSignal(request.signal, () => recording.reject('aborted'));
         const response = await record(await handler(request, ...rest), recording);
         return withHeader(response, 'cache-status', recording.statusAfter({}));
       },

@@ -1,10 +1,10 @@
 /** A member of a consumer group: it supplies jobs until it is stopped, whatever fails meanwhile. */
 import { setMaxListeners } from 'node:events';
-import { watchSignal } from '../../api/callers.js';
 import type { ValueFormat } from '../../api/values.js';
 import { CasheError } from '../../core/error.js';
 import { invalid } from '../../options/known-options.js';
 import { RetryDelays } from '../../platform/time.js';
+import { watchSignal } from '../../platform/watch-signal.js';
 import { argumentOf } from '../conversions.js';
 import type { Text } from '../typed/types.js';
 import type { Commands, Job } from '../types.js';

@@ -1,7 +1,8 @@
 /** The handler form of a consumer. */
-import { watchSignal } from '../../api/callers.js';
+
 import { CasheError } from '../../core/error.js';
 import { invalid } from '../../options/known-options.js';
+import { watchSignal } from '../../platform/watch-signal.js';
 import type { Text } from '../typed/types.js';
 import type { Job } from '../types.js';
 import { Consumer, type ConsumerPorts, closedError } from './consumer.js';
