@@ -1,4 +1,4 @@
-// Runs the shortest possible benchmark against a real redis-server.
+// Runs the shortest possible benchmark against a real etcd and a real redis-server.
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -6,17 +6,14 @@ import { expect, it } from '@jest/globals';
 
 const bench = join(__dirname, '../../tools/bench/dist/main.js');
 
-it('runs the applications on a full cache through every client', async () => {
-  const cases = ['--cases=pages,requests', '--systems=sdk,port,grpc,redis', '--cache-mib=16'];
-  const short = ['--app-seconds=0.3', '--warm-up=0.05', '--rounds=1'];
-  const args = ['workloads', ...cases, ...short, '--pages-rate=500', '--requests-rate=150'];
-  const { stdout } = await promisify(execFile)(process.execPath, [bench, ...args]);
-  const rows = stdout.match(/^\| (pages|requests) .*/gm);
-  expect(rows).toHaveLength(8);
-  for (const row of rows) {
-    // About a thousand of the 50,000 pages fit, and they get two thirds of the reads.
-    const hitRatio = Number(row.split('|').at(-4));
-    expect(hitRatio).toBeGreaterThan(0.2);
-    expect(hitRatio).toBeLessThan(0.95);
-  }
+it('measures all nodes, TLS and the clients beside etcd and Redis', async () => {
+  const cases = '--cases=set-64b-all-5,set-64b-tls,clients-get-64b-16';
+  const args = [bench, 'grpc', cases, '--seconds=0.05', '--warm-up=0.05', '--rounds=1'];
+  const { stdout } = await promisify(execFile)(process.execPath, args);
+  expect(stdout).toMatch(/^etcd 3\.\d+\.\d+ /m);
+  expect(stdout).toMatch(/^Sets and quorum gets: [\d.]+ to [\d.]+ times .* loses \d of 2\.$/m);
+  const rows = stdout.match(/^\| ([gs]et )?64 B.*/gm) ?? [];
+  expect(rows).toHaveLength(3);
+  const cells = rows.flatMap((row) => row.split('|').slice(2, -1));
+  expect(cells.filter((cell) => !/^ +[\d.,]+( \([\d.,-]+\))? $/.test(cell))).toEqual([]);
 });

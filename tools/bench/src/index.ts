@@ -1,8 +1,6 @@
 /** @cashe/bench: the cluster launcher and helpers that tools/chaos and the tests share. */
 
 export { type ProcessExit, Subprocess } from '@cashe/server/runtime';
-export { CallerProcess } from './caller/caller-process.js';
-export { type CallerOp, callerOps } from './caller/messages.js';
 export { balanced, balanceMsMax, shrinkTo, waitForMembers } from './cluster/balance.js';
 export {
   changeSettings,
@@ -27,7 +25,7 @@ export type { ProcessUsage } from './cluster/node-probe.js';
 export { NodeProcess, ownCommand } from './cluster/node-process.js';
 export { ProcessCalls } from './cluster/process-calls.js';
 export { waitUntil } from './cluster/wait-until.js';
-export { clientCredentialsOf, tlsFilesOf } from './common/certificates.js';
+export { clientCredentialsOf, issueCertificates, tlsFilesOf } from './common/certificates.js';
 export { sdkOf, serverOf } from './common/checkout.js';
 export {
   listOf,
@@ -44,5 +42,6 @@ export { describeMachine, machineText } from './common/machine.js';
 export { grouped, markdownTable, table } from './common/table.js';
 export { buildSyncHook } from './delays/sync-hook.js';
 export type { LoadResult } from './load/load.js';
+export { LoadProcess } from './load/load-process.js';
 export { librariesDir } from './port/bullmq.js';
 export { medianRun } from './rounds/ratios.js';

@@ -2,19 +2,15 @@
 import { runSubcommand } from './common/command-line.js';
 
 await runSubcommand(process.argv.slice(2), () => import('./overview.js'), {
-  workloads: () => import('./workloads/main.js'),
+  grpc: () => import('./grpc/main.js'),
   caching: () => import('./caching/main.js'),
   blog: () => import('./blog/main.js'),
   light: () => import('./light/main.js'),
   redis: () => import('./port/main.js'),
   follow: () => import('./follow/main.js'),
   transactions: () => import('./transactions/main.js'),
-  ungrouped: () => import('./transactions/ungrouped.js'),
   memory: () => import('./memory/main.js'),
   limit: () => import('./limit/main.js'),
-  trace: () => import('./trace/main.js'),
-  keyed: () => import('./keyed/main.js'),
-  mixed: () => import('./mixed/main.js'),
   split: () => import('./growth/split.js'),
   growth: () => import('./growth/main.js'),
   leadership: () => import('./leadership/main.js'),

@@ -3,21 +3,17 @@ import { runCommand, say, UsageError } from './common/command-line.js';
 
 const usage = `usage: npm run bench -- BENCHMARK [options]
 
-Each benchmark has its own --help. For throughput and latency, start with workloads.
+Each benchmark has its own --help. For throughput, start with grpc.
 
-  workloads     applications, value sizes and batches, compared with Redis and etcd
+  grpc          unary calls compared with etcd, and the Node.js clients compared with Redis
   caching       stale reads and request times of an application that caches rows
   blog          the same for a blog on PostgreSQL that has no invalidation code
   light         CPU time and wake-ups of a quiet cluster, compared with etcd
   redis         the Redis port, compared with Redis
   follow        the write rates that cashe import --follow can copy
   transactions  MULTI across two shards compared with one
-  ungrouped     BullMQ with and without its key group
   memory        resident bytes per entry and per connection, compared with Redis
   limit         peak memory of full nodes under a real memory limit
-  trace         hit ratio on an access trace, compared with an exact LRU cache
-  keyed         the cost of an idempotency key
-  mixed         how large values affect the latency of small ones
   split         speed on three shards compared with one
   growth        scaling as nodes are added
   leadership    failover time and spurious elections`;

@@ -5,24 +5,25 @@ import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { EtcdClient } from '../src/clients/etcd-client.js';
 import { startForeign } from '../src/compare/foreign-process.js';
+import { roundOptionsOf } from '../src/rounds/options.js';
 import { ratiosOf, spreadOf } from '../src/rounds/ratios.js';
 import { costTable, rateTable, systemRatio } from '../src/rounds/report.js';
 import { runRounds } from '../src/rounds/rounds.js';
 import type { Trial } from '../src/rounds/trial.js';
-import { parseWorkloadOptions } from '../src/workloads/options.js';
 
 describe('comparison options', () => {
-  it('have defaults and reject unknown values', () => {
-    expect(parseWorkloadOptions(['--systems', 'etcd,redis', '--seconds=0.5'])).toMatchObject({
-      systems: ['redis', 'etcd'],
-      seconds: 0.5,
-      rounds: 9,
-    });
-    expect(parseWorkloadOptions(['--help'])).toBeUndefined();
-    expect(() => parseWorkloadOptions(['--systems=mysql'])).toThrow('etcd; not mysql');
-    expect(() => parseWorkloadOptions(['--baseline=/dev'])).toThrow('npm run build');
-    expect(() => parseWorkloadOptions(['--sync-ms=x'])).toThrow('0 to 100; not x');
-    expect(() => parseWorkloadOptions(['--seconds=0'])).toThrow('0.05 to 60');
+  it('reject invalid values', () => {
+    const valid = {
+      seconds: '0.5',
+      'warm-up': '1',
+      rounds: '9',
+      'round-trip-ms': '0',
+      'sync-ms': '0',
+    };
+    expect(roundOptionsOf(valid)).toMatchObject({ seconds: 0.5, rounds: 9 });
+    expect(() => roundOptionsOf({ ...valid, baseline: '/dev' })).toThrow('npm run build');
+    expect(() => roundOptionsOf({ ...valid, 'sync-ms': 'x' })).toThrow('0 to 100; not x');
+    expect(() => roundOptionsOf({ ...valid, seconds: '0' })).toThrow('0.05 to 60');
   });
 });
 
@@ -137,14 +138,3 @@ async function serveEtcd(stored: Map<string, Uint8Array>) {
   });
   return { address: `127.0.0.1:${port}`, stop: () => server.forceShutdown() };
 }
-
-it.each([
-  ['', 20, 1.5],
-  ['--cases=pages,sizes --systems=sdk,redis', 120, 1.5],
-  ['--warm-up=3', 3, 3],
-])('warms up `workloads %s` for %d s per application, and %d s per size', (line, low, high) => {
-  expect(parseWorkloadOptions(line.split(' ').filter(Boolean))).toMatchObject({
-    applicationWarmupSeconds: low,
-    warmupSeconds: high,
-  });
-});

@@ -5,9 +5,8 @@
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClusterProcess } from '../src/cluster/cluster-process.js';
-import { LruModel } from '../src/trace/lru-model.js';
-import { replay } from '../src/trace/replay.js';
 import { first } from './support/keys.js';
+import { LruModel } from './support/lru-model.js';
 import { zipfKeys } from './support/zipf.js';
 
 /** Requests before the leader is killed, and again after. */
@@ -41,13 +40,12 @@ describe('a Zipf trace replayed with one caller', () => {
     requests: readonly string[],
     onRequest: (at: number) => void = () => undefined,
   ): Promise<{ evictions: number; term: number }> {
-    for (const key of requests) model.request(key);
-    const counts = await replay(cashe, requests, {
-      callers: 1,
-      value,
-      onRequest: (_key, { requests: at }) => onRequest(at),
-    });
-    hits += counts.hits;
+    for (const [at, key] of requests.entries()) {
+      model.request(key);
+      onRequest(at);
+      if ((await cashe.get(key)) === undefined) await cashe.set(key, value);
+      else hits += 1;
+    }
     const [group] = await cluster.waitUntilEqual();
     return { evictions: group?.evictions ?? 0, term: group?.term ?? 0 };
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LruModel } from '../src/trace/lru-model.js';
+import { LruModel } from './support/lru-model.js';
 
 function run(capacity: number, keys: string): LruModel {
   const model = new LruModel(capacity);

@@ -1,22 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { selectCases } from '../src/port/cases.js';
 import { CountedRuns } from '../src/port/counted-runs.js';
 import { parseBenchmarkCsv } from '../src/port/redis-benchmark.js';
 
 describe('the Redis port benchmark', () => {
-  it('selects cases by name or group, with the cases that they are compared with', () => {
-    const names = selectCases('zadd-million,ioredis,incr').map(({ name }) => name);
-    expect(names).toEqual([
-      'ioredis-writes',
-      'ioredis-mixed',
-      'incr',
-      'set',
-      'zadd',
-      'zadd-million',
-    ]);
-    expect(() => selectCases('sets')).toThrow('no case or group named sets');
-  });
-
   it('reads the rate and the percentiles from redis-benchmark', () => {
     const output = '"test","rps"\n"SET a,b","2000.00","1.1","0.2","0.9","2.5","4.5","9.0"\n';
     expect(parseBenchmarkCsv(output, 500)).toEqual({

@@ -2,53 +2,6 @@ import { describe, expect, it } from '@jest/globals';
 import { parseLeadershipOptions } from '../src/leadership/options.js';
 import { runLoad } from '../src/load/load.js';
 import { medianRun } from '../src/rounds/ratios.js';
-import { Progress } from '../src/trace/progress.js';
-import { traceReport } from '../src/trace/report.js';
-
-describe('the report of a replay', () => {
-  const model = { requests: 20_000, hits: 5_136, evictions: 14_764 };
-
-  it('shows the cluster and the model, and says when they are equal', () => {
-    expect(traceReport(model, model, { seconds: 10, callers: 1 })).toBe(
-      [
-        '           requests   hits  hit ratio  evictions  requests/s',
-        'cashe        20,000  5,136     0.2568     14,764       2,000',
-        'exact LRU    20,000  5,136     0.2568     14,764',
-        'equal',
-      ].join('\n'),
-    );
-  });
-
-  it('shows the difference when they are not equal', () => {
-    const other = { ...model, hits: 5_130, evictions: 14_770 };
-    const text = traceReport(other, model, { seconds: 10, callers: 1 });
-    expect(text).toMatch(/\ndiffer by 6 hits and 6 evictions$/);
-    const parallel = traceReport(other, model, { seconds: 10, callers: 8 });
-    expect(parallel).toMatch(/6 evictions \(with 8 callers the order is not that of the file\)$/);
-  });
-});
-
-describe('progress', () => {
-  const written = (isTTY: boolean, times: readonly number[]): string => {
-    let text = '';
-    let nowMs = 0;
-    const progress = new Progress({ isTTY, write: (more) => (text += more) }, () => nowMs);
-    for (const time of times) {
-      nowMs = time;
-      progress.update(() => `at ${time}`);
-    }
-    progress.end();
-    return text;
-  };
-
-  it('rewrites one line on a terminal and erases it at the end', () => {
-    expect(written(true, [100, 250, 300, 500])).toBe('\r\x1b[Kat 250\r\x1b[Kat 500\r\x1b[K');
-  });
-
-  it('writes occasional whole lines when not on a terminal', () => {
-    expect(written(false, [5_000, 10_000, 15_000, 20_000])).toBe('at 10000\nat 20000\n');
-  });
-});
 
 describe('the bench', () => {
   it('shows the run with the median rate', () => {

@@ -2,7 +2,7 @@
 import { withRedis } from '../clients/redis-client.js';
 import { ClusterProcess, type MemberRoute, type MemberRoutes } from '../cluster/cluster-process.js';
 import { serverOf } from '../common/checkout.js';
-import { allThreadsMicros } from '../common/thread-time.js';
+import { allThreadsMicros, type HasPid } from '../common/thread-time.js';
 import { RivalServer } from '../compare/rival-server.js';
 import type { Delays } from '../delays/delays.js';
 
@@ -19,7 +19,7 @@ export async function startRedis(links: Delays): Promise<Servers> {
   return {
     endpoint: await links.linkTo(server.endpoint),
     processes: server,
-    cpuMicros: () => allThreadsMicros(server),
+    cpuMicros: () => allThreadsMicros(server.processes[0] as HasPid),
     stop: () => server.stop(),
   };
 }

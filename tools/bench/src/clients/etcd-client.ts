@@ -3,7 +3,8 @@
  * Cashe's generated client, so that client overhead is comparable.
  */
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
-import { Client, credentials } from '@grpc/grpc-js';
+import { Client } from '@grpc/grpc-js';
+import { clientCredentialsOf } from '../common/certificates.js';
 import { channelOptions, unaryCall } from './unary-call.js';
 
 interface Put {
@@ -22,8 +23,8 @@ type Field = (reader: BinaryReader) => void;
 export class EtcdClient {
   readonly #client: Client;
 
-  constructor(endpoint: string) {
-    this.#client = new Client(endpoint, credentials.createInsecure(), channelOptions);
+  constructor(endpoint: string, certsDir?: string) {
+    this.#client = new Client(endpoint, clientCredentialsOf(certsDir), channelOptions);
   }
 
   set(key: string, value: Uint8Array): Promise<unknown> {
@@ -38,6 +39,14 @@ export class EtcdClient {
   status(): Promise<EtcdStatus> {
     const encodeNothing = (): Buffer => Buffer.alloc(0);
     return this.#call('/etcdserverpb.Maintenance/Status', encodeNothing, decodeStatus, undefined);
+  }
+
+  /** Discards the history of all keys, and resolves when this node's database is rid of it. */
+  async compact(): Promise<void> {
+    // The write gives a new revision, because each can be compacted only once.
+    const put = { key: 'bench:compacted', value: new Uint8Array() };
+    const revision = await this.#call('/etcdserverpb.KV/Put', encodePut, decodeRevision, put);
+    await this.#call('/etcdserverpb.KV/Compact', encodeCompaction, () => undefined, revision);
   }
 
   close(): void {
@@ -56,13 +65,29 @@ export class EtcdClient {
   }
 }
 
-function encodePut({ key, value }: Put): Buffer {
+export function encodePut({ key, value }: Put): Buffer {
   const writer = new BinaryWriter().uint32(10).string(key).uint32(18).bytes(value);
   return Buffer.from(writer.finish());
 }
 
-function encodeKey(key: string): Buffer {
+export function encodeKey(key: string): Buffer {
   return Buffer.from(new BinaryWriter().uint32(10).string(key).finish());
+}
+
+function encodeCompaction(revision: string): Buffer {
+  const isPhysical = true;
+  const writer = new BinaryWriter().uint32(8).int64(revision).uint32(16).bool(isPhysical);
+  return Buffer.from(writer.finish());
+}
+
+/** The revision in the header of any response. */
+function decodeRevision(bytes: Uint8Array): string {
+  let revision = '0';
+  const header: Field = (reader) => {
+    readFields(reader.bytes(), new Map([[3, (inner) => (revision = String(inner.int64()))]]));
+  };
+  readFields(bytes, new Map([[1, header]]));
+  return revision;
 }
 
 /** The value of the first key in a RangeResponse. */

@@ -1,11 +1,12 @@
 /** Adapts each benchmarked client to a common interface with string keys and byte values. */
 
+import { randomUUID } from 'node:crypto';
 import { Consistency, type GetResponse, KVClient } from '@cashe/proto';
-import { clientCredentialsOf, tlsFilesOf } from '../common/certificates.js';
+import { credentials, Metadata } from '@grpc/grpc-js';
 import { sdkOf } from '../common/checkout.js';
 import type { ClientKind, ConnectOptions } from '../load/load-messages.js';
 import { EtcdClient } from './etcd-client.js';
-import { connectRedis, connectRedisCluster, connectReplicatedRedis } from './redis-client.js';
+import { connectRedis, connectRedisCluster } from './redis-client.js';
 import { channelOptions, unaryCall } from './unary-call.js';
 
 export interface LoadClient {
@@ -17,11 +18,11 @@ export interface LoadClient {
 
 const callTimeoutMs = 30_000;
 
-/** Only the SDK uses all endpoints. The other clients use the first. */
+/** Cashe's clients use all endpoints. The others use the first. */
 export async function openClient(
   kind: ClientKind,
   endpoints: readonly string[],
-  { checkout, certsDir }: ConnectOptions = {},
+  { checkout }: ConnectOptions = {},
 ): Promise<LoadClient> {
   const [endpoint] = endpoints;
   if (endpoint === undefined) throw new RangeError('a client needs an endpoint');
@@ -29,35 +30,37 @@ export async function openClient(
     case 'sdk':
       return (await sdkOf(checkout)).connect({
         endpoints,
-        ...(certsDir === undefined ? {} : { tls: tlsFilesOf(certsDir, 'client') }),
         values: 'bytes',
         timeoutMs: callTimeoutMs,
         connectTimeoutMs: callTimeoutMs,
       });
-    case 'grpc':
-      return new GrpcLoadClient(endpoint, certsDir);
+    case 'stubs':
+      return new StubsClient(endpoints);
     case 'redis':
     case 'redis-pipelined':
       return connectRedis(endpoint, kind === 'redis-pipelined');
     case 'redis-cluster':
       return connectRedisCluster(endpoint);
-    case 'redis-replicated':
-      return connectReplicatedRedis(endpoint);
     case 'etcd':
       return new EtcdClient(endpoint);
   }
 }
 
-/** Makes one unary call per op with the generated gRPC client. */
-class GrpcLoadClient implements LoadClient {
+/** Calls all nodes in turn and gives each write an idempotency key, as a stock gRPC client does. */
+class StubsClient implements LoadClient {
   readonly #client: KVClient;
 
-  constructor(endpoint: string, certsDir: string | undefined) {
-    this.#client = new KVClient(endpoint, clientCredentialsOf(certsDir), channelOptions);
+  constructor(endpoints: readonly string[]) {
+    this.#client = new KVClient(`ipv4:${endpoints.join()}`, credentials.createInsecure(), {
+      ...channelOptions,
+      'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] }),
+    });
   }
 
   set(key: string, value: Uint8Array): Promise<unknown> {
-    return unaryCall((done) => this.#client.set({ key, value, keepTtl: false }, done));
+    const metadata = new Metadata();
+    metadata.set('idempotency-key', randomUUID());
+    return unaryCall((done) => this.#client.set({ key, value, keepTtl: false }, metadata, done));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {

@@ -55,22 +55,6 @@ export async function connectRedisCluster(seed: string): Promise<RedisClient> {
   return clientOf(cluster);
 }
 
-/**
- * A client whose sets resolve once the primary and one replica have synced them. WAITAOF is sent
- * after the reply to SET, because pipelining the two gives Redis a lower throughput.
- */
-export async function connectReplicatedRedis(endpoint: string): Promise<RedisClient> {
-  const redis = await openRedis(endpoint);
-  const client = clientOf(redis);
-  return {
-    ...client,
-    set: async (key, value) => {
-      await client.set(key, value);
-      return redis.call('WAITAOF', 1, 1, 0);
-    },
-  };
-}
-
 function clientOf(redis: Redis | Cluster): RedisClient {
   return {
     // ioredis needs a Buffer, so wrap the bytes without copying.

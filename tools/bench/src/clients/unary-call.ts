@@ -20,26 +20,3 @@ export function unaryCall<T>(
     });
   });
 }
-
-/**
- * Node.js 24.23 closes an HTTP/2 connection that has over 5,000 frames waiting to be sent, and each
- * call that has yet to start is one.
- */
-const CALLS_IN_FLIGHT_MAX = 4_000;
-
-/** Returns a `unaryCall` for one connection, with which a backlog waits outside of gRPC. */
-export function limitedUnaryCall(): typeof unaryCall {
-  const waiting: (() => void)[] = [];
-  let inFlight = 0;
-  return async (start) => {
-    if (inFlight < CALLS_IN_FLIGHT_MAX) inFlight += 1;
-    else await new Promise<void>((resolve) => waiting.push(resolve));
-    try {
-      return await unaryCall(start);
-    } finally {
-      const next = waiting.shift();
-      if (next === undefined) inFlight -= 1;
-      else next();
-    }
-  };
-}

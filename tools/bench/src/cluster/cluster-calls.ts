@@ -97,9 +97,14 @@ export function changeSettings(
   address: string,
   changes: Partial<SettingsChanges>,
   timeoutMs: number,
+  secured?: ChannelCredentials,
 ): Promise<ChangeSettingsResponse> {
-  return call(address, timeoutMs, (client, ...rest) =>
-    client.changeSettings({ changes: SettingsChanges.fromPartial(changes) }, ...rest),
+  const request = { changes: SettingsChanges.fromPartial(changes) };
+  return call(
+    address,
+    timeoutMs,
+    (client, ...rest) => client.changeSettings(request, ...rest),
+    secured,
   );
 }
 

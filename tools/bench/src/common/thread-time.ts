@@ -1,4 +1,4 @@
-/** The CPU time and wake-ups of another process's threads. Only Linux reports them. */
+/** The CPU time, wake-ups and memory of another process. Only Linux reports them. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -21,6 +21,11 @@ export function wakeUpCount(owner: HasPid): number {
     const status = readFileSync(join(dir, 'status'), 'utf8');
     return Number.parseInt(status.split('\nvoluntary_ctxt_switches:')[1] ?? '', 10);
   });
+}
+
+export function peakResidentBytes({ pid }: HasPid): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  return 1_024 * Number.parseInt(status.split('\nVmHWM:')[1] ?? '', 10);
 }
 
 function sumOverThreads({ pid }: HasPid, read: (dir: string) => number): number {

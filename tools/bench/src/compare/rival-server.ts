@@ -1,32 +1,32 @@
-/** Runs Redis, Valkey, etcd or the bare server on loopback, with data in a temporary directory. */
+/** Runs one Redis or three nodes of etcd on loopback, with data in a temporary directory. */
 
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { runtimeForNode, type Subprocess } from '@cashe/server/runtime';
+import type { Subprocess } from '@cashe/server/runtime';
 import type { Redis } from 'ioredis';
 import { EtcdClient } from '../clients/etcd-client.js';
-import { hostAndPort, openRedis } from '../clients/redis-client.js';
+import { openRedis } from '../clients/redis-client.js';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
+import { tlsFilesOf } from '../common/certificates.js';
 import { allThreadsMicros, type HasPid } from '../common/thread-time.js';
 import { Delays } from '../delays/delays.js';
 import type { ServerCpu } from '../rounds/trial.js';
 import { type ForeignProgram, startForeign } from './foreign-process.js';
 
-type Rival = 'redis' | 'redis-replicated' | 'etcd' | 'bare' | 'valkey';
+type Rival = 'redis' | 'etcd';
+
+interface EtcdNode extends HasPid {
+  readonly address: string;
+  readonly calls: EtcdClient;
+}
 
 const redis: ForeignProgram = { command: 'redis-server', debianPackage: 'redis-server' };
-const valkey: ForeignProgram = { command: 'valkey-server', debianPackage: 'valkey-server' };
 const etcd: ForeignProgram = { command: 'etcd', debianPackage: 'etcd-server' };
-const node: ForeignProgram = { command: process.execPath, debianPackage: 'nodejs' };
-const bareFile = fileURLToPath(new URL('../../dist/bare/bare-server.js', import.meta.url));
 const etcdNodes = 3;
-const redisReplicas = 2;
 const startTimeoutMs = 30_000;
-const stopTimeoutMs = 5_000;
 const logTailBytes = 2_000;
 
 export class RivalServer {
@@ -35,26 +35,27 @@ export class RivalServer {
   readonly #dir: string;
   readonly #delays: Delays;
   readonly #processes: Subprocess[] = [];
-  /** A connection to each Redis process, the primary first. */
-  readonly #monitors: Redis[] = [];
-  /** The processes of etcd, the leader first. */
-  #etcdNodes: readonly HasPid[] = [];
+  #redis: Redis | undefined;
+  /** The leader comes first. */
+  #etcdNodes: EtcdNode[] = [];
 
   private constructor(parentDir: string, delays: Delays) {
     this.#delays = delays;
     this.#dir = mkdtempSync(join(parentDir, 'cashe-rival-'));
   }
 
-  /** Resolves when the server is ready. Cleans up if startup fails. */
+  /** Resolves when the server is ready. Cleans up if startup fails. Only etcd uses `certsDir`. */
   static async start(
     rival: Rival,
     parentDir: string = tmpdir(),
     delays: Delays = new Delays(),
-    ioThreads = 0,
+    certsDir: string | undefined = undefined,
   ): Promise<RivalServer> {
     const server = new RivalServer(parentDir, delays);
     try {
-      server.endpoint = await server.#start(rival, ioThreads);
+      server.endpoint = await (rival === 'etcd'
+        ? server.#startEtcd(certsDir)
+        : server.#startRedis());
       return server;
     } catch (error) {
       const log = server.#logTail();
@@ -65,17 +66,13 @@ export class RivalServer {
 
   /** Stops the processes and deletes the data. */
   async stop(): Promise<void> {
-    for (const monitor of this.#monitors) monitor.disconnect();
+    this.#redis?.disconnect();
+    for (const { calls } of this.#etcdNodes) calls.close();
     try {
-      await Promise.all(this.#processes.map((one) => one.stop(stopTimeoutMs)));
+      await Promise.all(this.#processes.map((one) => one.kill()));
     } finally {
       rmSync(this.#dir, { recursive: true, force: true });
     }
-  }
-
-  /** Undefined if the server has several processes. */
-  get pid(): number | undefined {
-    return this.#processes.length === 1 ? this.#processes[0]?.child.pid : undefined;
   }
 
   get processes(): HasPid[] {
@@ -83,114 +80,79 @@ export class RivalServer {
   }
 
   async cpuMicros(): Promise<ServerCpu | undefined> {
-    const ofEtcd = process.platform === 'linux' ? this.#etcdNodes.map(allThreadsMicros) : [];
-    const ofRedis = await Promise.all(this.#monitors.map(cpuMicrosOf));
-    const [leader, ...followers] = [...ofEtcd, ...ofRedis];
-    return leader === undefined ? undefined : { leader, followers };
+    if (this.#redis !== undefined) return { leader: await cpuMicrosOf(this.#redis), followers: [] };
+    if (process.platform !== 'linux') return undefined;
+    const [leader = 0, ...followers] = this.#etcdNodes.map(allThreadsMicros);
+    return { leader, followers };
   }
 
-  #start(rival: Rival, ioThreads: number): Promise<string> {
-    // Valkey counts its main thread as an I/O thread.
-    if (rival === 'valkey') return this.#startRedis(rival, { 'io-threads': `${ioThreads + 1}` });
-    if (rival === 'bare') return this.#startBare('leader', ['first', 'second']);
-    if (rival === 'etcd') return this.#startEtcd();
-    return rival === 'redis-replicated'
-      ? this.#startReplicatedRedis()
-      : this.#startRedis('redis', {});
+  /** Discards etcd's history, and returns the addresses of its nodes, the leader's first. */
+  async compactEtcd(): Promise<string[]> {
+    await (await this.#findEtcdLeader()).calls.compact();
+    return this.#etcdNodes.map(({ address }) => address);
   }
 
   /** Starts a Redis that syncs its AOF before acknowledging a write. RDB snapshots are off. */
-  async #startRedis(name: string, extra: Readonly<Record<string, string>>): Promise<string> {
+  async #startRedis(): Promise<string> {
     const [port] = await freePorts(1);
-    const dir = join(this.#dir, name);
-    mkdirSync(dir);
-    const options = { bind: '127.0.0.1', port, dir, save: '' };
+    const options = { bind: '127.0.0.1', port, dir: this.#dir, save: '' };
     const durable = { appendonly: 'yes', appendfsync: 'always' };
-    const args = Object.entries({ ...options, ...durable, ...extra }).flatMap(([key, value]) => [
+    const args = Object.entries({ ...options, ...durable }).flatMap(([key, value]) => [
       `--${key}`,
       String(value),
     ]);
-    await this.#spawn(name === 'valkey' ? valkey : redis, args, name);
+    await this.#spawn(redis, args, 'redis');
     const endpoint = `127.0.0.1:${port}`;
-    this.#monitors.push(await this.#waitUntil('Redis responds', () => openRedis(endpoint)));
-    return endpoint;
-  }
-
-  /** Starts a primary and two replicas, and returns the primary's endpoint. */
-  async #startReplicatedRedis(): Promise<string> {
-    const endpoint = await this.#startRedis('primary', {
-      'repl-diskless-sync-delay': '0',
-      'client-output-buffer-limit': 'replica 0 0 0',
-    });
-    const { host, port } = hostAndPort(await this.#delays.linkTo(endpoint));
-    for (let replica = 0; replica < redisReplicas; replica += 1) {
-      await this.#startRedis(`replica${replica}`, {});
-      await this.#monitors.at(-1)?.replicaof(host, port);
-    }
-    const primary = this.#monitors[0] as Redis;
-    await this.#waitUntil('both replicas sync writes', async () => {
-      await primary.set('bench:replicated', '');
-      const [, synced] = (await primary.call('WAITAOF', 1, redisReplicas, 200)) as number[];
-      return synced === redisReplicas ? true : undefined;
-    });
-    return endpoint;
-  }
-
-  async #startBare(name: string, followers: readonly string[]): Promise<string> {
-    const links: string[] = [];
-    for (const one of followers)
-      links.push(await this.#delays.linkTo(await this.#startBare(one, [])));
-    const [port] = await freePorts(1);
-    const args = [bareFile, String(port), join(this.#dir, name), ...links];
-    await this.#spawn(node, [...runtimeForNode().execArgv, ...args], name);
-    const endpoint = `127.0.0.1:${port}`;
-    this.#monitors.unshift(await this.#waitUntil('the server responds', () => openRedis(endpoint)));
+    this.#redis = await this.#waitUntil('Redis responds', () => openRedis(endpoint));
     return endpoint;
   }
 
   /** Starts a three-node etcd cluster and returns the leader's endpoint. */
-  async #startEtcd(): Promise<string> {
-    if (this.#delays.roundTripMs + this.#delays.syncMs > 0)
-      throw new Error('etcd cannot be delayed');
+  async #startEtcd(certsDir: string | undefined): Promise<string> {
+    const scheme = certsDir === undefined ? 'http' : 'https';
     const ports = await freePorts(2 * etcdNodes);
     const nodes = Array.from({ length: etcdNodes }, (_, index) => ({
-      name: `e${index}`,
+      name: `n${index}`,
       client: `127.0.0.1:${ports[2 * index]}`,
-      peer: `http://127.0.0.1:${ports[2 * index + 1]}`,
+      peer: `${scheme}://127.0.0.1:${ports[2 * index + 1]}`,
     }));
     const all = nodes.map(({ name, peer }) => `${name}=${peer}`).join(',');
     for (const { name, client, peer } of nodes) {
       const dataDir = join(this.#dir, name);
       mkdirSync(dataDir, { mode: 0o700 });
       const args = [
-        ...[`--name=${name}`, `--data-dir=${dataDir}`, '--logger=zap', '--log-level=warn'],
+        ...[`--name=${name}`, `--data-dir=${dataDir}`, '--logger=zap', '--log-level=error'],
         // etcd keeps every revision, so large values would soon fill the default 2 GiB.
         `--quota-backend-bytes=${8 * 2 ** 30}`,
-        `--listen-client-urls=http://${client}`,
-        `--advertise-client-urls=http://${client}`,
+        `--listen-client-urls=${scheme}://${client}`,
+        `--advertise-client-urls=${scheme}://${client}`,
         `--listen-peer-urls=${peer}`,
         `--initial-advertise-peer-urls=${peer}`,
         ...[`--initial-cluster=${all}`, '--initial-cluster-state=new'],
+        ...(certsDir === undefined ? [] : etcdTlsFlags(certsDir, name)),
       ];
-      await this.#spawn(etcd, args, name);
+      const { pid } = await this.#spawn(etcd, args, name);
+      this.#etcdNodes.push({ pid, address: client, calls: new EtcdClient(client, certsDir) });
     }
-    const clients = nodes.map(({ client }) => ({ address: client, calls: new EtcdClient(client) }));
-    try {
-      return await this.#waitUntil('etcd has a leader', async () => {
-        const states = await Promise.all(clients.map(({ calls }) => calls.status()));
-        const leader = states.findIndex(({ memberId, leaderId }) => memberId === leaderId);
-        const children = this.#processes.map(({ child }) => child);
-        this.#etcdNodes = [...children.splice(leader, 1), ...children];
-        return clients[leader]?.address;
-      });
-    } finally {
-      for (const { calls } of clients) calls.close();
-    }
+    return (await this.#findEtcdLeader()).address;
   }
 
-  async #spawn(program: ForeignProgram, args: readonly string[], name: string): Promise<void> {
+  /** Also moves the leader to the front. */
+  #findEtcdLeader(): Promise<EtcdNode> {
+    return this.#waitUntil('etcd has a leader', async () => {
+      const nodes = this.#etcdNodes;
+      const states = await Promise.all(nodes.map(({ calls }) => calls.status()));
+      const leader = nodes[states.findIndex(({ memberId, leaderId }) => memberId === leaderId)];
+      if (leader) this.#etcdNodes = [leader, ...nodes.filter((node) => node !== leader)];
+      return leader;
+    });
+  }
+
+  async #spawn(program: ForeignProgram, args: readonly string[], name: string): Promise<HasPid> {
     const logFile = join(this.#dir, `${name}.log`);
-    this.#processes.push(await startForeign(program, args, logFile, this.#delays.env()));
+    const started = await startForeign(program, args, logFile, this.#delays.env());
+    this.#processes.push(started);
+    return started.child;
   }
 
   #waitUntil<T>(what: string, poll: () => Promise<T | undefined>): Promise<T> {
@@ -203,6 +165,23 @@ export class RivalServer {
     const written = texts.filter((text) => text !== '');
     return written.map((text) => `\n${text.slice(-logTailBytes)}`).join('');
   }
+}
+
+/** Mutual TLS between the nodes, and TLS without client certificates on the client port. */
+function etcdTlsFlags(certsDir: string, name: string): string[] {
+  const { ca, cert, key } = tlsFilesOf(certsDir, name);
+  const own = ['', 'peer-'].flatMap((side) => [
+    `--${side}cert-file=${cert}`,
+    `--${side}key-file=${key}`,
+  ]);
+  return [...own, `--peer-trusted-ca-file=${ca}`, '--peer-client-cert-auth'];
+}
+
+/** The versions of the `etcd` on the PATH and of its compiler, or undefined if there is none. */
+export function etcdVersion(): string | undefined {
+  const { stdout } = spawnSync(etcd.command, ['--version'], { encoding: 'utf8' });
+  const [, own, go] = /^etcd Version: (\S+).*^Go Version: (\S+)/ms.exec(stdout ?? '') ?? [];
+  return own && `${own} (${go})`;
 }
 
 /** The version of the `redis-server` on the PATH, or undefined if there is none. */

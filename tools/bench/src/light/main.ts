@@ -1,11 +1,10 @@
 /**
- * `npm run bench -- light`: the cost of an idle or lightly loaded cluster, beside etcd and Redis.
+ * `npm run bench -- light`: the cost of an idle or lightly loaded cluster, beside etcd.
  */
 import { tmpdir } from 'node:os';
 import { type LoadClient, openClient } from '../clients/load-clients.js';
 import { checkoutAt } from '../common/checkout.js';
 import {
-  listOf,
   parseCommand,
   runCommand,
   say,
@@ -17,23 +16,19 @@ import {
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
 import { LOW_RATE_WARM_UP_SECONDS } from '../common/warm-up.js';
-import { Delays } from '../delays/delays.js';
+import { type Contender, startCashe, startEtcd } from '../grpc/contenders.js';
 import { median } from '../rounds/ratios.js';
-import { rivalTitles, type System, withSystems } from '../workloads/systems.js';
 import { arrivalsMs, type LightSample, type LightSubject, lightRun } from './light-run.js';
 
-const systemNames = ['sdk', 'port', 'grpc', 'redis-replicated', 'etcd'] as const;
 const full = {
-  systems: 'sdk,port,redis-replicated,etcd',
-  rates: '0,100,400',
+  rates: '100,0',
   seconds: '3',
   rounds: '5',
   'warm-up': '8000',
   settle: String(LOW_RATE_WARM_UP_SECONDS),
 };
 const short = {
-  systems: 'sdk,etcd',
-  rates: '0,100',
+  rates: '100,0',
   seconds: '2',
   rounds: '3',
   'warm-up': '3000',
@@ -44,12 +39,11 @@ const keyCount = 1_000;
 
 const usage = `usage: npm run bench -- light [options]
 
-Sends writes of 200 bytes at random times to three nodes, and reports the CPU time and the wake-ups
-of all three, with all their threads, including V8's compiler and GC. Needs Linux.
+Sends writes of 200 bytes at random times to three nodes, through the SDK, and to three of etcd.
+Reports the CPU time and the wake-ups of all their threads, including V8's compiler and GC. Needs
+Linux and etcd.
 
   --short         takes about a minute, by using the defaults in parentheses
-  --systems LIST  some of ${systemNames.join(', ')};
-                  default ${full.systems} (${short.systems})
   --rates LIST    writes per second; default ${full.rates} (${short.rates})
   --seconds N     duration of each run; default ${full.seconds} (${short.seconds})
   --rounds N      default ${full.rounds} (${short.rounds})
@@ -59,15 +53,17 @@ of all three, with all their threads, including V8's compiler and GC. Needs Linu
   --baseline DIR  also measures the server and SDK of another built checkout
   --data-dir DIR  disk to measure; default the system's temporary directory`;
 
-async function subjectOf(system: System, opened: LoadClient[]): Promise<LightSubject> {
-  const { checkout, kind, servers, title } = system;
-  const client = await openClient(kind, [await system.endpoint()], { checkout });
+async function subjectOf(
+  { name, processes, prepare }: Contender,
+  checkout: string | undefined,
+  opened: LoadClient[],
+): Promise<LightSubject> {
+  const client = await openClient(name === 'etcd' ? 'etcd' : 'sdk', await prepare(true), {
+    checkout,
+  });
   opened.push(client);
-  return {
-    title,
-    processes: 'nodes' in servers ? servers.nodes : servers.processes,
-    write: (number) => client.set(`key:${number % keyCount}`, value),
-  };
+  const write = (number: number): Promise<unknown> => client.set(`key:${number % keyCount}`, value);
+  return { title: name, processes, write };
 }
 
 async function measure(
@@ -89,9 +85,7 @@ async function measure(
     return [
       title,
       percent.toFixed(1),
-      samples.has(rivalTitles.etcd)
-        ? (percent / typical(rivalTitles.etcd, 'corePercent')).toFixed(1)
-        : '',
+      (percent / typical('etcd', 'corePercent')).toFixed(1),
       grouped(typical(title, 'wakeUpsPerSecond')),
       rate === 0
         ? ''
@@ -109,7 +103,7 @@ async function run(args: readonly string[]): Promise<number> {
   const sizes = { rates: text, seconds: text, rounds: text, 'warm-up': text, settle: text };
   const { values } = parseCommand({
     args: [...args],
-    options: { ...sizes, systems: text, baseline: text, 'data-dir': text, short: flag, help: flag },
+    options: { ...sizes, baseline: text, 'data-dir': text, short: flag, help: flag },
   });
   if (values.help) {
     say(usage);
@@ -122,29 +116,29 @@ async function run(args: readonly string[]): Promise<number> {
   const rounds = wholeNumber('rounds', given.rounds, 1, 99);
   const warmUpWrites = wholeNumber('warm-up', given['warm-up'], 1, 1_000_000);
   const settleSeconds = wholeNumber('settle', given.settle, 0, 600);
-  const options = {
-    systems: listOf('systems', given.systems, systemNames),
-    baseline: checkoutAt(values.baseline),
-    dataDir: values['data-dir'] ?? tmpdir(),
-    delays: new Delays(),
-  };
-  say(machineText(describeMachine(options.dataDir)));
-  await withSystems(options, async (systems) => {
-    const opened: LoadClient[] = [];
-    try {
-      const subjects: LightSubject[] = [];
-      for (const system of systems) subjects.push(await subjectOf(system, opened));
-      for (let at = 0; at < warmUpWrites; at++)
-        await Promise.all(subjects.map((one) => one.write(at)));
-      for (const rate of rates) {
-        const arrivals = arrivalsMs(rate, settleSeconds);
-        await Promise.all(subjects.map((one) => lightRun(one, arrivals, settleSeconds)));
-        say(`\n${await measure(subjects, rate, seconds, rounds)}`);
-      }
-    } finally {
-      await Promise.all(opened.map((client) => client.close()));
+  const baseline = checkoutAt(values.baseline);
+  const dataDir = values['data-dir'] ?? tmpdir();
+  say(machineText(describeMachine(dataDir)));
+  const opened: LoadClient[] = [];
+  const started = [await startEtcd(dataDir)];
+  try {
+    const subjects = [await subjectOf(started[0] as Contender, undefined, opened)];
+    for (const checkout of new Set([baseline, undefined])) {
+      const cashe = await startCashe(checkout, dataDir);
+      started.push(cashe);
+      subjects.unshift(await subjectOf(cashe, checkout, opened));
     }
-  });
+    for (let at = 0; at < warmUpWrites; at++)
+      await Promise.all(subjects.map((one) => one.write(at)));
+    for (const rate of rates) {
+      const arrivals = arrivalsMs(rate, settleSeconds);
+      await Promise.all(subjects.map((one) => lightRun(one, arrivals, settleSeconds)));
+      say(`\n${await measure(subjects, rate, seconds, rounds)}`);
+    }
+  } finally {
+    await Promise.all(opened.map((client) => client.close()));
+    await Promise.all(started.map((one) => one.stop()));
+  }
   return 0;
 }
 

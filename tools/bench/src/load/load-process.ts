@@ -5,7 +5,7 @@ import { Subprocess } from '@cashe/server/runtime';
 import type { ProcessUsage } from '../cluster/node-probe.js';
 import { ProcessCalls } from '../cluster/process-calls.js';
 import type { LoadResult } from './load.js';
-import type { ApplicationRun, ClientKind, ConnectOptions, LoadRequest } from './load-messages.js';
+import type { ClientKind, ConnectOptions, LoadRequest } from './load-messages.js';
 
 type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
 
@@ -36,18 +36,6 @@ export class LoadProcess {
 
   run(request: Omit<RunRequest, 'kind'>): Promise<LoadResult> {
     return this.#request({ kind: 'run', ...request }, request.seconds * 1_000);
-  }
-
-  startApplication(client: ClientKind, endpoint: string, checkout?: string): Promise<void> {
-    return this.#request({ kind: 'startApplication', client, endpoint, checkout });
-  }
-
-  fillPages(bytes: number): Promise<void> {
-    return this.#request({ kind: 'fillPages', bytes });
-  }
-
-  serve(run: ApplicationRun): Promise<LoadResult> {
-    return this.#request({ kind: 'serve', ...run }, run.seconds * 1_000);
   }
 
   usage(): Promise<ProcessUsage> {

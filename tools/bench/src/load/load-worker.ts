@@ -2,9 +2,7 @@
  * The load generator. It runs in its own process, so that its CPU use can be measured separately.
  */
 
-import { openApplicationClient } from '../clients/application-clients.js';
 import { type LoadClient, openClient } from '../clients/load-clients.js';
-import { Application } from './application.js';
 import { filled } from './filled.js';
 import { type LoadResult, runLoad } from './load.js';
 import type { LoadRequest } from './load-messages.js';
@@ -22,14 +20,9 @@ const dataBytesMax = 64 * 2 ** 20;
 const fillBytesInFlightMax = 8 * 2 ** 20;
 /** Concurrent sets while filling the keys. */
 const fillersMax = 100;
-/** Clients that connect at the same time. */
-const connectsMax = 50;
-const mixedReadShare = 0.9;
 
 class LoadWorker {
-  readonly #keys: readonly string[] = Array.from({ length: keyCount }, (_, i) => `bench:${i}`);
   readonly #clients: LoadClient[] = [];
-  #application: Application | undefined;
 
   async handle(request: LoadRequest): Promise<LoadResult | undefined> {
     switch (request.kind) {
@@ -39,22 +32,12 @@ class LoadWorker {
         return this.#fill(filled(request.valueBytes));
       case 'run':
         return this.#run(request);
-      case 'startApplication': {
-        const { client, endpoint, checkout } = request;
-        this.#application = new Application(
-          await openApplicationClient(client, endpoint, checkout),
-        );
-        return undefined;
-      }
-      case 'fillPages':
-        return this.#application!.fill(request.bytes);
-      case 'serve':
-        return this.#application!.run(request);
     }
   }
 
   #keysFor(valueBytes: number): readonly string[] {
-    return this.#keys.slice(0, Math.max(1, dataBytesMax / valueBytes));
+    const length = Math.min(keyCount, Math.ceil(dataBytesMax / valueBytes));
+    return Array.from({ length }, (_, index) => `${valueBytes}:${index}`);
   }
 
   async #fill(value: Uint8Array): Promise<undefined> {
@@ -69,21 +52,21 @@ class LoadWorker {
     if (found?.length !== value.length) throw new Error('a filled key has the wrong value');
   }
 
-  #run({ op, valueBytes, callers, seconds }: RunRequest): Promise<LoadResult> {
+  #run({ op, valueBytes, callers, seconds, mustHit }: RunRequest): Promise<LoadResult> {
     const clients = this.#connected();
     const value = filled(valueBytes);
     const options = { callers, seconds, keys: this.#keysFor(valueBytes) };
     const clientOf = (caller: number) => clients[caller % clients.length] as LoadClient;
-    const get = (key: string, caller: number) => clientOf(caller).get(key);
+    const get = async (key: string, caller: number): Promise<void> => {
+      const found = await clientOf(caller).get(key);
+      if (mustHit && found?.length !== valueBytes) throw new Error(`${key} has the wrong value`);
+    };
     const set = (key: string, caller: number) => clientOf(caller).set(key, value);
-    if (op !== 'mixed') return runLoad(options, op === 'get' ? get : set);
-    return runLoad(options, (key, caller) =>
-      (Math.random() < mixedReadShare ? get : set)(key, caller),
-    );
+    return runLoad(options, op === 'get' ? get : set);
   }
 
   async #connect(request: ConnectRequest): Promise<undefined> {
-    const { client, endpoints, clients = 1, isPerEndpoint } = request;
+    const { client, endpoints, isPerEndpoint } = request;
     await Promise.all(this.#clients.splice(0).map(async (old) => old.close()));
     const open = async (own: readonly string[]): Promise<void> => {
       const opened = await openClient(client, own, request);
@@ -91,12 +74,7 @@ class LoadWorker {
       // The SDK opens its session with the first write, which must not fall into a measurement.
       await opened.set('bench:connected', filled(1));
     };
-    const targets = isPerEndpoint
-      ? endpoints.map((one) => [one])
-      : Array.from({ length: clients }, () => endpoints);
-    for (let at = 0; at < targets.length; at += connectsMax) {
-      await Promise.all(targets.slice(at, at + connectsMax).map(open));
-    }
+    await Promise.all((isPerEndpoint ? endpoints.map((one) => [one]) : [endpoints]).map(open));
   }
 
   #connected(): readonly LoadClient[] {

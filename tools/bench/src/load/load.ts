@@ -14,7 +14,6 @@ export interface LoadResult {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
-  readonly hitRatio?: number;
 }
 
 /** Offset between the callers' first keys, so that they do not hit the same keys in lockstep. */

@@ -44,10 +44,9 @@ export async function runJobs(
   endpoint: string,
   concurrency: number,
   count: number,
-  queuePrefix = 'bench',
 ): Promise<Work> {
   const connection = hostAndPort(endpoint);
-  const name = `${queuePrefix}-${concurrency}`;
+  const name = `bench-${concurrency}`;
   const queue = new Queue(name, { connection });
   const worker = new Worker(name, async () => {}, { connection, concurrency, autorun: false });
   try {

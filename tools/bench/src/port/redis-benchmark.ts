@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { hostAndPort } from '../clients/redis-client.js';
 import type { Work } from '../rounds/trial.js';
 
-export interface BenchmarkLoad {
+interface BenchmarkLoad {
   /** Each `__rand_int__` is replaced by a random number below `range`. */
   readonly command: readonly string[];
   readonly range: number;

@@ -13,16 +13,22 @@ export function ratioText(
   const [above, below] = [valuesOf(ours, field), valuesOf(theirs, field)];
   if (above.length === 0 || below.length === 0) return '';
   const { min, max } = ratiosOf(above, below);
-  const ratio = spreadOf(above).median / spreadOf(below).median;
-  return `${ratio.toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`;
+  return `${medianRatio(ours, theirs, field).toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`;
 }
 
-export interface RatioColumn {
+/** The ratio of the medians. */
+export function medianRatio(
+  ours: Series | undefined,
+  theirs: Series | undefined,
+  field: keyof Sample = 'rate',
+): number {
+  return spreadOf(valuesOf(ours, field)).median / spreadOf(valuesOf(theirs, field)).median;
+}
+
+interface RatioColumn {
   readonly title: string;
-  /**
-   * Returns the cell's text. `find` looks up a system's results, by default for this row's case.
-   */
-  cell(find: (system: string, caseName?: string) => Series | undefined, caseName: string): string;
+  /** Returns the cell's text. `find` looks up a system's results for this row's case. */
+  cell(find: (system: string) => Series | undefined): string;
 }
 
 export function systemRatio(ours: string, theirs: string): RatioColumn {
@@ -33,10 +39,10 @@ export function systemRatio(ours: string, theirs: string): RatioColumn {
 export function rateTable(all: readonly Series[], ratios: readonly RatioColumn[]): string {
   const systems = [...new Set(all.map(({ system }) => system))];
   const rows = [...new Set(all.map(({ caseName }) => caseName))].map((caseName) => {
-    const find = (system: string, name = caseName): Series | undefined =>
-      all.find((one) => one.system === system && one.caseName === name);
+    const find = (system: string): Series | undefined =>
+      all.find((one) => one.system === system && one.caseName === caseName);
     const rates = systems.map((system) => medianText(find(system), 'rate', grouped));
-    return [caseName, ...rates, ...ratios.map((ratio) => ratio.cell(find, caseName))];
+    return [caseName, ...rates, ...ratios.map((ratio) => ratio.cell(find))];
   });
   return filledColumns(['Case', ...systems, ...ratios.map(({ title }) => title)], rows);
 }
@@ -61,59 +67,11 @@ export function costTable(all: readonly Series[]): string {
   );
 }
 
-const peerColumns = [
-  ['rate', 'Per second', 0],
-  ['p50Ms', 'p50 ms', 1],
-  ['p99Ms', 'p99 ms', 1],
-  ['hitRatio', 'Hit ratio', 3],
-  ['clientMicros', 'Client µs/op', 0],
-  ['serversMicros', 'Servers µs/op', 0],
-] as const;
-
-/** One row per case and system. Each `compared` column is followed by its ratio to the peer's. */
-export function peerTable(
-  all: readonly Series[],
-  peer: string,
-  compared: readonly (keyof Sample)[],
-): string {
-  const rows = all.map((series) => {
-    const { caseName, system } = series;
-    const theirs = all.find((one) => one.caseName === caseName && one.system === peer);
-    const cells = peerColumns.flatMap(([field, , digits]) => [
-      medianText(series, field, (value) => (digits === 0 ? grouped(value) : value.toFixed(digits))),
-      compared.includes(field) && system !== peer ? ratioText(series, theirs, field) : '',
-    ]);
-    return [caseName, system, ...cells];
-  });
-  const titles = peerColumns.flatMap(([, title]) => [title, `: ${peer}`]);
-  return filledColumns(['Case', 'System', ...titles], rows);
-}
-
-/** The main threads' CPU time per op, and its ratio to that of the `reference` system. */
-export function mainThreadTable(all: readonly Series[], reference: string): string {
-  const rows = all.map((series) => {
-    const { caseName, system } = series;
-    const theirs = all.find(
-      (one) => one !== series && one.caseName === caseName && one.system === reference,
-    );
-    const cells = (['leaderMainMicros', 'followerMainMicros'] as const).flatMap((field) => [
-      medianText(series, field, (micros) => micros.toFixed(1)),
-      ratioText(series, theirs, field),
-    ]);
-    return [caseName, system, ...cells];
-  });
-  const titles = ['Leader', 'Follower'].flatMap((role) => [
-    `${role}'s main thread µs/op`,
-    `: ${reference}`,
-  ]);
-  return filledColumns(['Case', 'System', ...titles], rows);
-}
-
 function valuesOf(series: Series | undefined, field: keyof Sample): number[] {
   return series?.samples.flatMap((sample) => sample[field] ?? []) ?? [];
 }
 
-function medianText(
+export function medianText(
   series: Series | undefined,
   field: keyof Sample,
   format: (value: number) => string,

@@ -1,6 +1,5 @@
 /** Measures a single run of a trial, which is one benchmark case on one system, such as Redis. */
 import type { ClusterProcess } from '../cluster/cluster-process.js';
-import { type HasPid, mainThreadMicros } from '../common/thread-time.js';
 import type { LoadProcess } from '../load/load-process.js';
 
 /** CPU time in microseconds. For Redis, the leader is the primary. */
@@ -12,14 +11,13 @@ export interface ServerCpu {
 /** A Cashe cluster, or a third-party server that may not report its CPU time. */
 type Servers =
   | Pick<ClusterProcess, 'leader' | 'nodes'>
-  | { readonly pid?: number | undefined; cpuMicros(): Promise<ServerCpu | undefined> };
+  | { cpuMicros(): Promise<ServerCpu | undefined> };
 
 export interface Work {
   readonly ops: number;
   readonly seconds: number;
   readonly p50Ms?: number;
   readonly p99Ms?: number;
-  readonly hitRatio?: number;
 }
 
 export interface Trial {
@@ -37,7 +35,6 @@ export interface Sample {
   readonly rate: number;
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
-  readonly hitRatio?: number | undefined;
   /** CPU time per op of all servers together. */
   readonly serversMicros?: number | undefined;
   /** CPU time per op. */
@@ -47,23 +44,17 @@ export interface Sample {
   readonly followerMicros: number | undefined;
   /** CPU time per op of the node that used the most, if there are several. */
   readonly busiestMicros?: number | undefined;
-  /** The main threads' parts of `leaderMicros` and `followerMicros`. */
-  readonly leaderMainMicros?: number | undefined;
-  readonly followerMainMicros?: number | undefined;
 }
 
 export async function sampleOf(trial: Trial, seconds: number): Promise<Sample> {
   await trial.prepare?.(seconds);
-  const { serverCpu, processes } = await cpuReader(trial.servers);
-  const timed = process.platform === 'linux' ? processes.filter(({ pid }) => pid) : [];
+  const serverCpu = await cpuReader(trial.servers);
   const read = async (): Promise<readonly (number | undefined)[]> => {
     const [client, servers] = await Promise.all([trial.client?.usage(), serverCpu()]);
     return [client?.cpuMicros, servers?.leader, ...(servers?.followers ?? [])];
   };
   const before = await read();
-  const mainBefore = timed.map(mainThreadMicros);
-  const { ops, p50Ms, p99Ms, hitRatio, seconds: elapsed } = await trial.run(seconds);
-  const main = timed.map((one, at) => (mainThreadMicros(one) - mainBefore[at]!) / ops);
+  const { ops, p50Ms, p99Ms, seconds: elapsed } = await trial.run(seconds);
   const [clientMicros, leaderMicros, ...others] = (await read()).map((micros, index) =>
     micros === undefined ? undefined : (micros - (before[index] ?? 0)) / ops,
   );
@@ -72,31 +63,24 @@ export async function sampleOf(trial: Trial, seconds: number): Promise<Sample> {
     rate: ops / elapsed,
     p50Ms,
     p99Ms,
-    hitRatio,
     serversMicros: leaderMicros && followers.reduce((a, b) => a + b, leaderMicros),
     clientMicros,
     leaderMicros,
     followerMicros: meanOf(followers),
-    leaderMainMicros: main[0],
-    followerMainMicros: meanOf(main.slice(1)),
     busiestMicros: followers.length === 0 ? undefined : Math.max(leaderMicros ?? 0, ...followers),
   };
 }
 
 /** Looks up the leader once, so that both readings of a run come from the same processes. */
-async function cpuReader(servers: Servers): Promise<{
-  processes: readonly HasPid[];
-  serverCpu(): Promise<ServerCpu | undefined>;
-}> {
-  if ('cpuMicros' in servers) return { processes: [servers], serverCpu: () => servers.cpuMicros() };
+async function cpuReader(servers: Servers): Promise<() => Promise<ServerCpu | undefined>> {
+  if ('cpuMicros' in servers) return () => servers.cpuMicros();
   const first = await servers.leader();
   const nodes = [first, ...servers.nodes.filter((node) => node !== first)];
-  const serverCpu = async (): Promise<ServerCpu> => {
+  return async () => {
     const usages = await Promise.all(nodes.map((node) => node.usage()));
     const [leader = 0, ...followers] = usages.map(({ cpuMicros }) => cpuMicros);
     return { leader, followers };
   };
-  return { processes: nodes, serverCpu };
 }
 
 function meanOf(values: readonly number[]): number | undefined {

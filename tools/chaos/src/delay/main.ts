@@ -4,13 +4,11 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { loadavg, tmpdir } from 'node:os';
 import {
-  type CallerOp,
-  CallerProcess,
   ClusterProcess,
-  callerOps,
   describeMachine,
   freePorts,
   grouped,
+  LoadProcess,
   type LoadResult,
   machineText,
   medianRun,
@@ -41,8 +39,10 @@ async function run(args: readonly string[]): Promise<number> {
   const cluster = await ClusterProcess.start({ routes });
   const { network } = routes;
   const endpoints = cluster.nodes.map((_, node) => network.address('clients', node));
-  const caller = await CallerProcess.connect(endpoints);
+  const caller = new LoadProcess();
   try {
+    await caller.connect(endpoints);
+    await caller.fill(options.valueBytes);
     const tripMs = (await roundTripMs(options.delayMs)) - (await roundTripMs(0));
     say(`${options.delayMs} ms each way; a bare round trip takes ${tripMs.toFixed(1)} ms more`);
     say(table([head, ...(await measure(caller, network, options, tripMs))]));
@@ -60,24 +60,24 @@ async function run(args: readonly string[]): Promise<number> {
 }
 
 async function measure(
-  caller: CallerProcess,
+  caller: LoadProcess,
   network: Network,
   options: DelayOptions,
   tripMs: number,
 ): Promise<string[][]> {
   const rows: string[][] = [];
-  for (const op of callerOps) {
+  for (const op of ['set', 'get'] as const) {
     for (const callers of options.callers) {
       const calls = { ...options, op, callers };
-      await caller.measure({ ...calls, seconds: 1 });
+      await caller.run({ ...calls, seconds: 1 });
       const near: Run[] = [];
       const far: Run[] = [];
       // Alternate runs with and without the delay, so that background load affects both equally.
       for (let round = 0; round < options.rounds; round += 1) {
         network.delay(0);
-        near.push(rated(await caller.measure(calls)));
+        near.push(rated(await caller.run(calls)));
         network.delay(options.delayMs);
-        far.push(rated(await caller.measure(calls)));
+        far.push(rated(await caller.run(calls)));
       }
       rows.push(rowOf(op, callers, medianRun(near), medianRun(far), tripMs));
     }
@@ -89,7 +89,7 @@ function rated(result: LoadResult): Run {
   return { ...result, opsPerSecond: result.ops / result.seconds };
 }
 
-function rowOf(op: CallerOp, callers: number, near: Run, far: Run, tripMs: number): string[] {
+function rowOf(op: string, callers: number, near: Run, far: Run, tripMs: number): string[] {
   return [
     op,
     String(callers),

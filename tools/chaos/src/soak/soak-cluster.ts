@@ -11,6 +11,7 @@ import {
   buildSyncHook,
   clientCredentialsOf,
   freePorts,
+  issueCertificates,
   listMembers,
   NodeProcess,
   ownCommand,
@@ -23,7 +24,6 @@ import { Network } from '../proxy/network.js';
 import { writeJson } from '../run/run-files.js';
 import { deadlineMs } from './application/grpc-client.js';
 import { cacheBytes, type Target } from './application/messages.js';
-import { issueCertificates } from './certificates.js';
 
 export const initialNodes: readonly number[] = [0, 1, 2];
 export const joiningNodes: readonly number[] = [3, 4];

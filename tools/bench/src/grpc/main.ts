@@ -1,0 +1,215 @@
+/** `npm run bench -- grpc`: unary calls beside etcd, and the Node.js clients beside Redis. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { issueCertificates } from '../common/certificates.js';
+import { parseCommand, runCommand, say, UsageError } from '../common/command-line.js';
+import { describeMachine, machineText } from '../common/machine.js';
+import { allThreadsMicros, type HasPid, peakResidentBytes } from '../common/thread-time.js';
+import { etcdVersion, RivalServer, redisVersion } from '../compare/rival-server.js';
+import { LoadProcess } from '../load/load-process.js';
+import { type RoundOptions, roundOptionsOf } from '../rounds/options.js';
+import { profile } from '../rounds/profile.js';
+import { runRounds, type Series } from '../rounds/rounds.js';
+import type { Trial } from '../rounds/trial.js';
+import { type ClientCase, caseNamesText, GROUPS, selectCases, type UnaryCase } from './cases.js';
+import { CASHE_CLIENTS, type ClientSystem, clientTrials } from './client-trials.js';
+import { type Contender, startCashe, startEtcd } from './contenders.js';
+import { h2loadVersion } from './h2load.js';
+import { clientTable, rivalCaseName, summary, unaryTable } from './report.js';
+import { unaryTrial } from './unary-trial.js';
+
+/** V8 needs a total time under load, so with fewer cases than this, each warms up for longer. */
+const WARM_UPS_MIN = 10;
+/** Servers count as quiet if together they use less than this part of a core. */
+const QUIET_CORE_SHARE = 0.4;
+const QUIET_SAMPLE_MS = 30;
+const QUIET_SAMPLES_MAX = 25;
+
+const usage = `usage: npm run bench -- grpc [options]
+
+Measures unary gRPC calls to three nodes beside three of etcd, and Cashe's Node.js clients beside
+ioredis on one Redis that syncs every write. The systems alternate in rounds, and a failed call ends
+the run. Needs Linux, h2load, etcd, redis-server and openssl. The cases are:
+
+${caseNamesText}
+
+  --cases LIST    names, in which * stands for any text, as in 'set-64b-*,get-*'; default all
+  --seconds N     duration of each run; default 0.4
+  --warm-up N     seconds per case and system; default 1.5. A system gets at least ${WARM_UPS_MIN}
+                  times that
+  --rounds N      default 5
+  --baseline DIR  measures another built checkout in the place of etcd and Redis
+  --profile DIR   after the rounds, runs each case on Cashe again under the CPU profiler
+  --data-dir DIR  disk to measure; default the system's temporary directory`;
+
+/** Runs `work`, and then stops whatever it has passed to `own`. */
+async function withOwned<T>(
+  work: (own: <S extends { stop(): Promise<void> }>(started: S) => S) => Promise<T>,
+): Promise<T> {
+  const owned: { stop(): Promise<void> }[] = [];
+  try {
+    return await work((started) => {
+      owned.unshift(started);
+      return started;
+    });
+  } finally {
+    for (const one of owned) await one.stop();
+  }
+}
+
+/** Keeps what one system does after its run, such as a snapshot, out of another's run. */
+async function waitUntilQuiet(processes: readonly HasPid[]): Promise<void> {
+  const micros = (): number => processes.reduce((sum, one) => sum + allThreadsMicros(one), 0);
+  for (let sample = 0; sample < QUIET_SAMPLES_MAX; sample++) {
+    const before = micros();
+    await sleep(QUIET_SAMPLE_MS);
+    if (micros() - before < QUIET_CORE_SHARE * QUIET_SAMPLE_MS * 1_000) return;
+  }
+}
+
+async function measure(
+  trials: readonly Trial[],
+  processes: readonly HasPid[],
+  options: RoundOptions,
+): Promise<Series[]> {
+  const quietTrials = trials.map((trial) => ({
+    ...trial,
+    prepare: async (seconds: number) => {
+      await trial.prepare?.(seconds);
+      await waitUntilQuiet(processes);
+    },
+  }));
+  const caseCount = new Set(trials.map(({ caseName }) => caseName)).size;
+  const warmupSeconds = options.warmupSeconds * Math.max(1, WARM_UPS_MIN / caseCount);
+  const series = await runRounds(quietTrials, { ...options, warmupSeconds });
+  const { profileDir, seconds } = options;
+  if (profileDir === undefined) return series;
+  for (const trial of quietTrials) {
+    for (const text of await profile(trial, seconds, profileDir)) say(`\n${text}`);
+  }
+  return series;
+}
+
+/** The cases either all have TLS, or none has. */
+function measureUnary(
+  cases: readonly UnaryCase[],
+  options: RoundOptions,
+  dir: string,
+  certsDir?: string,
+): Promise<Series[]> {
+  return withOwned(async (own) => {
+    const { baseline } = options;
+    const rival = own(
+      await (baseline ? startCashe(baseline, dir, certsDir) : startEtcd(dir, certsDir)),
+    );
+    const cashe = own(await startCashe(undefined, dir, certsDir));
+    const trialsOf = (one: UnaryCase): Trial[] => {
+      const name = rivalCaseName(one, rival.name);
+      const isMeasuredAnyway = cases.some((other) => other !== one && other.name === name);
+      const theirs = isMeasuredAnyway ? [] : [unaryTrial(rival, { ...one, name }, dir)];
+      return [...theirs, unaryTrial(cashe, one, dir)];
+    };
+    const series: Series[] = [];
+    for (const group of GROUPS) {
+      const trials = cases.filter(({ load }) => load.group === group).flatMap(trialsOf);
+      if (trials.length === 0) continue;
+      series.push(...(await measure(trials, [...cashe.processes, ...rival.processes], options)));
+      say(`measured ${group}; peak memory of a node: ${[cashe, rival].map(peakText).join(', ')}`);
+    }
+    return series;
+  });
+}
+
+function peakText({ name, processes }: Contender): string {
+  return `${name} ${Math.round(Math.max(...processes.map(peakResidentBytes)) / 2 ** 20)} MiB`;
+}
+
+function measureClients(
+  cases: readonly ClientCase[],
+  options: RoundOptions,
+  dir: string,
+): Promise<Series[]> {
+  return withOwned(async (own) => {
+    const systems: ClientSystem[] = [];
+    const processes: HasPid[] = [];
+    for (const checkout of new Set([undefined, options.baseline])) {
+      const cashe = own(await startCashe(checkout, dir));
+      const shared = { servers: cashe.servers, endpoints: await cashe.prepare(true), checkout };
+      for (const { title, kind } of CASHE_CLIENTS) {
+        systems.push({ ...shared, kind, title: checkout ? `${title}, baseline` : title });
+      }
+      processes.push(...cashe.processes);
+    }
+    if (options.baseline === undefined) {
+      const servers = own(await RivalServer.start('redis', dir));
+      const endpoints = [servers.endpoint];
+      systems.push({ title: 'One Redis', kind: 'redis-pipelined', servers, endpoints });
+      processes.push(...servers.processes);
+    }
+    const trials = await clientTrials(systems, cases, () => own(new LoadProcess()));
+    return measure(trials, processes, options);
+  });
+}
+
+async function compareUnary(
+  cases: readonly UnaryCase[],
+  options: RoundOptions,
+  dir: string,
+): Promise<void> {
+  const plain = cases.filter(({ load }) => load.group !== 'tls');
+  const secured = cases.filter(({ load }) => load.group === 'tls');
+  if (secured.length > 0) await issueCertificates(dir, ['n0', 'n1', 'n2']);
+  const series = [
+    ...(plain.length === 0 ? [] : await measureUnary(plain, options, dir)),
+    ...(secured.length === 0 ? [] : await measureUnary(secured, options, dir, join(dir, 'certs'))),
+  ];
+  const rival = options.baseline === undefined ? 'etcd' : 'Baseline';
+  say(`\nCalls per second:\n\n${unaryTable(series, cases, rival, 'rate')}`);
+  say(`\n${summary(series, cases, rival)}`);
+  say(`\nCPU µs of all nodes per call:\n\n${unaryTable(series, cases, rival, 'serversMicros')}\n`);
+}
+
+async function run(args: readonly string[]): Promise<number> {
+  const text = { type: 'string' } as const;
+  const { values } = parseCommand({
+    args: [...args],
+    options: {
+      cases: { ...text, default: '*' },
+      seconds: { ...text, default: '0.4' },
+      'warm-up': { ...text, default: '1.5' },
+      rounds: { ...text, default: '5' },
+      baseline: text,
+      profile: text,
+      'data-dir': text,
+      help: { type: 'boolean', default: false },
+    },
+  });
+  if (values.help) {
+    say(usage);
+    return 0;
+  }
+  if (process.platform !== 'linux') throw new UsageError('only Linux reports the CPU times');
+  const options = roundOptionsOf({ ...values, 'round-trip-ms': '0', 'sync-ms': '0' });
+  const { unary, clients } = selectCases(values.cases);
+  say(machineText(describeMachine(options.dataDir)));
+  if (unary.length > 0) say(await h2loadVersion());
+  if (options.baseline === undefined) {
+    say(`etcd ${etcdVersion() ?? 'is missing'}; Redis ${redisVersion() ?? 'is missing'}`);
+  }
+  const dir = mkdtempSync(join(options.dataDir, 'cashe-grpc-'));
+  try {
+    if (unary.length > 0) await compareUnary(unary, options, dir);
+    if (clients.length > 0) {
+      const table = clientTable(await measureClients(clients, options, dir), clients);
+      say(`Calls per second, and CPU µs of all servers per call:\n\n${table}`);
+    }
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+  return 0;
+}
+
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('grpc', usage, () => run(args));
+}
