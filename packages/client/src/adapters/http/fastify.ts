@@ -22,6 +22,15 @@ interface FastifyReply {
   send(payload?: unknown): unknown;
 }
 
+interface Route {
+  preHandler?: unknown;
+}
+
+/** Fastify calls `run` once it has loaded all that the current plugin has registered so far. */
+interface Loader {
+  after?(run: () => void): unknown;
+}
+
 type Done = (error?: unknown, payload?: unknown) => void;
 
 /**
@@ -86,9 +95,17 @@ export function fastifyCache<Req extends object = Untyped>(
     served.catch(done);
   }
 
-  app.addHook('onRoute', (route: { preHandler?: unknown }) => {
-    const hooks = [route.preHandler ?? []].flat();
-    if (!hooks.includes(preHandler)) route.preHandler = [...hooks, preHandler];
+  // `onRoute` also reports the routes of earlier plugins that have not loaded yet. Only the order
+  // of loading tells them from later routes.
+  let isReached = false;
+  inLoadOrder(app, () => {
+    isReached = true;
+  });
+  app.addHook('onRoute', (route: Route) => {
+    // By then every other `onRoute` hook has added its guards, so the cache comes after them all.
+    inLoadOrder(app, () => {
+      if (isReached) route.preHandler = [route.preHandler ?? [], preHandler].flat();
+    });
   });
   app.addHook('onSend', (_request: Req, reply: FastifyReply, payload: unknown, done: Done) => {
     const sender = senders.get(reply);
@@ -96,4 +113,9 @@ export function fastifyCache<Req extends object = Untyped>(
     done(null, sender ? sender(payload) : payload);
   });
   return cache.methods;
+}
+
+function inLoadOrder(app: object & Loader, run: () => void): void {
+  if (app.after === undefined) run();
+  else app.after(run);
 }
