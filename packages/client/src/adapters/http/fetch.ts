@@ -29,12 +29,12 @@ export function fetchCache<Req extends Request, Rest extends unknown[]>(
     return cache.serve<Response>(request, {
       target: { method, url, alias, headers },
       preset: () => ({}),
-      pass: async (status) => withHeader(await handler(request, ...rest), 'cache-status', status),
+      pass: async (status) => withStatus(await handler(request, ...rest), status),
       async render(recording) {
         if (request.signal.aborted) recording.reject('aborted');
         watchSignal(request.signal, () => recording.reject('aborted'));
         const response = await record(await handler(request, ...rest), recording);
-        return withHeader(response, 'cache-status', recording.statusAfter({}));
+        return withStatus(response, recording.statusAfter({}));
       },
       replay({ body, headers: stored, status }) {
         const sent: Record<string, string> = {};
@@ -97,13 +97,19 @@ async function readReady(
   });
 }
 
-function withHeader(response: Response, name: string, value: string): Response {
+/** Adds to the `Cache-Status` of any caches that the handler has used. */
+function withStatus(response: Response, status: string): Response {
   try {
-    response.headers.set(name, value);
+    // A handler may return one response many times, and its list must not grow.
+    if (!response.headers.has('cache-status')) {
+      response.headers.set('cache-status', status);
+      return response;
+    }
   } catch {
     // The headers of `fetch` and `Response.redirect` are immutable.
-    if (response?.status >= 200)
-      return withHeader(new Response(response.body, response), name, value);
   }
-  return response;
+  if (!(response?.status >= 200)) return response;
+  const copy = new Response(response.body, response);
+  copy.headers.append('cache-status', status);
+  return copy;
 }

@@ -9,6 +9,7 @@ const SPECIAL_REQUESTS = [
   ...['range', 'if-match', 'if-unmodified-since', 'upgrade', 'transfer-encoding'],
   ...['x-http-method-override', 'x-http-method', 'x-method-override'],
 ];
+const POLICIES = ['content-security-policy', 'content-security-policy-report-only'];
 const STORED_STATUSES = [200, 203, 204, 300, 301, 308];
 
 export function textOf(value: HeaderValues[string]): string {
@@ -45,7 +46,7 @@ export function responseObstacle(status: number, headers: HeaderValues): string 
   if (headers['trailer'] || /^text\/event-stream/i.test(textOf(headers['content-type'])))
     return 'stream';
   // The body repeats the nonce, which must be new in each response.
-  if (textOf(headers['content-security-policy']).includes("'nonce-")) return 'nonce';
+  if (POLICIES.some((name) => /'nonce-/i.test(textOf(headers[name])))) return 'nonce';
   if (freshMsOf(headers) === 0) return 'expired';
   return status === 304 ? 'not-modified' : undefined;
 }
@@ -62,8 +63,14 @@ export function freshMsOf(headers: HeaderValues): number | undefined {
   if (maxAge === null && headers['expires'] === undefined) return undefined;
   const leftMs = maxAge
     ? 1_000 * (Math.min(Number(maxAge[1]), 2 ** 31) - ageOf(headers))
-    : Date.parse(textOf(headers['expires'])) - Date.now();
+    : dateOf(headers['expires']) - Date.now();
   return leftMs > 0 ? leftMs : 0;
+}
+
+/** Returns NaN without a time of day, because `Date.parse` would read `3600` as a year. */
+function dateOf(value: HeaderValues[string]): number {
+  const text = textOf(value);
+  return /\d:\d\d/.test(text) ? Date.parse(text) : Number.NaN;
 }
 
 /** In seconds. */
@@ -75,8 +82,7 @@ export function ageOf({ age }: HeaderValues): number {
 export function isUnmodified(request: HeaderValues, status: number, sent: HeaderValues): boolean {
   const { 'if-none-match': tags, 'if-modified-since': since } = request;
   if (status >= 300 || (tags ?? since) === undefined) return false;
-  if (tags === undefined)
-    return Date.parse(textOf(sent['last-modified'])) <= Date.parse(textOf(since));
+  if (tags === undefined) return dateOf(sent['last-modified']) <= dateOf(since);
   const own = textOf(sent['etag']).replace(/^W\//, '');
   const listed = textOf(tags).matchAll(/(?:W\/)?("[^"]*"|[^\s,]+)/g);
   return tags === '*' || [...listed].some(([, tag]) => tag === own);
