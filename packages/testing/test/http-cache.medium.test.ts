@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, get, type RequestListener, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { expressCache, fetchCache, type HttpCacheOptions } from '@cashe/client/http';
+import { ANONYMOUS, expressCache, fetchCache, type HttpCacheOptions } from '@cashe/client/http';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
@@ -131,8 +131,106 @@ describe('fetchCache', () => {
   });
 
   it('tells apart two mounted applications that get the same URL', async () => {
+    jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const [a, b] = [open(() => new Response('a')), open(() => new Response('b'))];
     expect([await a.read(), await b.read(), await a.read(), runs]).toEqual(['a', 'b', 'a', 2]);
+  });
+
+  it.each([
+    ['unnamed', () => ({})],
+    ['equally named', () => ({ name: 'shop' })],
+    ['named', (name: string) => ({ name })],
+  ])('exchanges no responses of %s mounts, whichever a deployment has', async (how, optionsOf) => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    for (const names of ['a', 'ba', 'ab', 'cab', 'bc', 'a']) {
+      const client = cluster.connect();
+      const mounts = [...names].map((name) => {
+        const handler = () => new Response(`${name}${++runs}`);
+        return fetchCache(client, handler, { ...patient, ...optionsOf(name) });
+      });
+      for (const [at, mount] of mounts.entries()) {
+        const first = await (await mount(new Request(URL))).text();
+        expect(first[0]).toBe(names[at]);
+        while (!(await mount.explain(URL)).isCached) await nextTurn();
+        expect(await (await mount(new Request(URL))).text()).toBe(first);
+      }
+      await client.close();
+    }
+    expect([runs, warn.mock.calls.length]).toEqual(how === 'named' ? [3, 0] : [10, 4]);
+  });
+
+  it.each([
+    ['_ga=1; _ga_X=a=b;', true],
+    ['_ga={"a": 1,"b":2}', true],
+    ['_ga=1; sid=2', false],
+    ['_gat=1', false],
+    ['_GA=1', false],
+    ['_ga', false],
+    ['_ga=1, sid=2', false],
+    ['_ga_X sid=2', false],
+  ])('with the cookies %s, shares a response: %s', async (cookie, isShared) => {
+    const seen: unknown[] = [];
+    const handler = ({ headers }: Request) => {
+      seen.push(headers.get('cookie'));
+      return numbered({ vary: 'Cookie' });
+    };
+    const { read } = open(handler, { ignoreCookies: ['_ga', '_ga_*'] });
+    expect([await read({ cookie }), await read()]).toEqual(['1', isShared ? '1' : '2']);
+    expect(seen[0]).toBe(cookie);
+  });
+
+  it.each([[['*']], ['_ga'], [[/_ga/]]])('ignores no cookie if the list is %p', async (list) => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const { read } = open(undefined, { ignoreCookies: list });
+    expect([await read({ cookie: '_ga=1' }), await read()]).toEqual(['1', '2']);
+    expect(warn.mock.calls[0][0]).toContain('ignoreCookies');
+  });
+
+  it('warns once if cookies make nearly all requests pass through, without values', async () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const { read } = open(undefined, { ignoreCookies: ['_ga'] });
+    const cookie = '_ga=secret; _fbp=secret; secret';
+    for (let count = 0; count < 40; count++) await read(count % 4 === 0 ? {} : { cookie });
+    for (let count = 0; count < 40; count++) await read({ cookie, authorization: 'ann' });
+    expect(warn).not.toHaveBeenCalled();
+    for (let count = 0; count < 80; count++) await read({ cookie });
+    expect(warn.mock.calls.map(([message]) => message)).toEqual([
+      expect.stringContaining('40 of 40 requests through because of the cookies "_fbp"; list'),
+    ]);
+  });
+
+  it('gives an audience that contains ANONYMOUS to no request with credentials', async () => {
+    const audience = ({ headers }: Request) => `${headers.get('tenant')} ${ANONYMOUS}`;
+    const { read } = open(undefined, { audience });
+    const [a, b, guest] = [{ tenant: 'a' }, { tenant: 'b' }, { tenant: 'a', cookie: 'sid=1' }];
+    const seen = [await read(guest), await read(a), await read(b), await read(guest)];
+    expect([...seen, await read(a)]).toEqual(['1', '2', '3', '4', '2']);
+  });
+
+  it.each([
+    ['expires', '3600', 'expired'],
+    ['content-security-policy-report-only', "script-src 'nonce-a'", 'nonce'],
+  ])('does not store a response with %s: %s', async (name, value, detail) => {
+    const { send } = open(() => numbered({ [name]: value }));
+    expect((await send()).headers.get('cache-status')).toBe(`Cashe; fwd=miss; detail=${detail}`);
+  });
+
+  it('takes only a date for a date', async () => {
+    const expires = new Date(Date.now() + 3_600_000).toUTCString();
+    const { send } = open(() => numbered({ expires, 'last-modified': new Date(0).toUTCString() }));
+    await send();
+    const statusOf = async (since: string) => (await send({ 'if-modified-since': since })).status;
+    expect([await statusOf('3600'), await statusOf(expires), runs]).toEqual([200, 304, 1]);
+  });
+
+  it("keeps another cache's status, also in a response that is returned again", async () => {
+    const response = new Response(null, { status: 404, headers: { 'cache-status': 'CDN; hit' } });
+    const { send } = open(() => response);
+    const statusOf = async (headers = {}) => (await send(headers)).headers.get('cache-status');
+    expect([await statusOf(), await statusOf({ range: 'bytes=1-' })]).toEqual([
+      'CDN; hit, Cashe; fwd=miss; detail=status',
+      'CDN; hit, Cashe; fwd=bypass; detail=range',
+    ]);
   });
 
   it.each(['admin', 'an error'])('shares nothing if the audience turns into %s', async (next) => {

@@ -5,4 +5,4 @@ export { expressCache } from './express.js';
 export { fastifyCache } from './fastify.js';
 export { fetchCache } from './fetch.js';
 export { type KoaContext, koaCache } from './koa.js';
-export type { Audience, HttpCache, HttpCacheOptions } from './options.js';
+export { ANONYMOUS, type Audience, type HttpCache, type HttpCacheOptions } from './options.js';

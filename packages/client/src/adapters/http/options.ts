@@ -7,18 +7,31 @@ import type {
   CachedStats,
 } from '../../options/cached-options.js';
 import { invalid, optionTables } from '../../options/known-options.js';
+import { warnerOf } from '../../platform/warnings.js';
+import { isCookieList } from './cookies.js';
 
 /** Names the visitors who get the same responses. `undefined`, `null`, `false` and '' name none. */
 export type Audience = string | number | bigint | false | null | undefined;
 
+/**
+ * The audience of visitors without credentials. A request that gets it, or an audience that contains
+ * it, passes through if it has a session's cookie or other credentials.
+ */
+export const ANONYMOUS: string = '\0anonymous';
+
 export interface HttpCacheOptions<Req>
   extends Pick<CachedOptions<[], unknown>, 'near' | 'tags' | 'timeoutMs' | 'version'> {
   /**
-   * Says whose responses a request may share. One without an audience passes through. By default,
-   * the requests without credentials are one audience, and the others have none. After a miss it is
-   * called again, and the response is shared only if it returns the same.
+   * Says whose responses a request may share. One without an audience passes through. Default:
+   * `ANONYMOUS`. After a miss it is called again, and the response is shared only if it returns the
+   * same.
    */
   readonly audience?: ((request: Req) => Audience | PromiseLike<Audience>) | undefined;
+  /**
+   * The cookies that no response depends on, such as those of analytics. They do not count as
+   * credentials. A name may end in `*`.
+   */
+  readonly ignoreCookies?: readonly string[] | undefined;
   /** The longest time that a response is kept, or `null` for no limit. Default: 60,000. */
   readonly ttlMs?: number | null | undefined;
   /** Larger bodies pass through. Default: 1 MiB. */
@@ -49,9 +62,11 @@ export function checkedHttpOptions<Req>(given: HttpCacheOptions<Req>): HttpCache
   const rules: OptionTable['rules'] = {
     ...Object.fromEntries(inherited.map((name) => [name, cached.rules[name]!])),
     audience: rule('a function', (value) => typeof value === 'function'),
+    ignoreCookies: rule("an array of names, such as ['_ga', '_ga_*']", isCookieList),
     maxBodyBytes: numberRule('a whole number', (size) => Number.isSafeInteger(size) && size >= 0),
     rawJson: rule('true or false', (value) => typeof value === 'boolean'),
     name: rule('a non-empty string', (value) => typeof value === 'string' && value !== ''),
   };
-  return checkedOptions(given, { ...cached, name: 'the HTTP cache', rules });
+  const table = { ...cached, name: 'the HTTP cache', rules, addedLater: ['ignoreCookies'] };
+  return checkedOptions(given, table, undefined, warnerOf('CASHE_IGNORED_OPTION'));
 }

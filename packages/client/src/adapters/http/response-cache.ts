@@ -10,7 +10,10 @@ import type { CachedFunction } from '../../options/cached-options.js';
 import { invalid } from '../../options/known-options.js';
 import { warnerOf } from '../../platform/warnings.js';
 import { type ClientSource, clientOf } from '../options.js';
+import { Cookies } from './cookies.js';
+import { HandlerIdentity } from './handler-identity.js';
 import {
+  ANONYMOUS,
   type Audience,
   checkedHttpOptions,
   type HttpCache,
@@ -46,8 +49,6 @@ const KEY_HEADERS = [
   ...['origin', 'x-forwarded-host', 'x-forwarded-proto', 'x-forwarded-port'],
   ...['x-forwarded-prefix', 'accept-version'],
 ];
-/** On a client, the number of caches for each name and handler's text. */
-const CACHE_COUNTS: unique symbol = Symbol.for('cashe.http.cacheCounts');
 
 export interface Target {
   readonly method: string | undefined;
@@ -74,6 +75,7 @@ type Run = () => Promise<StoredResponse | undefined>;
 
 interface Connected {
   readonly cashe: Cashe;
+  readonly identity: HandlerIdentity | undefined;
   readonly load: CachedFunction<[key: string, run?: Run], StoredResponse | undefined>;
 }
 
@@ -87,6 +89,7 @@ export class ResponseCache<Req extends object> {
   readonly #options: HttpCacheOptions<Req>;
   readonly #handler: object | undefined;
   readonly #connecting: Promise<Connected>;
+  readonly #cookies: Cookies;
   readonly #privateUrls = new PrivateUrls();
   readonly #warn = warnerOf('CASHE_NOT_CACHED');
   readonly #warnOfAudience = warnerOf('CASHE_NOT_CACHED');
@@ -97,6 +100,7 @@ export class ResponseCache<Req extends object> {
     const client = clientOf(source);
     this.#options = checkedHttpOptions(options);
     this.#handler = handler;
+    this.#cookies = new Cookies(this.#options.ignoreCookies);
     if (!('then' in source)) this.#connect(source as Cashe);
     this.#connecting = client.then((cashe) => this.#connected ?? this.#connect(cashe));
     this.#connecting.catch((error: unknown) => this.#warnOf(error));
@@ -105,14 +109,17 @@ export class ResponseCache<Req extends object> {
       stats: async () => (await this.#connecting).load.stats(),
       explain: async (url, audience) => {
         const target = { method: 'GET', url, alias: undefined, headers: {} };
-        return (await this.#connecting).load.explain(keyOf(target, nameOf(audience) ?? ''));
+        return (await this.#connecting).load.explain(
+          this.#keyOf(target, nameOf(audience) ?? ANONYMOUS),
+        );
       },
     };
   }
 
   #connect(cashe: Cashe): Connected {
     const { name = 'http', near, tags, timeoutMs, version: given } = this.#options;
-    const version = this.#handler ? `${idOf(cashe, name, this.#handler)}.${given ?? ''}` : given;
+    const identity = this.#handler && new HandlerIdentity(cashe, this.#handler, name, given);
+    const version = identity?.version ?? given;
     const { ttlMs = TTL_MS_DEFAULT, loadTimeoutMs = LOAD_TIMEOUT_MS_DEFAULT } = this.#options;
     const load = cashe.cached(name, runHandler, {
       ...{ loadTimeoutMs, near, tags, timeoutMs, ttlMs, version },
@@ -124,7 +131,7 @@ export class ResponseCache<Req extends object> {
         return freshMs && Math.min(freshMs, ttlMs ?? freshMs);
       },
     });
-    this.#connected = { cashe, load };
+    this.#connected = { cashe, identity, load };
     return this.#connected;
   }
 
@@ -142,11 +149,11 @@ export class ResponseCache<Req extends object> {
     respond: (result: Result | PromiseLike<Result>) => void,
   ): Promise<void> {
     const { target } = exchange;
-    const { headers, method, url } = target;
+    const { method, url } = target;
     if (method !== 'GET' && method !== 'HEAD') return respond(exchange.pass('Cashe; fwd=method'));
     // A response is sent before its run ends, so an outer cache would miss what it depends on.
     this.#connected!.cashe.doNotCache('an HTTP cache inside it has handled a request');
-    let audience = hasCredentials(headers) ? undefined : '';
+    let audience: string | undefined = ANONYMOUS;
     let keepsAudience: (() => Promise<boolean>) | undefined;
     if (this.#options.audience) {
       audience = this.#checked(await this.#options.audience(request));
@@ -155,15 +162,19 @@ export class ResponseCache<Req extends object> {
       keepsAudience = () =>
         outsideRun.runInAsyncScope(() => this.#stillHas(audience, request, exchange));
     }
-    if (audience === undefined) return respond(exchange.pass(bypass('no-audience')));
+    const headers = this.#cookies.withoutIgnored(target.headers);
+    const needsNoCredentials = audience?.includes(ANONYMOUS);
+    if (needsNoCredentials) this.#cookies.count(headers);
+    if (audience === undefined || (needsNoCredentials && hasCredentials(headers)))
+      return respond(exchange.pass(bypass('no-audience')));
     const obstacle = url === undefined ? 'url' : requestObstacle(headers);
     if (obstacle !== undefined) return respond(exchange.pass(bypass(obstacle)));
     const preset = exchange.preset();
     if (preset['set-cookie']) return respond(exchange.pass(bypass('set-cookie')));
 
-    let key = keyOf(target, audience);
+    let key = this.#keyOf(target, audience);
     for (let lookups = 0; lookups < LOOKUPS_MAX; lookups++) {
-      const found = await this.#lookUp(key, exchange, preset, respond, keepsAudience);
+      const found = await this.#lookUp(key, exchange, headers, preset, respond, keepsAudience);
       if (found === undefined) return;
       if (typeof found === 'string') return respond(exchange.pass(found));
       const variant = variantOf(found, headers, preset);
@@ -171,6 +182,10 @@ export class ResponseCache<Req extends object> {
       key = `${variant}, ${key}`;
     }
     respond(exchange.pass('Cashe; fwd=vary-miss'));
+  }
+
+  #keyOf(target: Target, audience: string): string {
+    return (this.#connected!.identity?.keyPrefix ?? '') + keyOf(target, audience);
   }
 
   #checked(audience: Audience): string | undefined {
@@ -203,12 +218,13 @@ export class ResponseCache<Req extends object> {
   async #lookUp<Result>(
     key: string,
     exchange: Exchange<Result>,
+    headers: HeaderValues,
     preset: HeaderValues,
     respond: (result: PromiseLike<Result>) => void,
     keepsAudience: (() => Promise<boolean>) | undefined,
   ): Promise<StoredResponse | string | undefined> {
     const { cashe, load } = this.#connected!;
-    const { headers, method, url } = exchange.target;
+    const { method, url } = exchange.target;
     const report = this.#privateUrls.attempt(key, url!);
     if (report === undefined) return bypass('recently-private');
     // Frameworks make no body for HEAD.
@@ -254,22 +270,6 @@ async function render<Result>(exchange: Exchange<Result>, recording: Recording):
   }
 }
 
-/**
- * Routers strip the prefix of a mount, so two handlers can get one URL. The id tells them apart,
- * and is the same in all instances of a program, even if they load their routes on demand.
- */
-function idOf(
-  cashe: Cashe & { [CACHE_COUNTS]?: Map<string, number> },
-  name: string,
-  handler: object,
-): string {
-  const kind = digestOf(`${name} ${handler}`).slice(0, 8);
-  cashe[CACHE_COUNTS] ??= new Map();
-  const count = (cashe[CACHE_COUNTS].get(kind) ?? 0) + 1;
-  cashe[CACHE_COUNTS].set(kind, count);
-  return `${kind}${count}`;
-}
-
 function bypass(detail: string): string {
   return `Cashe; fwd=bypass; detail=${detail}`;
 }
@@ -286,8 +286,9 @@ function keyOf({ alias, headers, url }: Target, audience: string): string {
   const values = valuesOf(KEY_HEADERS, headers);
   // The rest of this header is the visitor's address.
   values.push(...(textOf(headers['forwarded']).match(/\b(host|proto)=("[^"]*"|[^;,]*)/gi) ?? []));
-  if (values.length === 0 && audience === '' && alias === undefined) return url!;
-  return `${digestOf(JSON.stringify([audience, alias, values]))} ${url}`;
+  const name = audience === ANONYMOUS ? '' : audience;
+  if (values.length === 0 && name === '' && alias === undefined) return url!;
+  return `${digestOf(JSON.stringify([name, alias, values]))} ${url}`;
 }
 
 /** Each request has its own copy of the stored response. */
