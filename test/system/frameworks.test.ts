@@ -55,6 +55,7 @@ function typeErrorsIn(file: string): Promise<string> {
 
 beforeAll(async () => {
   cpSync(join(__dirname, 'frameworks'), project.directory, { recursive: true });
+  cpSync(join(repository, 'docs/guides'), project.path('guides'), { recursive: true });
   await project.run('npm', 'ci', '--prefer-offline');
   for (const path of ['client/package.json', 'client/dist', 'codec/package.json', 'codec/dist']) {
     const installed = project.path(`node_modules/@cashe/${path}`);
@@ -102,13 +103,29 @@ it.each(['pages', 'sessions'])(
 );
 
 describe('the HTTP cache', () => {
-  it.each(['express', 'fastify', 'koa', 'rawKoa', 'hono'])(
+  it.each(['express', 'fastify', 'koa', 'rawKoa', 'hono', 'hono4'])(
     'gives visitors the same responses as %s does without it',
     async (name) => {
       const url = `CASHE_URL=cashe://${cluster.endpoints}`;
       const seed = process.env.TEST_SEED ?? '0';
       const seen = await project.run('env', url, 'node', 'differential/responses.js', name, seed);
       expect(JSON.parse(seen).hits).toBeGreaterThan(50);
+    },
+    SETUP_MS,
+  );
+
+  it.each(['express', 'nest', 'fastify', 'koa', 'hono', 'hono4'])(
+    'shows each visitor of a %s shop the same with every recipe of the guide as without it',
+    async (name) => {
+      const url = `CASHE_URL=cashe://${cluster.endpoints}`;
+      const seed = process.env.TEST_SEED ?? '0';
+      const hits = await project.run('env', url, 'node', 'differential/visitors.js', name, seed);
+      const anonymous = ['crawler', 'staff', 'reader'];
+      const loggedIn = ['annAtHome', 'annAtWork', 'bob'];
+      // Elsewhere the recipe does not find the user, who then passes through. Fastify gives the
+      // script a new session in each request.
+      const users = { express: ['script', ...loggedIn], fastify: loggedIn }[name] ?? [];
+      expect(JSON.parse(hits)).toEqual([['crawler', 'staff'], anonymous, [...anonymous, ...users]]);
     },
     SETUP_MS,
   );
@@ -121,13 +138,16 @@ describe('the HTTP cache', () => {
       import express from 'express';
       import { type FastifyRequest, fastify } from 'fastify';
       import { Hono } from 'hono';
+      import { Hono as Hono4 } from 'hono4';
       import Koa from 'koa';
       const cashe = connect();
       express().use(expressCache(cashe, { audience: (request) => request.get('tenant') }));
       express().get('/:id', expressCache(cashe), (request, reply) => reply.json(request.params.id));
       new Koa().use(koaCache<Koa.Context>(cashe, { audience: (context) => context.state.role }));
       fastifyCache<FastifyRequest>(fastify(), cashe, { audience: (request) => request.hostname });
-      new Hono().mount('/', fetchCache(cashe, new Hono().fetch));
+      const cached = fetchCache(cashe, new Hono().fetch, { ignoreCookies: ['_ga'] });
+      new Hono().all('/*', (c) => cached(c.req.raw, c.env));
+      new Hono4().mount('/', fetchCache(cashe, new Hono4().fetch));
       // @ts-expect-error It would run a handler after its request.
       koaCache(cashe, { verify: 1 });`,
     );

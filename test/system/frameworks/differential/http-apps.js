@@ -86,8 +86,10 @@ export const apps = {
 
   rawKoa: (handle, cashe, options) => apps.koa(handle, cashe, { ...options, rawJson: true }),
 
-  async hono(handle, cashe, options) {
-    const { Hono } = await import('hono');
+  hono4: (handle, cashe, options) => apps.hono(handle, cashe, options, 'hono4'),
+
+  async hono(handle, cashe, options, hono = 'hono') {
+    const { Hono } = await import(hono);
     const inner = new Hono().onError((error, context) => context.text(error.message, 500));
     inner.get('*', async (context) => {
       const { pathname, search } = new URL(context.req.url);
@@ -105,14 +107,17 @@ export const apps = {
       );
     });
     const app = new Hono().use(
-      (await import('hono/compress')).compress(),
-      (await import('hono/cors')).cors({ origin: (origin) => origin }),
+      (await import(`${hono}/compress`)).compress(),
+      (await import(`${hono}/cors`)).cors({ origin: (origin) => origin }),
       async (context, next) => {
         await next();
         context.header('x-ticket', context.req.header('x-visit'));
       },
     );
-    app.mount('/', cashe ? fetchCache(cashe, inner.fetch, options) : inner.fetch);
+    const { mount } = hono === 'hono' ? await import('hono/mount') : {};
+    const mounted = cashe ? fetchCache(cashe, inner.fetch, options) : inner.fetch;
+    if (mount) app.all('/*', mount(mounted));
+    else app.mount('/', mounted);
     return (await import('@hono/node-server')).getRequestListener(app.fetch);
   },
 };
