@@ -58,8 +58,6 @@ export class Waits {
   readonly #runner: UnitRunner;
   #shared: Shared | undefined;
   readonly #open = new Set<Wait>();
-  /** Many waits may share a signal, and Node.js warns about a signal with many listeners. */
-  readonly #bySignal = new Map<AbortSignal, { waits: Set<Wait>; unwatch(): void }>();
 
   constructor(ports: CommandPorts, runner: UnitRunner) {
     this.#ports = ports;
@@ -73,7 +71,7 @@ export class Waits {
     this.#shared ??= this.#share();
     const wait = new Wait(this.#shared, args, plan, options);
     this.#open.add(wait);
-    const unwatch = signal && this.#watch(signal, wait);
+    const unwatch = signal && watchSignal(signal, () => wait.abort(signal.reason));
     const result = await wait.start();
     this.#open.delete(wait);
     unwatch?.();
@@ -94,26 +92,6 @@ export class Waits {
     let lastId = 0;
     const newId = (): Bytes => `${clientId}.${++lastId}`;
     return { core, time, runner: this.#runner, routingKeys: new RoutingKeys(), newId };
-  }
-
-  #watch(signal: AbortSignal, wait: Wait): () => void {
-    let watched = this.#bySignal.get(signal);
-    if (watched === undefined) {
-      const waits = new Set<Wait>();
-      const unwatch = watchSignal(signal, () => {
-        for (const one of waits) one.abort(signal.reason);
-      });
-      watched = { waits, unwatch };
-      this.#bySignal.set(signal, watched);
-    }
-    const { waits, unwatch } = watched;
-    waits.add(wait);
-    return () => {
-      waits.delete(wait);
-      if (waits.size > 0) return;
-      unwatch();
-      this.#bySignal.delete(signal);
-    };
   }
 }
 
