@@ -73,6 +73,7 @@ export class KeyvCashe extends EventEmitter {
     this.#connection = connection instanceof URL ? connection.href : connection;
     this.#keyPrefix = keyPrefix;
     this.#guarded = guardedEntriesOf(options);
+    warnOfTtl(options);
   }
 
   /**
@@ -206,6 +207,15 @@ export class KeyvCashe extends EventEmitter {
       throw error;
     });
     return this.#client;
+  }
+}
+
+/** A store has no TTL of its own, so its keys would never expire. */
+function warnOfTtl(options: object): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (!value || !/^(default)?ttl(ms|seconds)?$/i.test(name)) continue;
+    const message = `KeyvCashe ignores the option ${name}; use ttl of Keyv, in milliseconds`;
+    process.emitWarning(message, { code: 'CASHE_IGNORED_OPTION' });
   }
 }
 

@@ -2,7 +2,7 @@
 // against real nodes, under Keyv 5 and 6.
 import type { Cashe } from '@cashe/client';
 import { TestCluster } from '@cashe/testing';
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { Keyv } from 'keyv';
 import { stopRealTime } from '../../testing/test/support/real-time.js';
 import { createKeyv, KeyvCashe } from '../src/index.js';
@@ -147,4 +147,12 @@ it('names the cause of bad input', async () => {
   await expect(new KeyvCashe(client).set('k', {})).rejects.toThrow('serialize values to strings');
   await expect(createKeyv('redis://localhost').get('k')).rejects.toThrow('cashe://');
   await expect(createKeyv({ endpoints: ['no port'] }).get('k')).rejects.toThrow('no port');
+});
+
+it('warns of a TTL that is given to the store instead of Keyv', () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  new KeyvCashe(cluster.connect(), { ttl: 500 });
+  const messages = warn.mock.calls.map(([message]) => message);
+  warn.mockRestore();
+  expect(messages).toEqual(['KeyvCashe ignores the option ttl; use ttl of Keyv, in milliseconds']);
 });

@@ -1,7 +1,10 @@
 /** `@cashe/client/express-session`: a session store, with the keys and values of connect-redis. */
 import type { Writable } from 'node:stream';
 import type { Cashe } from '../api/cashe.js';
+import { warnIfIgnored } from '../core/option-check.js';
+import { ignoredBySessionStore } from '../options/foreign-options.js';
 import { invalid } from '../options/known-options.js';
+import { optionWarner } from '../platform/warnings.js';
 import { type ClientSource, checkOptions, clientOf } from './options.js';
 import {
   hasSameCookie,
@@ -60,18 +63,21 @@ type BaseStore = new () => { createSession(request: unknown, data: Session): Ses
 export function createSessionStore<Store extends object>(
   expressSession: { readonly Store: abstract new () => Store },
   client: ClientSource,
-  {
+  options: SessionStoreOptions = {},
+): Store & Required<Store> & ListsIds {
+  const {
     keyPrefix = 'sess:',
     ttlMs: defaultTtlMs = 86_400_000,
     disableTouch = false,
     abortOnFailedSave = true,
-  }: SessionStoreOptions = {},
-): Store & Required<Store> & ListsIds {
+  } = options;
   const Base: unknown = expressSession?.Store;
   if (typeof Base !== 'function')
     throw invalid('the first argument must be the express-session module');
   const connected = clientOf(client);
   checkOptions(keyPrefix, defaultTtlMs);
+  const table = { name: 'createSessionStore', ignored: ignoredBySessionStore };
+  for (const name in options) warnIfIgnored(name, options, table, optionWarner());
   const histories = new WeakMap<Session, History>();
   /**
    * The client keeps the calls on a key in order. Only storing a cookie takes several, so the

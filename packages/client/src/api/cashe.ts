@@ -57,7 +57,6 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import type { Time } from '../platform/time.js';
-import { warnerOf } from '../platform/warnings.js';
 import type { Caching, createCaching } from '../recipes/caching.js';
 import { Elections } from '../recipes/election.js';
 import type {
@@ -125,7 +124,6 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #core: Core;
   readonly #values: F;
   readonly #calls: Calls;
-  readonly #warnOfOption = warnerOf('CASHE_IGNORED_OPTION');
   readonly #ownWrites: OwnWrites;
   readonly #waitQueues: LockWaitQueues;
   readonly #lockClient: LockClient;
@@ -340,7 +338,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       LoadedTtl<Stated<NonNullable<R>>> &
       Pick<GetOptions<A>, 'as'> = noOptions,
   ): Promise<ValueOf<A> | Extract<R, undefined>> {
-    options = checkedOptions(options, optionTables.getOrSet, undefined, this.#warnOfOption);
+    options = checkedOptions(options, optionTables.getOrSet, undefined, this.#calls.warnOfOption);
     requireKey(key);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
     const loader = { options, load, ...plainValues };
@@ -359,7 +357,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
     load: (keys: string[]) => LoadedMany<R> | Promise<LoadedMany<R>>,
     options: GetOrSetManyOptions & LoadedTtl<R> & Pick<GetOptions<A>, 'as'> = noOptions,
   ): Promise<(ValueOf<A> | undefined)[]> {
-    options = checkedOptions(options, optionTables.getOrSetMany, undefined, this.#warnOfOption);
+    options = checkedOptions(
+      options,
+      optionTables.getOrSetMany,
+      undefined,
+      this.#calls.warnOfOption,
+    );
     const all = [...requireIterable(keys)];
     for (const key of all) requireKey(key);
     if (typeof load !== 'function') throw invalid('getOrSetMany needs a loader function');
@@ -392,7 +395,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
     name: string,
     options: NamespaceOptions<T, Given> = noOptions,
   ): Namespace<T, Given> {
-    const checked = checkedOptions(options, optionTables.namespace, undefined, this.#warnOfOption);
+    const checked = checkedOptions(
+      options,
+      optionTables.namespace,
+      undefined,
+      this.#calls.warnOfOption,
+    );
     return new Namespace(this, name, checked, this.#native);
   }
 

@@ -3,7 +3,7 @@ import { checked, checkedCodec, jsonCodec } from '../codecs/codecs.js';
 import { LossError, strictJson } from '../codecs/json-values.js';
 import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
-import type { OptionTable } from '../core/option-check.js';
+import type { OptionTable, OptionWarner } from '../core/option-check.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
 import type { LoaderOptions } from '../loading/loader-source.js';
 import type { Result } from '../loading/source.js';
@@ -136,7 +136,7 @@ export class Namespace<T, Given = T> {
   readonly #options: NamespaceOptions<T, Given>;
   readonly #loadOptions: LoaderOptions<Given>;
   readonly #cached: CachedKeys;
-  readonly #warnOfOption = warnerOf('CASHE_IGNORED_OPTION');
+  readonly #warnOfOption: OptionWarner;
 
   /** @internal */
   constructor(
@@ -149,6 +149,7 @@ export class Namespace<T, Given = T> {
       throw invalid('a namespace needs a non-empty name');
     this.prefix = `${name}:`;
     this.#cashe = cashe;
+    this.#warnOfOption = client.caching.calls.warnOfOption;
     const { schema } = options;
     const { decode: parse } = options.near ? client.caching.parsed : jsonCodec();
     const { codec = defaultCodec<T & Given>(parse) } = options;
@@ -250,7 +251,12 @@ export class Namespace<T, Given = T> {
     by?: number | bigint,
     options: IncrementOptions<number | bigint> = {},
   ): Promise<IncrementResult<number | bigint>> {
-    const { ttlMs = this.#ttlMs, ...rest } = checkedOptions(options, optionTables.increment);
+    const { ttlMs = this.#ttlMs, ...rest } = checkedOptions(
+      options,
+      optionTables.increment,
+      undefined,
+      this.#warnOfOption,
+    );
     return this.#cashe.increment(this.#fullKey(key), by, { ...rest, ttlMs });
   }
 
@@ -272,7 +278,7 @@ export class Namespace<T, Given = T> {
     entries: NamespaceEntries<Given>,
     options: Decoded<SetOptions> = {},
   ): Promise<SetResult<T>[]> {
-    const shared = checkedOptions(options, optionTables.setMany);
+    const shared = checkedOptions(options, optionTables.setMany, undefined, this.#warnOfOption);
     const encoded = entriesOf(entries).map((entry) => {
       const full = this.#fullKey(entry.key);
       const { keepTtl } = entry.ttlMs === undefined && !entry.keepTtl ? shared : entry;
@@ -485,7 +491,7 @@ export class Namespace<T, Given = T> {
   }
 
   #setOptions(given: Decoded<SetOptions>, table: OptionTable): AsBytes<SetOptions> {
-    const options = checkedOptions(given, table);
+    const options = checkedOptions(given, table, undefined, this.#warnOfOption);
     const hasOwnExpiry = options.ttlMs !== undefined || options.keepTtl === true;
     const { ttlMs = hasOwnExpiry ? undefined : this.#ttlMs } = options;
     return { ...options, ttlMs, tags: this.#writtenTags(options), as: 'bytes' };

@@ -26,6 +26,16 @@ export type Translator = (
   given: object,
 ) => { readonly option: string; readonly value: unknown } | { readonly advice: string } | undefined;
 
+/** Options that a call ignores, what to use instead, and the option that makes the advice needless. */
+export type IgnoredOptions = readonly (readonly [
+  names: RegExp,
+  instead: string,
+  option?: string,
+])[];
+
+/** `name` is that of the ignored option. */
+export type OptionWarner = (message: string, name: string) => void;
+
 export interface OptionTable {
   /** The name of the method that takes the options, for error messages. */
   readonly name: string;
@@ -36,6 +46,8 @@ export interface OptionTable {
   /** Unknown properties that are rejected, because ignoring them would change the result. */
   readonly unsupported?: RegExp;
   readonly translate?: Translator;
+  /** Likely mistakes that a release accepted, and which therefore only cause a warning. */
+  readonly ignored?: IgnoredOptions;
   /**
    * Options that a release lacked, and so ignored. Its programs may have properties of their own
    * with these or similar names, so an invalid value is ignored, and no name counts as a typo.
@@ -92,13 +104,13 @@ export const timeoutRule: OptionRule = numberRule(
 /**
  * Validates the options and returns those in the table, with normalized values. Returns the same
  * object if nothing had to change. `key` is the cache key to put in a thrown CasheError.
- * `warn` is told of an invalid value that is ignored, because its option was added later.
+ * `warn` is told of the table's `ignored` options, and of invalid values of those `addedLater`.
  */
 export function checkedOptions<O extends object>(
   options: O,
   table: OptionTable,
   key?: string,
-  warn?: (message: string) => void,
+  warn?: OptionWarner,
 ): O {
   if (typeof options !== 'object' || options === null) return inPlaceOfObject(options, table, key);
   // Copy class instances, because the `for in` loop below does not see their getters.
@@ -109,7 +121,7 @@ export function checkedOptions<O extends object>(
     const value: unknown = options[name];
     if (!Object.hasOwn(table.rules, name)) {
       if (value !== undefined && value !== null) {
-        translated = { ...translated, ...equivalentOf(name, options, table, key) };
+        translated = { ...translated, ...equivalentOf(name, options, table, key, warn) };
       }
       needsCopy = true;
     } else if (value !== undefined && table.rules[name]?.read(value) !== value) {
@@ -119,12 +131,27 @@ export function checkedOptions<O extends object>(
   return needsCopy ? checkedCopy(options, table, translated, key, warn) : options;
 }
 
+export function warnIfIgnored(
+  name: string,
+  options: object,
+  table: Pick<OptionTable, 'name' | 'ignored'>,
+  warn: OptionWarner,
+): void {
+  const value: unknown = Reflect.get(options, name);
+  // These values mean "off" or "none", which is what ignoring them does.
+  if (!value || value === '0') return;
+  const [, instead, option] = table.ignored?.find(([names]) => names.test(name)) ?? [];
+  if (instead === undefined) return;
+  if (option !== undefined && Reflect.get(options, option) !== undefined) return;
+  warn(`${table.name} ignores the option ${name}; use ${instead}`, name);
+}
+
 function checkedCopy<O extends object>(
   options: O,
   table: OptionTable,
   translated: object | undefined,
   key?: string,
-  warn?: (message: string) => void,
+  warn?: OptionWarner,
 ): O {
   const copy: Record<string, unknown> = { ...translated };
   for (const [name, { expected, read }] of Object.entries(table.rules)) {
@@ -133,7 +160,7 @@ function checkedCopy<O extends object>(
     if (value === REJECTED) {
       const error = `${name} of ${table.name} must be ${expected}, not ${described(given)}`;
       if (!table.addedLater?.includes(name)) throw invalid(error, key);
-      warn?.(`${error}, so it is ignored`);
+      warn?.(`${error}, so it is ignored`, name);
     } else if (value !== undefined) copy[name] = value;
   }
   return copy as O;
@@ -161,7 +188,13 @@ function isOtherArgument(value: object): boolean {
 }
 
 /** Returns the options that an unknown property stands for. Throws if ignoring it is unsafe. */
-function equivalentOf(name: string, options: object, table: OptionTable, key?: string): object {
+function equivalentOf(
+  name: string,
+  options: object,
+  table: OptionTable,
+  key?: string,
+  warn?: OptionWarner,
+): object {
   // Ignore properties inherited from a patched Object.prototype: the caller did not pass them.
   if (name in Object.prototype) return {};
   const found = table.translate?.(name, Reflect.get(options, name), options);
@@ -170,6 +203,7 @@ function equivalentOf(name: string, options: object, table: OptionTable, key?: s
   }
   if (found !== undefined && found.option in table.rules) return { [found.option]: found.value };
   requireHarmless(name, found?.option ?? name, options, table, key);
+  if (warn !== undefined) warnIfIgnored(name, options, table, warn);
   return {};
 }
 

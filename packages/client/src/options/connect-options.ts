@@ -12,10 +12,10 @@ import {
   timeoutRule,
 } from '../core/option-check.js';
 import { breakAfterMsOf, type CoreOptions, coreDefaults } from '../core/options.js';
-import { warnerOf } from '../platform/warnings.js';
+import { optionWarner } from '../platform/warnings.js';
 import type { CaList, TlsOptions } from '../transport/tls-source.js';
 import { LOCAL_URL, parseConnectionUrl } from './connection-url.js';
-import { warnOfForeignConnectOptions } from './foreign-options.js';
+import { ignoredByConnect, ignoredByTls } from './foreign-options.js';
 import { checkedOptions, flag, format, invalid, text } from './known-options.js';
 import type { AnyConnectOptions } from './options.js';
 
@@ -91,6 +91,7 @@ const connectTable: OptionTable = {
   name: 'connect',
   rules: connectRules,
   addedLater: ['nearMaxBytes'],
+  ignored: ignoredByConnect,
   example: "{ endpoints: ['localhost:3000'] }",
   foreignNames: [[/^(ssl|use_?(tls|ssl))$/i, 'tls']],
 };
@@ -98,6 +99,7 @@ const tlsTable: OptionTable = {
   name: 'tls',
   rules: tlsRules,
   addedLater: ['passphrase'],
+  ignored: ignoredByTls,
   example: "{ ca: 'ca.crt' }",
   foreignNames: [
     [/^ca_?(cert|file|path)/i, 'ca'],
@@ -139,8 +141,8 @@ export function connectOptionsOf(
 }
 
 function checkedConnectOptions(given: AnyConnectOptions): AnyConnectOptions {
-  const options = checkedOptions(given, connectTable, undefined, warnerOf('CASHE_IGNORED_OPTION'));
-  warnOfForeignConnectOptions(given);
+  const warn = optionWarner();
+  const options = checkedOptions(given, connectTable, undefined, warn);
   const endpoints = options.endpoints && [...options.endpoints];
   if (endpoints?.some((endpoint) => typeof endpoint !== 'string')) {
     throw invalid(`endpoints of connect must be ${connectRules.endpoints.expected}`);
@@ -149,7 +151,7 @@ function checkedConnectOptions(given: AnyConnectOptions): AnyConnectOptions {
   return {
     ...options,
     endpoints,
-    tls: isObject(tls) ? checkedOptions(tls, tlsTable) : tls,
+    tls: isObject(tls) ? checkedOptions(tls, tlsTable, undefined, warn) : tls,
     // Object.create makes checkedOptions return a copy without undefined properties, which would
     // otherwise override the defaults.
     tuning: tuning && checkedOptions(Object.create(tuning), tuningTable),

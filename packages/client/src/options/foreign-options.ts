@@ -1,9 +1,9 @@
 /**
- * Options of node-redis, ioredis and Upstash that earlier releases ignored. They are recognized by
- * name and value, so that a property of the application's own, such as `condition: 'used'`, stays
- * harmless.
+ * Options of other clients and of other calls, which earlier releases ignored. Those that take
+ * effect or are rejected are recognized by name and value, so that a property of the application's
+ * own, such as `condition: 'used'`, stays harmless.
  */
-import type { Translator } from '../core/option-check.js';
+import type { IgnoredOptions, Translator } from '../core/option-check.js';
 
 const matches = (pattern: RegExp, value: unknown): boolean =>
   typeof value === 'string' && pattern.test(value);
@@ -40,10 +40,44 @@ export const ofRange: Translator = (name, value) =>
 export const ofCommand: Translator = (name, value) =>
   name === 'abortSignal' && value instanceof AbortSignal ? { option: 'signal', value } : undefined;
 
-/** What to use in place of the connection options of other clients. */
-const connectAdvice: readonly (readonly [names: RegExp, replacement: string, option?: string])[] = [
+const ttlNames = /^(default|std|cache)?_?(ttl|max_?age|expir|lifetime|time_?to_?live)\w{0,20}$/i;
+const sizeNames = /^(capacity|max|max_?(bytes|entries|items|keys|memory|size)|eviction)$/i;
+const ofCacheSize = [
+  sizeNames,
+  "the cluster's settings cache.max_bytes and cache.eviction",
+] as const;
+
+/** Without a TTL, the keys never expire. */
+export const ignoredByWrites: IgnoredOptions = [[ttlNames, 'ttlMs, in milliseconds', 'ttlMs']];
+
+export const ignoredByNamespace: IgnoredOptions = [
+  ...ignoredByWrites,
+  ofCacheSize,
+  [/^(timeoutMs|consistency)$/, 'it in each call'],
+  [/^(serializer|serialize|deserialize)$/, 'codec', 'codec'],
+  [/^nearCache$/, 'near', 'near'],
+];
+
+export const ignoredBySessionStore: IgnoredOptions = [
+  ...ignoredByWrites,
+  [/^prefix$/, 'keyPrefix', 'keyPrefix'],
+];
+
+export const ignoredByTls: IgnoredOptions = [
+  [/^pfx$/, 'cert and key', 'cert'],
+  [/^checkServerIdentity$/, 'serverName'],
+];
+
+/** With `db` or `keyPrefix` in effect, programs that pass them would no longer find their keys. */
+export const ignoredByConnect: IgnoredOptions = [
+  [ttlNames, "ttlMs of a namespace, or the cluster's setting cache.default_ttl_ms"],
+  ofCacheSize,
+  [/^(codec|schema|serializer)$/, 'a namespace with a codec or a schema'],
+  [/^(near|nearCache)$/, 'a namespace with near'],
+  [/^consistency$/, 'it in each read'],
+  [/^(ca|cert)$/, 'tls: { ca, cert, key }'],
   [/^(db|database)$/, 'commands.with({ database })'],
-  [/^keyPrefix$/, 'a namespace'],
+  [/^(keyPrefix|prefix|namespace)$/, 'a namespace'],
   [/^password$/, 'token', 'token'],
   [/^commandTimeout$/, 'timeoutMs', 'timeoutMs'],
   [/^lazyConnect$/, 'lazy', 'lazy'],
@@ -54,17 +88,3 @@ const connectAdvice: readonly (readonly [names: RegExp, replacement: string, opt
   [/^automaticDeserialization$/, 'a namespace'],
   [/^(sentinels|sentinelRootNodes|rootNodes)$/, 'endpoints', 'endpoints'],
 ];
-
-/**
- * Only warns, because programs that pass these options work without them. With `db` or `keyPrefix`
- * in effect, they would no longer find their keys.
- */
-export function warnOfForeignConnectOptions(given: object): void {
-  for (const [name, value] of Object.entries(given)) {
-    const [, replacement, option] = connectAdvice.find(([names]) => names.test(name)) ?? [];
-    if (replacement === undefined || !value || value === '0') continue;
-    if (option !== undefined && Reflect.get(given, option) !== undefined) continue;
-    const message = `connect ignores the option ${name}; use ${replacement}`;
-    process.emitWarning(message, { code: 'CASHE_IGNORED_OPTION' });
-  }
-}

@@ -17,7 +17,14 @@ import {
 import type { SubscribeOptions } from '../subscribe/types.js';
 import type { CachedOptions, DataSourceOptions } from './cached-options.js';
 import type { LoadedTtl, LoadOptions, NearOptions } from './caching-options.js';
-import { ofRange, ofSet, ofTouch, ofWrite } from './foreign-options.js';
+import {
+  ignoredByNamespace,
+  ignoredByWrites,
+  ofRange,
+  ofSet,
+  ofTouch,
+  ofWrite,
+} from './foreign-options.js';
 import type {
   CallOptions,
   ClearOptions,
@@ -255,7 +262,8 @@ function table(
   translate: Translator | undefined = unsupported && ofWrite,
 ): OptionTable {
   const checks = { ...(unsupported && { unsupported }), ...(translate && { translate }) };
-  return { name, rules, example, foreignNames, ...checks };
+  const ignored = 'ttlMs' in rules ? ignoredByWrites : [];
+  return { name, rules, example, foreignNames, ignored, ...checks };
 }
 
 const waits = '{ timeoutMs: 1000 }';
@@ -341,6 +349,7 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   namespace: {
     ...table('namespace', namespace, expires, onWrite),
     addedLater: [...Object.keys(loading), 'lock', 'near', 'onNotCached'],
+    ignored: ignoredByNamespace,
   },
   entry: table('an entry of setMany', entry, "{ key: 'k', value: 'v' }", undefined, ofSet),
   deleteEntry: table('a key of deleteMany', deleteEntry, "{ key: 'k' }", onRemoval),

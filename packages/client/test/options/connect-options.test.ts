@@ -101,6 +101,24 @@ it("takes an application's own configuration object", () => {
   expect(coreOptionsOf(options, []).linksMax).toBe(16);
 });
 
+it.each([
+  [{ ttl: 5 }, 'cache.default_ttl_ms'],
+  [{ ttlMs: 5 }, 'ttlMs of a namespace'],
+  [{ defaultTtlSeconds: 5 }, 'ttlMs of a namespace'],
+  [{ maxBytes: 5 }, 'cache.max_bytes'],
+  [{ namespace: 'app' }, 'a namespace'],
+  [{ near: true }, 'a namespace with near'],
+  [{ consistency: 'stale' }, 'each read'],
+  [{ ca: 'ca.crt' }, 'tls: {'],
+  [{ tls: { pfx: 'client.p12' } }, 'cert and key'],
+])('warns of %j, and names %s', (given, instead) => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  connectOptionsOf('cashe://a:1', given, undefined);
+  const warnings = [...warn.mock.calls];
+  warn.mockRestore();
+  expect(warnings).toEqual([[expect.stringContaining(instead), { code: 'CASHE_IGNORED_OPTION' }]]);
+});
+
 it('warns of the options of other clients that it ignores', () => {
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   const given = { db: 2, keyPrefix: 'app:', database: 0, lazyConnect: true, lazy: true };
