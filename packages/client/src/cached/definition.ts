@@ -5,6 +5,7 @@ import { exactJsonCodec } from '../codecs/exact-json.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
 import type { LoaderOptions } from '../loading/loader-source.js';
 import type { LoadPorts } from '../loading/ports.js';
+import type { SilentShards } from '../loading/silent-shards.js';
 import { usable } from '../loading/source.js';
 import type { CachedExplanation, CachedOptions, Stamp } from '../options/cached-options.js';
 import type { NearOptions } from '../options/caching-options.js';
@@ -67,6 +68,7 @@ export class Definition<Args extends unknown[], Value> {
   hints: ReadonlySet<string> | undefined;
   readonly payoff: Payoff = new Payoff();
   loadMs = 0;
+  silentShards: SilentShards | undefined;
   readonly #caching: FunctionPorts;
   readonly #keyOf: CachedOptions<Args, Value>['key'];
   readonly #isByMap: ReturnType<typeof mapTestFor>;

@@ -136,6 +136,10 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     return this.#definition.stampTags.length > 0 && !this.options.lock;
   }
 
+  get silentShards(): Source<unknown>['silentShards'] {
+    return this.#definition.silentShards;
+  }
+
   get obstacle(): Dependencies['obstacle'] {
     return this.#run?.obstacle;
   }

@@ -5,6 +5,7 @@ import type { NearStore, Unstored } from '../near/near-store.js';
 import type { NearOptions } from '../options/caching-options.js';
 import type { Lookup } from '../recipes/cache-ops.js';
 import type { LoadPorts } from './ports.js';
+import type { SilentShards } from './silent-shards.js';
 import { type Found, type Result, usable } from './source.js';
 
 /** A call reads this many keys from the cluster at a time, so that it fits the client's queue. */
@@ -19,6 +20,7 @@ export interface Reading {
   failsOpenOn(error: unknown): boolean;
   /** Whether the read fails open at once, unless the value is in memory. */
   skipsCluster?(key: string): boolean;
+  readonly source?: { readonly silentShards?: SilentShards | undefined };
 }
 
 export class KeyReader {
@@ -52,9 +54,7 @@ export class KeyReader {
   ): Found[] | Promise<Found[]> {
     const near = this.#near;
     if (near === undefined) {
-      return readAll(keys, (key) =>
-        reading.skipsCluster?.(key) ? undefined : this.#read(key, reading),
-      );
+      return readAll(keys, (key) => unlessDown(key, reading, () => this.#read(key, reading)));
     }
     const { scopes } = this.#caching;
     const sinceMs = Math.max(callMs ?? scopes.sinceMs(this.#maxStaleMs), sinceMsMin);
@@ -74,10 +74,12 @@ export class KeyReader {
     const confirm = near.confirmer(sinceMs, { deadlineMs: reading.policy.deadlineMs, signal });
     return readAll(keys, (key, at) => {
       const afterSync = (): Found | Promise<Found> => local(key) ?? this.#read(key, reading);
-      if (found[at] !== undefined || reading.skipsCluster?.(key)) return found[at];
-      // A sync could be the breaker's probe, or be queued after it.
-      if (reading.failsOpen && this.#caching.calls.failsFast(key)) return afterSync();
-      return confirm(key)?.then(afterSync) ?? afterSync();
+      if (found[at] !== undefined) return found[at];
+      return unlessDown(key, reading, () => {
+        // A sync could be the breaker's probe, or be queued after it.
+        if (reading.failsOpen && this.#caching.calls.failsFast(key)) return afterSync();
+        return confirm(key)?.then(afterSync) ?? afterSync();
+      });
     });
   }
 
@@ -111,6 +113,16 @@ export class KeyReader {
   keepUnstored(key: string, { bytes, ttlMs }: Result, unstored: Unstored): void {
     this.#near?.keepUnstored(key, bytes!, ttlMs ?? undefined, unstored);
   }
+}
+
+function unlessDown(
+  key: string,
+  reading: Reading,
+  read: () => Found | Promise<Found>,
+): Found | Promise<Found> {
+  if (reading.skipsCluster?.(key)) return undefined;
+  const silentShards = reading.source?.silentShards;
+  return silentShards ? silentShards.read(key, read) : read();
 }
 
 export async function readAll(

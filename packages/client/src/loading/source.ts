@@ -2,6 +2,7 @@
 
 import type { LocalLookup } from '../near/near-store.js';
 import type { GetOrSetOptions } from '../options/options.js';
+import type { SilentShards } from './silent-shards.js';
 
 /** A key's value, from the cache or from a query. */
 export interface Result {
@@ -48,6 +49,8 @@ export interface Source<T> {
   decode(key: string, result: Result): T;
   /** Whether a call that fails open should do so without asking the cluster. */
   isKnownDown?(key: string): boolean;
+  /** Set if its calls, which all fail open, stop waiting for a shard that does not respond. */
+  readonly silentShards?: SilentShards | undefined;
   /** Sees each response before it is used, and can end the call by throwing. */
   check?(found: Found): void;
   /** Whether the store of a result that the process serves meanwhile may wait for others. */
