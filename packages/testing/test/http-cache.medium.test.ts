@@ -297,6 +297,55 @@ describe('fetchCache', () => {
     expect(warn.mock.calls.map(([, options]) => options)).toEqual([{ code: 'CASHE_NOT_CACHED' }]);
   });
 
+  it.each([{}, { near: false }])(
+    'stops waiting in an outage with %j, and recovers',
+    async (options) => {
+      const inner = cashe.cached('inner', () => 'row');
+      const { read } = open(async () => new Response(`${await inner()} ${runs}`), options);
+      await read();
+      await read();
+      cluster.stop();
+      const first = read();
+      await nextTurn();
+      await cluster.advance(1_000);
+      // The clock stands still, so a request that waits for a timeout never ends.
+      expect(await read({}, 'other')).toBe('row 2');
+      for (let count = 0; count < 3; count++) {
+        await cluster.advance(10_000);
+        await first;
+        expect(await read()).toBe(`row ${4 + count}`);
+      }
+      cluster.start();
+      await cluster.advance(10_000);
+      expect([await read(), await read()]).toContain('row 1');
+    },
+  );
+
+  it.each([0, 1, 20])('skips no write that begins %i turns after its response', async (turns) => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const source = cashe.addSource({ name: 'db', maxLagMs: 0, catchUp: async () => undefined });
+    let writes = 0;
+    async function write() {
+      const load = source.currentLoad();
+      for (let step = 0; step < 1_000 && load?.isRunning; step++) await undefined;
+      while (load?.isRunning) await nextTurn();
+      for (let turn = 0; turn < turns; turn++) await nextTurn();
+      load?.writesLate();
+      writes++;
+    }
+    const { cache, read } = open(() => {
+      void write();
+      return numbered();
+    });
+    const burst = turns === 0 ? 3 : 1;
+    for (let round = 1; round <= 5; round++) {
+      await Promise.all(Array.from({ length: burst }, () => read()));
+      await until(() => writes === round * burst);
+    }
+    while ((await cache.explain(URL)).isCached) await nextTurn();
+    expect(warn.mock.calls).toEqual([[expect.stringMatching('starts a write'), expect.anything()]]);
+  });
+
   it('rejects invalid options and audiences', async () => {
     for (const name of ['verify', 'staleWhileRevalidateMs', 'staleIfErrorMs']) {
       expect(() => open(undefined, { [name]: 1 })).toThrow('after its request');
@@ -419,6 +468,23 @@ describe('expressCache on node:http', () => {
       `${runs}`,
     ]);
     expect(runs).toBeLessThan(3);
+  });
+
+  it('caches a response although outer middleware writes after it', async () => {
+    const source = cashe.addSource({ name: 'db', maxLagMs: 0, catchUp: async () => undefined });
+    let writes = 0;
+    const { send } = await listen(
+      (_, response) => response.end(`${++runs}`),
+      (_, response) =>
+        response.on('finish', async () => {
+          await nextTurn();
+          source.currentLoad()?.writesLate();
+          writes++;
+        }),
+    );
+    await text(await send());
+    await until(() => writes === 1);
+    expect(await text(await send())).toBe('1');
   });
 
   it('keeps a host with a path from taking the key of another URL', async () => {

@@ -25,6 +25,7 @@ export class CachedFunctions {
   readonly logs: ChangeLogs = new ChangeLogs();
   readonly names: FunctionNames = new FunctionNames();
   expectsStrayTags = false;
+  readonly onLateWrite: Set<() => void> = new Set();
   readonly originals: Originals;
   readonly #caching: LoadPorts;
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
@@ -195,6 +196,9 @@ export class CachedFunctions {
         if (isShared) run.doNotCache(reason, 'earlier');
         else run.addUntrackedRead(reason);
         this.warn(run.name, reason);
+      },
+      writesLate: () => {
+        for (const listener of this.onLateWrite) listener();
       },
       hint: (text) => run.hint(text),
       releaseWaiters: () => run.releaseWaiters(Number.POSITIVE_INFINITY),

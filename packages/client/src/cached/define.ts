@@ -1,11 +1,15 @@
 /** Builds the function that `cashe.cached` returns. */
+import { SilentShards } from '../loading/silent-shards.js';
 import type { CachedFunction, CachedOptions } from '../options/cached-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import { Definition, type FunctionPorts } from './definition.js';
 import { invoke } from './invocation.js';
 
-/** Marks a function whose code also runs outside it by design, as an HTTP handler does. */
-export const ALSO_RUNS_OUTSIDE: unique symbol = Symbol.for('cashe.alsoRunsOutside');
+/**
+ * Marks the function of the HTTP cache, whose code also runs outside it and goes on after it. The
+ * value is called in the context of each write that begins after its run.
+ */
+export const HANDLES_REQUESTS: unique symbol = Symbol.for('cashe.handlesRequests');
 
 export function define<Args extends unknown[], Value>(
   caching: FunctionPorts,
@@ -24,7 +28,11 @@ export function define<Args extends unknown[], Value>(
     ...options,
     failOpen: options.failOpen ?? failOpen,
   });
-  if (ALSO_RUNS_OUTSIDE in run) caching.functions.expectsStrayTags = true;
+  if (HANDLES_REQUESTS in run) {
+    caching.functions.expectsStrayTags = true;
+    caching.functions.onLateWrite.add(run[HANDLES_REQUESTS] as () => void);
+    definition.silentShards = new SilentShards(caching.time, caching.client.groupOf);
+  }
   let onFirstCall = caching.functions.names.claim(name + definition.version, run, method);
   const tagsOf = (args: Args): ReturnType<typeof definition.tagsOf> =>
     definition.tagsOf(definition.identify(args));

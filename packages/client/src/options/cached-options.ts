@@ -149,6 +149,11 @@ export interface TrackedLoad {
    * With `isShared`, all calls from before the run may.
    */
   doNotStore?(reason: string, isShared?: boolean): void;
+  /**
+   * Reports that the calling code begins a write after the run has ended. The HTTP cache then stops
+   * caching the response, because a hit would skip that write.
+   */
+  writesLate?(): void;
   /** Adds a line to the `hints` of `explain`, for this function and the outer ones. */
   hint?(text: string): void;
   /**

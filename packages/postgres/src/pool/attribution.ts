@@ -44,6 +44,13 @@ export class Attribution {
     return load?.isRunning ? load : undefined;
   }
 
+  /** A handler may respond without waiting for its write, which then reaches the pool later. */
+  reportIfLateWrite(kinds: readonly StatementKind[]): void {
+    if (!kinds.some((kind) => kind === 'write' || kind === 'call')) return;
+    const load = this.#source()?.currentLoad();
+    if (load?.isRunning === false) load.writesLate?.();
+  }
+
   runningLoads(): readonly TrackedLoad[] {
     return this.#source()?.runningLoads() ?? [];
   }

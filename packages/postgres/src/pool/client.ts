@@ -68,6 +68,7 @@ export function trackClient(
     const { text, name, rowMode, types } = config;
     const kinds = kindsOf(text);
     const loads = attribution.loadsOf(config, kinds, connection.isInTransaction);
+    attribution.reportIfLateWrite(kinds);
     const values = Array.isArray(given) ? [...given] : [];
     const copy = { ...config, text, name, rowMode, types, values: values.length ? values : given };
     let outcome: Parameters<Callback> | undefined;

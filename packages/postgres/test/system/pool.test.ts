@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { fetchCache } from '@cashe/client/http';
 import {
   afterAll,
   afterEach,
@@ -14,7 +15,7 @@ import {
 } from '@jest/globals';
 import { Pool, Query } from 'pg';
 import { migrationSql, trackPool } from '../../src/index.js';
-import { Application, NEVER_MS, PRICE } from '../support/application.js';
+import { Application, eventually, NEVER_MS, PRICE } from '../support/application.js';
 import { type Server, startPgBouncer, startPostgres } from '../support/servers.js';
 
 const UPDATE = 'UPDATE products SET price = 11 WHERE id = 1';
@@ -36,6 +37,32 @@ beforeEach(async () => {
   b = await app.instance();
 });
 afterEach(() => app.close());
+
+it.each([
+  [UPDATE, false],
+  ['SELECT reprice()', false],
+  ['SELECT 1', true],
+])('after a handler has left %s running, its response stays cached: %s', async (text, isKept) => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  let begin: () => void;
+  const mayBegin = new Promise<void>((resolve) => (begin = resolve));
+  let late: Promise<unknown> | undefined;
+  const cache = fetchCache(a.cashe, () => {
+    late ??= mayBegin.then(() => a.pool.query(text));
+    return new Response('page');
+  });
+  const url = 'http://shop.test/';
+  const isCached = (expected: boolean) =>
+    eventually(async () => expect((await cache.explain(url)).isCached).toBe(expected));
+  await cache(new Request(url));
+  await isCached(true);
+  begin();
+  await late;
+  const status = (await cache(new Request(url))).headers.get('cache-status');
+  warn.mockRestore();
+  expect(status).toMatch(isKept ? 'hit' : 'late-write');
+  await isCached(isKept);
+});
 
 describe('the first statement of a new connection', () => {
   it.each([

@@ -29,7 +29,11 @@ const lacksKey = ({ url, headers }) => url === '/api/reports' && !headers['x-api
 async function addExpressPlugins(app, { saveUninitialized, reportOnly }) {
   const [session, helmet] = await Promise.all(['express-session', 'helmet'].map(load));
   const { rateLimit } = await import('express-rate-limit');
-  const scriptSrc = [(_, { locals }) => `'nonce-${(locals.nonce = randomUUID())}'`];
+  const scriptSrc = [(_, { locals }) => `'nonce-${locals.nonce}'`];
+  app.use((_request, { locals }, next) => {
+    locals.nonce = randomUUID();
+    next();
+  });
   app.use(
     '/api/page',
     helmet({ contentSecurityPolicy: { reportOnly, directives: { scriptSrc } } }),
@@ -106,6 +110,7 @@ export const shops = {
       const app = await NestFactory.create(Root, { logger: false });
       await addExpressPlugins(app, order);
       addCache('Express and NestJS', { app, ...scope });
+      // biome-ignore lint/correctness/useHookAtTopLevel: it is not a hook of React.
       app.useGlobalGuards({
         canActivate(context) {
           const request = context.switchToHttp().getRequest();

@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../compat/inference.js';
 import type { ClientSource } from '../options.js';
+import { outsideHandler } from './late-writes.js';
 import { setHeaders, targetOf, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';
@@ -85,7 +86,7 @@ function record(request: IncomingMessage, response: ServerResponse, recording: R
       awaitsInnerHooks = etag !== undefined && response.writeHead !== writeHead;
       if (awaitsInnerHooks) response.writeHead(response.statusCode);
     }
-    return Reflect.apply(end, response, args);
+    return outsideHandler(() => Reflect.apply(end, response, args));
   };
 }
 

@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../compat/inference.js';
 import { invalid } from '../../options/known-options.js';
 import type { ClientSource } from '../options.js';
+import { outsideHandler } from './late-writes.js';
 import { targetOf, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import { ResponseCache } from './response-cache.js';
@@ -110,7 +111,8 @@ export function fastifyCache<Req extends object = Untyped>(
   app.addHook('onSend', (_request: Req, reply: FastifyReply, payload: unknown, done: Done) => {
     const sender = senders.get(reply);
     senders.delete(reply);
-    done(null, sender ? sender(payload) : payload);
+    if (sender === undefined) return done(null, payload);
+    outsideHandler(() => done(null, sender(payload)));
   });
   return cache.methods;
 }

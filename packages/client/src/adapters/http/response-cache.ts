@@ -5,13 +5,14 @@
 import { AsyncResource } from 'node:async_hooks';
 import { printable } from '@cashe/codec/api';
 import type { Cashe } from '../../api/cashe.js';
-import { ALSO_RUNS_OUTSIDE } from '../../cached/define.js';
+import { HANDLES_REQUESTS } from '../../cached/define.js';
 import type { CachedFunction } from '../../options/cached-options.js';
 import { invalid } from '../../options/known-options.js';
 import { warnerOf } from '../../platform/warnings.js';
 import { type ClientSource, clientOf } from '../options.js';
 import { Cookies } from './cookies.js';
 import { HandlerIdentity } from './handler-identity.js';
+import { LateWrites, onLateWrite } from './late-writes.js';
 import {
   ANONYMOUS,
   type Audience,
@@ -81,7 +82,7 @@ interface Connected {
 
 /** All caches have the same function, so that those of several routes may have one name. */
 const runHandler = Object.assign((_key: string, run?: Run) => run!(), {
-  [ALSO_RUNS_OUTSIDE]: true,
+  [HANDLES_REQUESTS]: onLateWrite,
 });
 
 export class ResponseCache<Req extends object> {
@@ -91,8 +92,10 @@ export class ResponseCache<Req extends object> {
   readonly #connecting: Promise<Connected>;
   readonly #cookies: Cookies;
   readonly #privateUrls = new PrivateUrls();
+  readonly #lateWrites = new LateWrites();
   readonly #warn = warnerOf('CASHE_NOT_CACHED');
   readonly #warnOfAudience = warnerOf('CASHE_NOT_CACHED');
+  readonly #warnOfWrite = warnerOf('CASHE_NOT_CACHED');
   #connected: Connected | undefined;
 
   /** A cache that is given its `handler` shares no responses with the client's other caches. */
@@ -177,6 +180,8 @@ export class ResponseCache<Req extends object> {
       const found = await this.#lookUp(key, exchange, headers, preset, respond, keepsAudience);
       if (found === undefined) return;
       if (typeof found === 'string') return respond(exchange.pass(found));
+      if (this.#lateWrites.settled !== undefined) await this.#lateWrites.settled;
+      if (this.#lateWrites.has(key)) return respond(exchange.pass(bypass('late-write')));
       const variant = variantOf(found, headers, preset);
       if (variant === found.variant) return respond(exchange.replay(replyOf(found, headers)));
       key = `${variant}, ${key}`;
@@ -235,7 +240,12 @@ export class ResponseCache<Req extends object> {
       if (!mayRender) return void cashe.doNotCache('its request was a HEAD, or had timed out');
       mayRender = false;
       recording = new Recording(headers, preset, this.#options.maxBodyBytes ?? BODY_BYTES_DEFAULT);
-      respond(render(exchange, recording));
+      if (this.#lateWrites.has(key)) recording.reject('late-write');
+      const handler = (): Promise<Result> => render(exchange, recording!);
+      const retract = (): void => {
+        if (typeof own !== 'string') this.#retract(key);
+      };
+      respond(this.#lateWrites.watch(key, recording.outcome, handler, retract));
       own = await recording.outcome;
       if (typeof own !== 'string' && (await keepsAudience?.()) === false) own = 'audience changed';
       return typeof own === 'string' ? void cashe.doNotCache(`it was private: ${own}`) : own;
@@ -254,6 +264,14 @@ export class ResponseCache<Req extends object> {
       if (!isSlow) this.#warnOf(error);
       return recording ? undefined : bypass(isSlow ? 'timeout' : 'cache-error');
     }
+  }
+
+  #retract(key: string): void {
+    this.#warnOfWrite(
+      'the HTTP cache does not keep the responses of a handler that starts a write without ' +
+        'waiting for it; write in middleware before the cache, which also runs on a hit',
+    );
+    this.#connected!.load.invalidate(key).catch((error: unknown) => this.#warnOf(error));
   }
 
   #warnOf(error: unknown): void {
