@@ -32,7 +32,15 @@ with grpc.insecure_channel(sys.argv[1]) as channel:
     found, found_call = kv.Get.with_call(kv_pb2.GetRequest(key='snake'), timeout=10)
     gone = kv.Delete(kv_pb2.DeleteRequest(key='snake'), timeout=10)
     miss, miss_call = kv.Get.with_call(kv_pb2.GetRequest(key='snake'), timeout=10)
+    gzip = {'timeout': 60, 'compression': grpc.Compression.Gzip}
+    text = b'hiss ' * 200_000
+    kv.Set(kv_pb2.SetRequest(key='long', value=text), **gzip)
+    huge = kv_pb2.SetRequest(key='long', value=bytes(20_000_000))
     print(json.dumps({
+        'gzip': [
+            failure(lambda: kv.Set(huge, **gzip))['code'],
+            kv.Get(kv_pb2.GetRequest(key='long'), **gzip).value == text,
+        ],
         'revision': first.revision == found.revision,
         'found': [found.found, found.value.decode(), found.version, 0 < found.ttl_ms <= 60000],
         'deleted': gone.found,
@@ -46,7 +54,9 @@ let cluster: ClusterProcess;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'cashe-python-'));
-  cluster = await ClusterProcess.start();
+  cluster = await ClusterProcess.start({
+    config: { cache: { max_value_bytes: '1MiB', max_request_bytes: '1MiB' } },
+  });
 });
 
 afterAll(async () => {
@@ -63,7 +73,7 @@ function run(command: string, args: readonly string[]): Promise<string> {
   });
 }
 
-it('a Python client sets, gets and deletes through a follower; a miss is no error', async () => {
+it('a Python client works through a follower, also with gzip; a miss is no error', async () => {
   await run('protoc', [
     `--proto_path=${join(root, 'proto')}`,
     `--python_out=${directory}`,
@@ -76,6 +86,7 @@ it('a Python client sets, gets and deletes through a follower; a miss is no erro
   const follower = cluster.nodes.find((node) => node !== leader);
   const output = await run(python, ['client.py', follower?.clientAddress ?? '']);
   expect(JSON.parse(output)).toEqual({
+    gzip: ['RESOURCE_EXHAUSTED', true],
     revision: true,
     found: [true, 'hiss', 1, true],
     deleted: true,

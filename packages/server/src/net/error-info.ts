@@ -60,11 +60,11 @@ export function errorTrailers(error: Status): ReturnType<Metadata['toHttp2Header
   };
 }
 
-/** The trailers for a call that is rejected before any handler sees it. */
-export function rejectionTrailers(code: status, details: string): ReturnType<typeof errorTrailers> {
+/** The status of a call that is rejected before any handler sees it. */
+export function rejection(code: status, details: string): StatusObject {
   const metadata = new Metadata();
   metadata.set('cashe-outcome', 'not_committed');
-  return errorTrailers({ code, details, metadata });
+  return { code, details, metadata };
 }
 
 /** Patches the call instead of wrapping it, to cover the errors that grpc-js raises itself. */

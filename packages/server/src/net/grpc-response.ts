@@ -68,5 +68,5 @@ export function fail(stream: RpcStream, error: StatusObject): void {
   if (stream.destroyed || stream.closed || stream.writableEnded) return;
   const trailers = errorTrailers(error);
   if (stream.headersSent) endWithTrailers(stream, trailers);
-  else respondEarly(stream, { ...head, ...trailers, 'grpc-accept-encoding': 'identity' });
+  else respondEarly(stream, { ...head, ...trailers });
 }

@@ -5,7 +5,7 @@
 import { createServer, type Http2Server, type ServerHttp2Session } from 'node:http2';
 import type { Duplex } from 'node:stream';
 import type { status } from '@grpc/grpc-js';
-import { rejectionTrailers } from './error-info.js';
+import { errorTrailers, rejection } from './error-info.js';
 import { endOutsideParser } from './http2-end.js';
 
 export interface RejectionStatus {
@@ -65,7 +65,7 @@ function rejectAllRequests(session: ServerHttp2Session, { code, message }: Rejec
     // The stream was opened and reset in one packet, so responding would throw.
     if (stream.destroyed || stream.closed) return;
     const head = { ':status': 200, 'content-type': 'application/grpc' };
-    stream.respond({ ...head, ...rejectionTrailers(code, message) }, { endStream: true });
+    stream.respond({ ...head, ...errorTrailers(rejection(code, message)) }, { endStream: true });
     session.close();
   });
 }

@@ -4,6 +4,7 @@
  * Node.js's names and meanings, because grpc-js uses them too.
  */
 import type { OutgoingHttpHeaders, ServerStreamResponseOptions } from 'node:http2';
+import type { StatusObject } from '@grpc/grpc-js';
 
 export interface RpcConnection {
   readonly socket: { readonly bytesWritten: number };
@@ -25,7 +26,10 @@ export interface RpcStream {
   readonly sentBytes?: number;
   on(event: 'data', listener: (chunk: Buffer) => void): unknown;
   on(event: 'end' | 'close' | 'error', listener: () => void): unknown;
+  /** Not Node.js's: a compressed message cannot be inflated, and the listener must end the call. */
+  on(event: 'inputRejected', listener: (error: StatusObject) => void): unknown;
   once(event: 'end' | 'close' | 'error' | 'wantTrailers', listener: () => void): unknown;
+  emit(event: string | symbol, ...args: unknown[]): boolean;
   pause(): unknown;
   resume(): unknown;
   respond(headers: OutgoingHttpHeaders, options?: ServerStreamResponseOptions): void;

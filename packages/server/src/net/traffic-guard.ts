@@ -6,14 +6,16 @@
  * request).
  */
 import type { Buffer } from 'node:buffer';
-import { constants } from 'node:http2';
+import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
 import { callerName, Quotas, type TimerHandle } from '@cashe/host';
-import { type Server, status } from '@grpc/grpc-js';
+import { type Server, type StatusObject, status } from '@grpc/grpc-js';
 import { realScheduler } from '../system/real-time.js';
 import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
 import { rejectCall, type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
+import { GzipInput } from './gzip/gzip-input.js';
+import { InflationQueue } from './gzip/inflation-queue.js';
 import { CHUNK_OVERHEAD_BYTES, MessageProgress } from './message-progress.js';
 import type { RpcConnection, RpcStream } from './rpc-stream.js';
 import { SendProgress } from './send-progress.js';
@@ -66,6 +68,11 @@ interface TrafficOptions {
   readonly turns?: StreamTurns;
   /** A fast path that can serve a stream in place of grpc-js. */
   readonly serve?: ServeStream;
+  /** Accepts gzip. Returns an error if no large message may be inflated for the caller. */
+  readonly checkGzipCaller?: (
+    origin: Origin,
+    headers: IncomingHttpHeaders,
+  ) => StatusObject | undefined;
 }
 
 /**
@@ -105,7 +112,12 @@ interface Watched {
    * bytes count against the client's quota until the call ends.
    */
   readonly progress: MessageProgress | undefined;
+  /** What counts against the quota: `plainBytes` and `gzipBytes`. */
   heldBytes: number;
+  plainBytes: number;
+  /** Set if the call names gzip. Its input counts as `gzipBytes` until it has been emitted. */
+  gzip: GzipInput | undefined;
+  gzipBytes: number;
   /** Created with the stream's first large message. */
   turn: StreamTurn | undefined;
   /** When the current incomplete message began. */
@@ -127,6 +139,7 @@ export class TrafficGuard {
   #openCount = 0;
   readonly #streams: Quotas;
   readonly #bytes: Quotas;
+  readonly #inflations = new InflationQueue();
   /** Queue of connections that are being closed. */
   readonly #ending: Connection[] = [];
   /** How many more timed-out streams this sweep may reset; the rest wait for the next sweep. */
@@ -146,11 +159,17 @@ export class TrafficGuard {
    */
   watch(server: Server): boolean {
     const servers = http2ServersOf(server);
-    const { streamingPaths, watchPaths } = this.#options;
+    const { streamingPaths, watchPaths, checkGzipCaller } = this.#options;
     const untimedPaths = new Set([...streamingPaths, ...watchPaths]);
     for (const http2Server of servers) {
       const take = (stream: RpcStream, path?: string): boolean => this.#take(stream, path);
-      serveLiveStreams(http2Server, untimedPaths, take, this.#options.serve);
+      serveLiveStreams(
+        http2Server,
+        untimedPaths,
+        take,
+        this.#options.serve,
+        checkGzipCaller && this.#inflate,
+      );
       // Register after grpc-js's listener. Adding a 'data' listener starts the stream flowing,
       // which must not happen before grpc-js is listening too.
       http2Server.on('stream', (stream) => this.#read(stream));
@@ -188,6 +207,9 @@ export class TrafficGuard {
       isWatch,
       progress: isStreaming ? new MessageProgress() : undefined,
       heldBytes: 0,
+      plainBytes: 0,
+      gzip: undefined,
+      gzipBytes: 0,
       turn: undefined,
       sinceMs: nowMs,
       unsentBytes: 0,
@@ -204,9 +226,29 @@ export class TrafficGuard {
     return true;
   }
 
-  #read(stream: RpcStream): void {
+  #watchedOf(stream: RpcStream): Watched | undefined {
     const { session } = stream;
-    const watched = session && this.#connections.get(session)?.streams.get(stream);
+    return session && this.#connections.get(session)?.streams.get(stream);
+  }
+
+  readonly #inflate = (stream: RpcStream, headers: IncomingHttpHeaders): void => {
+    const watched = this.#watchedOf(stream)!;
+    const { origin, streams } = watched.connection;
+    watched.gzip = new GzipInput(stream, {
+      queue: this.#inflations,
+      client: callerName(origin),
+      checkCaller: () => this.#options.checkGzipCaller?.(origin, headers),
+      hold: (bytes) => {
+        const isBetween = watched.progress?.bytes === 0 && watched.gzipBytes === 0;
+        if (isBetween) watched.sinceMs = performance.now();
+        watched.gzipBytes = bytes;
+        if (streams.has(stream)) this.#count(watched);
+      },
+    });
+  };
+
+  #read(stream: RpcStream): void {
+    const watched = this.#watchedOf(stream);
     if (watched !== undefined) stream.on('data', (chunk: Buffer) => this.#onData(watched, chunk));
   }
 
@@ -247,21 +289,27 @@ export class TrafficGuard {
   #onData(watched: Watched, chunk: Buffer): void {
     const { progress, connection } = watched;
     if (!connection.streams.has(watched.stream)) return;
-    let bytes = watched.heldBytes + chunk.length + CHUNK_OVERHEAD_BYTES;
-    if (progress !== undefined) {
+    if (progress === undefined) watched.plainBytes += chunk.length + CHUNK_OVERHEAD_BYTES;
+    else {
       const wasBetween = progress.bytes === 0;
       progress.take(chunk);
       // A new message has begun, so restart the timeout.
       if (wasBetween || progress.bytes < chunk.length) watched.sinceMs = performance.now();
-      bytes = progress.bytes + progress.chunks * CHUNK_OVERHEAD_BYTES;
+      watched.plainBytes = progress.bytes + progress.chunks * CHUNK_OVERHEAD_BYTES;
     }
-    const isWithin = this.#hold(watched, bytes);
+    this.#count(watched);
+  }
+
+  /** Counts the stream's input against its quotas, and makes a large message take its turn. */
+  #count(watched: Watched): void {
+    const { progress, connection, plainBytes, gzipBytes } = watched;
+    const isWithin = this.#hold(watched, plainBytes + gzipBytes);
     if (!isWithin || connection.heldBytes > this.#options.limits.connectionBytesMax) {
       this.#end(watched, 'bytesInFlight');
       return;
     }
     const { turns } = this.#options;
-    const messageBytes = progress?.bytes ?? bytes;
+    const messageBytes = (progress?.bytes ?? plainBytes) + gzipBytes;
     if (turns !== undefined && messageBytes > BATCH_BYTES_TARGET) {
       watched.turn ??= new StreamTurn(watched.stream, turns);
     }
@@ -340,9 +388,10 @@ export class TrafficGuard {
   #messageDelay(watched: Watched, nowMs: number): TrafficRejection | undefined {
     const { messageMsMax, stallMsMax } = this.#options.limits;
     const { stream, progress } = watched;
-    const isIncomplete = progress === undefined ? !stream.readableEnded : progress.bytes > 0;
+    const isIncomplete =
+      progress === undefined ? !stream.readableEnded : progress.bytes + watched.gzipBytes > 0;
     // If input is waiting unread, the delay is caused by this node and not by the sender.
-    const isRead = stream.readableLength === 0;
+    const isRead = stream.readableLength === 0 && !watched.gzip?.hasWork;
     if (watched.turn?.isWaiting) watched.sinceMs = nowMs;
     if (isIncomplete && isRead && nowMs - watched.sinceMs > messageMsMax) return 'slowSender';
     const { writableLength: unsentBytes, sentBytes = 0 } = stream;

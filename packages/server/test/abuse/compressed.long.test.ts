@@ -1,19 +1,27 @@
-// A compressed message, small on the wire but huge when inflated, is never decompressed. Sends gzip
-// bombs to the unauthenticated services of both gRPC ports, and uses a standard gRPC client.
+// A compressed message can be small on the wire but huge when inflated. The client port counts it
+// at its inflated size, and the peer port accepts none.
 import { once } from 'node:events';
-import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
+import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { gzipSync } from 'node:zlib';
-import { HealthClient } from '@cashe/proto';
+import { HealthClient, SetRequest } from '@cashe/proto';
 import { compressionAlgorithms, credentials, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { TestNodes } from '../rpc/support/nodes.js';
-import { failure } from '../support/api-fixture.js';
+import { failure, until } from '../support/api-fixture.js';
+import { flagged } from '../support/gzip.js';
 import { heldBytes } from './support/memory.js';
-import { AttackedPort } from './support/port.js';
+import { AttackedPort, methods } from './support/port.js';
 
 const mib = 1024 * 1024;
 const check = '/grpc.health.v1.Health/Check';
 const vote = '/cashe.raft.v1.Raft/RequestVote';
+/** Each way to serve a call: directly, and through grpc-js with one or many requests. */
+const paths = [
+  methods.getMany,
+  methods.session,
+  '/cashe.v1.KV/Watch',
+  '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
+];
 
 const nodes = new TestNodes();
 let port: AttackedPort | undefined;
@@ -37,12 +45,17 @@ function call(session: ClientHttp2Session, path: string, encoding: string): Clie
   return stream;
 }
 
-/** 8 MiB compressed to 8 KiB, with the gRPC compression flag set. */
-function bomb(): Buffer {
-  const packed = gzipSync(Buffer.alloc(8 * mib - 16));
-  const head = Buffer.alloc(5, 1);
-  head.writeUInt32BE(packed.length, 1);
-  return Buffer.concat([head, packed]);
+/** Zeros, which take a thousandth of their size. */
+const zeros = (bytes: number): Buffer => flagged(gzipSync(Buffer.alloc(bytes)));
+
+/** Resolves with the response's headers and trailers, once the node has ended the call. */
+async function endOf(stream: ClientHttp2Stream): Promise<Record<string, string>> {
+  const fields = {};
+  for (const event of ['response', 'trailers']) {
+    stream.on(event, (more) => Object.assign(fields, more));
+  }
+  await new Promise((resolve) => stream.on('close', resolve));
+  return fields;
 }
 
 function connected(address: string): ClientHttp2Session {
@@ -53,23 +66,72 @@ function connected(address: string): ClientHttp2Session {
 }
 
 describe('compressed messages', () => {
-  it('use no memory, even on hundreds of unfinished calls', async () => {
+  it('are rejected without being inflated if they exceed the limit', async () => {
+    // Inflating any one of them up to the limit would exceed the quota, and reset its stream.
+    port = await AttackedPort.start({ connectionBytesMax: 4 * mib });
+    const session = connected(port.fixture.address);
+    const message = zeros(64 * mib);
+    const untrue = Buffer.from(message).fill(0xff, message.length - 4);
+    for (const [path, body] of [[methods.set, message], ...paths.map((path) => [path, untrue])]) {
+      const ended = await endOf(call(session, path, 'gzip').end(body));
+      expect(ended['grpc-status']).toBe(String(status.RESOURCE_EXHAUSTED));
+      expect(decodeURI(ended['grpc-message'])).toMatch(/^the message exceeds/);
+    }
+  });
+
+  it('count against the quota at their inflated size, on a hundred unfinished calls', async () => {
+    port = await AttackedPort.start({ totalBytesMax: 48 * mib, refusalsPerConnectionMax: 1000 });
+    const session = connected(port.fixture.address);
+    const message = zeros(8 * mib);
+    const before = heldBytes();
+    const calls = Array.from({ length: 100 }, () => call(session, methods.getMany, 'gzip'));
+    for (const stream of calls) stream.write(message);
+    const open = () => calls.filter(({ closed }) => !closed).length;
+    await until(() => open() <= 48 / 8, 'the resets');
+    expect(heldBytes() - before).toBeLessThan(80 * mib);
+    expect(await port.serves()).toBe(true);
+  });
+
+  it.each([methods.set, methods.session])(
+    'must arrive whole, in time and in the quota: %s',
+    async (path) => {
+      port = await AttackedPort.start({ connectionBytesMax: mib, messageMsMax: 100 });
+      const [slow, large] = [100, 2 * mib].map((bytes) => {
+        const stream = call(connected(port.fixture.address), path, 'gzip');
+        stream.write(flagged(Buffer.alloc(bytes)).subarray(0, -1));
+        return stream;
+      });
+      await Promise.all([slow, large].map(endOf));
+      expect([slow.rstCode, large.rstCode]).toEqual(
+        Array(2).fill(constants.NGHTTP2_ENHANCE_YOUR_CALM),
+      );
+    },
+  );
+
+  it.each(paths)('get INTERNAL if they are damaged, and end their stream: %s', async (path) => {
     port = await AttackedPort.start();
     const session = connected(port.fixture.address);
-    const message = bomb();
-    const before = heldBytes();
-    const calls = Array.from({ length: 100 }, () => call(session, check, 'gzip'));
-    const responses = calls.map((stream) => once(stream, 'response'));
-    for (const stream of calls) stream.write(message);
-    for (const [headers] of await Promise.all(responses)) {
-      expect(headers).toMatchObject({
-        'grpc-status': String(status.UNIMPLEMENTED),
-        'grpc-accept-encoding': 'identity',
-        'cashe-outcome': 'not_committed',
-      });
+    for (const message of [zeros(10), zeros(mib)]) {
+      message[message.length - 8] ^= 1;
+      const ended = await endOf(call(session, path, 'gzip').end(message));
+      expect(ended['grpc-status']).toBe(String(status.INTERNAL));
+      expect(decodeURI(ended['grpc-message'])).toMatch(/^Failed to decompress/);
     }
-    expect(heldBytes() - before).toBeLessThan(32 * mib);
-    expect(await port.serves()).toBe(true);
+    // A node can stop only after it has let go of the streams.
+    await port.fixture.server.drain(600_000);
+  });
+
+  it('do not run a call whose good message is followed by a damaged one', async () => {
+    port = await AttackedPort.start();
+    const good = flagged(gzipSync(SetRequest.encode(SetRequest.create({ key: 'k' })).finish()));
+    const session = connected(port.fixture.address);
+    const send = (...messages) =>
+      endOf(call(session, methods.set, 'gzip').end(Buffer.concat(messages)));
+    expect(await send(good, flagged(Buffer.from('junk')))).toMatchObject({
+      'cashe-outcome': 'not_committed',
+    });
+    expect(await send(good)).toMatchObject({ 'grpc-status': '0' });
+    expect(port.fixture.calls.stored.get('k').version).toBe(1);
   });
 
   it.each(['gzip', 'deflate', 'gzip, identity', 'br'])(
@@ -87,30 +149,26 @@ describe('compressed messages', () => {
     async (path) => {
       if (path !== vote) port = await AttackedPort.start();
       const address = port?.fixture.address ?? `127.0.0.1:${(await nodes.start(1)).port}`;
-      const stream = call(connected(address), path, 'identity');
-      const ended = {};
-      for (const event of ['response', 'trailers']) {
-        stream.on(event, (fields) => Object.assign(ended, fields));
-      }
-      stream.end(Buffer.from([1, 0, 0, 0, 0]));
-      await once(stream, 'close');
+      const ended = await endOf(
+        call(connected(address), path, 'identity').end(flagged(Buffer.alloc(0))),
+      );
       expect(ended['grpc-status']).toBe(String(status.INTERNAL));
       expect(decodeURI(ended['grpc-message'])).toMatch(/flagged as compressed/);
     },
   );
 
-  it('are not invited by the responses to uncompressed calls', async () => {
+  it('are offered only with gzip', async () => {
     port = await AttackedPort.start();
     const stream = call(connected(port.fixture.address), check, 'identity');
     stream.end(Buffer.alloc(5));
     const [headers] = await once(stream, 'response');
     expect(headers['grpc-status']).toBeUndefined();
-    expect(headers['grpc-accept-encoding']).toBe('identity');
+    expect(headers['grpc-accept-encoding']).toBe('identity,gzip');
   });
 
-  it('are rejected with a clear error for a client that compresses', async () => {
+  it('are rejected with a clear error for a client that uses deflate', async () => {
     port = await AttackedPort.start();
-    const options = { 'grpc.default_compression_algorithm': compressionAlgorithms.gzip };
+    const options = { 'grpc.default_compression_algorithm': compressionAlgorithms.deflate };
     const { address } = port.fixture;
     const client = port.fixture.track(
       new HealthClient(address, credentials.createInsecure(), options),
@@ -118,7 +176,7 @@ describe('compressed messages', () => {
     const error = await failure((done) => client.check({ service: '' }, done));
     expect([error.code, error.details]).toEqual([
       status.UNIMPLEMENTED,
-      'compressed messages are not supported (got gzip)',
+      'the encoding deflate is not supported (this port accepts identity,gzip)',
     ]);
   });
 });

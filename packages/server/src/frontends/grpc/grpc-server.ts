@@ -34,6 +34,7 @@ import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
 import { SessionService, sessionPath } from './session-service.js';
+import { toStatus } from './status.js';
 import { HealthStreamGuard, StreamGuard } from './stream-guard.js';
 import { serveSubscribe, subscribeMethod } from './subscribe-service.js';
 import { addDataServices } from './typed/data-services.js';
@@ -219,6 +220,12 @@ export class GrpcServer {
       },
       serve: (stream, headers) =>
         this.#sessions.serve(stream, headers) || this.#unary.serve(stream, headers),
+      checkGzipCaller: (origin, { authorization }) => {
+        const caller = this.#dispatcher.authenticator.authenticateKnown(origin, authorization);
+        if (caller.ok) return undefined;
+        this.#dispatcher.reporters?.rejected('unauthenticated');
+        return toStatus(caller.failure);
+      },
     });
     if (!guard.watch(this.#server)) {
       this.#log.warn('client buffer limits are not enforced: unsupported grpc-js version');

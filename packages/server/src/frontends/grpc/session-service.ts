@@ -19,7 +19,7 @@ import {
 } from '@cashe/codec';
 import { Quotas } from '@cashe/host';
 import { KVService } from '@cashe/proto';
-import type { Server } from '@grpc/grpc-js';
+import { Metadata, type Server } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
@@ -163,6 +163,11 @@ export class SessionService {
       guarded(() => this.#receive(stream, sink, reader, meter, chunk)),
     );
     http2.on('end', () => guarded(() => stream.halfClosed()));
+    http2.on('inputRejected', (error) => {
+      stream.closed();
+      // Without its outcome, because earlier batches may still commit.
+      sink.endWith({ ...error, metadata: new Metadata() });
+    });
     http2.on('close', () => {
       stream.closed();
       sink.closed();

@@ -4,8 +4,8 @@
  * precedence over the client certificate. An unknown token is rejected, never treated as anonymous.
  * See docs/internals/requests.md#access-control.
  */
-import { type AccessPolicy, isOpenPolicy, type Origin } from '@cashe/codec';
-import type { AccessAudit } from '@cashe/host';
+import { type AccessPolicy, isOpenPolicy, type Origin, permissionsOf } from '@cashe/codec';
+import { type AccessAudit, ANONYMOUS } from '@cashe/host';
 import type { CallFailure } from './failure.js';
 import { bearerToken, TokenTable } from './tokens.js';
 
@@ -50,6 +50,18 @@ export class Authenticator {
     return { ok: true, origin: { principal, address }, tokenSha256: sha256 };
   }
 
+  /** Like `authenticate`, but also rejects an anonymous caller to whom the policy grants nothing. */
+  authenticateKnown(connection: Origin, authorization: string | undefined): Authentication {
+    const caller = this.authenticate(connection, authorization);
+    if (!caller.ok || caller.origin.principal !== ANONYMOUS) return caller;
+    const policy = this.#options.policy();
+    if (policy === undefined) return notYet;
+    if (isOpenPolicy(policy)) return caller;
+    const permissions = permissionsOf(policy, ANONYMOUS, false);
+    if (GRANTED.some((verb) => permissions.allowsSome(verb))) return caller;
+    return this.#reject(connection.address, 'this cluster needs a certificate or a token');
+  }
+
   /**
    * Returns a failure if an open stream's token has since been revoked, and otherwise undefined.
    */
@@ -87,6 +99,7 @@ function unauthenticated(message: string): CallFailure {
   return { code: 'UNAUTHENTICATED', outcome: 'notCommitted', message };
 }
 
+const GRANTED = ['read', 'write', 'admin'] as const;
 const RETRY_AFTER_MS = 1_000;
 
 /** Tokens cannot be checked until the node has the cluster's access policy. */

@@ -9,6 +9,7 @@ import {
   type StatusObject,
   status,
 } from '@grpc/grpc-js';
+import { streamOf } from './call-stream.js';
 
 export function falseCompressedFlag(): StatusObject {
   return {
@@ -18,8 +19,12 @@ export function falseCompressedFlag(): StatusObject {
   };
 }
 
-/** Must be the first interceptor. Has no effect if grpc-js's internals have changed. */
+/**
+ * Also ends a call whose gzip message was rejected. Must be the first interceptor. Has no effect if
+ * grpc-js's internals have changed.
+ */
 export const rejectCompressedFlag: ServerInterceptor = (_method, call) => {
+  streamOf({ call })?.on('inputRejected', (error) => call.sendStatus(error));
   const receive: unknown = Reflect.get(call, 'decompressAndMaybePush');
   if (typeof receive === 'function') {
     Reflect.set(call, 'decompressAndMaybePush', (entry: { compressedMessage?: Uint8Array }) =>

@@ -8,7 +8,7 @@ import {
 import { status } from '@grpc/grpc-js';
 import { chunkReplacer } from '../../node-internals/stream-buffers.js';
 import { respondEarly } from '../early-response.js';
-import { rejectionTrailers } from '../error-info.js';
+import { errorTrailers, rejection } from '../error-info.js';
 import { capTimeout, deferTimeout } from '../grpc-timeout.js';
 import { separateRepeatedKeys } from '../repeated-keys.js';
 import type { RpcStream } from '../rpc-stream.js';
@@ -31,14 +31,16 @@ const brokenMsMax = 1_000;
  * message in mid-response, so a broken stream is reset here; clients see RESOURCE_EXHAUSTED.
  *
  * The listeners are skipped if `take` returns false (it has rejected the stream) or `serve` returns
- * true (it responds itself).
+ * true (it responds itself). Without `inflate`, calls that name gzip are rejected.
  */
 export function serveLiveStreams(
   server: Http2Server,
   untimedPaths: ReadonlySet<string>,
   take: (stream: RpcStream, path: string | undefined) => boolean,
   serve: ServeStream = () => false,
+  inflate?: (stream: RpcStream, headers: IncomingHttpHeaders) => void,
 ): void {
+  const accepted = inflate === undefined ? 'identity' : 'identity,gzip';
   const listeners = server.listeners('stream');
   server.removeAllListeners('stream');
   server.on('stream', (stream: RpcStream, headers: IncomingHttpHeaders, ...rest: unknown[]) => {
@@ -57,15 +59,16 @@ export function serveLiveStreams(
       return;
     }
     const encoding = headers['grpc-encoding'];
-    if (encoding !== undefined && encoding !== IDENTITY) {
-      rejectEncoding(stream, String(encoding));
+    if (encoding === 'gzip' && inflate !== undefined) inflate(stream, headers);
+    else if (encoding !== undefined && encoding !== 'identity') {
+      rejectEncoding(stream, String(encoding), accepted);
       return;
     }
     if (untimedPaths.has(headers[':path'] ?? '')) deferTimeout(headers);
     separateRepeatedKeys(headers, rest[1]);
     copySmallChunks(stream);
     if (!serve(stream, headers)) {
-      advertiseEncodings(stream);
+      advertiseEncodings(stream, accepted);
       capTimeout(headers);
       for (const listener of listeners) Reflect.apply(listener, server, [stream, headers, ...rest]);
     }
@@ -75,31 +78,27 @@ export function serveLiveStreams(
 
 /** Some protobuf libraries name themselves in the subtype, as in `application/grpc+vtproto`. */
 const protobufType = /^application\/grpc(\+\w*proto(buf)?\d?)?\s*(;|$)/;
-const IDENTITY = 'identity';
 const SHOWN_MAX = 32;
 
-/** Tells clients that compression is not accepted. By default grpc-js advertises gzip. */
-function advertiseEncodings(stream: RpcStream): void {
+/** By default grpc-js advertises the encodings that it could inflate itself. */
+function advertiseEncodings(stream: RpcStream, accepted: string): void {
   const { respond } = stream;
   stream.respond = (head, options) =>
-    respond.call(stream, { ...head, 'grpc-accept-encoding': IDENTITY }, options);
+    respond.call(stream, { ...head, 'grpc-accept-encoding': accepted }, options);
 }
 
-/**
- * Rejects a compressed request as the gRPC compression spec prescribes, listing the accepted
- * encodings. A compressed message would count against the client's memory quota at its small size
- * and then expand in memory, before the client is authenticated.
- */
-function rejectEncoding(stream: RpcStream, encoding: string): void {
-  const message = `compressed messages are not supported (got ${encoding.slice(0, SHOWN_MAX)})`;
+/** Lists the accepted encodings, as the gRPC compression spec prescribes. */
+function rejectEncoding(stream: RpcStream, encoding: string, accepted: string): void {
+  const shown = encoding.slice(0, SHOWN_MAX);
+  const message = `the encoding ${shown} is not supported (this port accepts ${accepted})`;
+  advertiseEncodings(stream, accepted);
   rejectCall(stream, status.UNIMPLEMENTED, message);
 }
 
 /** Ends a call that no handler has seen. */
 export function rejectCall(stream: RpcStream, code: status, message: string): void {
   const head = { ':status': 200, 'content-type': 'application/grpc' };
-  const trailers = rejectionTrailers(code, message);
-  reject(stream, { ...head, ...trailers, 'grpc-accept-encoding': IDENTITY });
+  reject(stream, { ...head, ...errorTrailers(rejection(code, message)) });
 }
 
 function reject(stream: RpcStream, response: OutgoingHttpHeaders): void {

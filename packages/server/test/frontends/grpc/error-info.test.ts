@@ -18,7 +18,8 @@ it.each([
   ['a handler', 'Execute', '0000000000', {}, 'INVALID_ARGUMENT', 'not_committed'],
   ['a stream', 'Watch', '0000000001ff', {}, 'INVALID_ARGUMENT', 'not_committed'],
   ['grpc-js itself', 'Execute', '', {}, 'UNIMPLEMENTED', 'unknown'],
-  ['compression', 'Get', '', { 'grpc-encoding': 'gzip' }, 'UNIMPLEMENTED', 'not_committed'],
+  ['compression', 'Get', '', { 'grpc-encoding': 'br' }, 'UNIMPLEMENTED', 'not_committed'],
+  ['bad gzip', 'Watch', '0100000001ff', { 'grpc-encoding': 'gzip' }, 'INTERNAL', 'not_committed'],
 ])('an error from %s has an ErrorInfo', async (_, method, body, headers, reason, outcome) => {
   const session = connect(`http://${fixture.address}`);
   const head = { ':method': 'POST', 'content-type': 'application/grpc', ...headers };
