@@ -86,7 +86,8 @@ export class CachedKeys {
     if (reads.every((found) => found?.isLocal && call.isCurrent(found) === true))
       return this.#answer(keys, reads, call);
     const next = (): T[] | Promise<T[]> => this.#replaceOutdated(keys, reads, call);
-    return call.source.missedMemory?.()?.then(next) ?? next();
+    const mayTake = reads.some((found) => call.mayTake(found));
+    return (mayTake ? call.source.beforeTaking?.()?.then(next) : undefined) ?? next();
   }
 
   #replaceOutdated<T>(
@@ -142,7 +143,12 @@ export class CachedKeys {
       });
       for (const [at, key] of unreadable.entries()) if (!take(key, again[at])) take(key, undefined);
     }
-    const caller = new Caller(this.#caching.loads, call, answers);
+    const { loads } = this.#caching;
+    // Without a lock or another load, the call starts its own in this turn, and joins no later one.
+    const mayShare = call.options.lock || rest.some((key) => loads.of(key) !== undefined);
+    const caughtUp = mayShare ? call.source.beforeTaking?.() : undefined;
+    if (caughtUp !== undefined) await caughtUp;
+    const caller = new Caller(loads, call, answers);
     for (const [key, found] of needed) caller.add(key, found);
     await caller.run();
     for (const key of rest) {

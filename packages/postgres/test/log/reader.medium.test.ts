@@ -56,7 +56,7 @@ async function instance(options = {}, tagsMax = undefined) {
     how,
   );
   const page = cashe.cached('page', async (id) => ({ ...(await pair(id)) }), how);
-  return { cashe, log, counts, row, table, list, pair, page };
+  return { cashe, log, counts, select, row, table, list, pair, page };
 }
 
 const commit = (...keys: string[]) => database.begin()(keys);
@@ -162,6 +162,74 @@ describe("another process's commit", () => {
       commit('a:1');
       expect(await call(app)).toMatchObject(NEW);
     });
+  });
+
+  it('during a scope is seen by a miss that finds a newer result in the cluster', async () => {
+    const [app, other] = [await warm({}), await warm({})];
+    commit('a:1');
+    await app.cashe.scope(async () => {
+      await app.row('a', '0');
+      await other.row('a', '1');
+      commit('a:1');
+      expect(await app.row('a', '1')).toEqual({ 'a:1': 2 });
+    });
+  });
+
+  describe.each([{}, { lock: 'cluster' }])('during a scope, with %j, is seen by a miss', (how) => {
+    /** Its first run waits after it has read the row. */
+    function slowIn(app) {
+      const opened = [];
+      const read = async () => {
+        const rows = await app.select('a', ['1']);
+        if (opened.length === 0) await new Promise((resolve) => opened.push(resolve));
+        return rows;
+      };
+      const options = { ttlMs: NEVER_MS, loadTimeoutMs: NEVER_MS, storeInBackground: false };
+      return Object.assign(app.cashe.cached('slow', read, { ...options, ...how }), { opened });
+    }
+
+    it.each(['its own', 'another'])('while a load of %s process runs', async (whose) => {
+      const app = await warm({});
+      const slow = slowIn(app);
+      const earlier = whose === 'its own' ? slow : slowIn(await warm({}));
+      const first = earlier();
+      while (earlier.opened.length === 0) await database.delay();
+      await app.cashe.scope(async () => {
+        await app.row('a', '0');
+        commit('a:1');
+        const { misses } = slow.stats();
+        const second = slow();
+        while (slow.stats().misses === misses) await database.delay();
+        earlier.opened[0]();
+        await first;
+        const opening = setInterval(() => slow.opened[0]?.());
+        expect(await second.finally(() => clearInterval(opening))).toEqual(NEW);
+      });
+    });
+  });
+
+  it('costs the misses of a later scope one read of the log', async () => {
+    const app = await warm({});
+    const readsOfScope = async (isConcurrent: boolean) => {
+      const before = database.statements;
+      await app.cashe.scope(async () => {
+        if (isConcurrent) await Promise.all(IDS.map((id) => app.row('a', id)));
+        else for (const id of IDS) await app.row('a', id);
+      });
+      return database.statements - before;
+    };
+    commit('a:1');
+    await app.row('a', '1');
+    expect(await readsOfScope(false)).toBe(1);
+    for (const isConcurrent of [false, true]) {
+      const { queries } = app.counts;
+      for (const id of IDS) {
+        commit(`a:${id}`);
+        await app.row('b', '1');
+      }
+      expect(await readsOfScope(isConcurrent)).toBe(1);
+      expect(app.counts.queries - queries).toBeGreaterThanOrEqual(IDS.length);
+    }
   });
 
   it('during a run is seen by an inner function without near', async () => {
