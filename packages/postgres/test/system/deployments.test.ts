@@ -1,4 +1,5 @@
 // Deployments and backups go on: a role that could dump still can, and learns no hidden value.
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { SeededRandom } from '@cashe/simulator';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
@@ -121,6 +122,33 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
       GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO pool`;
     await app.sql(migration, asRole('backup', app.url));
     expect(await app.sql('SELECT one()', asRole('pool', app.url))).toEqual([{ one: 1 }]);
+  });
+
+  it("scripts over roles and public's functions work after the upgrade page's SQL", async () => {
+    const page = readFileSync(join(__dirname, '../../../../docs/operating/upgrading.md'), 'utf8');
+    const [, move] = /### Trigger functions in public.*?```sql(.*?)```/s.exec(page);
+    const admin = asRole('postgres', app.url);
+    const forAll = (statement: string) => `DO $$ DECLARE f regprocedure; BEGIN
+      FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = 'public'::regnamespace
+      LOOP EXECUTE format('${statement}', f); END LOOP; END $$`;
+    await app.sql('CREATE ROLE contractor; GRANT ALL ON SCHEMA public TO contractor', admin);
+    await app.sql(PRODUCTS + install() + move);
+    await app.sql(install());
+    for (const script of [
+      'REVOKE ALL ON SCHEMA public FROM contractor; DROP ROLE contractor',
+      `GRANT CREATE ON SCHEMA public TO backup; SET ROLE backup;
+        CREATE FUNCTION one() RETURNS int RETURN 1;
+        GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO pool`,
+      forAll('ALTER FUNCTION %s OWNER TO pool'),
+      forAll('DROP FUNCTION %s'),
+    ]) {
+      await app.sql(script, admin);
+    }
+    expect(await command(await app.outsider(), 'check')).toMatchObject({ ok: true });
+    const { price } = await app.instance();
+    await price.warm(1);
+    await app.sql('UPDATE products SET price = 0');
+    expect(await price(1)).toBe(0);
   });
 
   it('a role named cashe keeps its search path, and others their dumps', async () => {
