@@ -60,6 +60,10 @@ export class CachedFunctions {
       // The query builders of ORMs start only when they are awaited, which must be in the context.
       return await this.#context.run(dependencies, async () => await run());
     } finally {
+      for (const { reason } of dependencies.pending ?? []) {
+        dependencies.doNotCache(reason, 'earlier');
+        this.warn(dependencies.name, reason);
+      }
       dependencies.isRunning = false;
       // Timers and sockets that the run has created keep its context alive.
       dependencies.reruns = new Map();
@@ -196,6 +200,11 @@ export class CachedFunctions {
         if (isShared) run.doNotCache(reason, 'earlier');
         else run.addUntrackedRead(reason);
         this.warn(run.name, reason);
+      },
+      doNotStoreYet: (reason) => {
+        const obstacle = { reason };
+        run.pending = (run.pending ?? new Set()).add(obstacle);
+        return () => void run.pending!.delete(obstacle);
       },
       writesLate: () => {
         for (const listener of this.onLateWrite) listener();

@@ -34,6 +34,8 @@ export class Dependencies {
   shared: SharedLoad | undefined;
   /** Why the result is not stored, and who besides its own caller may still get it. */
   obstacle: { readonly reason: string; readonly sharing: 'earlier' | 'none' } | undefined;
+  /** Each becomes an obstacle if it is still here when the run ends. */
+  pending: Set<{ readonly reason: string }> | undefined;
   readonly sources: Set<string> = new Set();
   /** Set if the client had change logs when the run began. */
   logs: { readonly view: LogView; readonly stamping: Stamping } | undefined;

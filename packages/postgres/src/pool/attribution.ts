@@ -1,7 +1,7 @@
 /**
  * Decides which loads a query belongs to. Usually that is the load in whose context it runs.
  *
- * Prisma, however, holds back `findUnique` calls and the queries of transactions until the next
+ * Prisma 7, however, holds back `findUnique` calls and the queries of transactions until the next
  * tick, merges some, and sends all of them in the context of the first caller. So its queries count
  * for every running load, unless `followPrisma` has seen who asked for them.
  */
@@ -21,18 +21,18 @@ interface PrismaBatcher {
   batchLoader(requests: PrismaRequest[]): unknown;
 }
 
-/**
- * Prisma's client sets this global when it is loaded, and without it no query is in doubt. With it,
- * a query is cleared only if it lacks an option that @prisma/adapter-pg always passes.
- */
+/** Prisma 7's client sets this global when it is loaded, and without it no query is in doubt. */
+const hasPrisma = (): boolean => Reflect.get(globalThis, 'NODE_CLIENT') === true;
+
+/** A query is cleared only if it lacks an option that @prisma/adapter-pg always passes. */
 function mayComeFromPrisma(config: object): boolean {
-  if (Reflect.get(globalThis, 'NODE_CLIENT') !== true) return false;
-  return 'rowMode' in config && 'types' in config && 'values' in config;
+  return hasPrisma() && 'rowMode' in config && 'types' in config && 'values' in config;
 }
 
 export class Attribution {
   readonly #source: () => DataSource | undefined;
   readonly #requesters = new AsyncLocalStorage<readonly TrackedLoad[] | undefined>();
+  #followsPrisma = false;
   #hasWarned = false;
 
   constructor(source: () => DataSource | undefined) {
@@ -59,6 +59,16 @@ export class Attribution {
   connectingLoads(): readonly TrackedLoad[] {
     const own = this.currentLoad();
     return this.#requesters.getStore() ?? (own ? [own] : []);
+  }
+
+  /** Also those whose requests Prisma may have merged with the caller's. */
+  possibleRequesters(): readonly TrackedLoad[] {
+    return hasPrisma() && !this.#followsPrisma ? this.runningLoads() : this.connectingLoads();
+  }
+
+  /** Otherwise `loadsOf` may include loads that do not wait for the query. */
+  isExact(config: object): boolean {
+    return !mayComeFromPrisma(config) || this.#requesters.getStore() !== undefined;
   }
 
   loadsOf(
@@ -100,6 +110,7 @@ export class Attribution {
     };
     batcher.singleLoader = (one) => this.#requesters.run(loadsOf([one]), singleLoader, one);
     batcher.batchLoader = (all) => this.#requesters.run(loadsOf(all), batchLoader, all);
+    this.#followsPrisma = true;
     return true;
   }
 

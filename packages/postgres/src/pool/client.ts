@@ -3,6 +3,7 @@ import { AsyncResource } from 'node:async_hooks';
 import type { Client } from 'pg';
 import type { Classifier, StatementKind } from '../analysis/statements.js';
 import { Connection } from './connection.js';
+import { beginWait } from './failures.js';
 import type { Tracking } from './tracking.js';
 
 interface Config {
@@ -23,6 +24,16 @@ interface Submittable extends Config {
 }
 
 type Callback = (error: Error | null, result?: unknown) => void;
+
+const NEUTRAL: readonly StatementKind[] = ['neutral'];
+
+/**
+ * Prisma 8 sends this on each new connection, and again after each transaction. It changes nothing
+ * by default. Otherwise PostgreSQL reports the change, and the connection is checked again.
+ */
+function setsIsoDates(text: string | undefined, [name, value]: unknown[]): boolean {
+  return name === 'DateStyle' && value === 'ISO' && text === 'SELECT set_config($1, $2, false)';
+}
 
 export function trackClient(
   client: Client,
@@ -66,10 +77,10 @@ export function trackClient(
   function run(config: Config, given: unknown, deliver: Callback): void {
     // These may be getters of a class.
     const { text, name, rowMode, types } = config;
-    const kinds = kindsOf(text);
+    const values = Array.isArray(given) ? [...given] : [];
+    const kinds = setsIsoDates(text, values) ? NEUTRAL : kindsOf(text);
     const loads = attribution.loadsOf(config, kinds, connection.isInTransaction);
     attribution.reportIfLateWrite(kinds);
-    const values = Array.isArray(given) ? [...given] : [];
     const copy = { ...config, text, name, rowMode, types, values: values.length ? values : given };
     let outcome: Parameters<Callback> | undefined;
     const begin = (done: (hasFailed: boolean) => void): void => {
@@ -85,7 +96,11 @@ export function trackClient(
         process.nextTick(callback, error);
       }
     };
-    connection.run({ text: text ?? '', values, kinds, loads }, begin, () => deliver(...outcome!));
+    const endWait = beginWait(attribution.isExact(config) ? loads : []);
+    connection.run({ text: text ?? '', values, kinds, loads }, begin, () => {
+      endWait();
+      deliver(...outcome!);
+    });
   }
 
   function query(first: string | Config | Submittable, second?: unknown, third?: unknown): unknown {

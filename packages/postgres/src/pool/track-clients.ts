@@ -49,7 +49,7 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
   let first: Session | undefined;
   const tracking = new Tracking('trackClients', pool, async () => first!);
   const [classifier, open] = [new Classifier(), new Map<Client, Connection>()];
-  const onStatementEnd = inferStalls(open, () => tracking.attribution.runningLoads());
+  const onStatementEnd = inferStalls(open, tracking);
   tracking.watchLoads(cashe);
 
   function intercept(client: Client): Connection {
@@ -72,20 +72,10 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
     if (typeof client?.connection?.on !== 'function') {
       throw new TypeError('the hook of trackClients needs a client of pg, and not of pg-native');
     }
-    // Its first query would wait forever.
-    if (Reflect.get(client, '_connected') === false) {
-      throw new TypeError('the hook of trackClients needs a connected client');
-    }
     const owner: Tracking | undefined = Reflect.get(client, TRACKED);
     if (owner === tracking) return;
     if (owner !== undefined) throw new Error('another hook of trackClients has this client');
-    // If this fails, so does the hook, and the pool does not use the client.
-    const session = await intercept(client)
-      .inspect()
-      .catch((error) => {
-        void client.end();
-        throw error;
-      });
+    const session = await intercept(client).inspect();
     if (first === undefined || !session.isReplica) {
       pool.Client = client.constructor as typeof Client;
       if (pool.isCopy) pool.options = configOf(client);
@@ -94,9 +84,23 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
     if (tracking.log === undefined && !pool.ending) await tracking.tryToBegin(cashe, settings);
   }
 
+  async function addOrClose(client: Client): Promise<void> {
+    // Its first query would wait forever.
+    if (Reflect.get(Object(client), '_connected') === false) {
+      throw new TypeError('the hook of trackClients needs a connected client');
+    }
+    try {
+      await add(client);
+    } catch (error) {
+      // The pool drops the client without closing it, and opens another for its next query.
+      if (typeof client?.end === 'function') client.end(() => {});
+      throw error;
+    }
+  }
+
   function track(client: Client, done?: unknown): Promise<void> | undefined {
-    if (typeof done !== 'function') return add(client);
-    add(client).then(
+    if (typeof done !== 'function') return addOrClose(client);
+    addOrClose(client).then(
       () => done(null, client),
       (error) => done(error, client),
     );
@@ -106,6 +110,7 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
     pool.ending = true;
     return tracking.end();
   };
+  Object.defineProperty(track, TRACKED, { value: tracking });
   return Object.assign(track, { end }) as ClientTracker;
 }
 

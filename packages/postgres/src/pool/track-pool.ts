@@ -3,6 +3,7 @@ import { Classifier } from '../analysis/statements.js';
 import type { CasheClient } from '../log/reader.js';
 import { inCallersContext, trackClient } from './client.js';
 import type { Connection } from './connection.js';
+import { beginConnect, watchConnect } from './failures.js';
 import { settingsOf, type TrackPoolOptions } from './options.js';
 import type { Session } from './sessions.js';
 import { watchForStalls } from './stalls.js';
@@ -88,14 +89,27 @@ function intercept(pool: Pool): Tracking {
   Object.assign(pool, {
     // The pool's `query` comes through here too.
     connect(callback?: (...outcome: unknown[]) => void) {
-      if (!callback) return connect().then((client) => prepare(client) ?? client);
+      const { attribution } = tracking;
+      if (!callback) {
+        return watchConnect(attribution, () => connect().then((one) => prepare(one) ?? one));
+      }
+      const endConnect = beginConnect(attribution);
       // The pool would call back in the context of the call that released the client.
-      const deliver = inCallersContext(callback);
-      return connect((...outcome) => {
-        const prepared = outcome[1] && prepare(outcome[1]);
-        if (prepared === undefined) deliver(...outcome);
-        else void prepared.then(() => process.nextTick(deliver, ...outcome));
+      const deliver = inCallersContext((...outcome) => {
+        endConnect(Boolean(outcome[0]));
+        callback(...outcome);
       });
+      try {
+        return connect((...outcome) => {
+          const prepared = outcome[1] && prepare(outcome[1]);
+          if (prepared === undefined) deliver(...outcome);
+          else void prepared.then(() => process.nextTick(deliver, ...outcome));
+        });
+      } catch (error) {
+        // pg throws at once if it cannot read a certificate that the URL names.
+        endConnect(true);
+        throw error;
+      }
     },
     end(callback?: (error?: Error) => void) {
       const ended = end().then(() => tracking.end());

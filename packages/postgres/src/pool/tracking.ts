@@ -43,6 +43,8 @@ export class Tracking {
    * calls share their runs until then, as they do with any other pool.
    */
   isOptional = false;
+  /** Whether `trackKnex` or `trackSequelize` reports the requests for a connection. */
+  seesRequests = false;
   readonly #name: string;
   readonly #pool: TrackedPool;
   readonly #readSession: () => Promise<Session>;

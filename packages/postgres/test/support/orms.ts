@@ -1,7 +1,7 @@
 /** The libraries that keep `pg` clients in a pool of their own, set up as in the guide. */
 import { createRequire } from 'node:module';
 import type { ClientBase, ClientConfig } from 'pg';
-import type { ClientTracker } from '../../src/index.js';
+import { type ClientTracker, trackKnex, trackSequelize } from '../../src/index.js';
 import type { GeneratedQuery } from '../differential/queries.js';
 
 export interface Products {
@@ -20,6 +20,7 @@ export interface Orm extends Products {
 export interface OrmOptions {
   readonly track?: ClientTracker;
   readonly max?: number;
+  readonly timeoutMs?: number;
 }
 
 export const ormNames = ['Knex 2', 'Knex 3', 'Sequelize', 'MikroORM'] as const;
@@ -31,20 +32,24 @@ export async function openOrm(
   folder: string,
   name: OrmName,
   connection: ClientConfig,
-  { track, max = 5 }: OrmOptions,
+  { track, max = 5, timeoutMs = TIMEOUT_MS }: OrmOptions,
 ): Promise<Orm> {
   const load = createRequire(`${folder}/package.json`);
-  if (name === 'Sequelize') return openSequelize(load('sequelize'), connection, { track, max });
+  const options = { track, max, timeoutMs };
+  if (name === 'Sequelize') return openSequelize(load('sequelize'), connection, options);
   const pool = { min: 0, max, ...(track && { afterCreate: track }) };
-  if (name === 'MikroORM') return openMikroOrm(load('@mikro-orm/postgresql'), connection, pool);
+  if (name === 'MikroORM') {
+    return openMikroOrm(load('@mikro-orm/postgresql'), connection, pool, options);
+  }
   const db = load(name === 'Knex 2' ? 'knex2' : 'knex3')({
     client: 'pg',
     connection: { ...connection },
     searchPath: ['shop', 'public'],
-    acquireConnectionTimeout: TIMEOUT_MS,
+    acquireConnectionTimeout: timeoutMs,
     log: { warn() {} },
     pool,
   });
+  if (track) trackKnex(track, db);
   const productsOf = (on): Products => ({
     price: async (id) => (await on('products').where({ id }).first()).price,
     setPrice: (id, price) => on('products').where({ id }).update({ price }),
@@ -69,16 +74,18 @@ function poolOfKnex(db): Pick<Orm, 'rows' | 'withClient' | 'waitingCount'> {
   };
 }
 
-function openSequelize({ Sequelize, DataTypes }, { user, ...connection }, { track, max }): Orm {
+function openSequelize({ Sequelize, DataTypes }, { user, ...connection }, options): Orm {
+  const { track, max, timeoutMs } = options;
   const db = new Sequelize({
     ...connection,
     dialect: 'postgres',
     username: user,
     timezone: '+02:00',
     logging: false,
-    pool: { max, acquire: TIMEOUT_MS },
+    pool: { max, acquire: timeoutMs },
     hooks: track ? { afterConnect: track } : {},
   });
+  if (track) trackSequelize(track, db);
   const model = db.define('products', { price: DataTypes.INTEGER }, { timestamps: false });
   const productsOf = (transaction?: unknown): Products => ({
     price: async (id) => (await model.findByPk(id, { transaction })).price,
@@ -98,16 +105,18 @@ function openSequelize({ Sequelize, DataTypes }, { user, ...connection }, { trac
   };
 }
 
-function openMikroOrm({ MikroORM, EntitySchema }, { database, ...connection }, pool): Orm {
+function openMikroOrm({ MikroORM, EntitySchema }, { database, ...connection }, pool, options): Orm {
+  const { track, timeoutMs } = options;
   const properties = { id: { type: 'integer', primary: true }, price: { type: 'integer' } };
   const Product = new EntitySchema({ name: 'Product', tableName: 'products', properties });
   const orm = MikroORM.initSync({
     ...connection,
     dbName: database,
     entities: [Product],
-    driverOptions: { acquireConnectionTimeout: TIMEOUT_MS, log: { warn() {} } },
+    driverOptions: { acquireConnectionTimeout: timeoutMs, log: { warn() {} } },
     pool,
   });
+  if (track) trackKnex(track, orm.em.getKnex());
   const productsOf = (em): Products => ({
     async price(id) {
       return (await em.fork({ keepTransactionContext: true }).findOneOrFail(Product, id)).price;

@@ -2,9 +2,24 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  jest,
+} from '@jest/globals';
 import { Client, type ClientConfig } from 'pg';
-import { type TrackClientsOptions, trackClients } from '../../src/index.js';
+import {
+  type TrackClientsOptions,
+  trackClients,
+  trackKnex,
+  trackSequelize,
+} from '../../src/index.js';
+import { realTimers } from '../../src/real-timers.js';
 import { Application, eventually, PRICE } from '../support/application.js';
 import { type Server, startPostgres, startProxy } from '../support/servers.js';
 
@@ -144,12 +159,48 @@ it('releases only a few calls of a slow function beside an idle transaction', as
   await Promise.all(calls);
 });
 
+it.each([false, true])(
+  'stores a run that may have waited for a full pool only if it then queries (%s)',
+  async (queries) => {
+    const { cached, connect, price } = instance();
+    const client = await connect();
+    await price.warm(2);
+    await client.query('BEGIN');
+    const ends: (() => void)[] = [];
+    const slow = cached('slow', async () => {
+      if (ends.length === 0) await new Promise<void>((resolve) => ends.push(resolve));
+      return queries ? (await client.query(PRICE, [1])).rowCount : 'fallback';
+    });
+    // The checks count their own ticks, so this waits for as many, however late they are.
+    const first = slow();
+    await eventually(async () => expect(ends).toHaveLength(1));
+    for (let tick = 0; tick < 120; tick++) await new Promise((next) => realTimers.after(10, next));
+    await client.query('COMMIT');
+    ends[0]();
+    await first;
+    expect(await slow.isHit()).toBe(queries);
+  },
+);
+
+it('closes a client that it rejects, because the pool does not', async () => {
+  const client = await instance().connect();
+  await expect(instance().track(client)).rejects.toThrow('another hook');
+  await expect(client.query('SELECT 1')).rejects.toThrow('not queryable');
+  const native = { end: jest.fn() };
+  expect(await new Promise((done) => instance().track(native, done))).toBeInstanceOf(TypeError);
+  expect(native.end).toHaveBeenCalledTimes(1);
+});
+
 it('explains wrong calls', async () => {
   const { cashe, connect, track } = instance();
   expect(() => trackClients({})).toThrow('must be a Cashe client');
   expect(() => trackClients(cashe, { connection: app.url })).toThrow('must be a function');
   expect(() => trackClients(cashe, { wait: 1 })).toThrow('trackClients has no option "wait"');
   expect(() => trackClients(cashe, { requireInstall: true })).toThrow('no option "requireInstall"');
+  expect(() => trackKnex(track, {})).toThrow('must be a Knex instance');
+  expect(() => trackSequelize(track, null)).toThrow('must be a Sequelize instance');
+  const knex = { client: { acquireConnection() {} } };
+  expect(() => trackKnex(cashe, knex)).toThrow('must be the result of trackClients');
   await expect(track({})).rejects.toThrow('needs a client of pg');
   expect(await new Promise((done) => track({}, done))).toBeInstanceOf(TypeError);
   await expect(track(new Client())).rejects.toThrow('needs a connected client');

@@ -28,5 +28,5 @@ it.each(['PostgreSQL', 'PgBouncer'])('works with the libraries on %s', async (na
   const { stdout, stderr } = await run(process.execPath, args, { cwd, env }).catch(
     (error) => error,
   );
-  expect(stdout + stderr).toContain('# pass 21\n# fail 0\n');
+  expect(stdout + stderr).toContain('# pass 28\n# fail 0\n');
 });

@@ -76,6 +76,24 @@ describe.each(ormNames)('%s', (name) => {
     expect(price.stats().loads).toBeLessThanOrEqual(2);
   });
 
+  it.each(['a pool timeout', 'a refused connection', 'an ended pool'])(
+    'stores no fallback after %s',
+    async (failure) => {
+      const { track, cached } = app.hook();
+      const config = { ...configOf(app.url), ...(failure.includes('refused') && { port: 5433 }) };
+      const orm = await openOrm(folder, name, config, { track, max: 1, timeoutMs: 500 });
+      app.onClose(() => orm.end());
+      const tolerant = cached('tolerant', () => orm.price(1).catch(() => 'fallback'));
+      const check = async () => {
+        expect(await tolerant()).toBe('fallback');
+        expect((await tolerant.explain()).reason).toBe('it got no connection to the database');
+      };
+      if (!failure.includes('refused')) await eventually(() => orm.price(1));
+      if (failure.includes('ended')) await orm.end();
+      await (failure.includes('timeout') ? orm.withClient(check) : check());
+    },
+  );
+
   it('stores nothing that a transaction rolls back', async () => {
     const { orm, cached } = await instance(name);
     const held = new AsyncLocalStorage<Products>();

@@ -257,6 +257,18 @@ describe('a load', () => {
     expect(await a.price.whyNotCached(1)).toMatch(/extra_float_digits/);
   });
 
+  it("is cached after Prisma 8's setting of DateStyle, unless that changes it", async () => {
+    const priceIn = ({ cached, pool }) =>
+      cached('iso', async (id) => {
+        await pool.query('SELECT set_config($1, $2, false)', ['DateStyle', 'ISO']);
+        return (await pool.query(PRICE, [id])).rows[0].price;
+      });
+    await priceIn(a).warm(1);
+    const german = await app.instance({}, { options: '-c DateStyle=German', max: 1 });
+    await german.price.warm(1);
+    expect(await priceIn(german).whyNotCached(2)).toMatch(/changed DateStyle/);
+  });
+
   it.each(['standard_conforming_strings=off', 'transform_null_equals=on', 'array_nulls=off'])(
     'is not cached with %s, which changes how a query is read',
     async (setting) => {

@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import { pipeline } from 'node:stream/promises';
 import { afterEach, beforeEach, test } from 'node:test';
-import { trackClients, trackPool, trackPrisma } from '@cashe/postgres';
+import { trackClients, trackKnex, trackPool, trackPrisma } from '@cashe/postgres';
 import { TestCluster } from '@cashe/testing';
+import { MikroORM, EntitySchema as MikroSchema } from '@mikro-orm/postgresql';
 import { PrismaPg } from '@prisma/adapter-pg';
+import { defineContract, postgres18, postgresDriver } from '@prisma/orm-postgres/contract-builder';
+import postgres from '@prisma/orm-postgres/runtime';
 import DataLoader from 'dataloader';
 import { eq, sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
@@ -69,6 +72,23 @@ async function exercise(read, write) {
   return loads;
 }
 
+/** Runs `read` in two functions that catch its error, while `hold` has taken the whole pool. */
+async function assertNoFallbackIsStored(read, hold) {
+  const price = cached(together(2, (id) => read(id).catch(() => ({ price: 'fallback' }))));
+  const both = () => Promise.all([price(1), price(2)]);
+  assert.deepEqual(await hold(both), ['fallback', 'fallback']);
+  assert.deepEqual(await both(), [0, 0]);
+}
+
+const holdPool = (connectionTimeoutMillis) => async (run) => {
+  const clients = await Promise.all(Array.from({ length: pool.options.max }, () => pool.connect()));
+  Object.assign(pool.options, { connectionTimeoutMillis });
+  return run().finally(() => {
+    pool.options.connectionTimeoutMillis = 0;
+    for (const client of clients) client.release();
+  });
+};
+
 test('Drizzle', async () => {
   const products = pgTable('products', { id: integer(), price: integer() });
   const db = drizzle(pool, { schema: { products } });
@@ -112,15 +132,75 @@ test('Knex', async () => {
 test('Knex with its own pool', async () => {
   const track = trackClients(cashe, { maxLagMs: NEVER_MS, waitMs: NEVER_MS });
   const db = knex({ client: 'pg', connection: connectionString, pool: { afterCreate: track } });
+  trackKnex(track, db);
   try {
     const read = (id) => db('products').where({ id }).first();
     const write = (id) => db.transaction((tx) => tx('products').where({ id }).update({ price: 7 }));
     await read(1);
     assert.equal(await exercise(read, write), ids.length);
+    await db.destroy();
+    const tolerant = cashe.cached('tolerant', () => read(1).catch(() => 'fallback'));
+    assert.equal(await tolerant(), 'fallback');
+    assert.match((await tolerant.explain()).reason, /no connection/);
   } finally {
     await db.destroy();
     await track.end();
   }
+});
+
+test('MikroORM 7', async () => {
+  const properties = { id: { type: 'integer', primary: true }, price: { type: 'integer' } };
+  const Product = new MikroSchema({ name: 'Product', tableName: 'products', properties });
+  const { pathname, searchParams } = new URL(connectionString);
+  let tracked;
+  const onPoolCreated = (own) => {
+    tracked = trackPool(cashe, own, { ...trackOptions, requireDatabase: false });
+  };
+  const orm = await MikroORM.init({
+    ...Object.fromEntries(searchParams),
+    dbName: pathname.slice(1),
+    entities: [Product],
+    driverOptions: { onPoolCreated },
+  });
+  try {
+    const either = (run) => (id) =>
+      id % 2 ? run(orm.em.fork(), id) : orm.em.fork().transactional((em) => run(em, id));
+    const read = either((em, id) => em.findOneOrFail(Product, id));
+    const write = either(async (em, id) => {
+      em.assign(await em.findOneOrFail(Product, id), { price: 7 });
+      await em.flush();
+    });
+    await read(1);
+    await tracked;
+    assert.equal(await exercise(read, write), ids.length);
+  } finally {
+    await orm.close();
+  }
+});
+
+async function prisma8() {
+  const requiredCapabilities = [...postgres18, ...postgresDriver];
+  const contract = defineContract({ requiredCapabilities }, ({ field, model, type }) => {
+    const fields = { id: field.column(type.Int()).id(), price: field.column(type.Int()) };
+    return { models: { Product: model('Product', { fields }).sql({ table: 'products' }) } };
+  });
+  const db = postgres({ contract, pg: pool });
+  // The first query also looks for the contract's signature, in the catalog.
+  await db.orm.public.Product.first();
+  return db;
+}
+
+test('Prisma 8', async () => {
+  const db = await prisma8();
+  const either = (run) => (id) => (id % 2 ? run(db, id) : db.transaction((tx) => run(tx, id)));
+  const read = (on, id) => on.orm.public.Product.where({ id }).first();
+  const write = (on, id) => on.orm.public.Product.where({ id }).updateAll({ price: 7 });
+  assert.equal(await exercise(either(read), either(write)), ids.length);
+});
+
+test('Prisma 8 with a full pool', async () => {
+  const db = await prisma8();
+  await assertNoFallbackIsStored((id) => db.orm.public.Product.where({ id }).first(), holdPool(1));
 });
 
 test('TypeORM', async () => {
@@ -164,6 +244,26 @@ for (const [name, read] of Object.entries(prismaReads)) {
       if (isTracked) assert.equal(count, ids.length);
     });
   }
+}
+
+for (const isTracked of [false, true]) {
+  const open = () => {
+    const db = new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions: patiently });
+    return isTracked ? trackPrisma(pool, db) : db;
+  };
+  test(`Prisma, ${isTracked ? 'with' : 'without'} trackPrisma: a pool timeout`, async () => {
+    const db = open();
+    await assertNoFallbackIsStored((id) => prismaReads['merged calls'](db, id), holdPool(1));
+  });
+  test(`Prisma, ${isTracked ? 'with' : 'without'} trackPrisma: maxWait`, async () => {
+    const db = open();
+    await db.products.findFirst();
+    let maxWait = 1_000;
+    const read = (id) =>
+      db.$transaction((tx) => tx.products.findUnique({ where: { id } }), { maxWait });
+    const hold = (run) => holdPool(0)(run).finally(() => (maxWait = NEVER_MS));
+    await assertNoFallbackIsStored(read, hold);
+  });
 }
 
 const select = async (on, id) =>
