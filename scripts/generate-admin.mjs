@@ -3,7 +3,7 @@
 //   node scripts/generate-admin.mjs DESCRIPTOR_SET.json OUTPUT_DIRECTORY
 import { join } from 'node:path';
 import { addedAdminMethods, omittableSource, withRelaxedTypes } from './added-fields.mjs';
-import { readProtoTypes, typesOfMethods, writeGenerated } from './proto-types.mjs';
+import { doc, readProtoTypes, typesOfMethods, writeGenerated } from './proto-types.mjs';
 
 const [descriptorFile, outputDirectory] = process.argv.slice(2);
 const all = readProtoTypes(descriptorFile);
@@ -24,16 +24,6 @@ const lowerFirst = (name) => name[0].toLowerCase() + name.slice(1);
 function tsTypeOf({ type, kind, protoName }) {
   if (!type && !scalars[kind]) throw new Error(`${protoName}: ${kind} is not supported`);
   return type ?? scalars[kind];
-}
-
-function doc({ comment }, indent = '') {
-  if (comment === '') return '';
-  const lines = comment
-    .replaceAll('*/', '*\\/')
-    .split('\n')
-    .map((line) => line.trim());
-  if (lines.length === 1) return `${indent}/** ${lines[0]} */\n`;
-  return `${indent}/**\n${lines.map((line) => `${indent} * ${line}\n`).join('')}${indent} */\n`;
 }
 
 /** An enum's names by number, spelled as in the configuration: `volatile-lru`. */
@@ -98,13 +88,10 @@ function schemaSource({ name, fields }) {
   return `  ${name}: [\n${rows.join('')}  ],\n`;
 }
 
-/**
- * The name of an RPC decides whether it may be sent twice. An unfamiliar name counts as a write,
- * which is resent only if the first attempt is known to have had no effect.
- */
-function effectOf({ name, serverStreaming }) {
+/** A write is resent only if the first attempt is known to have had no effect. */
+function effectOf({ name, options, serverStreaming }) {
   if (serverStreaming && /^Watch[A-Z]/.test(name)) return 'watch';
-  return /^((Get|List)[A-Z].*|Status|Backup)$/.test(name) ? 'read' : 'write';
+  return options?.idempotencyLevel === 'NO_SIDE_EFFECTS' ? 'read' : 'write';
 }
 
 function signatureSource(method) {

@@ -183,5 +183,5 @@ write('gen/log.ts', header + entryPointSource(matching(/[/_]log\.ts$/)));
 write('gen/messages.ts', header + entryPointSource(matching(/(?<!_grpc)\.ts$/)));
 const descriptorExport = "export { descriptorSetBase64 } from './descriptor.js';\n";
 // The stubs reject these objects if they come from a project's own copy of grpc-js.
-const grpcExport = "export { credentials, Metadata } from '@grpc/grpc-js';\n";
+const grpcExport = "export { credentials, InterceptingCall, Metadata } from '@grpc/grpc-js';\n";
 write('index.ts', header + grpcExport + descriptorExport + entryPointSource(mainModules, './gen'));

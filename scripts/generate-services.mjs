@@ -2,6 +2,7 @@
 // built command table. With --check it changes nothing and exits with 1 if they are outdated.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { wrapped } from './command-methods.mjs';
+import { KEYED_WRITES } from './proto-types.mjs';
 import { services } from './services/calls.mjs';
 import { commandsOf, requestOf, templateOf } from './services/requests.mjs';
 import { responseOf } from './services/responses.mjs';
@@ -53,6 +54,7 @@ const calls = Object.entries(services).flatMap(([service, [, methods]]) =>
       service,
       method,
       comment: `${method} ${call.doc ?? lowerFirst(commands[0].summary)} It runs ${names}.`,
+      isRead: commands.every(({ access }) => access === 'read'),
       path: `/cashe.v1.${service}/${method}`,
       verb: `${lowerFirst(service)}.${lowerFirst(method)}`,
       request: requestOf(call, commands[0]),
@@ -79,12 +81,13 @@ function messageText(name, fields) {
 
 function serviceTexts([name, [doc]]) {
   const own = calls.filter(({ service }) => service === name);
-  const rpcs = own.map(({ method, comment }) => {
+  const rpcs = own.map(({ method, comment, isRead }) => {
     const signature = `${method}(${name}${method}Request) returns (${name}${method}Response)`;
-    return `${commentText(comment, '  ')}  rpc ${signature};\n`;
+    const end = isRead ? ' {\n    option idempotency_level = NO_SIDE_EFFECTS;\n  }' : ';';
+    return `${commentText(comment, '  ')}  rpc ${signature}${end}\n`;
   });
   return [
-    `${commentText(`${name} ${doc}`)}service ${name} {\n${rpcs.join('')}}\n`,
+    `${commentText(`${name} ${doc} ${KEYED_WRITES}`)}service ${name} {\n${rpcs.join('')}}\n`,
     ...own.flatMap(({ method, request, response }) => [
       messageText(`${name}${method}Request`, request),
       messageText(`${name}${method}Response`, response),
@@ -108,7 +111,7 @@ function protoSource() {
 }
 
 function tableSource() {
-  const onlyForProto = ['service', 'method', 'comment', 'message'];
+  const onlyForProto = ['service', 'method', 'comment', 'isRead', 'message'];
   const served = (name, value) => (onlyForProto.includes(name) ? undefined : value);
   return `import type { DataCall } from '../data-call.js';
 

@@ -2,6 +2,10 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
+/** A service's comment has this sentence if the service deduplicates writes. Clients rely on it. */
+export const KEYED_WRITES =
+  'The writes of this service are safe to repeat with an `idempotency-key`.';
+
 export const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 
 /** Cashe's packages have no two types of the same name. */
@@ -28,6 +32,8 @@ function fieldOf(message, field) {
     protoName: field.name,
     comment: field.comment,
     kind,
+    /** Whether JavaScript holds the 64-bit integer as a string. */
+    isDecimal: field.options?.jstype === 'JS_STRING',
     /** The name of the message or enum. */
     type: field.typeName && shortName(field.typeName),
     isRepeated,
@@ -65,11 +71,10 @@ export function readProtoTypes(descriptorFile) {
     const comments = new Map(locations.map((one) => [`${one.path}`, one.leadingComments]));
     return { ...file, comments };
   });
+  const pick = ({ name, comment, file }) => ({ name, comment, file: file.name });
   const byName = (list, number, convert) => {
     const all = files.flatMap((file) => documented(file, file[list], [number]));
-    return new Map(
-      all.map((one) => [one.name, { name: one.name, comment: one.comment, ...convert(one) }]),
-    );
+    return new Map(all.map((one) => [one.name, { ...pick(one), ...convert(one) }]));
   };
   return {
     messages: byName('messageType', 4, messageOf),
@@ -92,6 +97,17 @@ export function typesOfMethods(all, methods) {
   };
   for (const name of methods.flatMap(({ request, response }) => [request, response])) collect(name);
   return { messages: [...found.messages], enums: [...found.enums] };
+}
+
+/** A descriptor's comment as a doc comment. */
+export function doc({ comment }, indent = '') {
+  if (comment === '') return '';
+  const lines = comment
+    .replaceAll('*/', '*\\/')
+    .split('\n')
+    .map((line) => line.trim());
+  if (lines.length === 1) return `${indent}/** ${lines[0]} */\n`;
+  return `${indent}/**\n${lines.map((line) => `${indent} * ${line}\n`).join('')}${indent} */\n`;
 }
 
 export function writeGenerated(path, source) {

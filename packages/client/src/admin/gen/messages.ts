@@ -1388,6 +1388,16 @@ export interface WatchTopologyResponse {
    * a change of key groups. Absent before release 0.9.0.
    */
   isResharding?: boolean | undefined;
+  /** The responding node's id. This field and the following ones are absent before release 0.13.0. */
+  nodeId?: string | undefined;
+  /**
+   * For how many ms after a write through this node a repeat with the same idempotency key returns
+   * the first result. 0 if the node ignores the keys.
+   */
+  idempotencyTtlMs?: number | undefined;
+  /** As in ServerHello. */
+  recoveries?: number | undefined;
+  survivorUid?: string | undefined;
 }
 
 type Same<T> = T;

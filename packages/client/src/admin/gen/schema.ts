@@ -563,6 +563,10 @@ export const messageSchemas: MessageSchemas = {
     {"number":8,"name":"keyGroups","kind":"string","isOptional":true},
     {"number":9,"name":"usesRedisHash","kind":"bool","isOptional":true},
     {"number":10,"name":"isResharding","kind":"bool","isOptional":true},
+    {"number":11,"name":"nodeId","kind":"string","isOptional":true},
+    {"number":12,"name":"idempotencyTtlMs","kind":"uint64","isOptional":true},
+    {"number":13,"name":"recoveries","kind":"uint32","isOptional":true},
+    {"number":14,"name":"survivorUid","kind":"string","isOptional":true},
   ],
 };
 
@@ -577,7 +581,7 @@ export const methodSchemas: Readonly<Record<string, MethodSchema>> = {
   UncordonMember: {"path":"/cashe.v1.Cluster/UncordonMember","request":"UncordonMemberRequest","response":"UncordonMemberResponse","effect":"write"},
   MoveReplica: {"path":"/cashe.v1.Cluster/MoveReplica","request":"MoveReplicaRequest","response":"MoveReplicaResponse","effect":"write"},
   SplitGroup: {"path":"/cashe.v1.Cluster/SplitGroup","request":"SplitGroupRequest","response":"SplitGroupResponse","effect":"write"},
-  PlanSplit: {"path":"/cashe.v1.Cluster/PlanSplit","request":"PlanSplitRequest","response":"PlanSplitResponse","effect":"write"},
+  PlanSplit: {"path":"/cashe.v1.Cluster/PlanSplit","request":"PlanSplitRequest","response":"PlanSplitResponse","effect":"read"},
   MergeGroup: {"path":"/cashe.v1.Cluster/MergeGroup","request":"MergeGroupRequest","response":"MergeGroupResponse","effect":"write"},
   CancelReshard: {"path":"/cashe.v1.Cluster/CancelReshard","request":"CancelReshardRequest","response":"CancelReshardResponse","effect":"write"},
   TransferLeadership: {"path":"/cashe.v1.Cluster/TransferLeadership","request":"TransferLeadershipRequest","response":"TransferLeadershipResponse","effect":"write"},

@@ -45,7 +45,7 @@ export class LimitsSection {
   readonly 'limits.watch_streams_max': Defaulted<number> = count(
     defaultGrpcLimits.watchStreamsMax,
     'Watch, topology and reflection streams, per kind; more get RESOURCE_EXHAUSTED. ' +
-      "A connection's first health watch is always accepted",
+      "A connection's first health or topology watch is always accepted",
   );
   readonly 'limits.principals_max': Defaulted<number> & Field<'ownSessionPrincipalsMax'> = {
     ...count(

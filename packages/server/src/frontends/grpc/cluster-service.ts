@@ -303,7 +303,10 @@ export class ClusterService {
     if (!watches.take(call)) return;
     const stop = watchTopology(dispatcher, caller, {
       send: (topology, taken) => {
-        if (!call.writableEnded) call.write(topologyResponse(topology), taken);
+        if (call.writableEnded) return;
+        const { nodeId, recoveries, survivorUid } = dispatcher.calls.hello() ?? {};
+        const own = { nodeId, recoveries, survivorUid, idempotencyTtlMs: dispatcher.grpcKeyTtlMs };
+        call.write({ ...topologyResponse(topology), ...own }, taken);
       },
       end: (failure) => call.emit('error', toStatus(failure)),
     });

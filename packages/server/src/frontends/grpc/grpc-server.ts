@@ -35,7 +35,7 @@ import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
 import { SessionService, sessionPath } from './session-service.js';
 import { toStatus } from './status.js';
-import { HealthStreamGuard, StreamGuard } from './stream-guard.js';
+import { EssentialStreamGuard, StreamGuard } from './stream-guard.js';
 import { serveSubscribe, subscribeMethod } from './subscribe-service.js';
 import { addDataServices } from './typed/data-services.js';
 import { UnaryMethods } from './unary-methods.js';
@@ -127,9 +127,9 @@ export class GrpcServer {
       new StreamGuard(name, () => limits.watchStreamsMax, originOf, reporters);
     const [watches, topology, backups, health, reflection] = [
       guard('watch'),
-      guard('topology'),
+      new EssentialStreamGuard('topology', () => limits.watchStreamsMax, originOf, reporters),
       new StreamGuard('backup', () => backupStreamsMax, originOf, reporters),
-      new HealthStreamGuard('health', () => limits.watchStreamsMax, originOf, reporters),
+      new EssentialStreamGuard('health', () => limits.watchStreamsMax, originOf, reporters),
       guard('reflection'),
     ];
     // The quotas on channels and on the port's streams already limit subscriptions.

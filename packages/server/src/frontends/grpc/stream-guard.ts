@@ -76,8 +76,11 @@ export class StreamGuard {
   }
 }
 
-/** Always admits one stream per connection, as clients make no calls without a health watch. */
-export class HealthStreamGuard extends StreamGuard {
+/**
+ * Always admits one stream per connection. This is for the watches of health and of the topology,
+ * without which a client makes no calls.
+ */
+export class EssentialStreamGuard extends StreamGuard {
   readonly #watching = new WeakSet<object>();
 
   isWatching(connection: object): boolean {

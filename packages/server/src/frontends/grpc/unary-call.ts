@@ -238,6 +238,7 @@ export class UnaryCall {
       isUncounted: !this.#isCounted,
       traceparent: headers['traceparent'],
       idempotencyKey: headers['idempotency-key'],
+      isKeyUnique: headers['cashe-unique-key'] === 'true',
       onCancelled: (listener) => this.#onCancelled(listener),
       responseStream: () => responseStreamOf(this.#stream),
     };

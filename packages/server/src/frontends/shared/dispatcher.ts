@@ -224,6 +224,13 @@ export class Dispatcher {
     return this.#open.size > this.#openRemovals;
   }
 
+  /** For how long the idempotency key of a gRPC call has an effect, or 0 if it has none. */
+  get grpcKeyTtlMs(): number {
+    const { ignoreIdempotencyKeys, limits } = this.#options;
+    const isIgnored = ignoreIdempotencyKeys === 'all' || !IdempotentCall.isSupported(this.calls);
+    return isIgnored ? 0 : limits.idempotencyTtlMs;
+  }
+
   /**
    * Runs `work` under the call quota and deadline. If the promise rejects, `failureOf` converts the
    * error to a failure for the client.

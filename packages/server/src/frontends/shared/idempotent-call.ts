@@ -45,6 +45,8 @@ import type { SettledOp } from './ops.js';
 export interface IdempotencyHeaders {
   /** An array if the header was sent several times. */
   readonly idempotencyKey?: unknown;
+  /** The client never reuses a key, so no other shard needs to check for that. */
+  readonly isKeyUnique?: boolean | undefined;
   /** Whatever else distinguishes two requests that begin with the same write. */
   readonly preconditions?: string | undefined;
 }
@@ -95,7 +97,11 @@ export class IdempotentCall {
   /** Set by the first write. */
   #request: Pick<IdempotencyToken, 'fingerprint' | 'id' | 'ttlMs'> | undefined;
   #steps = 0;
-  #isBound = false;
+  #isBound: boolean;
+
+  static isSupported(calls: CallNode['calls']): boolean {
+    return calls.outdatedMember(FeatureFormat.idempotency) === undefined;
+  }
 
   /** Older releases ignore the key, so a call that has one must not fail during an upgrade. */
   static of(
@@ -104,7 +110,7 @@ export class IdempotentCall {
     remainingMs: number,
   ): IdempotentCall | undefined {
     if (received.idempotencyKey === undefined) return undefined;
-    if (node.calls.outdatedMember(FeatureFormat.idempotency) !== undefined) return undefined;
+    if (!IdempotentCall.isSupported(node.calls)) return undefined;
     return new IdempotentCall(node, received, remainingMs);
   }
 
@@ -112,6 +118,7 @@ export class IdempotentCall {
     this.#remainingMs = remainingMs;
     this.#node = node;
     this.#received = received;
+    this.#isBound = received.isKeyUnique === true;
   }
 
   /** A call may run several lists in turn, if each follows from the results of those before it. */

@@ -833,7 +833,23 @@ export interface WatchTopologyResponse {
    * Whether keys are moving between shards, so that `slots` is outdated: during a split, a merge or
    * a change of key groups. Absent before release 0.9.0.
    */
-  isResharding?: boolean | undefined;
+  isResharding?:
+    | boolean
+    | undefined;
+  /** The responding node's id. This field and the following ones are absent before release 0.13.0. */
+  nodeId?:
+    | string
+    | undefined;
+  /**
+   * For how many ms after a write through this node a repeat with the same idempotency key returns
+   * the first result. 0 if the node ignores the keys.
+   */
+  idempotencyTtlMs?:
+    | number
+    | undefined;
+  /** As in ServerHello. */
+  recoveries?: number | undefined;
+  survivorUid?: string | undefined;
 }
 
 export interface GetAccessRequest {
@@ -6927,6 +6943,10 @@ function createBaseWatchTopologyResponse(): WatchTopologyResponse {
     keyGroups: undefined,
     usesRedisHash: undefined,
     isResharding: undefined,
+    nodeId: undefined,
+    idempotencyTtlMs: undefined,
+    recoveries: undefined,
+    survivorUid: undefined,
   };
 }
 
@@ -6965,6 +6985,18 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     }
     if (message.isResharding !== undefined) {
       writer.uint32(80).bool(message.isResharding);
+    }
+    if (message.nodeId !== undefined) {
+      writer.uint32(90).string(message.nodeId);
+    }
+    if (message.idempotencyTtlMs !== undefined) {
+      writer.uint32(96).uint64(message.idempotencyTtlMs);
+    }
+    if (message.recoveries !== undefined) {
+      writer.uint32(104).uint32(message.recoveries);
+    }
+    if (message.survivorUid !== undefined) {
+      writer.uint32(114).string(message.survivorUid);
     }
     return writer;
   },
@@ -7072,6 +7104,38 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
             message.isResharding = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.idempotencyTtlMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.recoveries = reader.uint32();
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.survivorUid = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7122,6 +7186,22 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
         : isSet(object.is_resharding)
         ? globalThis.Boolean(object.is_resharding)
         : undefined,
+      nodeId: isSet(object.nodeId)
+        ? globalThis.String(object.nodeId)
+        : isSet(object.node_id)
+        ? globalThis.String(object.node_id)
+        : undefined,
+      idempotencyTtlMs: isSet(object.idempotencyTtlMs)
+        ? globalThis.Number(object.idempotencyTtlMs)
+        : isSet(object.idempotency_ttl_ms)
+        ? globalThis.Number(object.idempotency_ttl_ms)
+        : undefined,
+      recoveries: isSet(object.recoveries) ? globalThis.Number(object.recoveries) : undefined,
+      survivorUid: isSet(object.survivorUid)
+        ? globalThis.String(object.survivorUid)
+        : isSet(object.survivor_uid)
+        ? globalThis.String(object.survivor_uid)
+        : undefined,
     };
   },
 
@@ -7157,6 +7237,18 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     if (message.isResharding !== undefined) {
       obj.isResharding = message.isResharding;
     }
+    if (message.nodeId !== undefined) {
+      obj.nodeId = message.nodeId;
+    }
+    if (message.idempotencyTtlMs !== undefined) {
+      obj.idempotencyTtlMs = Math.round(message.idempotencyTtlMs);
+    }
+    if (message.recoveries !== undefined) {
+      obj.recoveries = Math.round(message.recoveries);
+    }
+    if (message.survivorUid !== undefined) {
+      obj.survivorUid = message.survivorUid;
+    }
     return obj;
   },
 
@@ -7175,6 +7267,10 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     message.keyGroups = object.keyGroups ?? undefined;
     message.usesRedisHash = object.usesRedisHash ?? undefined;
     message.isResharding = object.isResharding ?? undefined;
+    message.nodeId = object.nodeId ?? undefined;
+    message.idempotencyTtlMs = object.idempotencyTtlMs ?? undefined;
+    message.recoveries = object.recoveries ?? undefined;
+    message.survivorUid = object.survivorUid ?? undefined;
     return message;
   },
 };

@@ -127,7 +127,10 @@ import {
   StreamsTrimResponse,
 } from "./data.js";
 
-/** Hashes map names to values. Each field can have a TTL of its own. */
+/**
+ * Hashes map names to values. Each field can have a TTL of its own. The writes of this service are
+ * safe to repeat with an `idempotency-key`.
+ */
 export type HashesService = typeof HashesService;
 export const HashesService = {
   /** Get returns the value of a field of a hash. It runs HGET. */
@@ -440,7 +443,10 @@ export const HashesClient = makeGenericClientConstructor(HashesService, "cashe.v
   serviceName: string;
 };
 
-/** Lists are sequences of elements. By default, Push and Pop make a FIFO queue. */
+/**
+ * Lists are sequences of elements. By default, Push and Pop make a FIFO queue. The writes of this
+ * service are safe to repeat with an `idempotency-key`.
+ */
 export type ListsService = typeof ListsService;
 export const ListsService = {
   /** Push appends elements to a list, and returns its length. It runs RPUSH or LPUSH. */
@@ -727,7 +733,10 @@ export const ListsClient = makeGenericClientConstructor(ListsService, "cashe.v1.
   serviceName: string;
 };
 
-/** Sets hold distinct members in no order. */
+/**
+ * Sets hold distinct members in no order. The writes of this service are safe to repeat with an
+ * `idempotency-key`.
+ */
 export type SetsService = typeof SetsService;
 export const SetsService = {
   /** Add adds members to a set, and returns how many are new. It runs SADD. */
@@ -950,7 +959,10 @@ export const SetsClient = makeGenericClientConstructor(SetsService, "cashe.v1.Se
   serviceName: string;
 };
 
-/** SortedSets hold distinct members, ordered by score and then bytewise. */
+/**
+ * SortedSets hold distinct members, ordered by score and then bytewise. The writes of this service
+ * are safe to repeat with an `idempotency-key`.
+ */
 export type SortedSetsService = typeof SortedSetsService;
 export const SortedSetsService = {
   /** Add adds members to a sorted set or changes their scores, and counts both. It runs ZADD. */
@@ -1294,7 +1306,10 @@ export const SortedSetsClient = makeGenericClientConstructor(SortedSetsService, 
   serviceName: string;
 };
 
-/** Streams are logs of entries, which the consumers of a group can share. */
+/**
+ * Streams are logs of entries, which the consumers of a group can share. The writes of this service
+ * are safe to repeat with an `idempotency-key`.
+ */
 export type StreamsService = typeof StreamsService;
 export const StreamsService = {
   /** Add appends an entry to a stream, and returns its ID. It runs XADD. */
@@ -1803,7 +1818,10 @@ export const StreamsClient = makeGenericClientConstructor(StreamsService, "cashe
   serviceName: string;
 };
 
-/** PubSub sends messages to the callers of KV.Subscribe and to Redis subscribers. */
+/**
+ * PubSub sends messages to the callers of KV.Subscribe and to Redis subscribers. The writes of this
+ * service are safe to repeat with an `idempotency-key`.
+ */
 export type PubSubService = typeof PubSubService;
 export const PubSubService = {
   /** Publish sends a message to a channel and returns the number of receivers. It runs PUBLISH. */
@@ -1849,7 +1867,10 @@ export const PubSubClient = makeGenericClientConstructor(PubSubService, "cashe.v
   serviceName: string;
 };
 
-/** Scripts run Lua on the server. Strings in their replies are always `binary`. */
+/**
+ * Scripts run Lua on the server. Strings in their replies are always `binary`. The writes of this
+ * service are safe to repeat with an `idempotency-key`.
+ */
 export type ScriptsService = typeof ScriptsService;
 export const ScriptsService = {
   /** Eval runs a Lua script atomically. Nodes cache the compiled script. It runs EVAL or EVAL_RO. */

@@ -69,8 +69,9 @@ import {
  * `unknown`. A missing trailer means unknown. A cache miss is a normal response, not an error.
  * The status details hold a google.rpc.ErrorInfo with a reason, such as WRONGTYPE.
  *
- * Send a unique value as the metadata `idempotency-key` to make any unary write safe to retry, in
- * the typed services too. By default, a repeat within two minutes returns the first result.
+ * A call with an `idempotency_level` is always safe to repeat. The writes of this service are safe
+ * to repeat with an `idempotency-key`. That is a unique value in the call's metadata. By default, a
+ * repeat within two minutes returns the first result.
  */
 export type KVService = typeof KVService;
 export const KVService = {
