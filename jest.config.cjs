@@ -21,7 +21,7 @@ module.exports = {
     '^(\\.{1,2}/.*)\\.js$': '$1',
     '^fast-check$': '<rootDir>/test/jest/fast-check.cjs',
     '^unseeded-fast-check$': require.resolve('fast-check'),
-    '^@cashe/client/admin$': '<rootDir>/packages/client/src/admin/gen/index.ts',
+    '^@cashe/client/(admin|grpc)$': '<rootDir>/packages/client/src/$1/gen/index.ts',
     '^@cashe/client/http$': '<rootDir>/packages/client/src/adapters/http/index.ts',
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',

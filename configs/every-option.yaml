@@ -315,7 +315,7 @@ limits:
   # RESOURCE_EXHAUSTED.
   session_streams_max: 4096
   # CASHE_LIMITS_WATCH_STREAMS_MAX: Watch, topology and reflection streams, per kind; more get
-  # RESOURCE_EXHAUSTED. A connection's first health watch is always accepted.
+  # RESOURCE_EXHAUSTED. A connection's first health or topology watch is always accepted.
   watch_streams_max: 1024
   # CASHE_LIMITS_PRINCIPALS_MAX: principals with concurrent unary or REST calls on this node; more
   # get RESOURCE_EXHAUSTED.

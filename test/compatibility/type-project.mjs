@@ -19,6 +19,7 @@ process.env.GOGC ??= '300';
 const entries = [
   ...['client', 'server', 'testing', 'keyv', 'postgres', 'raft', 'proto'],
   ...['client/admin', 'client/express-session', 'client/http', 'client/next', 'proto/data'],
+  'client/grpc',
 ];
 
 function hasEntry(checkout, entry) {

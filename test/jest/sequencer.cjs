@@ -6,13 +6,13 @@ const { default: Sequencer } = require('@jest/test-sequencer');
 /** The files of each kind are spread evenly over this first share of the run. */
 const kinds = [
   [/\/(release-records|damage|series)\.heavy\./, 0],
-  [/\/(install|start|tidy|raft-citations|gen|mutants)\.(medium\.)?test\./, 0],
+  [/\/(install|start|tidy|raft-citations|gen|gen-new-rpc|mutants)\.(medium\.)?test\./, 0],
   [
     /\/(chaos|rolling-upgrade|key-groups-failover|grow-and-shrink|redis-(workloads|scaling|failover|cluster))\./,
     0.75,
   ],
   [
-    /\/(production|existing-certificates|grpc-failover|frameworks|keyv|seeds|conformance|packaging|release|earlier-releases|genesis|value-limit)\./,
+    /\/(production|existing-certificates|grpc-failover|generated-client|frameworks|keyv|seeds|conformance|packaging|release|earlier-releases|genesis|value-limit)\./,
     0.6,
   ],
   [/\/(system|processes|compatibility)\/|\/(code-blocks|fuzz-tls|exact-lru|joining-node)\./, 0.85],

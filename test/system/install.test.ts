@@ -107,7 +107,48 @@ it('installs the SDK alone as three packages', async () => {
     );
     const loaded = await project.run('node', '-p', "typeof require('@cashe/client').connect");
     expect(loaded).toBe('function\n');
+    const connect =
+      "require('@cashe/client/grpc').connectGrpc().catch((e) => console.log(e.message))";
+    expect(await project.run('node', '-e', connect)).toContain('install cashe-proto-*.tgz');
   } finally {
+    project.remove();
+  }
+});
+
+it('runs the generated client beside another version of grpc-js', async () => {
+  const project = new Project();
+  const cluster = await ClusterProcess.start({ size: 1 });
+  try {
+    project.write('package.json', '{ "private": true }');
+    await project.pack();
+    const tarballs = ['codec', 'client', 'proto'].map((name) => `./tarballs/cashe-${name}-*.tgz`);
+    await project.run('sh', '-c', `npm install @grpc/grpc-js@1.12.6 ${tarballs.join(' ')}`);
+    const program = `(async () => {
+      const start = (metadata, listener, next) => next(metadata, listener);
+      const { kv, close } = await connectGrpc('${cluster.endpoints[0]}', {
+        lazy: true,
+        timeoutMs: 100_000,
+        interceptors: [(options, next) => new grpc.InterceptingCall(next(options), { start })],
+      });
+      const metadata = new grpc.Metadata();
+      metadata.set('idempotency-key', 'once');
+      console.log((await kv.increment({ key: 'n' }, { metadata })).count);
+      await close();
+    })();`;
+    project.write(
+      'a.mjs',
+      `import grpc from '@grpc/grpc-js';
+      import { connectGrpc } from '@cashe/client/grpc'; ${program}`,
+    );
+    project.write(
+      'b.cjs',
+      `const grpc = require('@grpc/grpc-js');
+      const { connectGrpc } = require('@cashe/client/grpc'); ${program}`,
+    );
+    for (const file of ['a.mjs', 'b.cjs']) expect(await project.run('node', file)).toBe('1\n');
+    await project.run('test', '-d', 'node_modules/@cashe/proto/node_modules/@grpc/grpc-js');
+  } finally {
+    await cluster.stop('kill');
     project.remove();
   }
 });
@@ -227,7 +268,7 @@ describe.each(installs)('installed from $route by $installer', (install) => {
       `const { CasheError, connect } = require('${nameOf('client')}');
       const { createKeyv } = require('${nameOf('keyv')}');
       const { TestCluster } = require('${nameOf('testing')}');
-      for (const path of ['admin', 'express-session', 'http', 'next'])
+      for (const path of ['admin', 'express-session', 'grpc', 'http', 'next'])
         require('@cashe/client/' + path);
       const options = { endpoints: ${JSON.stringify(cluster.endpoints)}, timeoutMs: 100_000 };
       test.each([
@@ -242,10 +283,17 @@ describe.each(installs)('installed from $route by $installer', (install) => {
         await cashe.subscribe('news').ready;
         await expect(cashe.get('')).rejects.toBeInstanceOf(CasheError);
         await cashe.close();
+      }, 100_000);
+      test('the generated client', async () => {
+        const { connectGrpc } = require('@cashe/client/grpc');
+        const { kv, close } = await connectGrpc({ ...options, lazy: true });
+        expect((await kv.increment({ key: 'jest' })).count).toBe(1);
+        await expect(kv.get({ key: '' })).rejects.toBeInstanceOf(CasheError);
+        await close();
       }, 100_000);`,
     );
     try {
-      expect(JSON.parse(await runJest('shop')).numPassedTests).toBe(2);
+      expect(JSON.parse(await runJest('shop')).numPassedTests).toBe(3);
     } finally {
       await cluster.stop('kill');
     }
@@ -308,7 +356,18 @@ describe.each(installs)('installed from $route by $installer', (install) => {
       export { connectAdmin } from '@cashe/client/admin';
       export const used = [connect, createKeyv, KVClient, startCluster, TestCluster];
       // @ts-expect-error The key must be a string.
-      new TestCluster().connect().get(1);`,
+      new TestCluster().connect().get(1);
+      import { connectGrpc } from '@cashe/client/grpc';
+      export async function generated(): Promise<Uint8Array> {
+        const { kv, hashes } = await connectGrpc();
+        for await (const { changes } of kv.watch({ prefix: 'a' })) changes.at(0);
+        await kv.transaction({ ops: [{ kind: { $case: 'get', value: { key: 'a' } } }] });
+        // @ts-expect-error The field is ttlMs.
+        await kv.set({ key: 'a', ttl: 1 });
+        // @ts-expect-error A value is bytes.
+        await hashes.set({ key: 'a', fields: [{ value: 'text' }] });
+        return (await kv.get({ key: 'a' })).value;
+      }`,
     );
     const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
     const compiler = join(repository, 'node_modules/.bin/tsc');

@@ -332,6 +332,7 @@ describe('every published package', () => {
     const subpaths = [
       'client/admin',
       'client/express-session',
+      'client/grpc',
       'client/http',
       'client/next',
       'proto/data',

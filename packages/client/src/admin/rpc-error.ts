@@ -57,7 +57,7 @@ export function statusName(status: number): string {
   return statuses[status]?.[0] ?? 'UNKNOWN';
 }
 
-function codeOf({ status, message }: RpcError): CasheErrorCode {
+export function codeOf({ status, message }: RpcError): CasheErrorCode {
   if (status === 'FAILED_PRECONDITION') {
     if (message.startsWith('CLUSTER_MISMATCH')) return 'CLUSTER_MISMATCH';
     if (/^this port .* TLS/.test(message)) return 'UNAVAILABLE';

@@ -52,7 +52,7 @@ const tlsRules: OptionRules<TlsOptions<CaList>> = {
   serverName: text,
 };
 
-const connectRules: OptionRules<AnyConnectOptions> = {
+export const connectRules: OptionRules<AnyConnectOptions> = {
   endpoints: rule(
     "an array of host:port, such as ['localhost:3000']",
     (value) => isObject(value) && Symbol.iterator in value,

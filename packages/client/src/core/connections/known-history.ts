@@ -1,5 +1,9 @@
 import type { ServerHello } from '@cashe/codec';
 
+type History = Pick<ServerHello, 'clusterId' | 'groupCount' | 'recoveries'> & {
+  readonly survivorUid?: string | undefined;
+};
+
 /**
  * The cluster that a client uses, and its latest recovery. `cashe recover` keeps the cluster id, so
  * that clients follow it, but the lost nodes may return with their earlier data.
@@ -16,7 +20,7 @@ export class KnownHistory {
   }
 
   /** Returns how the node's history differs, unless it is the known one or a later recovery. */
-  difference({ clusterId, groupCount, recoveries, survivorUid }: ServerHello): string | undefined {
+  difference({ clusterId, groupCount, recoveries, survivorUid }: History): string | undefined {
     if (this.clusterId !== '' && clusterId !== this.clusterId) {
       return `belongs to cluster ${clusterId}, this client to ${this.clusterId}`;
     }
@@ -37,7 +41,7 @@ export class KnownHistory {
   }
 
   /** Learns from a node that has no `difference`. */
-  adopt({ clusterId, groupCount, recoveries = 0, survivorUid }: ServerHello): void {
+  adopt({ clusterId, groupCount, recoveries = 0, survivorUid }: History): void {
     this.clusterId = clusterId;
     this.#groupCount = groupCount;
     if (recoveries > this.#recoveries || survivorUid) this.#survivorUid = survivorUid;

@@ -87,12 +87,20 @@ export class KnownKeyGroups {
     this.#text = text;
     this.#holdAfterMs = HOLD_AFTER_MS;
     this.#holdAtMs = this.#ports.clock.nowMs() + HOLD_AFTER_MS;
-    try {
-      this.latest = KeyGroups.parse(text);
-    } catch (error) {
-      // A newer release may have other kinds of patterns.
-      if (!(error instanceof CodecError)) throw error;
-    }
-    this.latest = this.latest.withHash(hash);
+    this.latest = keyGroupsOf(text, hash, this.latest);
+  }
+}
+
+/** Uses `fallback` if the text has a kind of pattern that only a newer release knows. */
+export function keyGroupsOf(
+  text: string,
+  hash: SlotHash,
+  fallback: KeyGroups = noKeyGroups,
+): KeyGroups {
+  try {
+    return KeyGroups.parse(text).withHash(hash);
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error;
+    return fallback.withHash(hash);
   }
 }

@@ -1,0 +1,40 @@
+/** Converts the errors of grpc-js. */
+import type { Metadata } from '@cashe/proto';
+import { codeOf, RpcError, statusName } from '../admin/rpc-error.js';
+import { CasheError, type CasheOutcome } from '../core/error.js';
+
+/** A `ServiceError` of grpc-js. */
+interface StatusError {
+  readonly code: number;
+  readonly details: string;
+  readonly metadata?: Metadata;
+}
+
+const outcomes: Readonly<Record<string, CasheOutcome>> = {
+  committed: 'committed',
+  not_committed: 'notCommitted',
+  unknown: 'unknown',
+};
+
+/** Its `cause` is the original error. */
+export function rpcErrorOf(cause: unknown, address: string): RpcError {
+  const { code, details } = cause as StatusError;
+  // A node that resets an overloaded connection has not rejected this call.
+  const status = /^Bandwidth exhausted/.test(details) ? 'UNAVAILABLE' : statusName(code);
+  const outcome = outcomes[trailerOf(cause, 'cashe-outcome') ?? ''];
+  return Object.assign(new RpcError(address, status, details, outcome), { cause });
+}
+
+/** Only a rejection keeps its own code if the outcome is unknown. */
+export function callErrorOf(error: RpcError, outcome: CasheOutcome, key?: string): CasheError {
+  const { cause = error, endpoint, message } = error;
+  const own = trailerOf(cause, 'cashe-code') === 'TOO_LARGE' ? 'TOO_LARGE' : codeOf(error);
+  const isRejection = !['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'ABORTED'].includes(own);
+  const code = outcome === 'unknown' && !isRejection ? 'UNKNOWN_OUTCOME' : own;
+  const details = { outcome, key, cause, reason: trailerOf(cause, 'cashe-reason') };
+  return new CasheError(code, endpoint ? `${message} (${endpoint})` : message, details);
+}
+
+export function trailerOf(cause: unknown, name: string): string | undefined {
+  return (cause as StatusError | undefined)?.metadata?.get(name)[0]?.toString();
+}

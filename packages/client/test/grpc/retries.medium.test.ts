@@ -1,0 +1,77 @@
+// The rule: however its attempts fail, a write applies at most once, and its outcome is true.
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { until, untilSteady } from '../../../server/test/support/until.js';
+import { FakeCluster, failure } from './support/fake-nodes.js';
+
+let cluster: FakeCluster;
+beforeEach(async () => {
+  cluster = await FakeCluster.start(2);
+});
+afterEach(() => cluster.stop());
+
+const faults = fc.array(
+  fc.record({
+    code: fc.constantFrom(2, 3, 4, 7, 8, 9, 10, 13, 14),
+    outcome: fc.constantFrom('not_committed', 'unknown', undefined),
+    hasApplied: fc.boolean(),
+    elects: fc.boolean(),
+  }),
+  { maxLength: 4 },
+);
+
+it.each([
+  ['a write', 120_000, ({ kv }) => kv.increment({ key: 'k' })],
+  ['a write whose key the nodes ignore', 0, ({ kv }) => kv.increment({ key: 'k' })],
+  ['a change of the cluster', 120_000, ({ cluster }) => cluster.splitGroup()],
+])('applies %s at most once, and reports a true outcome', async (_, idempotencyTtlMs, send) => {
+  cluster.topology.idempotencyTtlMs = idempotencyTtlMs;
+  const client = await cluster.connect();
+  const property = fc.asyncProperty(faults, async (planned) => {
+    const left = [...planned];
+    const effects = new Set();
+    cluster.handle = ({ method, metadata, node, fail, respond }) => {
+      const fault = left.shift();
+      const isKeyed = method === 'Increment' && idempotencyTtlMs > 0;
+      if (!fault || (fault.hasApplied && fault.outcome !== 'not_committed')) {
+        effects.add((isKeyed && metadata['idempotency-key']) || {});
+      }
+      if (!fault) return respond();
+      if (fault.elects) cluster.elect(0, node === 'n0' ? 1 : 0);
+      fail(failure(fault.code, fault.outcome));
+    };
+    const outcome = await send(client).then(
+      () => 'committed',
+      (error) => error.outcome,
+    );
+    const possible = { committed: [1], notCommitted: [0], unknown: [0, 1] }[outcome];
+    expect(possible).toContain(effects.size);
+    const isHarmless = planned.every((one) => one.code === 14 && one.outcome === 'not_committed');
+    if (isHarmless) expect(outcome).toBe('committed');
+  });
+  await fc.assert(property, { numRuns: 80 });
+});
+
+it('repeats a write in doubt only while the shard remembers its key', async () => {
+  cluster.topology.idempotencyTtlMs = 200;
+  const { kv } = await cluster.connect();
+  cluster.handle = ({ fail }) => fail(failure(14, 'unknown'));
+  const error = await kv.set({ key: 'k' }, { timeoutMs: 2 ** 30 }).catch((error) => error);
+  expect(error).toMatchObject({ code: 'UNKNOWN_OUTCOME', outcome: 'unknown', key: 'k' });
+});
+
+it('keeps a burst within its window, but lets calls that wait pass', async () => {
+  const { kv, lists } = await cluster.connect();
+  cluster.handle = ({ method, respond }) => method === 'Pop' && respond();
+  const burst = Promise.all(Array.from({ length: 1100 }, () => kv.set({ key: 'k' })));
+  await until(() => cluster.received.length >= 1024);
+  expect(await untilSteady(() => cluster.received.length, 30)).toBe(1024);
+  await expect(kv.set({ key: 'k' }, { timeoutMs: 20 })).rejects.toMatchObject({
+    code: 'DEADLINE_EXCEEDED',
+    outcome: 'notCommitted',
+  });
+  await lists.pop({ keys: ['k'], waitMs: 1 });
+  cluster.handle = ({ respond }) => respond();
+  for (const { respond } of cluster.received.slice(0, 1024)) respond();
+  expect(await burst).toHaveLength(1100);
+});
