@@ -12,8 +12,10 @@ it('measures all nodes, TLS and the clients beside etcd and Redis', async () => 
   const { stdout } = await promisify(execFile)(process.execPath, args);
   expect(stdout).toMatch(/^etcd 3\.\d+\.\d+ /m);
   expect(stdout).toMatch(/^Sets and quorum gets: [\d.]+ to [\d.]+ times .* loses \d of 2\.$/m);
+  expect(stdout).toMatch(/SDK \| +Generated client \| +Stubs on all nodes \| +One Redis \|$/m);
   const rows = stdout.match(/^\| ([gs]et )?64 B.*/gm) ?? [];
-  expect(rows).toHaveLength(3);
+  // The unary cases have a table of rates and one of CPU times.
+  expect(rows).toHaveLength(5);
   const cells = rows.flatMap((row) => row.split('|').slice(2, -1));
   expect(cells.filter((cell) => !/^ +[\d.,]+( \([\d.,-]+\))? $/.test(cell))).toEqual([]);
 });

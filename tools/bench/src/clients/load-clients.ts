@@ -34,6 +34,8 @@ export async function openClient(
         timeoutMs: callTimeoutMs,
         connectTimeoutMs: callTimeoutMs,
       });
+    case 'generated':
+      return openGenerated(endpoints);
     case 'stubs':
       return new StubsClient(endpoints);
     case 'redis':
@@ -44,6 +46,20 @@ export async function openClient(
     case 'etcd':
       return new EtcdClient(endpoint);
   }
+}
+
+async function openGenerated(endpoints: readonly string[]): Promise<LoadClient> {
+  const { connectGrpc } = await import('@cashe/client/grpc');
+  const timeouts = { timeoutMs: callTimeoutMs, connectTimeoutMs: callTimeoutMs };
+  const { kv, close } = await connectGrpc({ endpoints, ...timeouts });
+  return {
+    set: (key, value) => kv.set({ key, value }),
+    get: async (key) => {
+      const { found, value } = await kv.get({ key });
+      return found ? value : undefined;
+    },
+    close,
+  };
 }
 
 /** Calls all nodes in turn and gives each write an idempotency key, as a stock gRPC client does. */

@@ -15,6 +15,7 @@ export interface ClientSystem {
 
 export const CASHE_CLIENTS: readonly Pick<ClientSystem, 'title' | 'kind'>[] = [
   { title: 'SDK', kind: 'sdk' },
+  { title: 'Generated client', kind: 'generated' },
   { title: 'Stubs on all nodes', kind: 'stubs' },
 ];
 

@@ -1,7 +1,14 @@
 /** IPC messages between LoadProcess and its child. */
 
-/** Cashe's SDK or gRPC stubs, or another server's client. */
-export type ClientKind = 'sdk' | 'stubs' | 'redis' | 'redis-pipelined' | 'redis-cluster' | 'etcd';
+/** Cashe's SDK, generated client or plain gRPC stubs, or another server's client. */
+export type ClientKind =
+  | 'sdk'
+  | 'generated'
+  | 'stubs'
+  | 'redis'
+  | 'redis-pipelined'
+  | 'redis-cluster'
+  | 'etcd';
 
 export interface ConnectOptions {
   /** Opens one client for each endpoint, among which the concurrent requests are divided. */
