@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { PRODUCTS } from '../../packages/postgres/test/support/application.js';
 import { Fleet, warm } from '../../packages/postgres/test/support/fleet.js';
 import { type Server, startPostgres } from '../../packages/postgres/test/support/servers.js';
-import { builtRelease } from '../compatibility/releases.js';
+import { builtRelease, previousRelease } from '../compatibility/releases.js';
 
 const FLAWLESS = { stale: [], errors: [] };
 let server: Server;
@@ -23,7 +23,7 @@ function install(home = join(__dirname, '../..')) {
 }
 
 beforeAll(async () => {
-  for (const version of ['0.10.0', '0.11.0']) builtRelease(version);
+  for (const version of ['0.10.0', '0.11.0', previousRelease]) builtRelease(version);
   [server, cluster] = await Promise.all([startPostgres(15), ClusterProcess.start({ size: 1 })]);
 }, 600_000);
 afterAll(() => Promise.all([cluster?.stop('kill'), server?.stop()]));
@@ -54,8 +54,13 @@ it('serves nothing stale if install comes first, and still starts an old instanc
   await warm(await fleet.add(), 1);
 });
 
-it.each(['install', 'the deployment'])('keeps 0.11.0 caching if %s comes first', async (first) => {
-  await startOn('0.11.0');
+it.each([
+  ['0.11.0', 'install'],
+  ['0.11.0', 'the deployment'],
+  [previousRelease, 'install'],
+  [previousRelease, 'the deployment'],
+])('keeps %s caching if %s comes first', async (version, first) => {
+  await startOn(version);
   const steps = [() => install(), () => fleet.add()];
   if (first !== 'install') steps.reverse();
   const rollBack = () => install(release).then(() => fleet.add(release));

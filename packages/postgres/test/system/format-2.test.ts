@@ -1,4 +1,4 @@
-// A database that release 0.11.0 has installed keeps working, and `install` upgrades all of it.
+// A database that 0.11.0 or 0.12.0 has installed keeps working, and `install` upgrades all of it.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
@@ -13,13 +13,17 @@ import {
 } from '../support/installation.js';
 import { type Server, startPostgres } from '../support/servers.js';
 
-const RELEASED = releasedMigration(2);
 const TABLES = `${PRODUCTS} GRANT ALL ON products TO pool;
   CREATE TABLE events (id int PRIMARY KEY) PARTITION BY LIST (id);`;
 const install = (options = {}) => migrationSql({ lockTimeoutMs: NEVER_MS, ...options });
 const update = (id: number) => `UPDATE products SET price = price + 1 WHERE id = ${id};`;
 
-describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
+describe.each([
+  ['0.11.0', 15],
+  ['0.11.0', 18],
+  ['0.12.0', 18],
+] as const)('%s on PostgreSQL %i', (release, major) => {
+  const RELEASED = releasedMigration(release === '0.11.0' ? 2 : '2-0.12.0');
   let server: Server;
   let app: Application;
 
@@ -90,21 +94,24 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     expect(await price(50)).toBe(10);
   });
 
-  it('repairs a dropped secret, and the sequences that a promotion has zeroed', async () => {
-    await app.sql('DROP MATERIALIZED VIEW cashe.secret');
-    expect(await command(await app.outsider(), 'check')).toMatchObject({ ok: false });
-    const files = await app.sql(
-      "SELECT pg_relation_filepath(oid) AS path FROM pg_class WHERE relkind = 'S'",
-    );
-    await server.query('CHECKPOINT');
-    await server.crash();
-    for (const { path } of files)
-      writeFileSync(join(server.directory, 'data', `${path}_init`), Buffer.alloc(8192));
-    await server.start();
-    await expect(app.sql(update(1))).rejects.toThrow('bad magic number');
-    await app.sql(install());
-    await expectExactCaching(await app.instance());
-  });
+  // Later releases have neither the materialized view nor the sequences' fault.
+  if (release === '0.11.0') {
+    it('repairs a dropped secret, and the sequences that a promotion has zeroed', async () => {
+      await app.sql('DROP MATERIALIZED VIEW cashe.secret');
+      expect(await command(await app.outsider(), 'check')).toMatchObject({ ok: false });
+      const files = await app.sql(
+        "SELECT pg_relation_filepath(oid) AS path FROM pg_class WHERE relkind = 'S'",
+      );
+      await server.query('CHECKPOINT');
+      await server.crash();
+      for (const { path } of files)
+        writeFileSync(join(server.directory, 'data', `${path}_init`), Buffer.alloc(8192));
+      await server.start();
+      await expect(app.sql(update(1))).rejects.toThrow('bad magic number');
+      await app.sql(install());
+      await expectExactCaching(await app.instance());
+    });
+  }
 
   it('restores its dump of only data after the upgrade', async () => {
     const file = join(server.directory, 'dump');
