@@ -11,6 +11,7 @@ const optional = {
   FoundResponse: ['settingHashes'],
   GroupStatus: ['voterMatchIndexes'],
   OpOutcome: ['omitted'],
+  RaftServer: ['dialBack'],
   Samples: ['clients', 'prefixes', 'longCommands'],
   SplitGroupCommand: ['choice'],
 };

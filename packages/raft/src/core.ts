@@ -24,10 +24,12 @@ interface MembersOf<T extends object> extends Same<T> {}
 /** Members that callers need not check for, but that an implementation may leave out. */
 type Omittable<T extends object> = MembersOf<T | Record<string, never>>;
 
-/** Release 0.8.0 declared this as required, and implementations for earlier releases lack it. */
+/** Implementations for earlier releases lack these, and release 0.8.0 declared one as required. */
 interface AddedMethods {
   /** From its next heartbeat on, no leader picks this replica to succeed it. It campaigns late. */
   announceStop(): void;
+  /** While true, this has the effect of `announceStop`. */
+  declineLeadership(declines: boolean): void;
 }
 
 /** The Raft core's API. It is synchronous, has a single owner, and never throws on peer input. */

@@ -84,7 +84,7 @@ export function handleHeartbeat(state: RaftState, message: HeartbeatRequest): vo
     appliedIndex: servableIndex(state),
     promisedMs: grantLease(state, message.readRound),
     rolledBack: rolledBackFlag(state),
-    stopping: state.isStopping || undefined,
+    stopping: state.isStopping || state.declinesLeadership || undefined,
   });
 }
 

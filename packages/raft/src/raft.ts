@@ -220,6 +220,10 @@ export class Raft implements RaftCore {
     this.#state.isStopping = true;
   }
 
+  declineLeadership(declines: boolean): void {
+    this.#state.declinesLeadership = declines;
+  }
+
   setMayCampaign(may: boolean): void {
     setMayCampaign(this.#state, may);
   }

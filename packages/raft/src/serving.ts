@@ -2,7 +2,7 @@
  * Keeps leadership away from replicas that could not serve requests. A replica that is restoring a
  * snapshot or has a large apply backlog would make its group unavailable as leader. Such a replica
  * is not promoted, is not a transfer target, and campaigns only after the others have had time to.
- * The same holds for a replica whose node is stopping.
+ * The same holds for a replica whose node is stopping, or that declines leadership.
  * A cordoned replica also campaigns late, and receives leadership only if no other replica can take
  * it.
  */
@@ -67,7 +67,8 @@ export function postponesCampaign(state: RaftState): boolean {
   const { config, cordoned, log } = state;
   if (state.role !== 'follower' || state.campaignPostponed) return false;
   if (isLoneVoter(log.configuration, config.replicaId)) return false;
-  if (couldServe(state) && !cordoned.has(config.replicaId) && !state.isStopping) return false;
+  const isWilling = !state.isStopping && !state.declinesLeadership;
+  if (couldServe(state) && !cordoned.has(config.replicaId) && isWilling) return false;
   state.campaignPostponed = true;
   state.leaderId = 0;
   state.electionTimeout =

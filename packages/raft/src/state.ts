@@ -155,6 +155,7 @@ export interface RaftState {
   readonly votes: Map<ReplicaId, boolean>;
   mayCampaign: boolean;
   isStopping: boolean;
+  declinesLeadership: boolean;
   cordoned: ReadonlySet<ReplicaId>;
   /** The peers that have announced a pause, and whose silence is therefore no failure. */
   paused: ReadonlySet<ReplicaId>;
@@ -256,6 +257,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     votes: new Map(),
     mayCampaign: true,
     isStopping: false,
+    declinesLeadership: false,
     cordoned: new Set(),
     paused: new Set(),
     gone: false,

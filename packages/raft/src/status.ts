@@ -55,5 +55,6 @@ export function progressStatus(state: RaftState, progress: Progress): ProgressSt
     learner: learners.includes(replicaId) && !votersOutgoing.includes(replicaId),
     rolledBack: progress.repair !== undefined,
     ahead: progress.isAhead,
+    declines: progress.isStopping || undefined,
   };
 }

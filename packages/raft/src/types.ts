@@ -180,7 +180,7 @@ export interface HeartbeatResponse extends MessageBase {
    * grant.
    */
   readonly promisedMs: number;
-  /** See `RaftCore.announceStop`. */
+  /** See `RaftCore.announceStop` and `RaftCore.declineLeadership`. */
   readonly stopping?: boolean | undefined;
   /** The sender has lost entries that it acknowledged, and has not caught up yet. */
   readonly rolledBack?: boolean | undefined;
@@ -458,6 +458,8 @@ export interface ProgressStatus {
    * their logs have diverged.
    */
   readonly ahead: boolean;
+  /** Set if the member's node is stopping, or the member declines leadership. */
+  readonly declines?: true | undefined;
 }
 
 export interface RaftStatus {

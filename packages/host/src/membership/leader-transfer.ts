@@ -29,8 +29,13 @@ export function startLeaderTransfer(
       return () => outcomeOf(replica, nodes, target, nodeId !== '');
     case 'silent':
       return () => rejection(Code.ABORTED, notTried(target, 'is not responding: check that node'));
-    case 'behind':
-      return () => rejection(Code.ABORTED, notTried(target, 'is still catching up: wait'));
+    case 'behind': {
+      const { progress } = replica.raft.status();
+      const why = progress.some((one) => one.replicaId === target.replicaId && one.declines)
+        ? 'is stopping, or its peers cannot open new connections to it: check its log'
+        : 'is still catching up: wait';
+      return () => rejection(Code.ABORTED, notTried(target, why));
+    }
     case 'notVoter':
       return () => rejection(Code.INVALID_ARGUMENT, `${target.nodeId} is a learner, not a voter`);
     case 'notLeader':

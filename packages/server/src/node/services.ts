@@ -48,6 +48,7 @@ import { Introductions } from './bootstrap/waiting-for-join.js';
 import { isRecovered } from './history/former-members.js';
 import { MemoryLedger, ownMemory } from './memory-ledger.js';
 import { NodeState } from './node-state.js';
+import { Reachability } from './reachability.js';
 import { ScriptReadiness } from './script-readiness.js';
 import { warnAtStart, warnOfFewMappings, warnOfMissingMemory } from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
@@ -96,6 +97,8 @@ export class NodeServices {
   readonly activity: Activity;
   readonly #health: NodeHealth;
   readonly #resources: Resources;
+  readonly #reachability: Reachability;
+  readonly #dialBackMs: number;
   #timers: readonly TimerHandle[] = [];
   readonly #facts: NodeFacts;
   readonly #overview: Overview;
@@ -147,6 +150,7 @@ export class NodeServices {
           kind === 'foreign' ? text : [],
         ),
       certificate: () => material,
+      unreachable: () => this.#reachability.problem,
       ending: () => (this.state.exit?.kind === 'stopped' ? 'draining' : this.state.exit?.kind),
     };
     this.#health = new NodeHealth(sources, this.calls, log);
@@ -192,15 +196,23 @@ export class NodeServices {
     this.#overview = overview;
     this.#changedKeys = new ChangedKeys(this.calls, changedKeysPoll(this.calls, relay));
     const dispatcher = this.#dispatcher;
+    const transportLimits = { ...peerLimits(options.limits), ...tuning.transport };
     this.transport = new PeerTransport({
       identity: this.addresses,
       scheduler: realScheduler,
       logger: log,
       tls: material,
-      limits: { ...peerLimits(options.limits), ...tuning.transport },
+      limits: transportLimits,
       peerRoutes: options.peerRoutes,
       isPaused: (nodeId) => this.state.cluster?.host.pauses.isPaused(nodeId) === true,
       random: Math.random,
+    });
+    this.#dialBackMs = transportLimits.dialBackMs;
+    this.#reachability = new Reachability({
+      log,
+      host: () => this.state.cluster?.host,
+      connectedPeers: () => this.transport.connectedPeers(),
+      dialBack: (nodeUid) => this.transport.dialBack(nodeUid),
     });
     this.pubsub = createPubSub({
       network: this.transport.pubsub,
@@ -269,6 +281,7 @@ export class NodeServices {
     this.#timers = [
       realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample()),
       realScheduler.every(HEALTH_SAMPLE_MS, () => void this.#resources.sample()),
+      realScheduler.every(this.#dialBackMs, () => void this.#reachability.check()),
       realScheduler.every(SATURATION_SAMPLE_MS, saturationCheck(this.log, this.io?.count ?? 0)),
     ];
     this.http = await HttpPorts.open({

@@ -6,6 +6,7 @@ export {
   type RecoveryNotice,
 } from './bootstrap-rpc.js';
 export { configurationCodec } from './configuration-codec.js';
+export type { DialBackResult } from './dial-back.js';
 export type { LocalIdentity } from './hello.js';
 export { shownName } from './hello.js';
 export type { PeerHandler } from './hello-exchange.js';

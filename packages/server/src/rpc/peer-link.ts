@@ -129,6 +129,11 @@ export class PeerLink {
     return this.#state.name === 'open' ? this.#state.target : undefined;
   }
 
+  /** Why the link is not open, if it has failed. */
+  get failure(): string | undefined {
+    return this.#lastError || undefined;
+  }
+
   /** The number of unsent bytes. */
   get queuedBytes(): number {
     return this.#state.name === 'open' ? this.#state.outbox.bytes : 0;

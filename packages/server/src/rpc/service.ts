@@ -31,7 +31,13 @@ export type OutgoingUpload = ClientWritableStream<Buffer>;
 export type IncomingStream = ServerDuplexStream<Buffer, Buffer>;
 export type IncomingUpload = ServerReadableStream<Buffer, Buffer>;
 export type UnaryHandler = handleUnaryCall<Buffer, Buffer>;
-export type UnaryMethod = 'requestVote' | 'timeoutNow' | 'found' | 'introduce' | 'admit';
+export type UnaryMethod =
+  | 'requestVote'
+  | 'timeoutNow'
+  | 'found'
+  | 'introduce'
+  | 'admit'
+  | 'dialBack';
 
 /** The peer server's handlers. The build fails if an RPC of raft.proto has none. */
 export interface RawRaftServer extends Record<MethodName, (...args: never[]) => void> {
@@ -43,6 +49,7 @@ export interface RawRaftServer extends Record<MethodName, (...args: never[]) => 
   readonly found: UnaryHandler;
   readonly introduce: UnaryHandler;
   readonly admit: UnaryHandler;
+  readonly dialBack: UnaryHandler;
   readonly relay: handleServerStreamingCall<Buffer, Buffer>;
   readonly publish: handleBidiStreamingCall<Buffer, Buffer>;
 }
@@ -75,6 +82,7 @@ export const rawRaftService: Readonly<Record<MethodName, MethodDefinition<Buffer
   found: raw('found'),
   introduce: raw('introduce'),
   admit: raw('admit'),
+  dialBack: raw('dialBack'),
   relay: raw('relay'),
   publish: raw('publish'),
 };

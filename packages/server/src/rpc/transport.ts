@@ -19,6 +19,7 @@ import {
   queryInitialMember,
   serveBootstrap,
 } from './bootstrap-rpc.js';
+import { DialBack, type DialBackResult } from './dial-back.js';
 import { DUPLICATE_NODE, DuplicateGuard } from './duplicate-guard.js';
 import { ForwardClient } from './forward-client.js';
 import { ForwardServer } from './forward-server.js';
@@ -78,6 +79,7 @@ export class PeerTransport implements Transport {
   readonly #receiver: SnapshotReceiver;
   readonly #forwards: ForwardServer;
   readonly #relay: PeerRelay;
+  readonly #dialBack: DialBack;
   readonly #server: PeerServer;
   /** Outgoing snapshot transfers, each with the uid of the receiving node. */
   readonly #senders = new Map<SnapshotSender, string>();
@@ -112,6 +114,7 @@ export class PeerTransport implements Transport {
     this.#receiver = new SnapshotReceiver(options, hellos, this.#registry);
     this.#forwards = new ForwardServer(options, hellos);
     this.#relay = new PeerRelay(options, hellos, this.#registry);
+    this.#dialBack = new DialBack(options, hellos, this.#registry);
     this.pubsub = new PubSubStreams(options, hellos, this.#registry);
     this.#server = new PeerServer(options, {
       publish: (call) => this.pubsub.accept(call),
@@ -124,6 +127,7 @@ export class PeerTransport implements Transport {
       found: serveBootstrap(() => this.#foundHandler, options.tls),
       introduce: serveIntroduce(() => this.#introductionHandler, hellos.processId),
       admit: serveAdmit(() => this.#introductionHandler),
+      dialBack: this.#dialBack.onDialBack,
     });
   }
 
@@ -132,8 +136,10 @@ export class PeerTransport implements Transport {
    * need not belong to a cluster yet. On failure it closes all listeners and rejects with
    * AddressInUseError or BindError.
    */
-  bind(addresses: readonly HostPort[]): Promise<number> {
-    return this.#server.bind(addresses);
+  async bind(addresses: readonly HostPort[]): Promise<number> {
+    const port = await this.#server.bind(addresses);
+    this.#dialBack.listensOn(addresses[0]?.host ?? '', port);
+    return port;
   }
 
   /** Enables peer traffic, once the node belongs to a cluster. */
@@ -170,6 +176,11 @@ export class PeerTransport implements Transport {
    */
   admitAt(address: string, request: Admitting, timeoutMs: number): Promise<void> {
     return admitAt(this.#options, address, request, timeoutMs);
+  }
+
+  /** Asks a connected peer to open a new connection to this node. Never rejects. */
+  dialBack(nodeUid: string): Promise<DialBackResult> {
+    return this.#dialBack.request(nodeUid);
   }
 
   /** Sets the handler for client calls that other members relay to this node. */
@@ -308,6 +319,7 @@ export class PeerTransport implements Transport {
     for (const sender of [...this.#senders.keys()]) sender.abort('the node is stopping');
     this.#incoming.close();
     this.#votes.close();
+    this.#dialBack.close();
     this.#receiver.close();
     this.#forwards.close();
     this.pubsub.close();
@@ -321,6 +333,12 @@ export class PeerTransport implements Transport {
 
   isConnected(replica: ReplicaAddress): boolean {
     return this.#registry.node(replica)?.link.isOpen === true;
+  }
+
+  connectedPeers(): readonly PeerIdentity[] {
+    return [...this.#registry.nodes()].flatMap(({ identity, link }) =>
+      link.isOpen ? identity : [],
+    );
   }
 
   peers(): readonly PeerState[] {

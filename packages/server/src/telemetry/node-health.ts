@@ -113,6 +113,9 @@ export class NodeHealth {
     if (this.#sources.certificate()?.problem !== undefined) {
       faults.push('cannot load its new certificate files; its log says why');
     }
+    if (this.#sources.unreachable?.() !== undefined) {
+      faults.push('avoids leading: its peers cannot open new connections to it; its log says why');
+    }
     return faults;
   }
 

@@ -44,6 +44,7 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
     found: FoundRequest.fromPartial({ ...itself, foundersHash: '00'.repeat(32) }),
     introduce: IntroduceRequest.fromPartial({ nodeId: 'n9', genesisRecord: value }),
     admit: { ...itself, replicaId: 77, genesisRecord: value, members: [] },
+    dialBack: { hello },
     relay: {
       hello,
       principal: 'anonymous',

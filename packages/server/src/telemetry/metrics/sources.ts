@@ -41,6 +41,8 @@ export interface NodeSources {
   httpConnections(): readonly { readonly port: string; readonly count: number }[];
   /** The certificate used for new handshakes; undefined without TLS. */
   certificate(): CertificateView | undefined;
+  /** Why peers cannot open new connections to this node; undefined if they can. */
+  unreachable?(): string | undefined;
   /** Why the node is shutting down; undefined while it is running normally. */
   ending(): 'draining' | 'removed' | 'failed' | undefined;
 }

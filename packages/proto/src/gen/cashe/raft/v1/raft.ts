@@ -359,7 +359,10 @@ export interface HeartbeatResponse {
   rolledBack?:
     | boolean
     | undefined;
-  /** The sender's node is shutting down, so it should not become the leader. */
+  /**
+   * The sender should not become the leader: its node is shutting down, or its peers cannot open
+   * new connections to it.
+   */
   stopping?: boolean | undefined;
 }
 
@@ -860,6 +863,19 @@ export interface AdmitRequest {
 }
 
 export interface AdmitResponse {
+}
+
+export interface DialBackRequest {
+  /** Identifies the member to dial. The receiver uses the address that it already knows. */
+  hello: PeerHello | undefined;
+}
+
+/** DialBackResponse has neither field if the fault may be the responding node's own. */
+export interface DialBackResponse {
+  /** A call on the new connection has succeeded. */
+  connected: boolean;
+  /** Why it has failed. */
+  failure: string;
 }
 
 /** RelayRequest is a client's call that only the receiving node can serve. */
@@ -8453,6 +8469,160 @@ export const AdmitResponse: MessageFns<AdmitResponse> = {
   },
   fromPartial(_: DeepPartial<AdmitResponse>): AdmitResponse {
     const message = createBaseAdmitResponse();
+    return message;
+  },
+};
+
+function createBaseDialBackRequest(): DialBackRequest {
+  return { hello: undefined };
+}
+
+export const DialBackRequest: MessageFns<DialBackRequest> = {
+  encode(message: DialBackRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hello !== undefined) {
+      PeerHello.encode(message.hello, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DialBackRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDialBackRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hello = PeerHello.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): DialBackRequest {
+    return { hello: isSet(object.hello) ? PeerHello.fromJSON(object.hello) : undefined };
+  },
+
+  toJSON(message: DialBackRequest): unknown {
+    const obj: any = {};
+    if (message.hello !== undefined) {
+      obj.hello = PeerHello.toJSON(message.hello);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<DialBackRequest>): DialBackRequest {
+    return DialBackRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DialBackRequest>): DialBackRequest {
+    const message = createBaseDialBackRequest();
+    message.hello = (object.hello !== undefined && object.hello !== null)
+      ? PeerHello.fromPartial(object.hello)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDialBackResponse(): DialBackResponse {
+  return { connected: false, failure: "" };
+}
+
+export const DialBackResponse: MessageFns<DialBackResponse> = {
+  encode(message: DialBackResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.connected !== false) {
+      writer.uint32(8).bool(message.connected);
+    }
+    if (message.failure !== "") {
+      writer.uint32(18).string(message.failure);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DialBackResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDialBackResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.connected = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.failure = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): DialBackResponse {
+    return {
+      connected: isSet(object.connected) ? globalThis.Boolean(object.connected) : false,
+      failure: isSet(object.failure) ? globalThis.String(object.failure) : "",
+    };
+  },
+
+  toJSON(message: DialBackResponse): unknown {
+    const obj: any = {};
+    if (message.connected !== false) {
+      obj.connected = message.connected;
+    }
+    if (message.failure !== "") {
+      obj.failure = message.failure;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<DialBackResponse>): DialBackResponse {
+    return DialBackResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DialBackResponse>): DialBackResponse {
+    const message = createBaseDialBackResponse();
+    message.connected = object.connected ?? false;
+    message.failure = object.failure ?? "";
     return message;
   },
 };

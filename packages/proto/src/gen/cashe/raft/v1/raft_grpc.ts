@@ -25,6 +25,8 @@ import {
   AdmitResponse,
   AppendEntriesRequest,
   AppendEntriesResponse,
+  DialBackRequest,
+  DialBackResponse,
   ForwardRequest,
   ForwardResponse,
   FoundRequest,
@@ -161,9 +163,22 @@ export const RaftService = {
     responseSerialize: (value: PublishResponse): Buffer => Buffer.from(PublishResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PublishResponse => PublishResponse.decode(value),
   },
+  /**
+   * DialBack asks the receiver to open a new connection to the caller, who gives up its leaderships
+   * if most peers cannot. Served from release 0.13.0 on.
+   */
+  dialBack: {
+    path: "/cashe.raft.v1.Raft/DialBack" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DialBackRequest): Buffer => Buffer.from(DialBackRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DialBackRequest => DialBackRequest.decode(value),
+    responseSerialize: (value: DialBackResponse): Buffer => Buffer.from(DialBackResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DialBackResponse => DialBackResponse.decode(value),
+  },
 } as const;
 
-export interface RaftServer extends UntypedServiceImplementation {
+export type RaftServer = UntypedServiceImplementation & {
   /**
    * AppendEntries carries the replication messages and heartbeats of all groups from one node to
    * another, and their responses. There is one stream per pair of nodes and direction.
@@ -196,7 +211,12 @@ export interface RaftServer extends UntypedServiceImplementation {
    * back. It has a connection of its own, and is opened only once pub/sub is used.
    */
   publish: handleBidiStreamingCall<PublishRequest, PublishResponse>;
-}
+  /**
+   * DialBack asks the receiver to open a new connection to the caller, who gives up its leaderships
+   * if most peers cannot. Served from release 0.13.0 on.
+   */
+  dialBack?: handleUnaryCall<DialBackRequest, DialBackResponse>;
+};
 
 export interface RaftClient extends Client {
   /**
@@ -330,6 +350,25 @@ export interface RaftClient extends Client {
   publish(): ClientDuplexStream<PublishRequest, PublishResponse>;
   publish(options: Partial<CallOptions>): ClientDuplexStream<PublishRequest, PublishResponse>;
   publish(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<PublishRequest, PublishResponse>;
+  /**
+   * DialBack asks the receiver to open a new connection to the caller, who gives up its leaderships
+   * if most peers cannot. Served from release 0.13.0 on.
+   */
+  dialBack(
+    request: DialBackRequest,
+    callback: (error: ServiceError | null, response: DialBackResponse) => void,
+  ): ClientUnaryCall;
+  dialBack(
+    request: DialBackRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DialBackResponse) => void,
+  ): ClientUnaryCall;
+  dialBack(
+    request: DialBackRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DialBackResponse) => void,
+  ): ClientUnaryCall;
 }
 
 export const RaftClient = makeGenericClientConstructor(RaftService, "cashe.raft.v1.Raft") as unknown as {
