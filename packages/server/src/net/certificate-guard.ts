@@ -3,13 +3,13 @@
  * closes open connections when their certificate is revoked.
  */
 
-import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type SecureContextOptions, TLSSocket } from 'node:tls';
-import { certificatesIn, chainsOf, hasMarkedAnchor, isValidAt } from './certificate-chain.js';
+import { certificatesIn, hasMarkedAnchor, isValidAt } from './certificate-chain.js';
 import { type IdentityRules, mismatchText, principalOf } from './identity-rules.js';
 import { setPrincipal } from './peer-identity.js';
 import { type RevocationList, revocationKeys } from './revocation-list.js';
+import { PeerChains } from './sent-certificates.js';
 
 /** The part of a TlsBundle that a port needs to accept connections. */
 export interface PortCredentials {
@@ -32,7 +32,7 @@ export class CertificateGuard {
   /** The certificate chain of each open connection; bounded by the port's connection limit. */
   readonly #open: Map<Socket, readonly string[]> = new Map();
   /** The parsed CA file, from its first use until the next reload. */
-  #trusted: readonly X509Certificate[] | undefined;
+  #chains: PeerChains | undefined;
 
   /** `close` must close an open connection whose certificate has been revoked. */
   constructor(
@@ -41,7 +41,7 @@ export class CertificateGuard {
   ) {
     this.#material = material;
     this.#unsubscribe = material.onChange(({ revocations }) => {
-      this.#trusted = undefined;
+      this.#chains = undefined;
       for (const [socket, chain] of [...this.#open]) {
         if (!isRevoked(revocations, chain)) continue;
         this.#open.delete(socket);
@@ -73,9 +73,9 @@ export class CertificateGuard {
     const { revocations, options } = this.#material.current;
     // If no revocation list is configured, a reload cannot add one, so there is nothing to track.
     if (revocations === undefined && !hasMarkedAnchor(options.ca)) return undefined;
-    this.#trusted ??= certificatesIn(options.ca);
+    this.#chains ??= new PeerChains(certificatesIn(options.ca));
     const nowMs = Date.now();
-    const chains = chainsOf(sentBy(socket), this.#trusted, nowMs);
+    const chains = this.#chains.of(socket, nowMs);
     // There is no chain at all if a reload removed the CA during the handshake.
     if (!chains.some((chain) => chain.every((one) => isValidAt(one, nowMs)))) {
       return 'the CA of the certificate has expired, is not valid yet or is no longer trusted';
@@ -95,11 +95,4 @@ export class CertificateGuard {
 
 function isRevoked(revocations: PortCredentials['revocations'], chain: readonly string[]): boolean {
   return revocations !== undefined && chain.some((certificate) => revocations.has(certificate));
-}
-
-/** Despite its name, `issuerCertificate` is the next one that was sent. OpenSSL allows 100 KiB. */
-function sentBy(socket: TLSSocket): readonly X509Certificate[] {
-  const sent: X509Certificate[] = [];
-  for (let one = socket.getPeerX509Certificate(); one; one = one.issuerCertificate) sent.push(one);
-  return sent;
 }

@@ -11,6 +11,7 @@ import { Handshakes } from './handshakes.js';
 import { type ConnectionLimits, defaultConnectionLimits } from './limits.js';
 import { rejectInHttp1 } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
+import { saveSentCertificates } from './sent-certificates.js';
 import { failureText, unverifiedText } from './tls-acceptor.js';
 
 interface HttpsGuardOptions {
@@ -32,6 +33,7 @@ export class HttpsGuard {
     this.#limits = options.limits ?? defaultConnectionLimits;
     this.#handshakes = new Handshakes(this.#limits);
     const { server, onRejected } = options;
+    saveSentCertificates(server);
     server.on('secureConnection', (socket: TLSSocket) => this.#handshakes.end(socket));
     server.on('tlsClientError', (error: Error, socket: TLSSocket) => {
       const remote = remoteOf(socket);

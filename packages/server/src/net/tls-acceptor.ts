@@ -15,6 +15,7 @@ import { principalOfSocket } from './peer-identity.js';
 import type { RejectionStatus } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { watchForReset } from './reset-watch.js';
+import { saveSentCertificates } from './sent-certificates.js';
 
 /**
  * Client certificate policy of a port: `none` does not ask for one, `request` verifies one if it is
@@ -70,6 +71,7 @@ export class TlsAcceptor {
       rejectUnauthorized: false,
       handshakeTimeout: limits.handshakeTimeoutMs,
     });
+    saveSentCertificates(this.#server);
     this.#unsubscribe = tls.material.onChange(({ options }) => {
       this.#server.setSecureContext(options);
     });
