@@ -232,7 +232,8 @@ it('such a node says why, gets no shard back, and leads again after the repair',
   const [faulty] = await byRole();
   faulty.acceptsConnections = false;
   const client = await expectServiceWithout([faulty]);
-  const transfer = () => client.admin.transferLeadership({ group: 0, nodeId: faulty.id });
+  const transfer = () =>
+    client.admin.transferLeadership({ group: 0, nodeId: faulty.id }, { retry: false });
   await expect(transfer()).rejects.toThrow(`${faulty.id} is stopping, or its peers cannot open`);
   const { health } = await (await clientOf(faulty)).admin.status({});
   expect(health?.warnings.join()).toContain('its peers cannot open new connections to it');
