@@ -64,6 +64,43 @@ it('issues and renews certificates with their names, and overwrites nothing unas
   expect(await cashe('cert list')).toMatch(/^node\/a +\S+ +364 .*^client\/shop +\S+ +9 /ms);
 });
 
+it('manages certificates for tls.identities, and warns of those that the rules reject', async () => {
+  await init('a.example');
+  const rules = ['node/a.example=cn:db', 'admin/ops=uri:spiffe://corp/ops'];
+  const config = read('cashe.yaml');
+  const setRules = () =>
+    writeFileSync(
+      join(cwd, 'cluster/cashe.yaml'),
+      config.replace('tls:\n', `tls:\n  identities: ${JSON.stringify(rules)}\n`),
+    );
+  setRules();
+  expect(await init('')).toMatch(/node\.crt does not work with .*\n.*ops\.crt does not work with/);
+  const own = {
+    'hosts/a.example/node': ['/O=corp/CN=db', 'DNS:a.example'],
+    'admin/ops': ['/', 'critical,URI:spiffe://corp/ops'],
+  };
+  for (const [name, [subject, names]] of Object.entries(own)) {
+    sh(`cd cluster; openssl req -x509 -newkey ed25519 -nodes -CA ca.crt -CAkey ca.key \
+      -subj ${subject} -addext subjectAltName=${names} -keyout ${name}.key -out ${name}.crt`);
+  }
+  expect(await init('')).not.toContain('does not work');
+  expect(await cashe('cert list')).toMatch(/^node\/a\.example .*^admin\/ops /ms);
+
+  const names = () =>
+    Object.keys(own).map((name) =>
+      sh(`openssl x509 -noout -subject -ext subjectAltName -in cluster/${name}.crt`),
+    );
+  const before = names();
+  expect(await cashe('cert renew')).toMatch(/^renewed node.*\nrenewed admin.*\nInstall/);
+  for (const step of ['start', 'switch', 'finish']) await cashe(`cert rotate-ca ${step}`);
+  for (const name of Object.keys(own)) verify(name);
+  expect(names()).toEqual(before);
+
+  rules.push(/the rule "(.*)" would accept it/.exec(await cashe('cert issue client/shop'))[1]);
+  setRules();
+  expect(await cashe('cert renew client/shop')).not.toContain('Warning');
+});
+
 it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
   "signs with the operator's own CA, and not beyond its end: %s",
   async (key) => {

@@ -22,6 +22,14 @@ const principalPattern = /^(?:node|admin|client)\/(?!\.\.?$)[\w.-]{1,64}$/;
 const LISTED_MAX = 6;
 const NAME_LENGTH_MAX = 260;
 
+export const NO_RULE_TEXT = 'the certificate matches no rule of tls.identities';
+
+/** A handshake does not show who is connecting, so a suggested rule may have a placeholder. */
+const placeholderNotes: ReadonlyMap<string, string> = new Map([
+  ['client/NAME', 'for a node or an admin, write node/ID or admin/NAME in place of client/NAME'],
+  ['node/ID', 'replace ID with the id of that node'],
+]);
+
 /** Returns undefined unless the rules give the certificate exactly one principal. */
 export function principalOf(
   certificate: NamedCertificate,
@@ -29,6 +37,20 @@ export function principalOf(
 ): string | undefined {
   const principals = principalsOf(identifyingNames(certificate), rules);
   return principals.length === 1 ? principals[0] : undefined;
+}
+
+/** Returns a rule without a placeholder that gives the certificate the principal that it has. */
+export function exactRuleOf(
+  certificate: NamedCertificate,
+  rules: IdentityRules = builtInRules,
+): string | undefined {
+  return identifyingNames(certificate)
+    .flatMap((name) => principalsOf([name], rules).map((principal) => `${principal}=${name}`))
+    .at(0);
+}
+
+export function ruleAdvice(rule: string): string {
+  return `the rule ${printable(JSON.stringify(rule))} would accept it`;
 }
 
 function principalsOf(names: readonly string[], rules: IdentityRules): readonly string[] {
@@ -98,11 +120,15 @@ export function mismatchText(
     .filter((name) => name !== 'dns:localhost' && !name.includes(NAME_PLACEHOLDER))
     .map((name) => `${wanted}=${name}`)
     .find((one) => ruleError(one) === undefined);
-  const advice =
-    rule === undefined
-      ? 'it needs a single URI, a single common name or a DNS name of its own'
-      : `the rule ${printable(JSON.stringify(rule))} would accept it`;
-  return `the certificate matches no rule of tls.identities; ${advice}; ${all}`;
+  if (rule === undefined) {
+    const advice = 'it needs a single URI, a single common name or a DNS name of its own';
+    return `${NO_RULE_TEXT}; ${advice}; ${all}`;
+  }
+  const notes = [
+    placeholderNotes.get(wanted) ?? [],
+    rules === undefined ? 'with tls.identities, the built-in URIs count only if it lists them' : [],
+  ];
+  return [NO_RULE_TEXT, ruleAdvice(rule), all, ...notes.flat()].join('; ');
 }
 
 function listed(texts: readonly string[]): string {

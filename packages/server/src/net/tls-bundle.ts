@@ -13,7 +13,7 @@ import {
 } from './certificate-chain.js';
 import { chainEndMs, type Validity, validityOf } from './certificate-expiry.js';
 import type { PortCredentials } from './certificate-guard.js';
-import { type IdentityRules, mismatchText, principalOf } from './identity-rules.js';
+import { exactRuleOf, type IdentityRules, mismatchText, principalOf } from './identity-rules.js';
 import {
   type RevocationList,
   RevocationListError,
@@ -66,6 +66,8 @@ export interface TlsBundle extends TlsTexts {
   /** Whether the lists revoke the node's own certificate, or a CA of its chain. */
   readonly isRevoked: boolean;
   readonly identities: IdentityRules | undefined;
+  /** The rule with which another node would accept this node's certificate. */
+  readonly ownRule: string | undefined;
 }
 
 /** The TLS files are unusable. The message names the file and the cause. */
@@ -121,6 +123,7 @@ export function checkedBundle(
     ...texts,
     options,
     identities: files.identities,
+    ownRule: exactRuleOf(leaf.toLegacyObject(), files.identities),
     context: contextOf(options, files),
     notAfterMs: Date.parse(leaf.validTo),
     chain,

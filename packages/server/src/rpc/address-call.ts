@@ -2,9 +2,9 @@
  * Makes a single unary call to a Raft address over a temporary connection. Used for nodes that this
  * node has no peer connection to, as during bootstrap.
  */
-import { plainReason } from '../net/plain-reason.js';
 import { createPeerClient, resolveAddress } from './dial.js';
 import type { TransportOptions } from './options.js';
+import { peerFailureText } from './peer-tls.js';
 import { callUnary, type UnaryMethod } from './service.js';
 
 interface AddressCall {
@@ -41,7 +41,7 @@ export function callAddress(
       callUnary(client, method, request, timeoutMs, (error, response) => {
         client.close();
         if (error === null && response !== undefined) resolve({ bytes: response, certifiedId });
-        else resolve(error === null ? 'no response' : plainReason(error.details));
+        else resolve(error === null ? 'no response' : peerFailureText(options.tls, error));
       });
     });
   });

@@ -13,6 +13,7 @@ import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import type { PeerLink } from './peer-link.js';
 import type { PeerRegistry } from './peer-registry.js';
+import { peerFailureText } from './peer-tls.js';
 import { asBuffer } from './raft-codec.js';
 import { callUnary, serveUnary, type UnaryHandler, type UnaryMethod } from './service.js';
 
@@ -122,7 +123,9 @@ export class DialBack {
   async #dialOlderPeer({ peer, target }: PeerLink): Promise<DialBackResult> {
     const error = await this.#dial(target, peer.nodeId);
     if (error === undefined) return { kind: 'connected' };
-    return error.code === status.UNAUTHENTICATED ? failed(error.details) : UNKNOWN;
+    return error.code === status.UNAUTHENTICATED
+      ? failed(peerFailureText(this.#options.tls, error))
+      : UNKNOWN;
   }
 
   /** Makes one call on a new connection, and returns its error. */

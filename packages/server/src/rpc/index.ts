@@ -21,5 +21,5 @@ export {
   defaultTransportLimits,
   type TransportLimits,
 } from './options.js';
-export { dialCredentials, dialOptions, type PeerMaterial } from './peer-tls.js';
+export { dialCredentials, dialOptions, type PeerMaterial, peerFailureText } from './peer-tls.js';
 export { PeerTransport } from './transport.js';

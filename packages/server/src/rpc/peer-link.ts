@@ -2,13 +2,13 @@ import type { TimerHandle } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import type { Client, StatusObject } from '@grpc/grpc-js';
 import { DirectWriter } from '../net/grpc-js/direct-writer.js';
-import { plainReason } from '../net/plain-reason.js';
 import { errorText } from '../system/errors.js';
 import { createPeerClient, type DialTarget, probe, resolveAddress } from './dial.js';
 import { checkResponse } from './hello.js';
 import type { HelloExchange } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { Outbox } from './outbox.js';
+import { peerFailureText } from './peer-tls.js';
 import {
   decodeFrame,
   encodeHelloFrame,
@@ -236,7 +236,7 @@ export class PeerLink {
     stream.on('data', (bytes: Buffer) => this.#onFrame(stream, bytes));
     stream.on('error', () => undefined); // The 'status' event reports the same error.
     stream.on('status', (ended: StatusObject) => {
-      this.#onEnd(stream, plainReason(ended.details));
+      this.#onEnd(stream, peerFailureText(this.#options.tls, ended));
       this.#events.onStatus(ended.details);
     });
     const writer = new DirectWriter(stream, encodeHelloFrame(this.#hellos.hello(nodeId)));

@@ -4,13 +4,20 @@
  * because an address does not identify a node.
  */
 import { ANY_NODE, mayActAsNode } from '@cashe/codec';
-import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  credentials,
+  type StatusObject,
+  status,
+} from '@grpc/grpc-js';
 import { CertificateGuard } from '../net/certificate-guard.js';
 import { DirectCall } from '../net/direct-call.js';
 import { connectionOf, socketOf } from '../net/grpc-js/call-stream.js';
 import { endingWithChannel } from '../net/grpc-js/ending-credentials.js';
-import { mismatchText, principalOf } from '../net/identity-rules.js';
+import { mismatchText, NO_RULE_TEXT, principalOf, ruleAdvice } from '../net/identity-rules.js';
 import { principalOfSocket } from '../net/peer-identity.js';
+import { plainReason } from '../net/plain-reason.js';
 import type { PortTls } from '../net/tls-acceptor.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import { shownName } from './hello.js';
@@ -31,7 +38,8 @@ export function dialCredentials(
       const { identities } = material.current;
       const principal = principalOf(certificate, identities);
       if (principal === undefined) {
-        return new Error(mismatchText(certificate, identities, `node/${nodeId ?? 'ID'}`));
+        const mismatch = mismatchText(certificate, identities, `node/${nodeId ?? 'ID'}`);
+        return new Error(`this node rejects its peer: ${mismatch}`);
       }
       const certifiedId = principal.slice('node/'.length);
       if (!mayActAsNode(principal, nodeId ?? certifiedId)) {
@@ -43,6 +51,30 @@ export function dialCredentials(
     },
   });
   return endingWithChannel(secure, () => new CertificateGuard(material));
+}
+
+/** How nodes deny a call when they take the caller's certificate for a client's or for nobody's. */
+const takenForAnother = /^anonymous callers |^client\/|but the certificate identifies /;
+
+/**
+ * Returns the reason for a failed call to another node. If that node's rules are the cause, it
+ * cannot know which principal the certificate should have, so this node supplies the rule.
+ */
+export function peerFailureText(
+  material: PeerMaterial,
+  { code, details }: Pick<StatusObject, 'code' | 'details'>,
+): string {
+  const rule = material?.current.ownRule;
+  if (rule === undefined) return plainReason(details);
+  const remedy = `${ruleAdvice(rule)}; give every node the same tls.identities, and restart them one at a time`;
+  if (code === status.UNAUTHENTICATED && details.startsWith(NO_RULE_TEXT)) {
+    return `the peer's tls.identities have no rule for this node's certificate; ${remedy}`;
+  }
+  if (code === status.PERMISSION_DENIED && takenForAnother.test(details)) {
+    const [denial] = details.split(';');
+    return `the peer does not take this node's certificate for a node's (${denial}); if its tls.client_auth is not none and no other rule matches, ${remedy}`;
+  }
+  return plainReason(details);
 }
 
 /** Sets a fixed SNI name. grpc-js would send the IP address, which RFC 6066 section 3 forbids. */

@@ -15,8 +15,12 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import { plainReason } from '../../net/plain-reason.js';
-import { dialCredentials, dialOptions, type PeerMaterial } from '../../rpc/index.js';
+import {
+  dialCredentials,
+  dialOptions,
+  type PeerMaterial,
+  peerFailureText,
+} from '../../rpc/index.js';
 import { type History, recoveriesAt } from '../history/history.js';
 import { JoinRejectedError, type MemberClient } from './join.js';
 import { recordsOf } from './records.js';
@@ -136,7 +140,7 @@ function memberClient(address: string, material: PeerMaterial): MemberConnection
     'grpc.service_config_disable_resolution': 1,
   });
   const status = (): Promise<StatusResponse> => {
-    return unaryCall((options, done) => client.status({}, new Metadata(), options, done));
+    return unaryCall(material, (options, done) => client.status({}, new Metadata(), options, done));
   };
   return {
     nodeUid: async () => (await status()).nodeUid,
@@ -144,10 +148,10 @@ function memberClient(address: string, material: PeerMaterial): MemberConnection
       const { groups, members } = await status();
       return { groups: groups.map(({ group }) => group), members: recordsOf(members) };
     },
-    places: () => topologyOf(client),
+    places: () => topologyOf(client, material),
     contact: async () => contactOf(await status()),
     addMember: async (call) => {
-      const reply = await unaryCall<AddMemberResponse>((options, done) => {
+      const reply = await unaryCall<AddMemberResponse>(material, (options, done) => {
         client.addMember(call, new Metadata(), options, done);
       });
       const { replicaId, genesisRecord, members } = reply;
@@ -175,12 +179,12 @@ function contactOf(node: StatusResponse): Contact {
 }
 
 /** Returns the first message of a topology watch. Rejects with a JoinRejectedError. */
-function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
+function topologyOf(client: ClusterClient, material: PeerMaterial): Promise<WatchTopologyResponse> {
   return new Promise((resolve, reject) => {
     const stream = client.watchTopology({}, new Metadata(), {
       deadline: Date.now() + TOPOLOGY_TIMEOUT_MS,
     });
-    stream.on('error', (error: ServiceError) => reject(rejectionOf(error)));
+    stream.on('error', (error: ServiceError) => reject(rejectionOf(error, material)));
     stream.once('data', (first: WatchTopologyResponse) => {
       resolve(first);
       stream.cancel();
@@ -190,6 +194,7 @@ function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
 
 /** Promisifies a unary call. Rejects with a JoinRejectedError. */
 function unaryCall<Reply>(
+  material: PeerMaterial,
   call: (
     options: Partial<CallOptions>,
     done: (error: ServiceError | null, reply: Reply) => void,
@@ -198,14 +203,14 @@ function unaryCall<Reply>(
   return new Promise((resolve, reject) => {
     call({ deadline: Date.now() + CALL_MS }, (error, reply) => {
       if (error === null) resolve(reply);
-      else reject(rejectionOf(error));
+      else reject(rejectionOf(error, material));
     });
   });
 }
 
-function rejectionOf({ details, code }: ServiceError): JoinRejectedError {
+function rejectionOf({ details, code }: ServiceError, material: PeerMaterial): JoinRejectedError {
   if (!/Protocol error/.test(details)) {
-    return new JoinRejectedError(plainReason(details), FINAL.has(code));
+    return new JoinRejectedError(peerFailureText(material, { code, details }), FINAL.has(code));
   }
   return new NoGrpc("not a member's client port: it does not speak gRPC", false);
 }

@@ -1,7 +1,7 @@
 /** Finds and writes the certificates of nodes, clients and admins in a cluster's directory. */
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { quoted } from '@cashe/codec';
 import { principalOf } from '../../../operator.js';
 import { readCertificates } from './authority.js';
@@ -42,15 +42,24 @@ export function wantedIn(directory: string, principal: string, hosts: readonly s
 /** Also finds certificates beside the CA, where gen.sh writes them. */
 export function issuedIn(directory: string): Issued[] {
   const hosts = namesIn(join(directory, 'hosts')).map((id) => join('hosts', id));
-  const files = ['.', ...hosts, 'admin', 'client'].flatMap((folder) =>
-    namesIn(join(directory, folder)).map((name) => join(directory, folder, name)),
+  const places = ['.', ...hosts, 'admin', 'client'].flatMap((folder) =>
+    namesIn(join(directory, folder)).map((name) => ({ folder, name })),
   );
-  return files.flatMap((file) => {
-    const [certificate] = file.endsWith('.crt') ? readCertificates(file) : [];
-    const principal = principalOf({ subjectaltname: certificate?.subjectAltName });
+  return places.flatMap(({ folder, name }) => {
+    const file = join(directory, folder, name);
+    const [certificate] = name.endsWith('.crt') ? readCertificates(file) : [];
+    const principal =
+      principalOf({ subjectaltname: certificate?.subjectAltName }) ?? principalAt(folder, name);
     if (certificate === undefined || principal === undefined) return [];
     return { principal, hosts: hostsOf(certificate), file, certificate };
   });
+}
+
+/** A certificate for `tls.identities` has no built-in URI, so its place shows whose it is. */
+function principalAt(folder: string, name: string): string | undefined {
+  if (folder.startsWith('hosts'))
+    return name === 'node.crt' ? `node/${basename(folder)}` : undefined;
+  return folder === '.' || name === 'ca.crt' ? undefined : `${folder}/${basename(name, '.crt')}`;
 }
 
 /**
@@ -88,7 +97,7 @@ export async function writeCertificate(
   signer: Signer,
 ): Promise<string> {
   const { certificate: before, file, principal } = wanted;
-  const { cert, key } = await newCertificate(wanted, days, signer);
+  const { cert, key } = await newCertificate(wanted, days, signer, before);
   const keyFile = file.replace(/crt$/, 'key');
   if (before) replaceFile(`${file}.${before.serialNumber}.pem`, `${before}`, PUBLIC_MODE);
   const write = before ? replaceFile : createFile;

@@ -15,6 +15,7 @@ import {
   writeCertificate,
 } from './certificates.js';
 import { type Host, hostNamed, hostWarnings, namedHosts, planHosts } from './hosts.js';
+import { identityWarnings } from './identity-check.js';
 import {
   ADMIN,
   adminText,
@@ -62,7 +63,8 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   // One name outside a CA's constraints would make a whole certificate invalid.
   const sharedName = authority.trusted().some(hasNameConstraints) ? hosts[0]!.name : SHARED_NAME;
   let shortened = '';
-  for (const wanted of [...withSharedNames(nodes, sharedName), wantedIn(flags.dir, ADMIN, [])]) {
+  const certificates = [...withSharedNames(nodes, sharedName), wantedIn(flags.dir, ADMIN, [])];
+  for (const wanted of certificates) {
     if (existsSync(wanted.file)) continue;
     if (!existsSync(at('ca.key'))) {
       const problem = `${wanted.file} is missing, and so is ca.key to issue it`;
@@ -89,7 +91,9 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   replaceFile(at('prometheus/prometheus.yml'), prometheusText(hosts), PUBLIC_MODE);
   replaceFile(at('prometheus/alerts.yaml'), readText(packaged('deploy/alerts.yaml')), PUBLIC_MODE);
   authority.distribute();
-  return summaryOf(plan, flags.dir) + warning + shortened;
+  return (
+    summaryOf(plan, flags.dir) + warning + shortened + identityWarnings(flags.dir, certificates)
+  );
 }
 
 /** The first certificates name all hosts, and later ones get the names that the others share. */

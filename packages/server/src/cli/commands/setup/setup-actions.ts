@@ -13,6 +13,7 @@ import {
   wantedIn,
   writeCertificate,
 } from './certificates.js';
+import { identityWarnings } from './identity-check.js';
 import { init } from './init.js';
 import type { RotationStep, Setup } from './setup-command.js';
 import { fail } from './setup-files.js';
@@ -45,7 +46,7 @@ const setup: Setup = {
     const wanted = wantedIn(dir, principal, hosts);
     const existing = issuedIn(dir).find((one) => one.principal === principal);
     if (existing) fail(`${existing.file} exists; to replace it, run cashe cert renew ${principal}`);
-    return writeAll(new Authority(dir), [wanted], days);
+    return writeAll(dir, [wanted], days);
   },
   list: async ({ dir, json = false }) => list(dir, json),
   renew: async (principals, { addHost = [], days, dir }) => {
@@ -62,7 +63,7 @@ const setup: Setup = {
           ? { ...one, hosts: [...new Set([...one.hosts, ...added])] }
           : one,
       );
-    const lines = await writeAll(new Authority(dir), wanted, days);
+    const lines = await writeAll(dir, wanted, days);
     return (
       `${lines}Install the new files where they are used. Nodes need no restart.\n` +
       `${RESTART} before the old one expires.\n`
@@ -81,16 +82,13 @@ export async function runSetup(io: Io, run: (setup: Setup) => Promise<string>): 
   return exitCodes.ok;
 }
 
-async function writeAll(
-  authority: Authority,
-  all: readonly Wanted[],
-  days: number,
-): Promise<string> {
+async function writeAll(directory: string, all: readonly Wanted[], days: number): Promise<string> {
+  const authority = new Authority(directory);
   const signer = authority.signer();
   let lines = '';
   for (const wanted of all) lines += await writeCertificate(wanted, days, signer);
   authority.distribute();
-  return lines + lifetimeWarning(days, signer);
+  return lines + lifetimeWarning(days, signer) + identityWarnings(directory, all);
 }
 
 async function rotate(directory: string, step: RotationStep, days: number): Promise<string> {
@@ -105,7 +103,7 @@ async function rotate(directory: string, step: RotationStep, days: number): Prom
   };
   if (step === 'switch') {
     if (!isRepeated) authority.switchToNext();
-    return writeAll(authority, outdated(), days);
+    return writeAll(directory, outdated(), days);
   }
   if (step === 'finish') {
     const [left] = outdated();

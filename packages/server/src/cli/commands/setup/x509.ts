@@ -52,26 +52,33 @@ export function newAuthority(): Promise<PemPair> {
   ]);
 }
 
+/** A renewal keeps the subject and the URIs of `before`, which `tls.identities` may depend on. */
 export function newCertificate(
   { hosts, principal }: Subject,
   days: number,
   signer: Signer,
+  before?: X509Certificate,
 ): Promise<PemPair> {
   const { validTo } = signer.certificate;
   const notAfterMs = Math.min(Date.now() + days * DAY_MS, Date.parse(validTo));
   if (notAfterMs < Date.now()) fail(`the CA expired on ${validTo}; see cashe cert rotate-ca`);
   const [kind, name = ''] = principal.split('/');
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
+  const former = before && new x509.X509Certificate(before.toString());
+  const formerNames = former?.getExtension(x509.SubjectAlternativeNameExtension)?.names.toJSON();
+  const uris: readonly x509.JsonGeneralName[] = former
+    ? (formerNames ?? []).filter(({ type }) => type === 'url')
+    : [{ type: 'url', value: `spiffe://cashe/${principal}` }];
+  const names = [...uris, ...hosts.map(alternativeName)];
+  // The names are critical if the subject is empty (RFC 5280, 4.2.1.6).
+  const isCritical = former?.subject === '';
   const extensions = [
     new x509.BasicConstraintsExtension(false, undefined, true),
     new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
     new x509.ExtendedKeyUsageExtension(kind === 'node' ? [serverAuth, clientAuth] : [clientAuth]),
-    new x509.SubjectAlternativeNameExtension([
-      { type: 'url', value: `spiffe://cashe/${principal}` },
-      ...hosts.map(alternativeName),
-    ]),
+    ...(names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names, isCritical)] : []),
   ];
-  return create(name, notAfterMs, extensions, signer);
+  return create(former?.subjectName ?? name, notAfterMs, extensions, signer);
 }
 
 /** Whether the CA may sign only certain names. */
@@ -87,7 +94,7 @@ function alternativeName(host: string): x509.JsonGeneralName {
 
 /** Without a signer, the certificate is self-signed. */
 async function create(
-  name: string,
+  name: string | x509.Name,
   notAfterMs: number,
   extensions: readonly x509.Extension[],
   signer?: Signer,
@@ -96,7 +103,7 @@ async function create(
   const key = KeyObject.from(privateKey);
   const issuer = signer && new x509.X509Certificate(signer.certificate.toString());
   const issuerId = issuer?.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
-  const subject = [{ CN: [name] }];
+  const subject = typeof name === 'string' ? [{ CN: [name] }] : name;
   const certificate = await x509.X509CertificateGenerator.create({
     subject,
     issuer: issuer?.subjectName ?? subject,
