@@ -54,7 +54,7 @@ export function dialCredentials(
 }
 
 /** How nodes deny a call when they take the caller's certificate for a client's or for nobody's. */
-const takenForAnother = /^anonymous callers |^client\/|but the certificate identifies /;
+const takenForAnother = /^anonymous |^client\/|but the certificate identifies /;
 
 /**
  * Returns the reason for a failed call to another node. If that node's rules are the cause, it
@@ -66,13 +66,18 @@ export function peerFailureText(
 ): string {
   const rule = material?.current.ownRule;
   if (rule === undefined) return plainReason(details);
-  const remedy = `${ruleAdvice(rule)}; give every node the same tls.identities, and restart them one at a time`;
+  const remedy = 'give every node the same tls.identities, and restart them one at a time';
   if (code === status.UNAUTHENTICATED && details.startsWith(NO_RULE_TEXT)) {
-    return `the peer's tls.identities have no rule for this node's certificate; ${remedy}`;
+    const cause = "the peer's tls.identities have no rule for this node's certificate";
+    return `${cause}; ${ruleAdvice(rule)}; ${remedy}`;
   }
   if (code === status.PERMISSION_DENIED && takenForAnother.test(details)) {
-    const [denial] = details.split(';');
-    return `the peer does not take this node's certificate for a node's (${denial}); if its tls.client_auth is not none and no other rule matches, ${remedy}`;
+    const [denial] = details.split(/[:;]/);
+    return (
+      `the peer does not take this node's certificate for a node's (${denial}); ` +
+      `${ruleAdvice(rule)}, in place of any other rule that matches it; ${remedy}. ` +
+      "The peer's tls.client_auth must not be none"
+    );
   }
   return plainReason(details);
 }
