@@ -7,13 +7,19 @@ out=${2:?$usage}
 root=$(dirname "$0")/../..
 
 case $language in
-  go) set -- --go_out="$out" --go-grpc_out="$out" ;;
+  go) set -- protoc --go_out="$out" --go-grpc_out="$out" ;;
   python)
-    set -- --python_out="$out" --grpc_python_out="$out" \
-      --plugin=protoc-gen-grpc_python="$(command -v grpc_python_plugin)"
+    if python3 -c 'import grpc_tools' 2>/dev/null; then
+      set -- python3 -m grpc_tools.protoc
+    elif plugin=$(command -v grpc_python_plugin); then
+      set -- protoc --plugin=protoc-gen-grpc_python="$plugin"
+    else
+      echo 'prepare.sh: no generator for Python stubs; run: pip install grpcio-tools' >&2 && exit 1
+    fi
+    set -- "$@" --python_out="$out" --grpc_python_out="$out"
     ;;
   *) echo "$usage" >&2 && exit 2 ;;
 esac
 mkdir -p "$out"
-protoc --proto_path="$root/proto" "$@" cashe/v1/kv.proto cashe/v1/data.proto cashe/v1/lock.proto
+"$@" --proto_path="$root/proto" cashe/v1/kv.proto cashe/v1/data.proto cashe/v1/lock.proto
 cp "$root/examples/grpc/$language"/*.* "$root/proto/grpc-service-config.json" "$out"

@@ -33,20 +33,25 @@ func connect() *grpc.ClientConn {
 	nodes := manual.NewBuilderWithScheme("cashe")
 	nodes.InitialState(state)
 
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(must(os.ReadFile("certs/ca.crt")))
-	pair := must(tls.LoadX509KeyPair("certs/client.crt", "certs/client.key"))
-	mtls := &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}
-
 	return must(grpc.Dial("cashe:///localhost", // a name in every node's certificate
 		grpc.WithResolvers(nodes),
-		grpc.WithTransportCredentials(credentials.NewTLS(mtls)),
+		transport(),
 		grpc.WithDefaultServiceConfig(string(must(os.ReadFile("grpc-service-config.json")))),
 		// Without pings, a hung node would keep its share of the calls.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.WithBackoffMaxDelay(5*time.Second),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(128<<20)), // a job may exceed the default of 4 MiB
 		grpc.WithUnaryInterceptor(withIdempotencyKey)))
+}
+
+func transport() grpc.DialOption {
+	if os.Getenv("CASHE_TLS") == "off" {
+		return grpc.WithInsecure()
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(must(os.ReadFile("certs/ca.crt")))
+	pair := must(tls.LoadX509KeyPair("certs/client.crt", "certs/client.key"))
+	return grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}))
 }
 
 // withIdempotencyKey gives each call a deadline and, unless it has one, a key. gRPC's retries
@@ -76,4 +81,15 @@ func randomID() string {
 	id := make([]byte, 16)
 	must(rand.Read(id))
 	return hex.EncodeToString(id)
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
 }

@@ -1,4 +1,4 @@
-// Runs one of the examples. docs/reference/grpc.md says how.
+// Runs one of the examples. docs/guides/grpc.md says how.
 package main
 
 import (
@@ -20,15 +20,4 @@ func main() {
 	conn := connect()
 	defer conn.Close()
 	examples[os.Args[1]](context.Background(), conn)
-}
-
-func must[T any](value T, err error) T {
-	check(err)
-	return value
-}
-
-func check(err error) {
-	if err != nil {
-		panic(err)
-	}
 }

@@ -1,4 +1,4 @@
-"""The channel that all examples use. docs/reference/grpc.md says how to run them."""
+"""The channel that all examples use. docs/guides/grpc.md says how to run them."""
 import os
 import uuid
 from pathlib import Path
@@ -21,7 +21,6 @@ class IdempotencyKeys(grpc.UnaryUnaryClientInterceptor):
 
 def connect() -> grpc.Channel:
     nodes = os.environ.get("CASHE_ADDRESSES", "127.0.0.1:3000,127.0.0.1:3001,127.0.0.1:3002")
-    pems = [Path("certs", name).read_bytes() for name in ("ca.crt", "client.key", "client.crt")]
     options = [
         ("grpc.service_config", Path("grpc-service-config.json").read_text()),
         ("grpc.default_authority", "localhost"),  # a name in every node's certificate
@@ -34,7 +33,11 @@ def connect() -> grpc.Channel:
         ("grpc.http2.max_pings_without_data", 0),
         ("grpc.http2.ping_timeout_ms", 5_000),
     ]
-    channel = grpc.secure_channel(f"ipv4:{nodes}", grpc.ssl_channel_credentials(*pems), options)
+    if os.environ.get("CASHE_TLS") == "off":
+        channel = grpc.insecure_channel(f"ipv4:{nodes}", options)
+    else:
+        pems = [Path("certs", name).read_bytes() for name in ("ca.crt", "client.key", "client.crt")]
+        channel = grpc.secure_channel(f"ipv4:{nodes}", grpc.ssl_channel_credentials(*pems), options)
     return grpc.intercept_channel(channel, IdempotencyKeys())
 
 
