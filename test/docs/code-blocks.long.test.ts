@@ -35,6 +35,9 @@ const pages = [
 const blocks = pages
   .flatMap((path) => codeBlocks(readPage(path)).map((block) => ({ ...block, path })))
   .filter(({ language, isRunnable }) => isRunnable && /^(ts|js|console)$/.test(language));
+/** These pages kill nodes and call grpcurl, so only their types are checked here. */
+const systemPages = ['docs/start/getting-started.md', 'docs/guides/grpc.md'];
+const runBlocks = blocks.filter(({ path }) => !systemPages.includes(path));
 const cashe = `'${process.execPath}' '${casheCommand}'`;
 
 let directory = '';
@@ -131,7 +134,7 @@ it('compiles the TypeScript blocks, but none with a wrong type', async () => {
   expect(errors.match(/^\S.*/gm)).toEqual([expect.stringMatching(/^wrong-1/)]);
 });
 
-it.each(blocks)('runs the $language block at $path:$line', async ({ language, code }) => {
+it.each(runBlocks)('runs the $language block at $path:$line', async ({ language, code }) => {
   if (language !== 'console') {
     expect(await runScript(code)).toBe('finished');
     return;

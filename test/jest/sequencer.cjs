@@ -12,7 +12,7 @@ const kinds = [
     0.75,
   ],
   [
-    /\/(production|existing-certificates|grpc-failover|generated-client|frameworks|keyv|seeds|conformance|packaging|release|earlier-releases|genesis|value-limit)\./,
+    /\/(production|existing-certificates|grpc-failover|grpc-pages|generated-client|frameworks|keyv|seeds|conformance|packaging|release|earlier-releases|genesis|value-limit)\./,
     0.6,
   ],
   [/\/(system|processes|compatibility)\/|\/(code-blocks|fuzz-tls|exact-lru|joining-node)\./, 0.85],

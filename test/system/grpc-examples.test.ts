@@ -28,8 +28,6 @@ const sections = readFileSync(join(repository, 'docs/reference/grpc.md'), 'utf8'
     title: text.split('\n')[0],
     blocks: [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)],
   }))
-  // grpc-failover.heavy.test.ts runs those.
-  .filter(({ title }) => title !== 'Examples in Go and Python')
   // moving-to-tls.test.ts runs that.
   .filter(({ title }) => title !== 'grpcurl with mutual TLS')
   .filter(({ blocks }) => blocks.length > 0);

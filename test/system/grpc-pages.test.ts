@@ -1,0 +1,198 @@
+// Follows Getting started and the gRPC guide as printed, except for ports and deadlines, on the
+// cluster of `npm start`. Needs grpcurl, openssl, pgrep, and Debian's Python and gRPC packages.
+// grpc-failover.heavy.test.ts runs the guide's Go example.
+import { chmodSync, cpSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { freePorts, Subprocess } from '@cashe/bench';
+import { connect } from '@cashe/client';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { transformSync } from '@swc/core';
+import { until } from '../../packages/server/test/support/until.js';
+import { codeBlocks, readPage, shellCommands } from '../docs/markdown.js';
+import { launcherCommand, ServerProcess } from '../processes/support/server-process.js';
+import { casheCommand, ExampleCluster } from './support/example-cluster.js';
+import { Project, repository } from './support/projects.js';
+
+const START = 'docs/start/getting-started.md';
+const GUIDE = 'docs/guides/grpc.md';
+
+const project = new Project();
+const programs: Subprocess[] = [];
+let basePort = 0;
+let launcher: ServerProcess;
+
+/** The default deadlines are too short for a loaded test machine. */
+const adapted = (text: string): string =>
+  text
+    .replace(/:([34])00([012])/g, (_, kind, node) => `:${basePort + 1000 * (kind - 3) + +node}`)
+    .replace(/(connectGrpc\('.*?')(?:, { (tls) })?\)/g, '$1, { ...patience, $2 })')
+    .replace('timeoutMs: 10_000', 'timeoutMs: 60_000')
+    .replace('-max-time 15', '-max-time 60')
+    .replace('npx cashe status', 'cashe status --timeout 60000');
+
+function section(page: string, title: string): { text: string; blocks: string[] } {
+  const parts = adapted(readPage(page)).split(/^#{2,3} /m);
+  const text = parts.find((part) => part.startsWith(`${title}\n`))!;
+  return { text, blocks: codeBlocks(text).map(({ code }) => code) };
+}
+
+const shell = (code: string): Promise<string> => project.run('bash', '-eo', 'pipefail', '-c', code);
+
+async function expectSession(code: string): Promise<void> {
+  const commands = shellCommands(code);
+  expect(commands).not.toEqual([]);
+  for (const { command, output } of commands) {
+    expect((await shell(command)).trimEnd()).toMatch(output);
+  }
+}
+
+function compiled(code: string): string[] {
+  const patience = 'const patience = { timeoutMs: 60_000, connectTimeoutMs: 60_000 };';
+  const jsc = { parser: { syntax: 'typescript' }, target: 'es2022' } as const;
+  return ['--input-type=module', '-e', transformSync(patience + code, { jsc, swcrc: false }).code];
+}
+
+const runProgram = (code: string): Promise<string> => project.run('node', ...compiled(code));
+
+/** Starts a program that never ends. The result waits until it has printed `count` lines. */
+function startProgram(code: string): {
+  program: Subprocess;
+  lines(count: number): Promise<string[]>;
+} {
+  const options = { cwd: project.directory, output: 'pipe', hasChannel: false } as const;
+  const program = Subprocess.node(compiled(code), options);
+  programs.push(program);
+  let [output, errors] = ['', ''];
+  program.child.stdout!.on('data', (text) => (output += text));
+  program.child.stderr!.on('data', (text) => (errors += text));
+  const printed = (): string[] => output.split('\n').slice(0, -1);
+  async function lines(count: number): Promise<string[]> {
+    await until(() => printed().length >= count || !program.isRunning, `${count} lines`);
+    if (!program.isRunning) throw new Error(`the program has ended: ${errors}`);
+    return printed();
+  }
+  return { program, lines };
+}
+
+/** Uses the page's command, but looks only among the launcher's own children. */
+async function pidOf(id: string): Promise<number> {
+  const [, args] = /`pgrep (.+?)`/.exec(readPage(START))!;
+  const words = args.replace('raft0', id).split(' ');
+  const pid = await project.run('pgrep', '-P', String(launcher.pid), ...words);
+  expect(pid).toMatch(/^\d+\n$/);
+  return Number(pid);
+}
+
+/** Waits until all nodes serve. */
+async function leaderId(): Promise<string> {
+  return /leader (\w+)/.exec(await shell('cashe status --wait 100'))![1];
+}
+
+beforeAll(async () => {
+  [basePort] = await freePorts(3);
+  for (const path of ['node_modules', 'examples', 'proto']) {
+    symlinkSync(join(repository, path), project.path(path));
+  }
+  project.write('bin/cashe', `#!/bin/sh\nexec '${process.execPath}' '${casheCommand}' "$@"`);
+  chmodSync(project.path('bin/cashe'), 0o755);
+  symlinkSync('/usr/bin/python3', project.path('bin/python3'));
+  Object.assign(project.env, {
+    PATH: `${project.path('bin')}:${project.env.PATH}`,
+    CASHE_ENDPOINT: adapted('localhost:3000'),
+    no_grpc_proxy: '127.0.0.1',
+  });
+});
+afterEach(() => Promise.all(programs.splice(0).map((program) => program.kill())));
+afterAll(() => project.remove());
+
+describe('on the cluster of npm start', () => {
+  beforeAll(async () => {
+    const args = [`--base-port=${basePort}`, `--data-dir=${project.path('data/local')}`];
+    launcher = new ServerProcess(args, launcherCommand);
+    await launcher.printed(/Wait for `(.+?)`/.exec(readPage(START))![1]);
+  });
+  afterAll(() => launcher?.stop());
+
+  it('grpcurl sets a key through one node, and gets it through another', () =>
+    expectSession(section(START, 'Set and get a key').blocks[1]));
+
+  it.each([
+    [START, 'Call it from TypeScript'],
+    [GUIDE, 'TypeScript'],
+    [GUIDE, 'Handle errors'],
+  ])('the program of %s, "%s", prints what the page shows', async (page, title) => {
+    const [code, output] = section(page, title).blocks;
+    expect(await runProgram(code)).toBe(output);
+  });
+
+  it('the Python example runs without TLS', async () => {
+    const [, commands, output] = section(GUIDE, 'Python').blocks;
+    const addresses = adapted('127.0.0.1:3000,127.0.0.1:3001,127.0.0.1:3002');
+    const code = commands.replaceAll('/tmp/example', 'example');
+    expect(await shell(`export CASHE_ADDRESSES=${addresses}\n${code}`)).toBe(output);
+  });
+
+  it('the counter stays exact while the leader is killed', async () => {
+    const [code, status] = section(START, 'Kill the leader').blocks;
+    const counter = startProgram(code);
+    await counter.lines(3);
+    await expectSession(status);
+    process.kill(await pidOf(await leaderId()), 'SIGKILL');
+    const lines = await counter.lines((await counter.lines(0)).length + 5);
+    expect(lines).toEqual(lines.map((_, at) => `sent ${at + 1}, counted ${at + 1}`));
+  });
+
+  it('the watch gets the changes that were made while its node was lost', async () => {
+    await leaderId();
+    // The watch begins on the given node or on the leader, which are then the same.
+    await shell('cashe transfer raft0 --timeout 60000');
+    const watcher = startProgram(section(GUIDE, 'Resume a watch').blocks[0]);
+    const url = adapted('cashe://localhost:3000');
+    await using cashe = await connect(url, { timeoutMs: 60_000, connectTimeoutMs: 60_000 });
+    await watcher.lines(1);
+    await cashe.set('config:a', 'before');
+    await watcher.lines(2);
+    // The watcher stands still, so that it cannot resume before the write.
+    watcher.program.child.kill('SIGSTOP');
+    process.kill(await pidOf('raft0'), 'SIGKILL');
+    await cashe.set('config:a', 'meanwhile');
+    watcher.program.child.kill('SIGCONT');
+    await cashe.set('config:b', 'after');
+    expect(await watcher.lines(4)).toEqual([
+      'read all keys now',
+      'config:a before',
+      'config:a meanwhile',
+      'config:b after',
+    ]);
+  });
+
+  it("grpcurl's function goes on to the next node if the first is down", async () => {
+    await leaderId();
+    const [code, output] = section(GUIDE, 'grpcurl').blocks;
+    // The launcher does not restart a node that has stopped gracefully.
+    process.kill(await pidOf('raft0'), 'SIGTERM');
+    await until(() => (launcher.stdout + launcher.log()).includes('ended by itself'));
+    expect(await shell(code)).toBe(output);
+  });
+});
+
+it('three nodes with mutual TLS serve only the clients that have a certificate', async () => {
+  const [certificates, nodes, code, session] = section(START, 'Turn on mutual TLS').blocks;
+  for (const file of ['gen.sh', 'certs/server-ext.cnf', 'certs/client-ext.cnf']) {
+    cpSync(join(repository, file), project.path(file));
+  }
+  project.write('configs/local-mtls.yaml', adapted(readPage('configs/local-mtls.yaml')));
+  await shell(certificates);
+  const cluster = new ExampleCluster(project.directory);
+  try {
+    for (const [, flags] of nodes.matchAll(/^npx cashe (.+)/gm)) cluster.start(flags.split(' '));
+    const tls = '--tls-ca=certs/ca.crt --tls-cert=certs/admin.crt --tls-key=certs/admin.key';
+    await shell(`cashe status --wait 100 ${tls}`);
+    await runProgram(code);
+    await expectSession(session);
+    const anonymous = session.replace(/ -(cert|key) \S+/g, '');
+    await expect(expectSession(anonymous)).rejects.toThrow('certificate');
+  } finally {
+    await cluster.stop();
+  }
+});
