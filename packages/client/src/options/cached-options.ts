@@ -149,7 +149,7 @@ export interface TrackedLoad {
    * With `isShared`, all calls from before the run may.
    */
   doNotStore?(reason: string, isShared?: boolean): void;
-  /** Like `doNotStore(reason, true)`, unless the returned function is called before the run ends. */
+  /** Like `doNotStore(reason, true)`, unless the returned function is called during the run. */
   doNotStoreYet?(reason: string): () => void;
   /**
    * Reports that the calling code begins a write after the run has ended. The HTTP cache then stops

@@ -7,7 +7,7 @@ import { realTimers } from '../real-timers.js';
 import type { Attribution } from './attribution.js';
 import { doNotStore } from './tracking.js';
 
-/** A run that ends after a shorter wait has not timed out, but has left a query in the background. */
+/** A run that ends after a shorter wait has only left a query in the background. */
 const TIMEOUT_MS_MIN = 100;
 
 /**
