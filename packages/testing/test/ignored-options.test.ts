@@ -1,7 +1,6 @@
 // An option that asks for a TTL takes effect, is rejected or causes a warning. Otherwise its keys
 // would silently never expire.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { createSessionStore } from '../../client/src/adapters/express-session.js';
 import { TestCluster } from '../src/index.js';
 
 let cluster: TestCluster;
@@ -54,14 +53,11 @@ describe.each([
   });
 });
 
-it("warns of a call's options in a namespace, and of connect-redis's in a session store", () => {
+it("warns of a call's and the cluster's options in a namespace", () => {
   cashe.namespace('n', { timeoutMs: 5, maxEntries: 5 });
-  createSessionStore({ Store: class {} }, cashe, { ttl: 60, prefix: 'app:' });
   expect(warnings).toEqual([
     'namespace ignores the option timeoutMs; use it in each call',
     expect.stringContaining('maxEntries; use the cluster'),
-    'createSessionStore ignores the option ttl; use ttlMs, in milliseconds',
-    'createSessionStore ignores the option prefix; use keyPrefix',
   ]);
 });
 

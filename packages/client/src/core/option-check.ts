@@ -26,7 +26,7 @@ export type Translator = (
   given: object,
 ) => { readonly option: string; readonly value: unknown } | { readonly advice: string } | undefined;
 
-/** Options that a call ignores, what to use instead, and the option that makes the advice needless. */
+/** Ignored options, what to use instead, and the option that makes this advice needless. */
 export type IgnoredOptions = readonly (readonly [
   names: RegExp,
   instead: string,

@@ -1,6 +1,7 @@
 // An option with a wrong value, or a property that cannot safely be ignored, is rejected by name
 // before anything is sent. The client runs over a core that only counts what is submitted.
 import { describe, expect, it, jest } from '@jest/globals';
+import { createSessionStore } from '../../src/adapters/express-session.js';
 import { Cashe } from '../../src/api/cashe.js';
 import type { Core } from '../../src/core/index.js';
 import { type CasheError, connect } from '../../src/index.js';
@@ -159,6 +160,17 @@ describe('an invalid value of an option that a release lacked', () => {
     expect(warn.mock.calls).toEqual([[message, { code: 'CASHE_IGNORED_OPTION' }]]);
     warn.mockRestore();
   });
+});
+
+it("warns of connect-redis's options in a session store", () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  createSessionStore({ Store: class {} }, cashe, { ttl: 60, prefix: 'app:' });
+  const messages = warn.mock.calls.map(([message]) => message);
+  warn.mockRestore();
+  expect(messages).toEqual([
+    'createSessionStore ignores the option ttl; use ttlMs, in milliseconds',
+    'createSessionStore ignores the option prefix; use keyPrefix',
+  ]);
 });
 
 it('points to namespaces if set is given an object', async () => {

@@ -50,7 +50,7 @@ export class Authenticator {
     return { ok: true, origin: { principal, address }, tokenSha256: sha256 };
   }
 
-  /** Like `authenticate`, but also rejects an anonymous caller to whom the policy grants nothing. */
+  /** Like `authenticate`, but also rejects an anonymous caller without any permission. */
   authenticateKnown(connection: Origin, authorization: string | undefined): Authentication {
     const caller = this.authenticate(connection, authorization);
     if (!caller.ok || caller.origin.principal !== ANONYMOUS) return caller;

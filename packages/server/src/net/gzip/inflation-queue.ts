@@ -45,7 +45,7 @@ export class InflationQueue {
     setImmediate(this.#runSteps);
   }
 
-  /** Queues a job for libuv's threads. One runs at a time, because the log's writes need them too. */
+  /** Queues a job for libuv's threads. One runs at a time, because the log needs them too. */
   addJob(client: string, job: () => Promise<void>): void {
     this.#jobs.add(client, job);
     if (!this.#hasJobs) void this.#runJobs();
