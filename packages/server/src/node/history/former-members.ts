@@ -12,9 +12,15 @@ import type { BootstrapResponse } from '../../rpc/index.js';
 import { type Admission, type Pausing, pause } from '../bootstrap/admission.js';
 import { recoveriesAt } from './history.js';
 
-const INTERVAL_MS = 250;
+/**
+ * The pause between two notices grows by a twentieth each time. Its limit is short, because a
+ * former member that has bootstrapped by mistake accepts writes until the next notice.
+ */
+const INTERVAL_MS_MIN = 250;
+const INTERVAL_MS_MAX = 2_000;
+const INTERVAL_GROWTH = 1.05;
 /** Stop contacting a former member after about a day. It may have been left out on purpose. */
-const ROUNDS_MAX = (24 * 3_600_000) / INTERVAL_MS;
+const ROUNDS_MAX = (24 * 3_600_000) / INTERVAL_MS_MAX;
 /**
  * Age and log length thresholds for `isNewCluster`, which detects a cluster bootstrapped by
  * mistake.
@@ -55,7 +61,8 @@ export function notifyFormerMembers(admission: Admission, ports: FormerMemberPor
       const response = await ports.notify(member);
       const isInCluster = response?.nodeId === member.nodeId && response.genesis !== undefined;
       if (isInCluster && isMissing(member)) ports.compare(member);
-      await pause(pausing, INTERVAL_MS, pausing.signal);
+      const intervalMs = Math.min(INTERVAL_MS_MIN * INTERVAL_GROWTH ** round, INTERVAL_MS_MAX);
+      await pause(pausing, intervalMs, pausing.signal);
     }
   };
   for (const member of identity.members) void follow(member);
