@@ -29,6 +29,8 @@ interface MembershipInput {
   readonly caughtUp: ReadonlySet<ReplicaId>;
 }
 
+type Members = Pick<MembershipInput, 'configuration' | 'nodes' | 'replicationFactor'>;
+
 export type MembershipAction =
   | { readonly kind: 'change'; readonly change: MembershipChange }
   /** The leader itself is leaving, so it transfers leadership first. */
@@ -72,7 +74,7 @@ function planAdmission({ nodes, configuration }: MembershipInput): MembershipAct
 /**
  * Counts the nodes that are not leaving, including members whose record has not arrived here yet.
  */
-function countStaying({ nodes, configuration }: MembershipInput): number {
+function countStaying({ nodes, configuration }: Members): number {
   const { voters, learners } = configuration;
   const ids = new Set([...voters, ...learners]);
   for (const { replicaId, leaving } of nodes) {
@@ -82,12 +84,23 @@ function countStaying({ nodes, configuration }: MembershipInput): number {
   return ids.size;
 }
 
-function leavingOf({ nodes }: MembershipInput): ReadonlySet<ReplicaId> {
+function leavingOf({ nodes }: Members): ReadonlySet<ReplicaId> {
   return new Set(nodes.filter((node) => node.leaving).map((node) => node.replicaId));
 }
 
 function cordonedOf({ nodes }: MembershipInput): ReadonlySet<ReplicaId> {
   return new Set(nodes.filter((node) => node.cordoned).map((node) => node.replicaId));
+}
+
+/**
+ * The learners of which one must replace a leaving voter, in one joint change once it has caught
+ * up. Empty if the voter can leave without a replacement.
+ */
+export function replacementsOf(input: Members): readonly ReplicaId[] {
+  const { learners, voters } = input.configuration;
+  const target = targetVoters(input.replicationFactor, countStaying(input));
+  const leaving = leavingOf(input);
+  return voters.length <= target ? learners.filter((id) => !leaving.has(id)) : [];
 }
 
 function planRemoval(input: MembershipInput): MembershipAction | undefined {
@@ -97,12 +110,9 @@ function planRemoval(input: MembershipInput): MembershipAction | undefined {
   const learner = configuration.learners.find((id) => mustGo(id) && !input.held.has(id));
   if (learner !== undefined) return change({ kind: 'removeLearner', replicaId: learner });
   const alone = configuration.voters.length === 1;
-  const target = targetVoters(input.replicationFactor, countStaying(input));
-  // If a learner can replace the voter, swap them in one joint change once the learner has caught
-  // up.
-  const spares = configuration.learners.filter((id) => !mustGo(id));
-  const swaps = spares.length > 0 && (alone || configuration.voters.length <= target);
-  const able = swaps ? ableOf(input, spares) : [];
+  const spares = replacementsOf(input);
+  const swaps = spares.length > 0;
+  const able = ableOf(input, spares);
   const going = configuration.voters.filter(mustGo);
   // The leader leaves last, so that it can remove the others.
   const others = going.filter((id) => id !== input.self);

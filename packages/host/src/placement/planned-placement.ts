@@ -14,6 +14,7 @@
  * moves.
  */
 import { quantity } from '@cashe/codec';
+import { awaitedNodeText } from '../context/awaited-node.js';
 import { evensOut, type PlacementView } from './placement-view.js';
 
 export const NOWHERE = -1;
@@ -135,31 +136,27 @@ export class PlannedPlacement {
       if (drained !== undefined) {
         const { nodeId } = hosts[drained]!;
         const start = `group ${number} needs its replica on ${nodeId} until another can take it`;
-        yield start + this.#cordonHint(group);
+        yield start + this.#receiverHint(group);
       } else if (stranded !== undefined) {
         const { nodeId } = hosts[stranded.host]!;
         const start = `group ${number} stays on ${nodeId} until another node can take it`;
-        yield start + this.#cordonHint(group);
+        yield start + this.#receiverHint(group);
       } else if (count < wanted) {
         const start = `group ${number} has ${count} of ${quantity(wanted, 'replica')}`;
-        yield `${start}, and no node can take one more${this.#cordonHint(group)}`;
+        yield `${start}, and no node can take one more${this.#receiverHint(group)}`;
       } else if (count > wanted) {
         yield `group ${number} keeps an extra replica until more of its nodes respond`;
       }
     }
   }
 
-  /**
-   * Returns a hint that names a cordoned node which could otherwise take a replica of the shard.
-   */
-  #cordonHint(group: number): string {
-    const { hosts } = this.#view;
-    const host = hosts.findIndex(({ cordoned, isAble, leaving }, at) => {
-      return cordoned && isAble && !leaving && this.#isFree(group, at);
-    });
-    if (host < 0) return '';
-    const { nodeId } = hosts[host]!;
-    return `, as ${nodeId} is cordoned (cashe uncordon ${nodeId})`;
+  /** Names a node that could take a replica of the shard if it were not cordoned or down. */
+  #receiverHint(group: number): string {
+    const free = this.#view.hosts.filter(({ leaving }, at) => !leaving && this.#isFree(group, at));
+    const nodeId = free.find(({ cordoned, isAble }) => cordoned && isAble)?.nodeId;
+    if (nodeId !== undefined) return `, as ${nodeId} is cordoned (cashe uncordon ${nodeId})`;
+    const down = free.find(({ isAble }) => !isAble);
+    return down === undefined ? '' : `, as ${awaitedNodeText(down.nodeId)}`;
   }
 
   #drain(): Move | undefined {
