@@ -10,8 +10,10 @@ const optional = {
   EntryPayload: ['part'],
   FoundResponse: ['settingHashes'],
   GroupStatus: ['voterMatchIndexes'],
+  NodeIdentity: ['recoveredLogs', 'recoveredShards'],
   OpOutcome: ['omitted'],
   RaftServer: ['dialBack'],
+  PeerHello: ['logEnds', 'recoveredShards'],
   Samples: ['clients', 'prefixes', 'longCommands'],
   SplitGroupCommand: ['choice'],
 };

@@ -14,6 +14,7 @@ export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './caching/key-feed.js';
 export type { CommandLogPort, CommandPorts, PubSubPort } from './command-ports.js';
 export { requestOf } from './commands/replica-commands.js';
+export { targetVoters } from './context/redundancy.js';
 export type { ApplyObserver } from './context/replica-context.js';
 export { knowZones } from './context/version-gate.js';
 export { memoryBudgetError, type Room } from './control/memory-budget.js';

@@ -22,6 +22,7 @@ export function status(state: RaftState): RaftStatus {
     persistedIndex: log.persistedIndex,
     firstIndex: log.baseIndex + 1,
     lastIndex: log.lastIndex,
+    lastTerm: log.lastTerm,
     tailBytes: log.bytes,
     ownTermCommitted: ownTermCommitted(state),
     configuration: log.configuration,

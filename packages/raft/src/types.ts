@@ -481,6 +481,7 @@ export interface RaftStatus {
   readonly persistedIndex: LogIndex;
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
+  readonly lastTerm: Term;
   readonly tailBytes: number;
   /** True once an entry of the leader's own term is committed. */
   readonly ownTermCommitted: boolean;

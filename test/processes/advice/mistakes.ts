@@ -25,6 +25,50 @@ async function joinRecovered(site: Operator, advice: string, ids: string[]): Pro
   for (const id of ids) site.start(id, [flagIn(advice, 'leaderaddr')]);
 }
 
+/** Recovers a node that lacks writes, lets `returning` meet it, and undoes the recovery. */
+async function undoRecovery(site: Operator, id: string, others: string[], returning: string[]) {
+  await site.stop(id);
+  await site.write(...others);
+  await site.stop(others);
+  await site.recover(id);
+  await site.start(id).serves();
+  for (const one of returning) site.start(one);
+  for (const one of returning) expect(await site.refusal(one)).toContain('Undoing a recovery');
+  await site.stop(id, 'SIGTERM');
+  site.start(id);
+  await site.reported(id, /may have acknowledged writes.*Undoing a recovery/);
+  // The manual's steps to undo a recovery.
+  await site.stop(THREE);
+  await site.moveAside(id);
+  for (const one of returning) {
+    renameSync(site.path(one, 'tombstone'), site.path(`${one}.tombstone`));
+  }
+  await Promise.all(others.map((one) => site.start(one).serves()));
+  await site.succeed(others[0], 'leave', id, '--replace');
+  site.start(id, [site.seed(others[0])]);
+}
+
+const REPLICA_REMOVED = 'replica removed after moving to another node';
+
+/** Stops all nodes, and recovers shard 1 from one that has all of its log. */
+async function recoverShard(site: Operator, id: string, others: string[]): Promise<void> {
+  await site.replicated();
+  await site.stop(others);
+  await site.stop(id);
+  expect(await site.recover(id, '--group=1')).toMatchObject({ code: 0 });
+}
+
+/** Follows the reports of nodes that have saved their replica of a recovered shard. */
+async function restoreSaved(site: Operator, ids: string[]): Promise<void> {
+  for (const id of ids) {
+    const advice = await site.reported(
+      id,
+      new RegExp(`Node ${id} reports .*group 1.*node has saved`),
+    );
+    await site.runCommands(advice);
+  }
+}
+
 export const mistakes: Record<string, Mistake> = {
   'an empty disk and no seed': async (site, id) => {
     await site.loseDisk(id);
@@ -189,43 +233,81 @@ export const mistakes: Record<string, Mistake> = {
     await site.runCommands(advice, /^cashe restore/);
   },
 
-  'a recovery of an outdated node': async (site, id, others) => {
-    await site.stop(id);
-    await site.write(...others);
+  'a recovery of an outdated node': (site, id, others) => undoRecovery(site, id, others, others),
+
+  'a recovery of an outdated node, which one lost host meets': (site, id, others) =>
+    undoRecovery(site, id, others, others.slice(1)),
+
+  'a lost host that boots alone after a recovery': async (site, id, others) => {
+    await site.replicated();
     await site.stop(others);
-    await site.recover(id);
+    await site.stop(id);
+    const { text } = await site.recover(id);
     await site.start(id).serves();
-    for (const one of others) site.start(one);
-    for (const one of others) expect(await site.refusal(one)).toContain('Undoing a recovery');
-    await site.stop(id, 'SIGTERM');
-    site.start(id);
-    await site.reported(id, /may have acknowledged writes.*Undoing a recovery/);
-    // The manual's steps to undo a recovery.
-    await site.stop(THREE);
-    await site.moveAside(id);
-    for (const one of others) {
-      renameSync(site.path(one, 'tombstone'), site.path(`${one}.tombstone`));
-    }
+    site.start(others[0]);
+    expect(await site.refusal(others[0])).toContain('was removed');
+    await site.healthy([id]);
+    await joinRecovered(site, text, others);
+  },
+};
+
+/** These need a cluster with shards. */
+export const shardMistakes: Record<string, Mistake> = {
+  'a needless recovery of a shard': async (site, id, others) => {
+    await recoverShard(site, id, others);
+    await site.start(id).serves();
+    // Together they could elect a leader of the old shard before they meet the recovered one.
+    for (const one of others) await site.start(one).logged(REPLICA_REMOVED);
+  },
+
+  'a recovery of a shard whose majority returns first': async (site, id, others) => {
+    await recoverShard(site, id, others);
     await Promise.all(others.map((one) => site.start(one).serves()));
-    await site.succeed(others[0], 'leave', id, '--replace');
-    site.start(id, [site.seed(others[0])]);
+    await site.write(...others);
+    site.start(id);
+    await restoreSaved(site, others);
+  },
+
+  'a second recovery of a shard': async (site, id, [other, third]) => {
+    await recoverShard(site, id, [other, third]);
+    expect(await site.recover(other, '--group=1')).toMatchObject({ code: 0 });
+    for (const one of THREE) site.start(one);
+    await site.runCommands(await site.reported(third, /group 1.*node has saved/));
+  },
+
+  'a recovery of a shard from an outdated node': async (site, id, [other, third]) => {
+    await site.stop(id);
+    await site.write(other, third);
+    await site.stop([other, third]);
+    expect(await site.recover(id, '--group=1')).toMatchObject({ code: 0 });
+    await site.start(id).serves();
+    // A new replica is placed only once the meta group has dropped all old ones.
+    await site.start(other).logged('replica created');
+    // The third node learns everything from the second, which has restarted since it learned it.
+    await site.stop([id, other]);
+    site.start(other);
+    await site.start(third).logged(REPLICA_REMOVED);
+    site.start(id);
+    await restoreSaved(site, [other, third]);
   },
 };
 
 export async function make(site: Operator, name: string, id: string): Promise<void> {
   const others = THREE.filter((one) => one !== id);
-  await mistakes[name](site, id, others);
+  await (mistakes[name] ?? shardMistakes[name])(site, id, others);
   await site.findsEveryWrite();
 }
 
 /** Makes a random series of mistakes. Even seeds use TLS, and all but every third use shards. */
 export async function makeSeries(seed: number, length: number): Promise<void> {
   const random = new SeededRandom(seed);
-  await using site = await Operator.plan({ hasTls: seed % 2 === 0, groups: 1 + (seed % 3) });
+  const groups = 1 + (seed % 3);
+  const names = Object.keys({ ...mistakes, ...(groups > 1 && shardMistakes) });
+  await using site = await Operator.plan({ hasTls: seed % 2 === 0, groups });
   await site.startThree();
   const made: string[] = [];
   while (made.length < length) {
-    const [name, id] = [random.pick(Object.keys(mistakes)), random.pick(THREE)];
+    const [name, id] = [random.pick(names), random.pick(THREE)];
     made.push(`${name} on ${id}`);
     await make(site, name, id).catch((cause) => {
       throw new Error(`seed ${seed}: ${made.join(', then ')}`, { cause });

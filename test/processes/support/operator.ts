@@ -1,7 +1,7 @@
 /** Runs nodes under a supervisor, records acknowledged writes, and follows printed advice. */
 import { execFileSync } from 'node:child_process';
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { resolve } from 'node:path';
 import { freePorts, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { expect } from '@jest/globals';
@@ -56,7 +56,7 @@ export class Operator {
     return this.#tls !== undefined;
   }
 
-  path = (...names: string[]): string => join(this.hand.directory, ...names);
+  path = (...names: string[]): string => resolve(this.hand.directory, ...names);
   seed = (id: string): string => `--leaderaddr=${this.hand.place(id).client}`;
   /** The first node has no seed, as in the manual. */
   usualFlags = (id: string): string[] => (id === 'n0' ? [] : [this.seed('n0')]);

@@ -57,6 +57,11 @@ export interface ClusterPorts {
   /** Called once this node has been removed from the cluster. */
   readonly onRemoved: () => void;
   /**
+   * Called before a shard's replica is stopped and deleted. If it returns a function, that runs
+   * once the replica has stopped, and the log and snapshot stay until it calls `done`.
+   */
+  readonly beforeDeleting?: (group: number) => ((done: () => void) => void) | undefined;
+  /**
    * Extra validation of settings changes. If absent, any value that the log format allows is
    * accepted.
    */

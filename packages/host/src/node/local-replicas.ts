@@ -48,6 +48,8 @@ export class LocalReplicas {
   readonly #changing: Set<number> = new Set();
   /** Deleted replicas whose snapshot files remain, because they may still be in use. */
   readonly #ended: Map<number, Replica | undefined> = new Map();
+  /** Stopped replicas that are saved before their deletion, once their files are not in use. */
+  readonly #unsaved: Map<Replica, () => void> = new Map();
 
   constructor(
     identity: ClusterIdentity,
@@ -169,7 +171,22 @@ export class LocalReplicas {
 
   #delete(group: number, replicaId: ReplicaId): void {
     const replica = this.#host.replicas.get(group);
+    const save = replica && this.#ports.beforeDeleting?.(group);
     this.#host.retire(group);
+    if (replica === undefined || save === undefined) {
+      this.#bury(group, replicaId, replica);
+      return;
+    }
+    this.#changing.add(group);
+    this.#unsaved.set(replica, this.#saving(group, replicaId, save));
+  }
+
+  /** The result does not refer to the replica, whose memory the saving needs. */
+  #saving(group: number, replicaId: ReplicaId, save: (done: () => void) => void): () => void {
+    return () => save(() => this.#bury(group, replicaId, undefined));
+  }
+
+  #bury(group: number, replicaId: ReplicaId, replica: Replica | undefined): void {
     this.#write({ ...emptyRecords(group, replicaId), tombstone: true }, () => {
       this.#ended.set(group, replica);
       this.#ports.log.info('replica removed after moving to another node', { group, replicaId });
@@ -190,6 +207,11 @@ export class LocalReplicas {
    * Called once per tick. Deletes the snapshots of deleted replicas once they are no longer in use.
    */
   tick(): void {
+    for (const [replica, save] of this.#unsaved) {
+      if (replica.snapshots.isBusy) continue;
+      this.#unsaved.delete(replica);
+      save();
+    }
     for (const [group, replica] of this.#ended) {
       if (this.#changing.has(group) || replica?.snapshots.isBusy === true) continue;
       this.#changing.add(group);

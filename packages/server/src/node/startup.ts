@@ -24,6 +24,7 @@ import { contactAt, memberAt } from './bootstrap/member-client.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { HistoryWatch } from './history/history-watch.js';
+import { RecoveredShards } from './history/recovered-shards.js';
 import { keepRecordCurrent } from './membership.js';
 import type { NodeState } from './node-state.js';
 import type { NodeServices } from './services.js';
@@ -129,6 +130,7 @@ export class Startup {
     const openLog = await storage.log(admission);
     const { nodeUid } = storage;
     const own = { ...clusterIdentity(admission, nodeUid), raftAddress: addresses.raftAddress };
+    let shards: RecoveredShards | undefined;
     const cluster = await Cluster.load(own, {
       ...openLog,
       startProgress,
@@ -161,6 +163,7 @@ export class Startup {
         run: (done) => drainBeforeRemoval(this.#node, done),
       },
       onRemoved: this.#life.onRemoved,
+      beforeDeleting: (group) => shards?.beforeDeleting(group),
     });
     if (this.#state.stopping.signal.aborted) return;
     this.#state.admission = admission;
@@ -168,14 +171,17 @@ export class Startup {
     const { fail } = this.#life;
     const pausing = this.#pausing;
     const history = new HistoryWatch(this.#node, { admission, cluster, pausing, fail });
-    this.#state.conflicts = history.conflicts;
+    const { conflicts } = history;
+    shards = new RecoveredShards(this.#node, { admission, cluster, conflicts, openLog, pausing });
+    this.#state.conflicts = conflicts;
     transport.attach({
       clusterId: genesis.clusterId,
       recoveries: history.recoveries,
+      logs: () => ({ logEnds: history.logEnds(), recoveredShards: shards.known }),
       get settingsHash(): number {
         return cluster.hello().settingsHash;
       },
-      handler: this.#peerHandler(cluster, history),
+      handler: this.#peerHandler(cluster, history, shards),
     });
     const { founders = [] } = options;
     const hash = foundersHash(founders, this.#node.genesisTerms);
@@ -239,7 +245,7 @@ export class Startup {
     });
   }
 
-  #peerHandler(cluster: Cluster, history: HistoryWatch): PeerHandler {
+  #peerHandler(cluster: Cluster, history: HistoryWatch, shards: RecoveredShards): PeerHandler {
     const { observation } = this.#node;
     const { host } = cluster;
     return {
@@ -252,7 +258,8 @@ export class Startup {
       onPeerHello: (peer) => cluster.onPeerHello(peer),
       onForeignCluster: (clusterId, peer, toNodeId) =>
         history.conflicts.onDialled({ ...peer, clusterId }, toNodeId),
-      onOutdatedPeer: (peer) => history.onOutdatedPeer(peer),
+      onOutdatedPeer: (peer, logEnds) => history.onOutdatedPeer(peer, logEnds),
+      onRecoveredShards: (logs) => shards.learn(logs),
       onRecoveredPeer: (peer) => this.#onRecoveredPeer(cluster, peer),
       onDuplicate: (reason) => {
         if (this.#state.exit !== undefined) return;

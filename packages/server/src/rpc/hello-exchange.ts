@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Logger, PeerIntroduction, TransportHandler } from '@cashe/host';
-import type { PeerHello } from '@cashe/proto';
+import type { LogEnd, PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
 import type { CallRejection } from './errors.js';
 import { buildHello, checkHello, introduction, type LocalIdentity, shownName } from './hello.js';
@@ -12,7 +12,9 @@ export interface PeerHandler extends TransportHandler {
   /** Called when a node of another cluster expects its member `toNodeId` at this address. */
   onForeignCluster?(clusterId: string, peer: PeerIntroduction, toNodeId: string): void;
   /** Called when a peer that has been through fewer recoveries connects. */
-  onOutdatedPeer?(peer: PeerIntroduction): void;
+  onOutdatedPeer?(peer: PeerIntroduction, logEnds: readonly LogEnd[]): void;
+  /** Called with the recoveries of shards that a peer knows of, before any of its messages. */
+  onRecoveredShards?(logs: readonly LogEnd[]): void;
   /** Called when a peer has been through more recoveries. Returns true to end the connection. */
   onRecoveredPeer?(peer: PeerIntroduction): boolean;
   /**
@@ -26,6 +28,8 @@ export interface Attachment {
   readonly clusterId: string;
   /** How often `cashe recover` has restarted the history of this node. */
   readonly recoveries?: number;
+  /** The fields of a hello by which peers compare their histories. */
+  logs?(): Pick<PeerHello, 'logEnds' | 'recoveredShards'>;
   /** A hash of the current cluster settings, which can change at runtime. */
   readonly settingsHash: number;
   readonly handler: PeerHandler;
@@ -78,15 +82,17 @@ export class HelloExchange {
       attached?.settingsHash ?? 0,
       toNodeId,
     );
-    return { ...hello, processId: this.processId, recoveries: attached?.recoveries || undefined };
+    const recoveries = attached?.recoveries || undefined;
+    return { ...hello, ...attached?.logs?.(), processId: this.processId, recoveries };
   }
 
   /**
-   * Returns an error if the peer that has responded was recovered without this node. It would
-   * report each replica here as removed, and so have it deleted.
+   * Takes note of the recoveries in a peer's response. Returns an error if the peer was recovered
+   * without this node. It would report each replica here as removed, and so have it deleted.
    */
   recoveryError(hello: PeerHello): string | undefined {
     const { recoveries = 0, handler } = this.#attachment ?? {};
+    handler?.onRecoveredShards?.(hello.recoveredShards ?? []);
     if ((hello.recoveries ?? 0) <= recoveries) return undefined;
     return handler?.onRecoveredPeer?.(introduction(hello)) ? 'it was recovered' : undefined;
   }
@@ -114,7 +120,8 @@ export class HelloExchange {
       (hello && this.#checkDuplicate(hello));
     if (rejection === undefined) {
       const isOutdated = hello && (hello.recoveries ?? 0) < (attached.recoveries ?? 0);
-      if (isOutdated) attached.handler.onOutdatedPeer?.(introduction(hello));
+      if (isOutdated) attached.handler.onOutdatedPeer?.(introduction(hello), hello.logEnds ?? []);
+      attached.handler.onRecoveredShards?.(hello?.recoveredShards ?? []);
       return attached;
     }
     if (rejection.code === status.UNAVAILABLE) return rejection;

@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Conflicts } from '../../src/node/history/conflicts.js';
 
@@ -13,7 +13,7 @@ const history = (clusterId, nodeId, ids, recoveries = 0) => ({
   hasLeader: true,
 });
 
-function nodeWith(own, { isAlone = false, isKept = false, stored = [] } = {}) {
+function nodeWith(own, { isAlone = false, isKept = false, stored = [], files = new Set() } = {}) {
   const node = { nowMs: 0, stored, stops: 0, errors: [], conflicts: undefined };
   node.conflicts = new Conflicts(stored, {
     dataDir: 'data',
@@ -24,7 +24,9 @@ function nodeWith(own, { isAlone = false, isKept = false, stored = [] } = {}) {
     isAlone: () => isAlone,
     isNew: () => true,
     hasMemberAt: () => false,
-    store: (conflicts) => Object.assign(node, { stored: conflicts }),
+    formerQuorum: () => 2,
+    exists: (file) => files.has(file),
+    store: async (conflicts) => void Object.assign(node, { stored: conflicts }),
     stop: () => node.stops++,
   });
   return node;
@@ -78,4 +80,53 @@ it.each([
   const { stored } = node;
   expect(nodeWith(own, { stored }).conflicts.current()).toHaveLength(remembered);
   expect(nodeWith(own, { stored, isKept: true }).stored).toEqual([]);
+});
+
+describe('former members whose logs are unknown', () => {
+  const own = history('c', 'a', ['a'], 1);
+  const [x, y] = ['x', 'y'].map((id) => history('c', id, ['a', 'x', 'y']));
+
+  it('are reported once a majority has run, even with a restart in between', () => {
+    const before = nodeWith(own);
+    before.conflicts.onOutdated(x, false);
+    expect(before.conflicts.current()).toEqual([]);
+    const { conflicts } = nodeWith(own, { stored: before.stored });
+    conflicts.onOutdated(y, false);
+    expect(conflicts.current().map(({ nodeId }) => nodeId)).toEqual(['x', 'y']);
+  });
+
+  it('stay reported once one has been confirmed', () => {
+    const node = nodeWith(own);
+    for (const isConfirmed of [false, true, false]) node.conflicts.onOutdated(x, isConfirmed);
+    expect(nodeWith(own, { stored: node.stored }).conflicts.current()).toHaveLength(1);
+  });
+
+  it.each([
+    [['foreign'], 0],
+    [['foreign', 'foreign'], 2],
+    [['split'], 1],
+  ])('include those that 0.12.0 stored: %j', (kinds, reported) => {
+    const stored = kinds.map((kind, n) => {
+      return { kind, nodeId: `n${n}`, clientAddress: `n${n}:3000`, text: 'CLUSTER_MISMATCH' };
+    });
+    const node = nodeWith(own, { stored });
+    expect(node.conflicts.current()).toHaveLength(reported);
+    expect([node.stored, node.errors.length]).toEqual([stored, stored.length]);
+  });
+});
+
+it('reports each saved replica from before it is saved until its file is gone', async () => {
+  const [own, files] = [history('c', 'a', ['a', 'b']), new Set()];
+  const node = nodeWith(own, { files });
+  const groups = Array.from({ length: 20 }, (_, n) => n + 1);
+  const saved = groups.map((group) => node.conflicts.onShardHistory(group, `file${group}`));
+  node.nowMs += 60_000;
+  expect(node.conflicts.current()).toHaveLength(20);
+  for (const group of groups) files.add(`file${group}`);
+  for (const onSaved of saved) await onSaved();
+  const restarted = nodeWith(own, { stored: node.stored, files });
+  expect(restarted.conflicts.current()).toHaveLength(20);
+  files.delete('file3');
+  expect(restarted.conflicts.current().map(({ file }) => file)).toEqual([...files]);
+  expect(restarted.stored).toHaveLength(19);
 });

@@ -81,7 +81,7 @@ export function serveBackup(
     if (reply.kind === 'backup') {
       const { settings } = calls.status();
       const cluster = { clusterId: hello.clusterId, cache: settings && cacheSettings(settings) };
-      send(sink, reply.backup, cluster, request.acceptsParts === true);
+      sendBackup(sink, reply.backup, cluster, request.acceptsParts === true);
       return;
     }
     const leader = calls.leaders().find((one) => one.group === group)?.nodeId;
@@ -136,7 +136,7 @@ function partsRequired(group: number): string {
   );
 }
 
-function send(
+export function sendBackup(
   sink: RelaySink,
   backup: Backup,
   cluster: Pick<BackupStart, 'cache' | 'clusterId'>,

@@ -14,7 +14,7 @@ import {
   validateAccessPolicy,
 } from '@cashe/codec';
 import type { Room } from '@cashe/host';
-import { GenesisRecord, NodeIdentity } from '@cashe/proto';
+import { GenesisRecord, type LogEnd, NodeIdentity } from '@cashe/proto';
 import type { NodeRecord, StoreGenesis } from '@cashe/store';
 import { valueBytesFor } from '../../config/memory.js';
 import type { GivenSettings, NodeOptions } from '../../config/options.js';
@@ -148,11 +148,16 @@ export interface Identity {
   readonly replicaId: number;
   /** The members when this node was admitted. The meta group's log has the current list. */
   readonly members: readonly NodeRecord[];
+  /** The logs from which `cashe recover` continued when it removed those members. */
+  readonly recoveredLogs?: LogEnd[] | undefined;
+  /** The logs from which `cashe recover --group` continued, on any node. */
+  readonly recoveredShards?: LogEnd[] | undefined;
 }
 
 export function encodeIdentity(identity: Identity): Uint8Array {
-  const { nodeId, replicaId, members } = identity;
-  return NodeIdentity.encode({ nodeId, replicaId, members: [...members] }).finish();
+  const { members, recoveredLogs = [], recoveredShards = [] } = identity;
+  const lists = { members: [...members], recoveredLogs, recoveredShards };
+  return NodeIdentity.encode({ ...identity, ...lists }).finish();
 }
 
 export function decodeIdentity(bytes: Uint8Array): Identity {

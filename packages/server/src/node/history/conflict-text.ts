@@ -87,7 +87,30 @@ export function outdatedText(former: Caller, recovered: History): string {
     `${side(former)} may have acknowledged writes that ${side(recovered)} lacks. To keep them, ` +
     'see "Undoing a recovery" in docs/operating/two-clusters.md. To go on without them, move the ' +
     `data directory of ${former.nodeId} aside, and start it with ` +
-    `--leaderaddr=${recovered.clientAddress}.`
+    `--leaderaddr=${recovered.clientAddress}. If it will never join, restart ${recovered.nodeId} ` +
+    `once with --keep-cluster=${recovered.clusterId}.`
+  );
+}
+
+const shardCause = (own: Caller, group: number): string =>
+  `CLUSTER_MISMATCH: cashe recover has left group ${group} with two histories. The cluster ` +
+  `continues without the replica on ${own.nodeId}, which may have acknowledged writes that the ` +
+  'shard now lacks.';
+
+export function unsavedShardText(own: Caller, group: number, file: string): string {
+  return (
+    `${shardCause(own, group)} The node keeps that replica until it has saved its keys as ` +
+    `${file}. If that takes long, look for the cause in the node's log.`
+  );
+}
+
+export function savedShardText(own: Caller, group: number, file: string): string {
+  const [saved, endpoint] = [shellWord(file), shellWord(`--endpoint=${own.clientAddress}`)];
+  return (
+    `${shardCause(own, group)} The node has saved its keys. On its host, ` +
+    `\`cashe restore ${saved} --if-absent ${endpoint}\` adds those that the shard lacks, ` +
+    'including those that it has deleted. For keys that both have, see "A recovered shard" in ' +
+    `docs/operating/two-clusters.md. \`mv ${saved} ${shellWord(`${file}.seen`)}\` ends this report.`
   );
 }
 

@@ -1,5 +1,7 @@
 /** Connects a running member to the places where it can meet another history. */
-import type { Cluster, PeerIntroduction } from '@cashe/host';
+import { existsSync } from 'node:fs';
+import { type Cluster, type PeerIntroduction, targetVoters } from '@cashe/host';
+import type { LogEnd } from '@cashe/proto';
 import type { NodeRecord } from '@cashe/store';
 import type { BootstrapResponse, RecoveryNotice } from '../../rpc/index.js';
 import { realClock } from '../../system/real-time.js';
@@ -13,7 +15,7 @@ import {
   membershipAgeMs,
   notifyFormerMembers,
 } from './former-members.js';
-import { type History, recoveriesAt } from './history.js';
+import { type History, isAhead, recoveriesAt } from './history.js';
 
 /** The timeout of the RPC that tells a former member where its cluster runs. */
 const NOTICE_MS = 5_000;
@@ -51,9 +53,14 @@ export class HistoryWatch {
       isAlone: () => this.#isAlone(),
       isNew: () => this.#isNew(),
       hasMemberAt: (address) => this.#hasMemberAt(address),
-      store: (conflicts) => {
+      formerQuorum: () => {
+        const { replicationFactor } = cluster.settings();
+        return (targetVoters(replicationFactor, admission.identity.members.length) + 1) / 2;
+      },
+      exists: existsSync,
+      store: async (conflicts) => {
         if (pausing.signal.aborted) return;
-        storage.storeConflicts(conflicts).catch(({ message: error }: Error) => {
+        await storage.storeConflicts(conflicts).catch(({ message: error }: Error) => {
           log.error('CLUSTER_MISMATCH could not be recorded in the data directory', { error });
         });
       },
@@ -79,8 +86,15 @@ export class HistoryWatch {
     else this.conflicts.onFormerCluster({ clusterId, clientAddress, nodeId });
   }
 
+  logEnds(): LogEnd[] {
+    return [...this.#member.cluster.host.replicas.values()].map(({ group, raft }) => {
+      const { lastIndex, lastTerm, replicaId } = raft.status();
+      return { group, replicaId, term: lastTerm, index: lastIndex };
+    });
+  }
+
   /** Releases before 0.12.0 report no recoveries, so only a former member counts. */
-  onOutdatedPeer(peer: PeerIntroduction): void {
+  onOutdatedPeer(peer: PeerIntroduction, logEnds: readonly LogEnd[]): void {
     const { admission } = this.#member;
     const { appliedIndex, clusterId, members } = this.#node.calls.topology();
     const isPeer = ({ nodeUid }: { nodeUid: string }): boolean => nodeUid === peer.nodeUid;
@@ -88,7 +102,16 @@ export class HistoryWatch {
     if (former === undefined || members.some(isPeer) || !isRecovered(admission, appliedIndex))
       return;
     const { nodeId, clientAddress } = former;
-    this.conflicts.onOutdated({ clusterId, nodeId, clientAddress });
+    const { recoveredLogs = [] } = admission.identity;
+    // Before 0.13.0, a peer reports no logs, and a recovery records none.
+    const isCompared = logEnds.length > 0 && recoveredLogs.length > 0;
+    const hasMore = (end: LogEnd): boolean =>
+      isAhead(
+        end,
+        recoveredLogs.find(({ group }) => group === end.group),
+      );
+    if (isCompared && !logEnds.some(hasMore)) return;
+    this.conflicts.onOutdated({ clusterId, nodeId, clientAddress }, isCompared);
   }
 
   /**

@@ -10,6 +10,7 @@ import type { NodeOptions } from '../../config/options.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import { AuditLog } from '../../telemetry/audit-log.js';
 import { createLogger } from '../../telemetry/log.js';
+import { withRecoveries } from '../history/history.js';
 import { Storage } from '../wiring/storage.js';
 import { loadMaterial } from '../wiring/tls.js';
 import { storageSizes } from '../wiring/tuning.js';
@@ -366,11 +367,19 @@ async function write(
     // Save the current member list. After restarting, this node contacts those nodes to keep them
     // from bootstrapping a second cluster.
     const members = nodesOf(survivor);
-    if (isWhole && members.length > 1)
-      await storage.updateIdentity({ ...survivor.identity, members });
+    const { identity } = survivor;
     const known = found.map(({ group }) => group);
+    const ends = known.map(({ log: { group, replicaId }, lastIndex, lastTerm }) => {
+      return { group, replicaId, term: lastTerm, index: lastIndex };
+    });
+    if (isWhole && members.length > 1)
+      await storage.updateIdentity({ ...identity, members, recoveredLogs: ends });
     const empty = lost.map((group) => emptyGroup({ ...survivor, groups: known }, group));
     await makeOnlyVoter(survivor, [...known, ...empty], ports);
+    if (isWhole) return;
+    // This comes last, because all nodes will believe it, even if the recovery was interrupted.
+    const recoveredShards = withRecoveries(identity.recoveredShards ?? [], ends);
+    await storage.updateIdentity({ ...identity, recoveredShards });
   } finally {
     await storage.close();
   }

@@ -25,6 +25,7 @@ import {
   isResharded,
 } from '@cashe/store';
 import { completed } from '@cashe/wal';
+import { TERM_STEP } from '../history/history.js';
 import type { OpenLog } from '../wiring/storage.js';
 import {
   isLive,
@@ -37,11 +38,6 @@ import {
 
 /** Revisions are stored in 48 bits, which allows about 280 recoveries. */
 const REVISION_MAX = 2 ** 48 - HISTORY_STEP;
-/**
- * How far a recovery advances the term, to exceed any term that the lost replicas reached. Clients
- * follow the leader with the highest term. New replicas accept terms up to 2^32.
- */
-const TERM_STEP = 2 ** 20;
 
 /**
  * Recovers all of `groups` or none. After a failure, retry with a freshly read `Survivor`. If

@@ -3,7 +3,7 @@
  * applied, including entries not known to be committed, because the lost majority may have
  * committed and acknowledged them.
  */
-import { bootReplica, type GroupLog } from '@cashe/host';
+import { bootReplica, type GroupLog, type SnapshotStore, type Wal } from '@cashe/host';
 import type { Configuration, LogIndex, Term } from '@cashe/raft';
 import { createStore, type NodeRecord, type PlacedReplica, type StateMachine } from '@cashe/store';
 import { type InspectedStorage, inspectStorage, requireUnlocked } from '@cashe/wal';
@@ -63,7 +63,7 @@ export async function survivorIn(storage: ReadableStorage): Promise<Survivor> {
   const groups: SurvivingGroup[] = [];
   for (const log of storage.groupLogs.filter(isLive)) {
     if (log.group === 0 && log.replicaId !== replicaId) continue;
-    const group = await readGroup(storage, log, admission);
+    const group = await readGroup(storage, storage, log, admission);
     // Skip a replica that has not received its configuration yet, or that was removed.
     if (isMember(group)) groups.push(group);
   }
@@ -131,8 +131,10 @@ function admissionOf({ path, problems, records, groupLogs }: ReadableStorage): A
   return admission;
 }
 
-async function readGroup(
-  storage: ReadableStorage,
+/** Loads a replica that is not running, and applies its whole log. */
+export async function readGroup(
+  wal: Pick<Wal, 'readEntries'>,
+  snapshots: Pick<SnapshotStore, 'open'>,
   log: GroupLog,
   { genesis }: Admission,
 ): Promise<SurvivingGroup> {
@@ -140,8 +142,8 @@ async function readGroup(
   const { restored, store } = await bootReplica(
     { ...log, hardState: { ...hardState, commitIndex: lastIndex } },
     {
-      wal: storage,
-      snapshots: storage,
+      wal,
+      snapshots,
       scheduler: realScheduler,
       configurationCodec,
       tailBytesMax: 0,

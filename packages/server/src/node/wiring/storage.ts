@@ -57,7 +57,7 @@ export class Storage {
   onProgress: ((done: number, total: number) => void) | undefined;
   /** The `admit` call in flight, which `close` waits for. */
   #admitting: Promise<void> | undefined;
-  /** The last `storeConflicts` call, which `close` waits for too. */
+  /** The last `storeConflicts` or `updateIdentity` call, which `close` waits for too. */
   #storing: Promise<void> | undefined;
 
   constructor(opened: OpenedStorage, sizes: StorageSizes) {
@@ -96,8 +96,11 @@ export class Storage {
   }
 
   storeConflicts(conflicts: readonly Conflict[]): Promise<void> {
-    const bytes = Buffer.from(JSON.stringify(conflicts));
-    this.#storing = Promise.allSettled([this.#storing]).then(() => this.#write('conflicts', bytes));
+    return this.#writeInOrder('conflicts', Buffer.from(JSON.stringify(conflicts)));
+  }
+
+  #writeInOrder(record: DirectoryRecord, bytes: Uint8Array): Promise<void> {
+    this.#storing = Promise.allSettled([this.#storing]).then(() => this.#write(record, bytes));
     return this.#storing;
   }
 
@@ -168,9 +171,9 @@ export class Storage {
     });
   }
 
-  /** Overwrites the identity file. Recovery uses this to store a newer member list. */
+  /** Overwrites the identity file. It also records what this node knows about recoveries. */
   updateIdentity(identity: Identity): Promise<void> {
-    return this.#write('identity', encodeIdentity(identity));
+    return this.#writeInOrder('identity', encodeIdentity(identity));
   }
 
   /** Writes a missing identity again, if this node is still an initial member of that cluster. */

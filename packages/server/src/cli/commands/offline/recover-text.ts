@@ -85,7 +85,8 @@ export function afterText(report: RecoveryReport): string {
       ]
     : [
         'Start it with its usual command. The other surviving nodes receive replicas again',
-        'automatically; remove the lost nodes with: cashe leave ID --replace.',
+        'automatically; remove the lost nodes with: cashe leave ID --replace. If a lost node',
+        'returns with writes that this log lacks, it saves them, and cashe status reports that.',
       ];
   return [`${nodeId} is the only voter of ${namesOf(report)}.`, ...next, ''].join('\n');
 }

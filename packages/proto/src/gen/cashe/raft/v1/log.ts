@@ -731,6 +731,18 @@ export interface NodeIdentity {
    * log.
    */
   members: NodeRecord[];
+  /** The logs from which `cashe recover` continued when it removed those members. */
+  recoveredLogs?: LogEnd[];
+  /** The logs from which `cashe recover --group` continued, on any node of the cluster. */
+  recoveredShards?: LogEnd[];
+}
+
+/** LogEnd is the last entry in a replica's log. */
+export interface LogEnd {
+  group: number;
+  replicaId: number;
+  term: number;
+  index: number;
 }
 
 function createBaseEntryPayload(): EntryPayload {
@@ -6502,7 +6514,7 @@ export const GenesisRecord: MessageFns<GenesisRecord> = {
 };
 
 function createBaseNodeIdentity(): NodeIdentity {
-  return { nodeId: "", replicaId: 0, members: [] };
+  return { nodeId: "", replicaId: 0, members: [], recoveredLogs: [], recoveredShards: [] };
 }
 
 export const NodeIdentity: MessageFns<NodeIdentity> = {
@@ -6515,6 +6527,12 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     }
     for (const v of message.members) {
       NodeRecord.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.recoveredLogs ?? []) {
+      LogEnd.encode(v!, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.recoveredShards ?? []) {
+      LogEnd.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -6556,6 +6574,22 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
             message.members.push(NodeRecord.decode(reader, reader.uint32()));
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.recoveredLogs!.push(LogEnd.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.recoveredShards!.push(LogEnd.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6581,6 +6615,16 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
         ? globalThis.Number(object.replica_id)
         : 0,
       members: globalThis.Array.isArray(object?.members) ? object.members.map((e: any) => NodeRecord.fromJSON(e)) : [],
+      recoveredLogs: globalThis.Array.isArray(object?.recoveredLogs)
+        ? object.recoveredLogs.map((e: any) => LogEnd.fromJSON(e))
+        : globalThis.Array.isArray(object?.recovered_logs)
+        ? object.recovered_logs.map((e: any) => LogEnd.fromJSON(e))
+        : [],
+      recoveredShards: globalThis.Array.isArray(object?.recoveredShards)
+        ? object.recoveredShards.map((e: any) => LogEnd.fromJSON(e))
+        : globalThis.Array.isArray(object?.recovered_shards)
+        ? object.recovered_shards.map((e: any) => LogEnd.fromJSON(e))
+        : [],
     };
   },
 
@@ -6595,6 +6639,12 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     if (message.members?.length) {
       obj.members = message.members.map((e) => NodeRecord.toJSON(e));
     }
+    if (message.recoveredLogs?.length) {
+      obj.recoveredLogs = message.recoveredLogs.map((e) => LogEnd.toJSON(e));
+    }
+    if (message.recoveredShards?.length) {
+      obj.recoveredShards = message.recoveredShards.map((e) => LogEnd.toJSON(e));
+    }
     return obj;
   },
 
@@ -6606,6 +6656,129 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     message.nodeId = object.nodeId ?? "";
     message.replicaId = object.replicaId ?? 0;
     message.members = object.members?.map((e) => NodeRecord.fromPartial(e)) || [];
+    message.recoveredLogs = object.recoveredLogs?.map((e) => LogEnd.fromPartial(e)) || [];
+    message.recoveredShards = object.recoveredShards?.map((e) => LogEnd.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseLogEnd(): LogEnd {
+  return { group: 0, replicaId: 0, term: 0, index: 0 };
+}
+
+export const LogEnd: MessageFns<LogEnd> = {
+  encode(message: LogEnd, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    if (message.replicaId !== 0) {
+      writer.uint32(16).uint64(message.replicaId);
+    }
+    if (message.term !== 0) {
+      writer.uint32(24).uint64(message.term);
+    }
+    if (message.index !== 0) {
+      writer.uint32(32).uint64(message.index);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LogEnd {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLogEnd();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.replicaId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.term = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): LogEnd {
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      replicaId: isSet(object.replicaId)
+        ? globalThis.Number(object.replicaId)
+        : isSet(object.replica_id)
+        ? globalThis.Number(object.replica_id)
+        : 0,
+      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
+      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
+    };
+  },
+
+  toJSON(message: LogEnd): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    if (message.replicaId !== 0) {
+      obj.replicaId = Math.round(message.replicaId);
+    }
+    if (message.term !== 0) {
+      obj.term = Math.round(message.term);
+    }
+    if (message.index !== 0) {
+      obj.index = Math.round(message.index);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<LogEnd>): LogEnd {
+    return LogEnd.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LogEnd>): LogEnd {
+    const message = createBaseLogEnd();
+    message.group = object.group ?? 0;
+    message.replicaId = object.replicaId ?? 0;
+    message.term = object.term ?? 0;
+    message.index = object.index ?? 0;
     return message;
   },
 };

@@ -61,7 +61,7 @@ import {
   WriteAnswer,
   WriteBatch,
 } from "../../v1/kv.js";
-import { GenesisRecord, GroupConfiguration, NodeRecord, StateDigest } from "./log.js";
+import { GenesisRecord, GroupConfiguration, LogEnd, NodeRecord, StateDigest } from "./log.js";
 
 export const EntryKind = {
   /** UNSPECIFIED - Invalid. */
@@ -146,7 +146,13 @@ export interface PeerHello {
     | string
     | undefined;
   /** How often `cashe recover` has restarted the node's history. Reported from release 0.12.0 on. */
-  recoveries?: number | undefined;
+  recoveries?:
+    | number
+    | undefined;
+  /** The ends of the node's logs. Reported from release 0.13.0 on. */
+  logEnds?: LogEnd[];
+  /** The logs from which `cashe recover --group` continued, as far as the node knows. */
+  recoveredShards?: LogEnd[];
 }
 
 /** AppendEntriesRequest holds the messages that one loop iteration sends to one peer. */
@@ -1102,6 +1108,8 @@ function createBasePeerHello(): PeerHello {
     roomBytes: 0,
     processId: undefined,
     recoveries: undefined,
+    logEnds: [],
+    recoveredShards: [],
   };
 }
 
@@ -1146,6 +1154,12 @@ export const PeerHello: MessageFns<PeerHello> = {
     }
     if (message.recoveries !== undefined) {
       writer.uint32(168).uint32(message.recoveries);
+    }
+    for (const v of message.logEnds ?? []) {
+      LogEnd.encode(v!, writer.uint32(178).fork()).join();
+    }
+    for (const v of message.recoveredShards ?? []) {
+      LogEnd.encode(v!, writer.uint32(186).fork()).join();
     }
     return writer;
   },
@@ -1269,6 +1283,22 @@ export const PeerHello: MessageFns<PeerHello> = {
             message.recoveries = reader.uint32();
             continue;
           }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.logEnds!.push(LogEnd.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.recoveredShards!.push(LogEnd.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1339,6 +1369,16 @@ export const PeerHello: MessageFns<PeerHello> = {
         ? globalThis.String(object.process_id)
         : undefined,
       recoveries: isSet(object.recoveries) ? globalThis.Number(object.recoveries) : undefined,
+      logEnds: globalThis.Array.isArray(object?.logEnds)
+        ? object.logEnds.map((e: any) => LogEnd.fromJSON(e))
+        : globalThis.Array.isArray(object?.log_ends)
+        ? object.log_ends.map((e: any) => LogEnd.fromJSON(e))
+        : [],
+      recoveredShards: globalThis.Array.isArray(object?.recoveredShards)
+        ? object.recoveredShards.map((e: any) => LogEnd.fromJSON(e))
+        : globalThis.Array.isArray(object?.recovered_shards)
+        ? object.recovered_shards.map((e: any) => LogEnd.fromJSON(e))
+        : [],
     };
   },
 
@@ -1380,6 +1420,12 @@ export const PeerHello: MessageFns<PeerHello> = {
     if (message.recoveries !== undefined) {
       obj.recoveries = Math.round(message.recoveries);
     }
+    if (message.logEnds?.length) {
+      obj.logEnds = message.logEnds.map((e) => LogEnd.toJSON(e));
+    }
+    if (message.recoveredShards?.length) {
+      obj.recoveredShards = message.recoveredShards.map((e) => LogEnd.toJSON(e));
+    }
     return obj;
   },
 
@@ -1400,6 +1446,8 @@ export const PeerHello: MessageFns<PeerHello> = {
     message.roomBytes = object.roomBytes ?? 0;
     message.processId = object.processId ?? undefined;
     message.recoveries = object.recoveries ?? undefined;
+    message.logEnds = object.logEnds?.map((e) => LogEnd.fromPartial(e)) || [];
+    message.recoveredShards = object.recoveredShards?.map((e) => LogEnd.fromPartial(e)) || [];
     return message;
   },
 };
