@@ -47,9 +47,10 @@ describe.each([1, 2])('with groups=%i, a learner that is down is named', (groups
     const leader = await leaderOf(sim, 0);
     learner.crash();
     await sim.time.run(1_000);
+    const { nodeId } = learner;
     const voter = sim.nodes.find((node) => node !== leader);
     expect(await blockerOf(sim, leader, voter, 8_000)).toContain(
-      `${learner.nodeId} is down or still catching up (start it, or run cashe leave ${learner.nodeId})`,
+      `${nodeId} is down or still catching up (start it, or run cashe leave ${nodeId})`,
     );
     if (remedy === 'start') await learner.start();
     else leave(leader, learner);

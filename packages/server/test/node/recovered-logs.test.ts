@@ -1,4 +1,4 @@
-// A replica counts as a second history only if it can have acknowledged a write that a recovery lost.
+// A replica is a second history only if it can have acknowledged a write that a recovery lost.
 import { HISTORY_STEP } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';

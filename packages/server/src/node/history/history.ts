@@ -60,7 +60,7 @@ export function withRecoveries(known: readonly LogEnd[], more: readonly LogEnd[]
 }
 
 /** A shard's replica that is about to be deleted. */
-export interface EndingReplica extends LogEnd {
+interface EndingReplica extends LogEnd {
   /** Whether it is the only voter in its own log, so that it has handed its data to no other. */
   readonly isOnlyVoter: boolean;
   /** Whether it has been part of a majority since this node started. */
