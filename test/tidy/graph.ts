@@ -64,7 +64,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
     'bench',
     new RegExp(
       '^(?!@cashe/(?!(proto(/data)?|codec|postgres|store|server/runtime|' +
-        'client(/core|/http)?)$))',
+        'client(/core|/grpc|/http)?)$))',
     ),
   ],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto(\/data)?|simulator)$))/],
