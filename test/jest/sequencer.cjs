@@ -15,7 +15,10 @@ const kinds = [
     /\/(production|existing-certificates|grpc-failover|grpc-pages|generated-client|frameworks|keyv|seeds|conformance|packaging|release|earlier-releases|genesis|value-limit)\./,
     0.6,
   ],
-  [/\/(system|processes|compatibility)\/|\/(code-blocks|fuzz-tls|exact-lru|joining-node)\./, 0.85],
+  [
+    /\/(system|processes|compatibility)\/|\/(code-blocks|fuzz-tls|exact-lru|joining-node|unusable-leader)\./,
+    0.85,
+  ],
   [/./, 1],
 ];
 

@@ -64,7 +64,7 @@ it('issues and renews certificates with their names, and overwrites nothing unas
   expect(await cashe('cert list')).toMatch(/^node\/a +\S+ +364 .*^client\/shop +\S+ +9 /ms);
 });
 
-it('manages certificates for tls.identities, and warns of those that the rules reject', async () => {
+it('manages certificates for tls.identities, and warns of those that they reject', async () => {
   await init('a.example');
   const rules = ['node/a.example=cn:db', 'admin/ops=uri:spiffe://corp/ops'];
   const config = read('cashe.yaml');
@@ -74,7 +74,7 @@ it('manages certificates for tls.identities, and warns of those that the rules r
       config.replace('tls:\n', `tls:\n  identities: ${JSON.stringify(rules)}\n`),
     );
   setRules();
-  expect(await init('')).toMatch(/node\.crt does not work with .*\n.*ops\.crt does not work with/);
+  expect(await init('')).toMatch(/node\.crt does not work .*\n.*ops\.crt does not work/);
   const own = {
     'hosts/a.example/node': ['/O=corp/CN=db', 'DNS:a.example'],
     'admin/ops': ['/', 'critical,URI:spiffe://corp/ops'],

@@ -1,6 +1,6 @@
 /**
  * Reads the certificates that a peer has sent. On some Node.js versions, such as 20 and 26.8,
- * `getPeerX509Certificate()` removes the intermediate ones from the connection and never frees them.
+ * `getPeerX509Certificate()` removes the intermediate ones from the connection and leaks them.
  */
 import { X509Certificate } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
@@ -57,7 +57,7 @@ function sentBy(socket: TLSSocket): readonly X509Certificate[] {
   return sent;
 }
 
-/** Node.js links issuers up to a root, which it might never reach among CAs that sign each other. */
+/** Node.js links issuers up to a root, which it may never reach if CAs sign each other. */
 function hasCycle(cas: readonly X509Certificate[]): boolean {
   const issued = cas.filter(
     (one) => !one.checkIssued(one) && cas.some((issuer) => one.checkIssued(issuer)),
