@@ -330,6 +330,7 @@ describe('fetchCache', () => {
       for (let step = 0; step < 1_000 && load?.isRunning; step++) await undefined;
       while (load?.isRunning) await nextTurn();
       for (let turn = 0; turn < turns; turn++) await nextTurn();
+      await new Promise((resolve) => process.nextTick(resolve));
       load?.writesLate();
       writes++;
     }
