@@ -31,7 +31,7 @@ export class HandlerIdentity {
     if (count !== 2) return;
     process.emitWarning(
       `two handlers of fetchCache have the name ${quoted(name)} and the same source text, so ` +
-        'they share no responses with other instances: give each its own `name`, and create it once',
+        'they share no responses with other instances: create each once, with its own `name`',
       { code: 'CASHE_NAME_REUSED' },
     );
   }

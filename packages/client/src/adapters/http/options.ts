@@ -14,8 +14,8 @@ import { isCookieList } from './cookies.js';
 export type Audience = string | number | bigint | false | null | undefined;
 
 /**
- * The audience of visitors without credentials. A request that gets it, or an audience that contains
- * it, passes through if it has a session's cookie or other credentials.
+ * The audience of visitors without credentials. If a request's audience is or contains it, the
+ * request passes through if it has a session's cookie or other credentials.
  */
 export const ANONYMOUS: string = '\0anonymous';
 
