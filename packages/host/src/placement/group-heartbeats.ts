@@ -122,10 +122,14 @@ export class GroupHeartbeats {
   receive({ from, term, about }: GroupNotice): void {
     const known = this.#reports.get(about.group);
     if (known !== undefined && known.term > term) return;
+    // A term has two leaders only if two nodes were recovered. Each reports the other as removed,
+    // so believing both would delete both replicas.
+    const isRival = known?.term === term && known.leaderId !== about.leaderId;
+    if (isRival && this.#ports.nowMs() - known.receivedMs <= REPORT_FRESH_MS) return;
     this.#reports.set(about.group, { ...about, from, term, receivedMs: this.#ports.nowMs() });
     this.#groupCount = Math.max(this.#groupCount, about.group + 1);
     this.#ports.onReport?.();
-    if (known?.term !== term) this.#ports.onLeader(about.group);
+    if (known?.term !== term || isRival) this.#ports.onLeader(about.group);
     else if (!isSame(known.configuration, about.configuration)) this.#ports.onConfiguration();
   }
 }

@@ -39,6 +39,20 @@ describe('shard reports', () => {
     expect(notices.of(1)?.configuration.voters).toEqual([1, 3]);
   });
 
+  it('of a second leader in one term count only once the first has fallen silent', () => {
+    let nowMs = 0;
+    const [onLeader, onConfiguration] = [() => 0, () => 0];
+    const notices = new GroupHeartbeats({ nowMs: () => nowMs, onLeader, onConfiguration });
+    const rival = notice(1, [3]);
+    rival.about.leaderId = 3;
+    notices.receive(notice(1, [1]));
+    notices.receive(rival);
+    expect(notices.of(1)?.leaderId).toBe(1);
+    nowMs += 6_000;
+    notices.receive(rival);
+    expect(notices.of(1)?.leaderId).toBe(3);
+  });
+
   it('do not count as settled while the leader applies the entries of earlier terms', async () => {
     const sim = await HostCluster.start({ nodes: 1 });
     const { raft, store } = (await sim.waitForLeader()).replica;
