@@ -35,10 +35,8 @@ export class DialBack {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
   readonly #registry: PeerRegistry;
-  /** The calls that peers wait for. At most `dialBacksMax`. */
-  #serving = 0;
-  /** The new connections that are being tried. */
-  readonly #dials = new Set<Client>();
+  /** At most one attempt per node, so that checks cannot pile up on an overloaded one. */
+  readonly #attempts = new Map<string, Attempt>();
   #ownAddress = '';
   #isClosed = false;
 
@@ -89,19 +87,17 @@ export class DialBack {
 
   close(): void {
     this.#isClosed = true;
-    for (const client of this.#dials) client.close();
+    for (const { client } of this.#attempts.values()) client.close();
   }
 
   /** Dials only members, and only at the address that forwarded requests would use. */
   async #serve(nodeUid: string): Promise<DialBackResult> {
     const link = this.#registry.nodeByUid(nodeUid)?.link;
-    if (link === undefined || this.#serving >= this.#options.limits.dialBacksMax) return UNKNOWN;
+    if (link === undefined) return UNKNOWN;
     const { nodeId } = link.peer;
-    this.#serving += 1;
     const error = await this.#dial(link.target, nodeId);
     const isPaused = this.#options.isPaused?.(nodeId) === true;
     const isCallersFault = error !== undefined && !isPaused && (await this.#isSound());
-    this.#serving -= 1;
     if (error === undefined) return { kind: 'connected' };
     return isCallersFault ? failed(link.failure ?? plainReason(error.details)) : UNKNOWN;
   }
@@ -131,14 +127,23 @@ export class DialBack {
   /** Makes one call on a new connection, and returns its error. */
   async #dial(target: DialTarget | undefined, nodeId: string): Promise<CallError | undefined> {
     if (target === undefined || this.#isClosed) return NOT_CONNECTED;
+    const running = this.#attempts.get(nodeId);
+    if (running !== undefined) return running.error;
     const client = createPeerClient(target, this.#options, { nodeId });
-    this.#dials.add(client);
     const { handshakeTimeoutMs } = this.#options.limits;
-    const reply = await call(client, 'introduce', Buffer.alloc(0), handshakeTimeoutMs);
-    this.#dials.delete(client);
-    client.close();
-    return Buffer.isBuffer(reply) ? undefined : reply;
+    const error = call(client, 'introduce', Buffer.alloc(0), handshakeTimeoutMs).then((reply) => {
+      this.#attempts.delete(nodeId);
+      client.close();
+      return Buffer.isBuffer(reply) ? undefined : reply;
+    });
+    this.#attempts.set(nodeId, { client, error });
+    return error;
   }
+}
+
+interface Attempt {
+  readonly client: Client;
+  readonly error: Promise<CallError | undefined>;
 }
 
 type CallError = Pick<ServiceError, 'code' | 'details'>;

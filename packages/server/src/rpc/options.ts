@@ -40,8 +40,6 @@ export interface TransportLimits extends ConnectionLimits {
   readonly connectionIdleMs: number;
   /** How often a node has a peer open a new connection to it, as a check. */
   readonly dialBackMs: number;
-  /** How many such checks a node makes for its peers at a time. */
-  readonly dialBacksMax: number;
   readonly voteTimeoutMs: number;
   /** How long an incoming vote request waits for the local replica's decision. */
   readonly voteAnswerTimeoutMs: number;
@@ -87,7 +85,6 @@ export const defaultTransportLimits: TransportLimits = {
   callsPerConnectionMax: 1024,
   connectionIdleMs: 300_000,
   dialBackMs: 3000,
-  dialBacksMax: 256,
   voteTimeoutMs: 1000,
   voteAnswerTimeoutMs: 2000,
   pendingVotesMax: 1024,

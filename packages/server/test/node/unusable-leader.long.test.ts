@@ -17,6 +17,8 @@ import { until } from '../support/until.js';
 
 const ca = new TestCa();
 const ids = ['n0', 'n1', 'n2'];
+/** A connection that a stall ends cannot be opened again after the fault, so none may time out. */
+const transport = { dialBackMs: 700, keepaliveTimeoutMs: 60_000, handshakeTimeoutMs: 30_000 };
 const rulesFor = (nodes: readonly string[]): string[] =>
   ['admin/ops', ...nodes.map((id) => `node/${id}`)].map(
     (principal) => `${principal}=uri:spiffe://cashe/${principal}`,
@@ -77,7 +79,7 @@ class Member {
       drainMs: 500,
       log: this.log,
       tls: { cert, key, ca: caFile, crl: this.crl, identities },
-      tuning: { certificatePollMs: 10, transport: { dialBackMs: 700 } },
+      tuning: { certificatePollMs: 10, transport },
     });
   }
 
@@ -132,6 +134,9 @@ beforeEach(async () => {
   members = ids.map((id) => new Member(id, ports.splice(0, 3)));
   await Promise.all(members.map((member) => member.start()));
   await Promise.all(members.map(({ node }) => node?.ready));
+  const isConnected = (member: Member): boolean =>
+    member.logged('peer connected') - member.logged('peer lost') === ids.length - 1;
+  await until(() => members.every(isConnected), 'all connections');
 });
 
 afterEach(async () => {
