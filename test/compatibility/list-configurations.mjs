@@ -74,6 +74,14 @@ const spellings = [
   ...[':0', ':1', ':65535', 'localhost:7000', '[::1]:7000', '0.0.0.0:7000', 'cache.example:7000'],
   ...['::1', 'cache.example', [], ['cache.example'], ['https://app.example'], ['a=localhost:1']],
 ];
+/** Values of the options that have a syntax of their own. */
+const ownSpellings = {
+  'tls.identities': [
+    ['node/<name>=dns:<name>.cache.example'],
+    ['node/<name>=cn:<name>.nodes', 'client/<name>=uri:spiffe://example/sa/<name>'],
+    ['node/<name>=uri:spiffe://example/node/<name>', 'admin/ops=cn:ops'],
+  ],
+};
 /** Some values are valid only together with other options. */
 const contexts = [
   {},
@@ -87,7 +95,8 @@ function offerWords() {
   for (const key of release.optionKeys) {
     const { help, example, schema } = release.optionSpecs[key];
     const words = `${help} ${schema.safeParse(null).error?.message}`.match(/[\w-]+/g);
-    for (const value of new Set([...spellings, ...words, example ?? ''])) {
+    const own = ownSpellings[key] ?? [];
+    for (const value of new Set([...spellings, ...own, ...words, example ?? ''])) {
       if (schema.safeParse(value).success) contexts.some((one) => offer({ ...one, [key]: value }));
     }
   }
