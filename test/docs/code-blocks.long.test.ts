@@ -24,6 +24,7 @@ const pages = [
   'README.md',
   ...['docs/start', 'docs/guides', 'docs/concepts'].flatMap(pagesIn),
   'docs/reference/sdk.md',
+  'docs/reference/grpc-client.md',
   'docs/reference/caching.md',
   'docs/reference/workers.md',
   'docs/operating/local-clusters.md',
