@@ -123,8 +123,7 @@ export class Call {
         if (ended.status === 'UNAVAILABLE') this.#router.leaveIfCutOff(link, ended);
         failed = link;
       }
-      const pushbackMs = Number(trailerOf(failure.cause, 'grpc-retry-pushback-ms')) || 0;
-      await this.#sleep(Math.min(Math.max(pushbackMs, backoff.nextMs()), this.#leftMs));
+      await this.#sleep(Math.min(backoff.nextMs(), this.#leftMs));
       this.throwIfCancelled();
       if (this.#leftMs <= resendMinMs) throw this.errorOf(failure);
     }
@@ -143,8 +142,8 @@ export class Call {
     if (failure.outcome === 'committed' || (this.#isInDoubt && !this.#isRepeatable)) return false;
     // A node responds just before the deadline, unless it has shortened a long one.
     if (failure.status === 'DEADLINE_EXCEEDED') return this.#leftMs > 1_000;
-    const hasPushback = trailerOf(failure.cause, 'grpc-retry-pushback-ms') !== undefined;
-    return isTransient(failure) || failure.status === 'ABORTED' || hasPushback;
+    const isOverQuota = trailerOf(failure.cause, 'cashe-temporary') === 'true';
+    return isTransient(failure) || failure.status === 'ABORTED' || isOverQuota;
   }
 
   async #send<T>(

@@ -38,6 +38,7 @@ export function toStatus(failure: CallFailure): StatusObject {
   const metadata = new Metadata();
   metadata.set('cashe-outcome', outcomeTexts[failure.outcome]);
   metadata.set('cashe-code', failure.code);
+  if (failure.isTemporary) metadata.set('cashe-temporary', 'true');
   if (failure.retryAfterMs !== undefined) {
     // The standard gRPC retry hint (gRFC A6).
     metadata.set('grpc-retry-pushback-ms', String(failure.retryAfterMs));

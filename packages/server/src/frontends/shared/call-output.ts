@@ -1,7 +1,7 @@
 /** Charges the response of one unary gRPC or REST call to the output budget until it is sent. */
 import type { Origin } from '@cashe/codec';
 import { realClock, realScheduler } from '../../system/real-time.js';
-import { rejectedCall } from './failure.js';
+import { overQuota } from './failure.js';
 import type { SettledOp } from './ops.js';
 import type { OutputAccount, OutputBudget } from './output-budget.js';
 
@@ -59,8 +59,7 @@ export class CallOutput {
       const giveUp = (): void => {
         this.#account.close();
         const limit = `the ${bytesMax} bytes that this node has for them`;
-        const message = `unread responses fill ${limit}: wait, or use another node`;
-        reject(rejectedCall('RESOURCE_EXHAUSTED', message));
+        reject(overQuota(`unread responses fill ${limit}`));
       };
       if (this.#budget.waiters.size > Math.max(WAITERS_MIN, bytesMax / BYTES_PER_WAITER)) {
         giveUp();

@@ -36,7 +36,14 @@ import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js
 import { Cancellation } from './cancellation.js';
 import { BlockingCommands } from './commands/blocking.js';
 import { NodeShards } from './commands/node-shards.js';
-import { CallError, type CallFailure, failureOf, notInCluster, rejectedCall } from './failure.js';
+import {
+  CallError,
+  type CallFailure,
+  failureOf,
+  notInCluster,
+  overQuota,
+  rejectedCall,
+} from './failure.js';
 import { type IdempotencyHeaders, IdempotentCall } from './idempotent-call.js';
 import { type MovableCaller, type OpenCall, OpenCalls } from './open-calls.js';
 import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
@@ -246,10 +253,7 @@ export class Dispatcher {
     const { verb, origin, leftMs, traceparent } = received;
     if (!received.isUncounted && !this.#quotas.take(origin, 1)) {
       this.reporters?.rejected('calls');
-      throw rejectedCall(
-        'RESOURCE_EXHAUSTED',
-        `${this.#quotas.rejection}: wait, or use another node`,
-      );
+      throw overQuota(this.#quotas.rejection);
     }
     const span = this.tracing?.received(`${frontend}.${verb}`, traceparent, {});
     const kind = verb in kinds ? kinds[verb as keyof typeof kinds] : 'keys';

@@ -18,6 +18,8 @@ export interface CallFailure<Code extends string = FailureCode> {
   readonly details?: Readonly<Record<string, unknown>>;
   /** Suggested delay before a retry, if known. */
   readonly retryAfterMs?: number;
+  /** A quota is used up only until other calls end, unlike a full cache with the same code. */
+  readonly isTemporary?: boolean;
 }
 
 /** An expected failure of a call. Frontends report unexpected exceptions as internal errors. */
@@ -39,6 +41,12 @@ export function rejectedCall<Code extends string = FailureCode>(
 ): CallError<Code> {
   const failure = { code, outcome: 'notCommitted', message } as const;
   return new CallError(details === undefined ? failure : { ...failure, details });
+}
+
+/** Builds the error for a call that exceeds a quota on the calls in flight. */
+export function overQuota(reason: string): CallError {
+  const { failure } = rejectedCall('RESOURCE_EXHAUSTED', `${reason}: wait, or use another node`);
+  return new CallError({ ...failure, isTemporary: true });
 }
 
 /** Builds the error for a request that every node would reject. */

@@ -27,7 +27,7 @@ import { type DataCalls, Quotas, readLocally } from '@cashe/host';
 import type { CallLimits, SessionLimits } from '../../config/call-limits.js';
 import type { RejectionReporter } from '../../net/rejections.js';
 import { realClock, realRandom, realScheduler } from '../../system/real-time.js';
-import { CallError, notInCluster, rejectedCall } from './failure.js';
+import { CallError, notInCluster, overQuota, rejectedCall } from './failure.js';
 import { localConnector } from './local-link.js';
 import type { SettledOp } from './ops.js';
 import type { SessionCalls } from './session-stream.js';
@@ -123,8 +123,7 @@ export class ProxySessions {
     );
     if (!this.#callBytes.take(origin, bytes)) {
       this.#options.rejections?.rejected('bytesInFlight');
-      const message = `${this.#callBytes.rejection}: wait, or use another node`;
-      throw rejectedCall('RESOURCE_EXHAUSTED', message);
+      throw overQuota(this.#callBytes.rejection);
     }
     return runOps(core, ops, options).finally(() => this.#callBytes.give(origin, bytes));
   }

@@ -1,0 +1,67 @@
+// What a node does for the generated client.
+import { connectGrpc } from '@cashe/client/grpc';
+import { afterEach, expect, it } from '@jest/globals';
+import { startRedisNodes } from '../../support/redis-nodes.js';
+
+const stops = [];
+afterEach(async () => {
+  for (const stop of stops.splice(0).reverse()) await stop();
+});
+
+async function start(config = {}) {
+  const cluster = await startRedisNodes(1, {}, config);
+  stops.push(() => cluster.stop());
+  return async () => {
+    const patient = { timeoutMs: 60_000, connectTimeoutMs: 60_000 };
+    const client = await connectGrpc(cluster.nodes[0].clientAddress, patient);
+    stops.push(client.close);
+    return client;
+  };
+}
+
+it.each([
+  [{ limits: { idempotency_ttl_ms: 30_000 } }, 30_000],
+  [{ node: { ignore_idempotency_keys: 'rest' } }, 120_000],
+  [{ node: { ignore_idempotency_keys: 'all' } }, 0],
+])('reports for how long it honours idempotency keys with %j', async (config, idempotencyTtlMs) => {
+  const { cluster } = await (await start(config))();
+  const { value } = await cluster.watchTopology().next();
+  expect(value).toMatchObject({ idempotencyTtlMs, nodeId: value.members[0].nodeId, recoveries: 0 });
+});
+
+it('accepts more clients than its quota of watches', async () => {
+  const connect = await start({ limits: { watch_streams_max: 1 } });
+  const clients = [await connect(), await connect(), await connect()];
+  const counts = await Promise.all(clients.map(({ kv }) => kv.increment({ key: 'n' })));
+  expect(counts.map(({ count }) => count).sort()).toEqual([1, 2, 3]);
+});
+
+it('has calls over its quota retried, but not those that a full cache rejects', async () => {
+  const cache = { capacity: 1, eviction: 'noeviction' };
+  const { kv } = await (await start({ cache, limits: { unary_calls_max: 2 } }))();
+  await Promise.all(Array.from({ length: 20 }, () => kv.increment({ key: 'n' })));
+  expect((await kv.increment({ key: 'n' })).count).toBe(21);
+  await expect(kv.set({ key: 'other' }, { timeoutMs: 2 ** 30 })).rejects.toMatchObject({
+    code: 'RESOURCE_EXHAUSTED',
+    outcome: 'notCommitted',
+  });
+});
+
+it('applies a write with a unique key once, without a commit in another shard', async () => {
+  const { kv, cluster } = await (await start({ cluster: { groups: 2 } }))();
+  // The key is in shard 1.
+  const increment = (metadata) => kv.increment({ key: 'user:1' }, { metadata });
+  const otherIndex = async () =>
+    (await cluster.status()).groups.find(({ group }) => group === 2).appliedIndex;
+  const entriesOf = async (more) => {
+    const before = await otherIndex();
+    for (let at = 0; at < 40; at++) {
+      const metadata = { 'idempotency-key': `${at} ${JSON.stringify(more)}`, ...more };
+      expect(await increment(metadata)).toEqual(await increment(metadata));
+    }
+    return (await otherIndex()) - before;
+  };
+  // A shard also commits a few entries of its own.
+  expect(await entriesOf({ 'cashe-unique-key': 'true' })).toBeLessThan((await entriesOf({})) / 2);
+  expect((await increment()).count).toBe(81);
+});
