@@ -16,10 +16,11 @@ beforeEach(() => {
   harness.start([node.address], { resendMinMs: 1_000, resendMaxMs: 1_000 });
 });
 
-function rejectAll(): void {
+function rejectAll(code: Code = rejection.code): void {
   node.onRequest = ({ kind, ...request }, link) => {
     const head = {
       ...rejection,
+      code,
       transmission: 'transmission' in request ? request.transmission : 0,
     };
     const outcome = Outcome.NOT_COMMITTED;
@@ -35,6 +36,13 @@ it('a read after a write reports why no session could be opened', () => {
   const read = harness.get('a', { waitMs: 100 });
   harness.time.advance(200);
   expect(read.error?.message).toContain(reason);
+});
+
+it("a write that was not sent does not report another request's unknown outcome as its own", () => {
+  rejectAll(Code.UNKNOWN_OUTCOME);
+  const unsent = harness.set('a', '1', { waitMs: 100 });
+  harness.time.advance(200);
+  expect(unsent.error?.message).toContain(`was sent (an earlier request: ${rejection.message})`);
 });
 
 it.each(['get', 'set'] as const)(

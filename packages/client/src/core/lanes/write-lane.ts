@@ -444,7 +444,9 @@ export class WriteLane implements TransmissionOwner {
 
   sweep(nowMs: number, hasAborted: boolean): void {
     this.#queue.sweep(nowMs, hasAborted, (call) => {
-      const message = withReason('the deadline passed before the write was sent', this.rejection);
+      // That code would contradict this write's outcome.
+      const reason = this.rejection.replace(/^UNKNOWN_OUTCOME/, 'an earlier request');
+      const message = withReason('the deadline passed before the write was sent', reason);
       this.late.missed(call);
       this.#context.ledger.failed(call, {
         code: 'DEADLINE_EXCEEDED',
