@@ -42,8 +42,7 @@ export class Call {
   readonly #timeoutMs: number;
   #deadlineMs: number;
   #cancellation: { readonly code: 'ABORTED' | 'CLOSED'; readonly cause: unknown } | undefined;
-  /** Whether an attempt may have had an effect. */
-  #isInDoubt = false;
+  #mayHaveApplied = false;
 
   constructor(method: Method, request: Request, router: Router, given: CallSettings) {
     const { metadata, timeoutMs, defaultTimeoutMs } = given;
@@ -71,13 +70,13 @@ export class Call {
     const { code, cause } = this.#cancellation;
     const message = code === 'CLOSED' ? 'the client was closed' : 'the call was aborted';
     const { key } = this.request;
-    throw this.#isInDoubt
+    throw this.#mayHaveApplied
       ? new CasheError('UNKNOWN_OUTCOME', message, { outcome: 'unknown', cause, key })
       : new CasheError(code, message, { outcome: 'notCommitted', cause, key });
   }
 
   errorOf(failure: RpcError): CasheError {
-    const outcome = this.#isInDoubt ? 'unknown' : 'notCommitted';
+    const outcome = this.#mayHaveApplied ? 'unknown' : 'notCommitted';
     const isCommitted = failure.outcome === 'committed' && this.method.effect !== 'read';
     return callErrorOf(failure, isCommitted ? 'committed' : outcome, this.request.key);
   }
@@ -139,7 +138,8 @@ export class Call {
   }
 
   #mayRepeat(failure: RpcError): boolean {
-    if (failure.outcome === 'committed' || (this.#isInDoubt && !this.#isRepeatable)) return false;
+    if (failure.outcome === 'committed' || (this.#mayHaveApplied && !this.#isRepeatable))
+      return false;
     // A node responds just before the deadline, unless it has shortened a long one.
     if (failure.status === 'DEADLINE_EXCEEDED') return this.#leftMs > 1_000;
     const isOverQuota = trailerOf(failure.cause, 'cashe-temporary') === 'true';
@@ -170,7 +170,7 @@ export class Call {
     } catch (error) {
       const failure = error instanceof RpcError ? error : rpcErrorOf(error, link.address);
       if (this.method.effect === 'read' || failure.outcome === 'notCommitted') return failure;
-      this.#isInDoubt = true;
+      this.#mayHaveApplied = true;
       // The shard forgets the key of this attempt, after which a repeat would apply again.
       if (this.method.effect === 'keyed')
         this.#deadlineMs = Math.min(this.#deadlineMs, keyExpiryMs);

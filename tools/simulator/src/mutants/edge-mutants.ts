@@ -84,10 +84,10 @@ export const edgeMutants: readonly Mutant[] = [
   },
   {
     name: 'compressed-inflated',
-    breaks: 'compressed messages are accepted and decompressed without a size limit',
-    test: 'use no memory, even on hundreds of unfinished calls',
-    find: 'if (encoding !== undefined && encoding !== IDENTITY) {',
-    put: 'if (encoding === undefined && IDENTITY.length === 0) {',
+    breaks: 'compressed messages are decompressed without a size limit',
+    test: 'are rejected without being inflated if they exceed the limit',
+    find: '(size > MESSAGE_BYTES_LIMIT ? tooLarge() : undefined)',
+    put: 'undefined',
   },
   {
     name: 'failed-snapshot-stays',
