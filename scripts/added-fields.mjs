@@ -13,7 +13,6 @@ const optional = {
   NodeIdentity: ['recoveredLogs', 'recoveredShards'],
   OpOutcome: ['omitted'],
   RaftServer: ['dialBack'],
-  PeerHello: ['logEnds', 'recoveredShards'],
   Samples: ['clients', 'prefixes', 'longCommands'],
   SplitGroupCommand: ['choice'],
 };

@@ -177,7 +177,7 @@ export class Startup {
     transport.attach({
       clusterId: genesis.clusterId,
       recoveries: history.recoveries,
-      logs: () => ({ logEnds: history.logEnds(), recoveredShards: shards.known }),
+      logs: () => ({ ends: history.logEnds(), recoveredShards: shards.known }),
       get settingsHash(): number {
         return cluster.hello().settingsHash;
       },

@@ -28,8 +28,7 @@ export interface Attachment {
   readonly clusterId: string;
   /** How often `cashe recover` has restarted the history of this node. */
   readonly recoveries?: number;
-  /** The fields of a hello by which peers compare their histories. */
-  logs?(): Pick<PeerHello, 'logEnds' | 'recoveredShards'>;
+  logs?(): PeerHello['logs'];
   /** A hash of the current cluster settings, which can change at runtime. */
   readonly settingsHash: number;
   readonly handler: PeerHandler;
@@ -83,7 +82,7 @@ export class HelloExchange {
       toNodeId,
     );
     const recoveries = attached?.recoveries || undefined;
-    return { ...hello, ...attached?.logs?.(), processId: this.processId, recoveries };
+    return { ...hello, logs: attached?.logs?.(), processId: this.processId, recoveries };
   }
 
   /**
@@ -92,7 +91,7 @@ export class HelloExchange {
    */
   recoveryError(hello: PeerHello): string | undefined {
     const { recoveries = 0, handler } = this.#attachment ?? {};
-    handler?.onRecoveredShards?.(hello.recoveredShards ?? []);
+    handler?.onRecoveredShards?.(hello.logs?.recoveredShards ?? []);
     if ((hello.recoveries ?? 0) <= recoveries) return undefined;
     return handler?.onRecoveredPeer?.(introduction(hello)) ? 'it was recovered' : undefined;
   }
@@ -120,8 +119,9 @@ export class HelloExchange {
       (hello && this.#checkDuplicate(hello));
     if (rejection === undefined) {
       const isOutdated = hello && (hello.recoveries ?? 0) < (attached.recoveries ?? 0);
-      if (isOutdated) attached.handler.onOutdatedPeer?.(introduction(hello), hello.logEnds ?? []);
-      attached.handler.onRecoveredShards?.(hello?.recoveredShards ?? []);
+      if (isOutdated)
+        attached.handler.onOutdatedPeer?.(introduction(hello), hello.logs?.ends ?? []);
+      attached.handler.onRecoveredShards?.(hello?.logs?.recoveredShards ?? []);
       return attached;
     }
     if (rejection.code === status.UNAVAILABLE) return rejection;

@@ -149,10 +149,16 @@ export interface PeerHello {
   recoveries?:
     | number
     | undefined;
-  /** The ends of the node's logs. Reported from release 0.13.0 on. */
-  logEnds?: LogEnd[];
+  /** Reported from release 0.13.0 on. */
+  logs?: NodeLogs | undefined;
+}
+
+/** NodeLogs lets peers compare their histories. */
+export interface NodeLogs {
+  /** The ends of the node's logs. */
+  ends: LogEnd[];
   /** The logs from which `cashe recover --group` continued, as far as the node knows. */
-  recoveredShards?: LogEnd[];
+  recoveredShards: LogEnd[];
 }
 
 /** AppendEntriesRequest holds the messages that one loop iteration sends to one peer. */
@@ -1108,8 +1114,7 @@ function createBasePeerHello(): PeerHello {
     roomBytes: 0,
     processId: undefined,
     recoveries: undefined,
-    logEnds: [],
-    recoveredShards: [],
+    logs: undefined,
   };
 }
 
@@ -1155,11 +1160,8 @@ export const PeerHello: MessageFns<PeerHello> = {
     if (message.recoveries !== undefined) {
       writer.uint32(168).uint32(message.recoveries);
     }
-    for (const v of message.logEnds ?? []) {
-      LogEnd.encode(v!, writer.uint32(178).fork()).join();
-    }
-    for (const v of message.recoveredShards ?? []) {
-      LogEnd.encode(v!, writer.uint32(186).fork()).join();
+    if (message.logs !== undefined) {
+      NodeLogs.encode(message.logs, writer.uint32(178).fork()).join();
     }
     return writer;
   },
@@ -1288,15 +1290,7 @@ export const PeerHello: MessageFns<PeerHello> = {
               break;
             }
 
-            message.logEnds!.push(LogEnd.decode(reader, reader.uint32()));
-            continue;
-          }
-          case 23: {
-            if (tag !== 186) {
-              break;
-            }
-
-            message.recoveredShards!.push(LogEnd.decode(reader, reader.uint32()));
+            message.logs = NodeLogs.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -1369,16 +1363,7 @@ export const PeerHello: MessageFns<PeerHello> = {
         ? globalThis.String(object.process_id)
         : undefined,
       recoveries: isSet(object.recoveries) ? globalThis.Number(object.recoveries) : undefined,
-      logEnds: globalThis.Array.isArray(object?.logEnds)
-        ? object.logEnds.map((e: any) => LogEnd.fromJSON(e))
-        : globalThis.Array.isArray(object?.log_ends)
-        ? object.log_ends.map((e: any) => LogEnd.fromJSON(e))
-        : [],
-      recoveredShards: globalThis.Array.isArray(object?.recoveredShards)
-        ? object.recoveredShards.map((e: any) => LogEnd.fromJSON(e))
-        : globalThis.Array.isArray(object?.recovered_shards)
-        ? object.recovered_shards.map((e: any) => LogEnd.fromJSON(e))
-        : [],
+      logs: isSet(object.logs) ? NodeLogs.fromJSON(object.logs) : undefined,
     };
   },
 
@@ -1420,11 +1405,8 @@ export const PeerHello: MessageFns<PeerHello> = {
     if (message.recoveries !== undefined) {
       obj.recoveries = Math.round(message.recoveries);
     }
-    if (message.logEnds?.length) {
-      obj.logEnds = message.logEnds.map((e) => LogEnd.toJSON(e));
-    }
-    if (message.recoveredShards?.length) {
-      obj.recoveredShards = message.recoveredShards.map((e) => LogEnd.toJSON(e));
+    if (message.logs !== undefined) {
+      obj.logs = NodeLogs.toJSON(message.logs);
     }
     return obj;
   },
@@ -1446,7 +1428,95 @@ export const PeerHello: MessageFns<PeerHello> = {
     message.roomBytes = object.roomBytes ?? 0;
     message.processId = object.processId ?? undefined;
     message.recoveries = object.recoveries ?? undefined;
-    message.logEnds = object.logEnds?.map((e) => LogEnd.fromPartial(e)) || [];
+    message.logs = (object.logs !== undefined && object.logs !== null) ? NodeLogs.fromPartial(object.logs) : undefined;
+    return message;
+  },
+};
+
+function createBaseNodeLogs(): NodeLogs {
+  return { ends: [], recoveredShards: [] };
+}
+
+export const NodeLogs: MessageFns<NodeLogs> = {
+  encode(message: NodeLogs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.ends) {
+      LogEnd.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.recoveredShards) {
+      LogEnd.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeLogs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeLogs();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ends.push(LogEnd.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.recoveredShards.push(LogEnd.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): NodeLogs {
+    return {
+      ends: globalThis.Array.isArray(object?.ends) ? object.ends.map((e: any) => LogEnd.fromJSON(e)) : [],
+      recoveredShards: globalThis.Array.isArray(object?.recoveredShards)
+        ? object.recoveredShards.map((e: any) => LogEnd.fromJSON(e))
+        : globalThis.Array.isArray(object?.recovered_shards)
+        ? object.recovered_shards.map((e: any) => LogEnd.fromJSON(e))
+        : [],
+    };
+  },
+
+  toJSON(message: NodeLogs): unknown {
+    const obj: any = {};
+    if (message.ends?.length) {
+      obj.ends = message.ends.map((e) => LogEnd.toJSON(e));
+    }
+    if (message.recoveredShards?.length) {
+      obj.recoveredShards = message.recoveredShards.map((e) => LogEnd.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<NodeLogs>): NodeLogs {
+    return NodeLogs.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeLogs>): NodeLogs {
+    const message = createBaseNodeLogs();
+    message.ends = object.ends?.map((e) => LogEnd.fromPartial(e)) || [];
     message.recoveredShards = object.recoveredShards?.map((e) => LogEnd.fromPartial(e)) || [];
     return message;
   },
