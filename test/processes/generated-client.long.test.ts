@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { ProxiedMembers } from '@cashe/chaos';
 import { connectGrpc } from '@cashe/client/grpc';
-import { credentials, InterceptingCall } from '@cashe/proto';
+import { credentials, IncrementRequest, InterceptingCall, KVClient, Metadata } from '@cashe/proto';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { TestCa, TestPairFiles } from '../../packages/server/test/support/certificates.js';
 import { until } from '../../packages/server/test/support/until.js';
@@ -218,6 +218,42 @@ it('ends a watch on a hung node, and resumes it without a gap', async () => {
     if (changes.some(({ key }) => key === 'watched')) break;
   }
   await own.close();
+});
+
+it('drops a write that has waited in a hung node for longer than its key lasts', async () => {
+  const own = await ClusterProcess.start({ config: { limits: { idempotency_ttl_ms: 12_000 } } });
+  const { kv, close } = await connectGrpc({ endpoints: own.endpoints, ...patient });
+  const leader = await own.leader();
+  const hung = own.nodes.find((node) => node !== leader);
+  const stub = new KVClient(hung.clientAddress, credentials.createInsecure(), {
+    'grpc.keepalive_time_ms': 1_000,
+    'grpc.keepalive_timeout_ms': 3_000,
+  });
+  const increment = (key, metadata = {}) =>
+    promisify(stub.increment).call(
+      stub,
+      IncrementRequest.create({ key }),
+      Metadata.fromHttp2Headers(metadata),
+    );
+  try {
+    await increment('warm');
+    hung.pause();
+    const metadata = { 'idempotency-key': 'late' };
+    await expect(increment('n', metadata)).rejects.toThrow('UNAVAILABLE');
+    await kv.increment({ key: 'n' }, { metadata });
+    // This key is younger, so the other one has expired once a repeat of this one counts again.
+    const clock = { metadata: { 'idempotency-key': 'clock' } };
+    await waitUntil('the keys to expire', WAIT_MS, async () => {
+      return (await kv.increment({ key: 'clock' }, clock)).count > 1 || undefined;
+    });
+    hung.resume();
+    await waitUntil('a write', WAIT_MS, () => increment('after', { 'idempotency-key': 'after' }));
+    expect((await kv.increment({ key: 'n' })).count).toBe(2);
+  } finally {
+    stub.close();
+    await close();
+    await own.stop('kill');
+  }
 });
 
 it('uses a renewed certificate for new connections', async () => {

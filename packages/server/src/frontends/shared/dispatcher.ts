@@ -54,6 +54,7 @@ import {
   onlyReads,
   type ProxySessions,
 } from './proxy-sessions.js';
+import { Stalls } from './stalls.js';
 
 /** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
 type Kind = 'keys' | 'query' | 'change';
@@ -158,6 +159,8 @@ export class Dispatcher {
   readonly #node: CallNode;
   readonly #quotas: Quotas;
   readonly #open = new OpenCalls();
+  /** A shorter stall leaves a client three quarters of the keys' TTL for its retries. */
+  readonly #stalls = new Stalls(() => this.#options.limits.idempotencyTtlMs / 4);
   #openRemovals = 0;
   #blocking: BlockingCommands | undefined;
   #idleListener: (() => void) | undefined;
@@ -265,7 +268,12 @@ export class Dispatcher {
     try {
       return await new Promise<Reply>((resolve, reject) => {
         open = this.#open.add(reject, kind === 'keys' ? call : undefined, received.caller);
-        work(call).then(resolve, reject);
+        const held = call.idempotent && this.#stalls.hold();
+        const resume = (): Promise<Reply> => {
+          if (call.abortSignal().aborted) throw rejectedCall('ABORTED', 'the call was cancelled');
+          return work(call);
+        };
+        (held?.then(resume) ?? work(call)).then(resolve, reject);
       });
     } catch (thrown) {
       let error = call.idempotent?.explain(thrown) ?? thrown;
@@ -319,6 +327,7 @@ export class Dispatcher {
 
   /** Closes the proxy sessions; later key operations are rejected. */
   close(): Promise<void> {
+    this.#stalls.close();
     return this.#options.sessions.close();
   }
 
