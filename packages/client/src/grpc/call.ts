@@ -10,6 +10,7 @@ import { Backoff } from '../core/connections/backoff.js';
 import { CasheError } from '../core/error.js';
 import { coreDefaults } from '../core/options.js';
 import { realTimers } from '../core/real-timers.js';
+import { timeoutMsDefault } from '../options/connect-options.js';
 import { randomFraction, randomId } from '../platform/unpatched.js';
 import { callErrorOf, rpcErrorOf, trailerOf } from './failure.js';
 import type { NodeLink } from './node-link.js';
@@ -18,7 +19,7 @@ import type { Router } from './router.js';
 import type { Method } from './schema.js';
 import type { Window } from './window.js';
 
-/** A call is not sent with less of its time left, because it would only end in doubt. */
+/** A call that has waited is not sent in the last part of its time, only to end in doubt. */
 const SENDING_SHARE = 1 / 5;
 /** A request counts as one more call in the window for each of these. */
 const WEIGHT_BYTES = 64 * 1024;
@@ -50,8 +51,7 @@ export class Call {
     this.request = request;
     this.#router = router;
     this.#metadata = metadata;
-    this.#timeoutMs =
-      timeoutMs ?? defaultTimeoutMs + (request.message.waitMs ?? 0) + transferMs(request.bytes);
+    this.#timeoutMs = timeoutMs ?? defaultTimeoutMs + request.waitMs + transferMs(request.bytes);
     this.#deadlineMs = realTimers.nowMs() + this.#timeoutMs;
     if (metadata.get('cashe-cut-off').length === 0) metadata.set('cashe-cut-off', 'fail');
     if (method.effect === 'keyed' && metadata.get('idempotency-key').length === 0) {
@@ -86,10 +86,11 @@ export class Call {
     const ticket = { weight, isAdmitted: false, onAdmitted: () => this.interrupt() };
     window.enter(ticket);
     try {
-      if (!ticket.isAdmitted) await this.#sleep((1 - SENDING_SHARE) * this.#timeoutMs);
+      const sendingMs = SENDING_SHARE * Math.min(this.#timeoutMs, timeoutMsDefault);
+      if (!ticket.isAdmitted) await this.#sleep(this.#timeoutMs - sendingMs);
       if (ticket.isAdmitted) return await this.run(attempt);
       this.throwIfCancelled();
-      const message = 'the call was not sent, because earlier calls to its shard took its time';
+      const message = 'the call was not sent, because too many earlier calls are open';
       throw this.errorOf(new RpcError('', 'DEADLINE_EXCEEDED', message));
     } finally {
       window.leave(ticket);
@@ -110,6 +111,8 @@ export class Call {
         failure = outage.failure;
         if (outage.isFinal) throw this.errorOf(failure);
       } else {
+        // The node that has just connected may be one that ignores idempotency keys.
+        if (failure && this.#mayHaveApplied && !this.#isRepeatable) throw this.errorOf(failure);
         const { authorization } = link;
         const ended = await this.#send(attempt, link, group);
         if (!(ended instanceof RpcError)) return ended.response;
@@ -156,7 +159,7 @@ export class Call {
     if (link.authorization !== undefined && metadata.get('authorization').length === 0) {
       metadata.set('authorization', link.authorization);
     }
-    const [term, keyExpiryMs] = [router.termOf(group), realTimers.nowMs() + router.keyTtlMs];
+    const [term, keyExpiryMs] = [router.termOf(group), realTimers.nowMs() + router.keyTtlMs / 2];
     this.address = link.address;
     const { result, cancel } = attempt(link.channel!, metadata, this.#leftMs);
     const follow = (): void => {
@@ -165,18 +168,21 @@ export class Call {
     };
     this.interrupt = cancel;
     router.listeners.add(follow);
+    link.bytesInFlight += this.request.bytes;
     try {
       return { response: await result };
     } catch (error) {
       const failure = error instanceof RpcError ? error : rpcErrorOf(error, link.address);
+      if (failure.status === 'UNAVAILABLE' && !failure.outcome) link.noteDrop();
       if (this.method.effect === 'read' || failure.outcome === 'notCommitted') return failure;
       this.#mayHaveApplied = true;
-      // The shard forgets the key of this attempt, after which a repeat would apply again.
+      // A repeat must arrive, even through a stalled node, before the shard forgets the key.
       if (this.method.effect === 'keyed')
         this.#deadlineMs = Math.min(this.#deadlineMs, keyExpiryMs);
       return failure;
     } finally {
       router.listeners.delete(follow);
+      link.bytesInFlight -= this.request.bytes;
     }
   }
 

@@ -9,7 +9,7 @@ import { realTimers } from '../core/real-timers.js';
 import { timeoutMsDefault } from '../options/connect-options.js';
 import { watchSignal } from '../platform/watch-signal.js';
 import { type Attempt, Call } from './call.js';
-import { callErrorOf, rpcErrorOf } from './failure.js';
+import { callErrorOf, lossOf } from './failure.js';
 import { methods } from './gen/methods.js';
 import type { LinkSettings } from './node-link.js';
 import { callTable } from './options.js';
@@ -21,6 +21,19 @@ import { Window } from './window.js';
 
 /** The shards share this many calls in flight, but each has the minimum. */
 const [WINDOW, WINDOW_MIN] = [1024, 64];
+/** Leaves a quarter of a connection's 2,048 streams to the other calls. */
+const WAITS_MAX = 1536;
+/** Headers of HTTP/1.1 that would make every attempt fail. */
+const RESERVED: readonly string[] = [
+  'connection',
+  'content-length',
+  'host',
+  'http2-settings',
+  'keep-alive',
+  'proxy-connection',
+  'transfer-encoding',
+  'upgrade',
+];
 
 export class Client {
   readonly #router: Router;
@@ -28,6 +41,7 @@ export class Client {
   /** The open calls, each with the function that stops watching its signal. */
   readonly #calls = new Map<Call, (() => void) | undefined>();
   readonly #windows = new Map<number, Window>();
+  readonly #waits = new Window(() => WAITS_MAX);
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
@@ -101,10 +115,7 @@ export class Client {
       return { result, cancel: () => sent.cancel() };
     };
     try {
-      // A call that waits must not keep out the call that would end its wait.
-      return await (message.waitMs
-        ? call.run(attempt)
-        : call.runWithin(this.#window(call), attempt));
+      return await call.runWithin(this.#window(call), attempt);
     } finally {
       this.#end(call);
     }
@@ -131,7 +142,7 @@ export class Client {
       });
       const fail = (error: unknown): never => {
         call.throwIfCancelled();
-        throw call.errorOf(rpcErrorOf(error, call.address));
+        throw call.errorOf(lossOf(error, call.address));
       };
       for (let next = first; !next.done; next = await rest.next().catch(fail)) {
         call.throwIfCancelled();
@@ -168,6 +179,8 @@ export class Client {
   }
 
   #window({ request }: Call): Window {
+    // A call that waits must not keep out the call that would end its wait.
+    if (request.waitMs > 0) return this.#waits;
     const group = this.#router.groupOf(request);
     if (!this.#windows.has(group)) {
       this.#windows.set(
@@ -183,6 +196,7 @@ function metadataOf(given: GrpcCallOptions['metadata'] = {}): Metadata {
   const metadata = new Metadata();
   const values = (typeof given.toJSON === 'function' ? given.toJSON() : given) as MetadataValues;
   for (const [name, value = []] of Object.entries(values)) {
+    if (RESERVED.includes(name.toLowerCase())) throw invalid(`the metadata ${name} is reserved`);
     try {
       for (const one of [value].flat()) {
         if (typeof one !== 'string' && !Buffer.isBuffer(one)) throw new TypeError(name);

@@ -25,6 +25,13 @@ export function rpcErrorOf(cause: unknown, address: string): RpcError {
   return Object.assign(new RpcError(address, status, details, outcome), { cause });
 }
 
+/** The end of an accepted stream. If its credentials were retired, a new one may have new ones. */
+export function lossOf(cause: unknown, address: string): RpcError {
+  const error = rpcErrorOf(cause, address);
+  if (error.status !== 'UNAUTHENTICATED') return error;
+  return Object.assign(new RpcError(address, 'UNAVAILABLE', error.message), { cause });
+}
+
 /** Only a rejection keeps its own code if the outcome is unknown. */
 export function callErrorOf(error: RpcError, outcome: CasheOutcome, key?: string): CasheError {
   const { cause = error, endpoint, message } = error;

@@ -14,15 +14,19 @@ import { explained } from '../transport/explain.js';
 import { expectingServer } from '../transport/server-identity.js';
 import type { TlsSettings, TlsSource } from '../transport/tls-source.js';
 import type { Authorization } from '../transport/token.js';
-import { rpcErrorOf } from './failure.js';
+import { lossOf, rpcErrorOf } from './failure.js';
 import type { ClientOptions } from './types.js';
 
+const MIB = 1024 * 1024;
+/** For a connection whose pings wait behind large requests on a slow network. */
+const patient: ClientOptions = { 'grpc.keepalive_timeout_ms': 60_000 };
 const defaults: ClientOptions = {
   // A silent node is given up within 4 s, which leaves a call time for another node.
   'grpc.keepalive_time_ms': 1_000,
   'grpc.keepalive_timeout_ms': 3_000,
   'grpc.max_receive_message_length': -1,
-  'grpc-node.flow_control_window': 4 * 1024 * 1024,
+  // A ping's response may have to wait behind this much.
+  'grpc-node.flow_control_window': MIB,
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_retries': 0,
   'grpc.enable_channelz': 0,
@@ -46,6 +50,8 @@ export class NodeLink {
   /** Why the link is not usable, once a connection has failed. */
   failure: RpcError | undefined;
   dialledMs = 0;
+  bytesInFlight = 0;
+  #isCongested = false;
   readonly #settings: LinkSettings;
   readonly #onChange: () => void;
   readonly #backoff: Backoff;
@@ -71,6 +77,11 @@ export class NodeLink {
     this.close();
     this.failure = failure;
     this.#end = realTimers.after(this.#backoff.nextMs(), () => this.#connect());
+  }
+
+  /** A call has lost its connection. With much data in flight, the network may only be slow. */
+  noteDrop(): void {
+    this.#isCongested ||= this.bytesInFlight >= MIB;
   }
 
   /** Reads the token again, and returns whether it differs from the one that was rejected. */
@@ -124,7 +135,9 @@ export class NodeLink {
       if (!ended.aborted) this.#backoff.reset();
     });
     return new Promise((_, reject) => {
-      watch.on('error', (error) => reject(rpcErrorOf(error, this.address)));
+      watch.on('error', (error) =>
+        reject((this.topology ? lossOf : rpcErrorOf)(error, this.address)),
+      );
       watch.on('status', () => reject(new Error('the node ended the topology watch')));
     });
   }
@@ -150,7 +163,9 @@ export class NodeLink {
   }
 
   #channelTo(target: string, tls: TlsSettings | undefined): ClusterClient {
-    const options = { ...defaults, 'grpc.default_authority': this.address };
+    const own = { 'grpc.default_authority': this.address, ...(this.#isCongested && patient) };
+    const options = { ...defaults, ...own };
+    this.#isCongested = false;
     const given = this.#settings.clientOptions;
     if (tls === undefined) {
       return new ClusterClient(target, credentials.createInsecure(), { ...options, ...given });

@@ -17,14 +17,18 @@ const ranges: Readonly<Record<IntegerKind, readonly [number, number]>> = {
   sint32: [-INT32, INT32 - 1],
   sint64: [-SAFE, SAFE],
 };
+/** A node ends every wait after this time. */
+const WAIT_MS_MAX = 60_000;
 const KEY_FIELDS: ReadonlySet<string> = new Set(['key', 'keys', 'source']);
 
 export class Request {
   /** A copy with all fields, so that later changes to the caller's object do not reach a retry. */
-  readonly message: { readonly waitMs?: number; readonly database?: number };
+  readonly message: { readonly database?: number };
   /** The first key. Any node forwards, so a request with several shards only takes longer. */
   key: string | undefined;
   bytes = 0;
+  /** For how long the node may wait before it responds. */
+  waitMs = 0;
 
   /** Throws INVALID_ARGUMENT. */
   constructor(method: Method, given: unknown = {}) {
@@ -57,10 +61,18 @@ export class Request {
         for (const [at, one] of value.entries()) {
           this.#checkValue(field, one, `${path}.${name}[${at}]`);
         }
-        const isCommand = name === 'args' && field.kind === 'string';
-        if (isCommand) this.key ??= infoOf(value).keysOf(value)[0];
+        if (name === 'args' && field.kind === 'string') this.#noteCommand(value);
       }
     }
+  }
+
+  #noteCommand(args: string[]): void {
+    const command = infoOf(args);
+    const wait = command.waitOf(args);
+    this.key ??= command.keysOf(args)[0];
+    // A command's timeout of 0 means no limit.
+    if (wait)
+      this.waitMs = wait.timeoutMs > 0 ? Math.min(wait.timeoutMs, WAIT_MS_MAX) : WAIT_MS_MAX;
   }
 
   #checkValue(field: Field, value: unknown, path: string): void {
@@ -71,6 +83,7 @@ export class Request {
     const expected = expectation(field, value);
     if (expected !== undefined) throw invalid(`${path} must be ${expected}`);
     this.bytes += (value as { readonly length?: number }).length ?? 0;
+    if (field.name === 'waitMs') this.waitMs = Math.min(value as number, WAIT_MS_MAX);
     if (field.kind === 'string' && KEY_FIELDS.has(field.name)) this.key ||= value as string;
   }
 }

@@ -57,6 +57,7 @@ it.each([
   [{ metadata: { 'a b': 'c' } }, 'the metadata "a b"'],
   [{ metadata: { a: 'secret\n' } }, 'the metadata "a"'],
   [{ metadata: { a: 1 } }, 'the metadata "a"'],
+  [{ metadata: { Connection: 'close' } }, 'the metadata Connection is reserved'],
   [new Metadata(), 'it takes timeoutMs, signal, metadata'],
 ])('rejects the call options %j', async (options, message) => {
   const { kv } = await cluster.connect();
@@ -133,10 +134,28 @@ it("reports a rejection's reason, with the original error as its cause", async (
   });
 });
 
-it("adds a request's wait to the default timeout", async () => {
-  const { lists } = await cluster.connect();
-  await lists.pop({ keys: ['k'], waitMs: 10 ** 8 });
-  expect(cluster.received[0].call.getDeadline()).toBeGreaterThan(Date.now() + 10 ** 7);
+it.each([
+  [({ lists }) => lists.pop({ keys: ['k'], waitMs: 50_000 })],
+  [({ kv }) => kv.execute({ args: ['BLPOP', 'k', '50'] })],
+])("adds a request's wait to the default timeout: %s", async (send) => {
+  const client = await cluster.connect();
+  const withoutWaitMs = Date.now() + 60_000;
+  await send(client);
+  expect(cluster.received[0].call.getDeadline()).toBeGreaterThan(withoutWaitMs + 49_000);
+});
+
+it('goes on with a new token after the node has ended its streams for the old one', async () => {
+  let token = 'old';
+  const { kv } = await cluster.connect({ token: () => token });
+  const stream = kv.watch({ key: 'k' });
+  await stream.next();
+  token = 'new';
+  const retired = failure(16, 'not_committed');
+  for (const watch of cluster.nodes[0].watches) watch.emit('error', retired);
+  cluster.received[0].fail(retired);
+  await expect(stream.next()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  await kv.get({ key: 'k' });
+  expect(cluster.received.at(-1).metadata.authorization).toBe('Bearer new');
 });
 
 it('ends calls and streams when their signal aborts, and leaves no listener', async () => {

@@ -60,6 +60,34 @@ it('repeats a write in doubt only while the shard remembers its key', async () =
   expect(error).toMatchObject({ code: 'UNKNOWN_OUTCOME', outcome: 'unknown', key: 'k' });
 });
 
+it('does not repeat a write on a node that turns out to ignore its key', async () => {
+  cluster.topology.members = [];
+  const { kv } = await cluster.connect({}, 1);
+  // As behind a load balancer, the same address then leads to another node.
+  cluster.handle = () => undefined;
+  const written = kv.increment({ key: 'k' }).catch((error) => error);
+  await until(() => cluster.received.length === 1);
+  cluster.topology.idempotencyTtlMs = 0;
+  cluster.handle = ({ respond }) => respond();
+  for (const watch of cluster.nodes[0].watches) watch.emit('error', failure(14));
+  cluster.received[0].fail(failure(14));
+  expect(await written).toMatchObject({ code: 'UNKNOWN_OUTCOME' });
+  expect(cluster.received).toHaveLength(1);
+});
+
+it('leaves streams to other calls while thousands wait', async () => {
+  const { kv, lists } = await cluster.connect();
+  cluster.handle = ({ method, respond }) => method === 'Get' && respond();
+  const pops = Array.from({ length: 1600 }, () => lists.pop({ keys: ['k'], waitMs: 60_000 }));
+  const settled = Promise.allSettled(pops);
+  await until(() => cluster.received.length >= 1536);
+  await kv.get({ key: 'k' });
+  expect(cluster.received).toHaveLength(1537);
+  cluster.handle = ({ respond }) => respond();
+  for (const { respond } of cluster.received.slice(0, 1536)) respond();
+  expect((await settled).filter(({ reason }) => reason)).toEqual([]);
+});
+
 it('keeps a burst within its window, but lets calls that wait pass', async () => {
   const { kv, lists } = await cluster.connect();
   cluster.handle = ({ method, respond }) => method === 'Pop' && respond();
