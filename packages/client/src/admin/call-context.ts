@@ -2,7 +2,7 @@
 
 import { CasheError } from '../core/error.js';
 import { realTimers } from '../core/real-timers.js';
-import { watchSignal } from '../platform/watch-signal.js';
+import { watchSignal } from '../platform/time.js';
 import { RpcError } from './rpc-error.js';
 
 export class CallContext {

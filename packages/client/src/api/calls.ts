@@ -5,8 +5,8 @@ import type { AnnouncedPauses, Core } from '../core/index.js';
 import type { OptionTable, OptionWarner } from '../core/option-check.js';
 import { checkedOptions, requireKey } from '../options/known-options.js';
 import type { ReadOptions } from '../options/options.js';
+import { watchSignal } from '../platform/time.js';
 import { optionWarner } from '../platform/warnings.js';
-import { watchSignal } from '../platform/watch-signal.js';
 import { LOCK_TTL_MS_DEFAULT } from '../recipes/lock.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import {

@@ -27,8 +27,8 @@ import {
   type SlotRange,
 } from '../core/index.js';
 import type { Time } from '../platform/time.js';
+import { watchSignal } from '../platform/time.js';
 import { warnerOf } from '../platform/warnings.js';
-import { watchSignal } from '../platform/watch-signal.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';

@@ -7,7 +7,7 @@ import { checkedOptions, DELAY_MS_MAX, invalid } from '../core/option-check.js';
 import { coreDefaults } from '../core/options.js';
 import { realTimers } from '../core/real-timers.js';
 import { timeoutMsDefault } from '../options/connect-options.js';
-import { watchSignal } from '../platform/watch-signal.js';
+import { watchSignal } from '../platform/time.js';
 import { type Attempt, Call } from './call.js';
 import { callErrorOf, lossOf } from './failure.js';
 import { methods } from './gen/methods.js';

@@ -4,7 +4,7 @@
  */
 
 import { CasheError } from '../core/error.js';
-import { watchSignal } from '../platform/watch-signal.js';
+import { watchSignal } from '../platform/time.js';
 import { type ClientLoads, Load, type Outcome, SHARED_MS_MAX } from './load.js';
 import type { LoadCall } from './load-call.js';
 import { type Found, type Result, usable } from './source.js';

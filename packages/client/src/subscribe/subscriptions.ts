@@ -10,7 +10,7 @@ import { CasheError, type CasheErrorCode, type Core } from '../core/index.js';
 import { invalid } from '../core/option-check.js';
 import type { LinkFailure } from '../core/ports.js';
 import type { Time } from '../platform/time.js';
-import { watchSignal } from '../platform/watch-signal.js';
+import { watchSignal } from '../platform/time.js';
 import { Inbox } from './inbox.js';
 import type { SubscriptionEvent } from './types.js';
 

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { watchSignal } from '../../src/platform/watch-signal.js';
+import { watchSignal } from '../../src/platform/time.js';
 
 afterEach(() => jest.restoreAllMocks());
 

@@ -1,7 +1,7 @@
 /** The adapter for handlers from `Request` to `Response`, as in Hono and Next.js. */
 import { setImmediate } from 'node:timers/promises';
 import { invalid } from '../../options/known-options.js';
-import { watchSignal } from '../../platform/watch-signal.js';
+import { watchSignal } from '../../platform/time.js';
 import type { ClientSource } from '../options.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';

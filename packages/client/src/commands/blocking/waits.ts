@@ -14,8 +14,8 @@ import { abortedError } from '../../api/callers.js';
 import type { OpCall } from '../../core/calls/op-call.js';
 import { CasheError } from '../../core/error.js';
 import type { Core } from '../../core/index.js';
+import { watchSignal } from '../../platform/time.js';
 import { randomId } from '../../platform/unpatched.js';
-import { watchSignal } from '../../platform/watch-signal.js';
 import type { Attempt, CommandPorts, UnitOptions, UnitRunner } from '../unit-runner.js';
 import {
   BlockedCommand,

@@ -2,7 +2,7 @@
 
 import { CasheError } from '../../core/error.js';
 import { invalid } from '../../options/known-options.js';
-import { watchSignal } from '../../platform/watch-signal.js';
+import { watchSignal } from '../../platform/time.js';
 import type { Text } from '../typed/types.js';
 import type { Job } from '../types.js';
 import { Consumer, type ConsumerPorts, closedError } from './consumer.js';
