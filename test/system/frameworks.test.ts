@@ -114,7 +114,7 @@ describe('the HTTP cache', () => {
     SETUP_MS,
   );
 
-  it.each(['express', 'nest', 'fastify', 'koa', 'hono', 'hono4'])(
+  it.each(['express', 'nest', 'nestOnFastify', 'fastify', 'secureSession', 'koa', 'hono', 'hono4'])(
     'shows each visitor of a %s shop the same with every recipe of the guide as without it',
     async (name) => {
       const url = `CASHE_URL=cashe://${cluster.endpoints}`;
@@ -122,9 +122,12 @@ describe('the HTTP cache', () => {
       const hits = await project.run('env', url, 'node', 'differential/visitors.js', name, seed);
       const anonymous = ['crawler', 'staff', 'reader'];
       const loggedIn = ['annAtHome', 'annAtWork', 'bob'];
-      // Elsewhere the recipe does not find the user, who then passes through. Fastify gives the
-      // script a new session in each request.
-      const users = { express: ['script', ...loggedIn], fastify: loggedIn }[name] ?? [];
+      // In Koa and Hono the recipe does not find the user, who then passes through.
+      // `@fastify/session` gives the script a new session in each request.
+      const users = { koa: [], hono: [], hono4: [], fastify: loggedIn }[name] ?? [
+        'script',
+        ...loggedIn,
+      ];
       expect(JSON.parse(hits)).toEqual([['crawler', 'staff'], anonymous, [...anonymous, ...users]]);
     },
     SETUP_MS,
@@ -134,7 +137,9 @@ describe('the HTTP cache', () => {
     project.write(
       'http-types.ts',
       `import { connect } from '@cashe/client';
-      import { expressCache, fastifyCache, fetchCache, koaCache } from '@cashe/client/http';
+      import { expressCache, fastifyCache, fetchCache } from '@cashe/client/http';
+      import { koaCache, nestCache } from '@cashe/client/http';
+      import { NestFactory } from '@nestjs/core';
       import express from 'express';
       import { type FastifyRequest, fastify } from 'fastify';
       import { Hono } from 'hono';
@@ -145,6 +150,7 @@ describe('the HTTP cache', () => {
       express().get('/:id', expressCache(cashe), (request, reply) => reply.json(request.params.id));
       new Koa().use(koaCache<Koa.Context>(cashe, { audience: (context) => context.state.role }));
       fastifyCache<FastifyRequest>(fastify(), cashe, { audience: (request) => request.hostname });
+      nestCache(await NestFactory.create(class {}), cashe, { audience: ({ user }) => user?.id });
       const cached = fetchCache(cashe, new Hono().fetch, { ignoreCookies: ['_ga'] });
       new Hono().all('/*', (c) => cached(c.req.raw, c.env));
       new Hono4().mount('/', fetchCache(cashe, new Hono4().fetch));

@@ -2,7 +2,13 @@
 import { once } from 'node:events';
 import { createServer, get, type RequestListener, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { ANONYMOUS, expressCache, fetchCache, type HttpCacheOptions } from '@cashe/client/http';
+import {
+  ANONYMOUS,
+  CREDENTIALS,
+  expressCache,
+  fetchCache,
+  type HttpCacheOptions,
+} from '@cashe/client/http';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
@@ -213,6 +219,15 @@ describe('fetchCache', () => {
   ])('does not store a response with %s: %s', async (name, value, detail) => {
     const { send } = open(() => numbered({ [name]: value }));
     expect((await send()).headers.get('cache-status')).toBe(`Cashe; fwd=miss; detail=${detail}`);
+  });
+
+  it('keys an audience that contains CREDENTIALS by those that are not ignored', async () => {
+    const audience = () => `ann ${CREDENTIALS}`;
+    const { read } = open(undefined, { audience, ignoreCookies: ['_ga'] });
+    const seen = [];
+    for (const cookie of ['id=a; _ga=1', 'id=b', '_ga=2; id=a']) seen.push(await read({ cookie }));
+    for (const authorization of 'aba') seen.push(await read({ authorization }));
+    expect(seen).toEqual(['1', '2', '1', '3', '4', '3']);
   });
 
   it('takes only a date for a date', async () => {
@@ -486,6 +501,25 @@ describe('expressCache on node:http', () => {
     await text(await send());
     await until(() => writes === 1);
     expect(await text(await send())).toBe('1');
+  });
+
+  it("does not store what outer middleware's timer sends while the handler runs", async () => {
+    const { send } = await listen(
+      (_, response) => ++runs > 1 && response.end('ok'),
+      (_, response) => runs === 0 && until(() => runs === 1).then(() => response.end('retry')),
+    );
+    expect((await send()).headers['cache-status']).toBe('Cashe; fwd=miss; detail=preempted');
+    expect(await text(await send())).toBe('ok');
+  });
+
+  it('stores what a handler sends from the callback of a shared connection', async () => {
+    let waiting: ServerResponse | undefined;
+    void until(() => waiting !== undefined).then(() => waiting!.end('ok'));
+    const { send } = await listen((_, response) => {
+      if (waiting) response.end('again');
+      waiting = response;
+    });
+    expect([await text(await send()), await text(await send())]).toEqual(['ok', 'ok']);
   });
 
   it('keeps a host with a path from taking the key of another URL', async () => {

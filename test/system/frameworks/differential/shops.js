@@ -7,6 +7,25 @@ const load = async (name) => (await import(name)).default;
 const secret = 'a secret of at least thirty-two characters';
 const SEARCHES_MAX = 3;
 const HOUR_MS = 3_600_000;
+/** For staff, the handler of `failing` throws and that of `slow` times out. They get this with 200. */
+const EXCUSE = 'sorry, staff';
+const MISHAPS = ['failing', 'slow'];
+const NEST_ROUTES = [...MISHAPS, 'guarded', 'direct'];
+
+/** Calls `excuse` in the caller's context, as a timer would, once a slow handler has begun. */
+function onTimeout(request, excuse) {
+  if (request.url !== '/api/slow' || !request.headers['x-staff']) return;
+  const begun = new Promise((resolve) => {
+    request.begin = resolve;
+  });
+  request.timeout = begun.then(excuse);
+}
+
+async function timesOut(request) {
+  request.begin?.();
+  await request.timeout;
+  return request.timeout !== undefined;
+}
 
 /** Returns a body. `user` is what the application's authentication has found. */
 function respond({ method, url, headers }, session, user, nonce) {
@@ -17,6 +36,7 @@ function respond({ method, url, headers }, session, user, nonce) {
     session.notice = undefined;
     return { notice };
   }
+  if (route === 'failing' && headers['x-staff']) throw new Error(EXCUSE);
   if (route === 'reports') return { key: headers['x-api-key'] };
   if (route === 'early') return { staff: headers['x-staff'] };
   return { url, ...{ cart: { cart: session.cart }, me: { user }, page: { nonce } }[route] };
@@ -77,53 +97,121 @@ async function hono(name, scope) {
   return (await import('@hono/node-server')).getRequestListener(app.fetch);
 }
 
+async function nest(scope, { onFastify, ...order }) {
+  const { All, Controller, Module, Req, Res, UseGuards } = await import('@nestjs/common');
+  const { NestFactory } = await import('@nestjs/core');
+  const { FastifyAdapter } = await import('@nestjs/platform-fastify');
+  const { finalize, map } = await import('rxjs');
+  class Shop {
+    guarded() {
+      return 'for staff';
+    }
+    direct(response) {
+      response.send('direct');
+    }
+    async respond(request) {
+      if (await timesOut(request)) return new Promise(() => undefined);
+      return respond(request, request.session, request.user, request.res?.locals.nonce);
+    }
+  }
+  const decorate = (name, decorator) =>
+    decorator(Shop.prototype, name, Object.getOwnPropertyDescriptor(Shop.prototype, name));
+  const isStaff = (context) => context.getArgs()[0].headers['x-staff'] !== undefined;
+  decorate('guarded', UseGuards({ canActivate: isStaff }));
+  for (const name of ['guarded', 'direct']) decorate(name, All(`api/${name}`));
+  decorate('respond', All(onFastify ? '*' : '*path'));
+  Res()(Shop.prototype, 'direct', 0);
+  Req()(Shop.prototype, 'respond', 0);
+  Controller()(Shop);
+  class Root {}
+  Module({ controllers: [Shop] })(Root);
+  const platform = onFastify ? [new FastifyAdapter()] : [];
+  const app = await NestFactory.create(Root, ...platform, { logger: false });
+  if (onFastify)
+    await app.register(await load('@fastify/secure-session'), { key: Buffer.alloc(32, 1) });
+  else await addExpressPlugins(app, order);
+  let open = 0;
+  // biome-ignore-start lint/correctness/useHookAtTopLevel: these are not hooks of React.
+  app.useGlobalInterceptors({
+    intercept(context, next) {
+      const [request, response] = context.getArgs();
+      if (request.url === '/api/slow') onTimeout(request, () => void response.send(EXCUSE));
+      else response.header('x-open', `${open++}`);
+      const close = () => request.url === '/api/slow' || open--;
+      return next.handle().pipe(
+        map((data) => ({ data })),
+        finalize(close),
+      );
+    },
+  });
+  addCache('NestJS', { app, ...scope });
+  app.useGlobalGuards({
+    canActivate(context) {
+      const [request] = context.getArgs();
+      request.user = userOf(request.headers, request.session);
+      return !lacksKey(request);
+    },
+  });
+  app.useGlobalFilters({
+    catch: ({ message, status = 200 }, host) => host.getArgs()[1].status(status).send(message),
+  });
+  // biome-ignore-end lint/correctness/useHookAtTopLevel: see above.
+  const instance = (await app.init()).getHttpAdapter().getInstance();
+  return onFastify ? (await instance.ready()).routing : instance;
+}
+
 export const shops = {
   express: {
     orders: ['saveUninitialized', 'reportOnly', 'authenticatesFirst'],
+    routes: MISHAPS,
     async start(scope, order) {
       const app = (await load('express'))();
       await addExpressPlugins(app, order);
       if (order.authenticatesFirst) app.use(authenticate);
+      app.use((request, response, next) => {
+        onTimeout(request, () => response.send(EXCUSE));
+        next();
+      });
       addCache('Express', { app, ...scope });
-      return app.use(authenticate, (request, response) =>
-        lacksKey(request) ? response.sendStatus(403) : response.json(respondInExpress(request)),
-      );
+      app.use(authenticate, async (request, response) => {
+        if (lacksKey(request)) response.sendStatus(403);
+        else if (!(await timesOut(request))) response.json(respondInExpress(request));
+      });
+      return app.use((error, _request, response, _next) => {
+        // The guide asks for this.
+        scope.cashe?.doNotCache();
+        response.send(error.message);
+      });
     },
   },
 
-  nest: {
-    orders: ['saveUninitialized'],
-    async start(scope, order) {
-      const { All, Controller, Module, Req } = await import('@nestjs/common');
-      const { NestFactory } = await import('@nestjs/core');
-      class Shop {
-        respond(request) {
-          return respondInExpress(request);
-        }
-      }
-      const { prototype } = Shop;
-      Req()(prototype, 'respond', 0);
-      All('*path')(prototype, 'respond', Object.getOwnPropertyDescriptor(prototype, 'respond'));
-      Controller()(Shop);
-      class Root {}
-      Module({ controllers: [Shop] })(Root);
-      const app = await NestFactory.create(Root, { logger: false });
-      await addExpressPlugins(app, order);
-      addCache('Express and NestJS', { app, ...scope });
-      // biome-ignore lint/correctness/useHookAtTopLevel: it is not a hook of React.
-      app.useGlobalGuards({
-        canActivate(context) {
-          const request = context.switchToHttp().getRequest();
-          request.user = userOf(request.headers, request.session);
-          return !lacksKey(request);
-        },
-      });
-      return (await app.init()).getHttpAdapter().getInstance();
+  nest: { orders: ['saveUninitialized'], routes: NEST_ROUTES, start: nest },
+  nestOnFastify: {
+    orders: [],
+    routes: NEST_ROUTES,
+    start: (scope) => nest(scope, { onFastify: true }),
+  },
+
+  secureSession: {
+    orders: [],
+    async start(scope) {
+      const app = (await load('fastify'))();
+      await app.register(import('@fastify/secure-session'), { key: Buffer.alloc(32, 1) });
+      app.addHook('preHandler', authenticate);
+      addCache('Fastify', { app, ...scope });
+      app.all('/*', async (request, reply) =>
+        lacksKey(request)
+          ? reply.code(403).send()
+          : respond(request, request.session, request.user),
+      );
+      await app.ready();
+      return app.routing;
     },
   },
 
   koa: {
     orders: ['pluginsFirst'],
+    routes: MISHAPS,
     async start(scope, { pluginsFirst }) {
       const app = new (await load('koa'))({ keys: [secret] });
       const addPlugins = async () => {
@@ -134,9 +222,15 @@ export const shops = {
         });
       };
       if (pluginsFirst) await addPlugins();
+      app.use((context, next) => {
+        const excuse = () => Object.assign(context, { body: EXCUSE });
+        onTimeout(context, excuse);
+        return next().catch(excuse);
+      });
       addCache('Koa', { app, ...scope });
       if (!pluginsFirst) await addPlugins();
-      app.use((context) => {
+      app.use(async (context) => {
+        if (await timesOut(context)) return;
         if (lacksKey(context)) context.status = 403;
         else context.body = respond(context, context.session, context.state.user);
       });
@@ -146,7 +240,7 @@ export const shops = {
 
   fastify: {
     orders: ['pluginsFirst', 'awaits', 'routesInPlugin'],
-    routes: ['early/own', 'early/shared', ...fastifyGuards],
+    routes: ['early/own', 'early/shared', ...fastifyGuards, ...MISHAPS],
     async start(scope, { pluginsFirst, awaits, routesInPlugin }) {
       const app = (await load('fastify'))();
       const names = ['cookie', 'session', 'rate-limit', 'helmet', 'etag'];
@@ -172,7 +266,16 @@ export const shops = {
           request.user = userOf(request.headers, request.session);
         });
       }
-      const handler = async (request) => respond(request, request.session ?? {}, request.user);
+      app.setErrorHandler((error, _request, reply) =>
+        error.message === EXCUSE ? reply.code(200).send(EXCUSE) : reply.send(error),
+      );
+      app.addHook('onRequest', async (request, reply) =>
+        onTimeout(request, () => reply.send(EXCUSE)),
+      );
+      const handler = async (request) =>
+        (await timesOut(request))
+          ? undefined
+          : respond(request, request.session ?? {}, request.user);
       // These come before the cache, and depend on a header that it does not know.
       await register(async (early) => early.get('/api/early/own', handler));
       const shared = async (root) => root.get('/api/early/shared', handler);

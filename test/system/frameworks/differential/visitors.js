@@ -55,7 +55,7 @@ async function open(listener, host) {
     const nonce = /'nonce-(.*?)'/.exec(seen)?.[1];
     return {
       seen: JSON.parse(nonce ? seen.replaceAll(nonce, 'its own') : seen),
-      isHit: response.headers['cache-status'] === 'Cashe; hit',
+      status: response.headers['cache-status'],
     };
   };
 }
@@ -67,10 +67,12 @@ async function play(options, order, host) {
   const cached = await open(await start({ cashe, options }, order), host);
   const withHits = new Set();
   async function step(...request) {
-    const [expected, { seen, isHit }] = await Promise.all([plain(...request), cached(...request)]);
+    const [expected, { seen, status }] = await Promise.all([plain(...request), cached(...request)]);
     const context = { seed, host, order, request };
     deepStrictEqual({ context, ...seen }, { context, ...expected.seen });
-    if (isHit) withHits.add(request[0]).add(request[2]);
+    if (request[2] === 'failing')
+      ok(!status.includes('preempted'), `an error was reported as ${status}`);
+    if (status === 'Cashe; hit') withHits.add(request[0]).add(request[2]);
   }
   for (const name of shoppers) {
     if (visitors[name].login) await step(name, 'POST', `login/${visitors[name].login}`);

@@ -2,12 +2,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../compat/inference.js';
 import type { ClientSource } from '../options.js';
-import { outsideHandler } from './late-writes.js';
-import { setHeaders, targetOf, watchHead } from './node-messages.js';
+import { markRequests, outsideHandler } from './contexts.js';
+import { type Flow, flowOf, setHeaders, targetOf, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';
 import { ResponseCache } from './response-cache.js';
 import type { HeaderValues } from './rules.js';
+import type { Reply } from './stored-response.js';
 
 /** Returns middleware that caches the responses of everything after it. */
 export function expressCache<Req extends IncomingMessage = Untyped>(
@@ -16,41 +17,57 @@ export function expressCache<Req extends IncomingMessage = Untyped>(
 ): HttpCache &
   ((request: IncomingMessage, response: ServerResponse, next: (error?: unknown) => void) => void) {
   const cache = new ResponseCache<Req>(cashe, options);
+  markRequests();
   const middleware = (
-    request: IncomingMessage & { originalUrl?: string; baseUrl?: string; params?: unknown },
+    request: IncomingMessage,
     response: ServerResponse,
     next: (error?: unknown) => void,
-  ): void => {
-    const { baseUrl = '', url = '', originalUrl = url, params } = request;
-    // Express gives the root of a mounted router the path '/', whether or not the URL has it.
-    const isMountRoot = baseUrl + url.slice(1) === originalUrl;
-    const served = cache.serve<void>(request as Req, {
-      target: targetOf(request, originalUrl, isMountRoot ? originalUrl : baseUrl + url),
-      unrouted: () => Object.assign(Object.create(request), { baseUrl, params, url }),
-      preset: () => response.getHeaders(),
-      pass(status) {
-        setHeaders(response, { 'cache-status': status });
-        next();
-      },
-      render(recording) {
-        record(request, response, recording);
-        next();
-      },
-      replay({ body, headers, status }) {
-        if (response.headersSent) return;
-        response.statusCode = status;
-        setHeaders(response, headers);
-        if (body.length > 0) response.setHeader('content-length', body.length);
-        response.end(request.method === 'HEAD' ? undefined : body);
-      },
-    });
-    served.catch(next);
-  };
+  ): void => serveExpress(cache, request as Req, response, flowOf(request, next));
   return Object.assign(middleware, cache.methods);
 }
 
+export function serveExpress<Req extends IncomingMessage>(
+  cache: ResponseCache<Req>,
+  request: Req & { originalUrl?: string; baseUrl?: string; params?: unknown },
+  response: ServerResponse,
+  flow: Flow,
+): void {
+  const { baseUrl = '', url = '', originalUrl = url, params } = request;
+  // Express gives the root of a mounted router the path '/', whether or not the URL has it.
+  const isMountRoot = baseUrl + url.slice(1) === originalUrl;
+  const served = cache.serve<void>(request, {
+    target: targetOf(request, originalUrl, isMountRoot ? originalUrl : baseUrl + url),
+    unrouted: () => Object.assign(Object.create(request), { baseUrl, params, url }),
+    preset: () => response.getHeaders(),
+    pass(status) {
+      setHeaders(response, { 'cache-status': status });
+      flow.next();
+    },
+    render(recording) {
+      record(request, response, recording, flow);
+      flow.render(recording);
+    },
+    replay: (reply) => flow.replay(() => replay(request, response, reply), reply),
+  });
+  served.catch(flow.next);
+}
+
+function replay(request: IncomingMessage, response: ServerResponse, reply: Reply): void {
+  const { body, headers, status } = reply;
+  if (response.headersSent) return;
+  response.statusCode = status;
+  setHeaders(response, headers);
+  if (body.length > 0) response.setHeader('content-length', body.length);
+  response.end(request.method === 'HEAD' ? undefined : body);
+}
+
 /** A body counts as complete if `end` gets all of it. Nothing is held back. */
-function record(request: IncomingMessage, response: ServerResponse, recording: Recording): void {
+function record(
+  request: IncomingMessage,
+  response: ServerResponse,
+  recording: Recording,
+  flow: Flow,
+): void {
   let hasEnded = false;
   let awaitsInnerHooks = false;
   let early: HeaderValues | undefined;
@@ -71,6 +88,7 @@ function record(request: IncomingMessage, response: ServerResponse, recording: R
   response.end = (...args: unknown[]) => {
     if (hasEnded) return Reflect.apply(end, response, args);
     hasEnded = true;
+    if (flow.isOuter()) recording.reject('preempted');
     const { statusCode: status } = response;
     const headers = early ?? response.getHeaders();
     const etag = recording.made(status, headers, contentOf(args));

@@ -3,11 +3,13 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../compat/inference.js';
 import { invalid } from '../../options/known-options.js';
 import type { ClientSource } from '../options.js';
-import { outsideHandler } from './late-writes.js';
-import { targetOf, watchHead } from './node-messages.js';
+import { markRequests, outsideHandler } from './contexts.js';
+import { type Flow, flowOf, targetOf, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
+import type { Recording } from './recording.js';
 import { ResponseCache } from './response-cache.js';
 import type { HeaderValues } from './rules.js';
+import type { Reply } from './stored-response.js';
 
 interface FastifyRequest {
   readonly raw: IncomingMessage;
@@ -47,54 +49,9 @@ export function fastifyCache<Req extends object = Untyped>(
     throw invalid('fastifyCache takes the application first, as in fastifyCache(app, cashe)');
   }
   const cache = new ResponseCache<Req>(cashe, options);
-  const senders = new WeakMap<FastifyReply, (payload: unknown) => unknown>();
-
-  function preHandler(request: Req & FastifyRequest, reply: FastifyReply, done: Done): void {
-    const served = cache.serve<void>(request, {
-      target: targetOf(request.raw, request.originalUrl, request.raw.url!),
-      preset: () => reply.getHeaders(),
-      pass(status) {
-        reply.header('cache-status', status);
-        done();
-      },
-      render(recording) {
-        watchHead(reply.raw, recording);
-        // The headers that onSend hooks add belong to this request, unless they describe the body.
-        let headers: HeaderValues = {};
-        const { send } = reply;
-        reply.send = (payload) => {
-          headers = reply.getHeaders();
-          return send.call(reply, payload);
-        };
-        senders.set(reply, (payload) => {
-          const all = reply.getHeaders();
-          for (const name of ['content-type', 'content-encoding', 'etag']) {
-            if (name in all) headers[name] = all[name];
-          }
-          const etag = recording.made(reply.statusCode, headers, payload ?? '');
-          if (etag !== undefined) reply.header('etag', etag);
-          if (!recording.isUnmodified) return payload;
-          reply.statusCode = 304;
-          reply.removeHeader('content-type');
-          return null;
-        });
-        done();
-      },
-      replay({ body, headers, kind, status }) {
-        reply.statusCode = status;
-        for (const name in headers) {
-          if (headers[name] === null) reply.removeHeader(name);
-          else reply.header(name, headers[name]);
-        }
-        const content = kind === 'text' ? body.toString() : body;
-        const payload = body.length === 0 ? undefined : content;
-        // Earlier onSend hooks have already had their effect on the stored body, but may fail.
-        senders.set(reply, (given) => (reply.statusCode === status ? payload : given));
-        reply.send(payload);
-      },
-    });
-    served.catch(done);
-  }
+  const serve = attachToFastify(app, cache);
+  const preHandler = (request: Req & FastifyRequest, reply: FastifyReply, done: Done): void =>
+    serve(request, reply, flowOf(request.raw, done));
 
   // `onRoute` also reports the routes of earlier plugins that have not loaded yet. Only the order
   // of loading tells them from later routes.
@@ -108,13 +65,86 @@ export function fastifyCache<Req extends object = Untyped>(
       if (isReached) route.preHandler = [route.preHandler ?? [], preHandler].flat();
     });
   });
+  return cache.methods;
+}
+
+/** Adds the hooks that follow a response, and returns the function that serves a request. */
+export function attachToFastify<Req extends object>(
+  app: { addHook(name: Untyped, hook: Untyped): unknown },
+  cache: ResponseCache<Req>,
+): (request: Req & FastifyRequest, reply: FastifyReply, flow: Flow) => void {
+  markRequests();
+  const recordings = new WeakMap<FastifyReply, Recording>();
+  const senders = new WeakMap<FastifyReply, (payload: unknown) => unknown>();
+
+  function serve(request: Req & FastifyRequest, reply: FastifyReply, flow: Flow): void {
+    const served = cache.serve<void>(request, {
+      target: targetOf(request.raw, request.originalUrl, request.raw.url!),
+      preset: () => reply.getHeaders(),
+      pass(status) {
+        reply.header('cache-status', status);
+        flow.next();
+      },
+      render(recording) {
+        recordings.set(reply, recording);
+        watchHead(reply.raw, recording);
+        // The headers that onSend hooks add belong to this request, unless they describe the body.
+        let headers: HeaderValues | undefined;
+        const { send } = reply;
+        reply.send = (payload) => {
+          if (flow.isOuter()) recording.reject('preempted');
+          headers = reply.getHeaders();
+          return send.call(reply, payload);
+        };
+        senders.set(reply, (payload) => {
+          // A hook has responded during the lookup.
+          if (headers === undefined) {
+            recording.reject('preempted');
+            return payload;
+          }
+          const all = reply.getHeaders();
+          for (const name of ['content-type', 'content-encoding', 'etag']) {
+            if (name in all) headers[name] = all[name];
+          }
+          const etag = recording.made(reply.statusCode, headers, payload ?? '');
+          if (etag !== undefined) reply.header('etag', etag);
+          if (!recording.isUnmodified) return payload;
+          reply.statusCode = 304;
+          reply.removeHeader('content-type');
+          return null;
+        });
+        flow.render(recording);
+      },
+      replay: (stored) => flow.replay(() => replay(reply, stored), stored),
+    });
+    served.catch(flow.next);
+  }
+
+  function replay(reply: FastifyReply, { body, headers, kind, status }: Reply): void {
+    reply.statusCode = status;
+    for (const name in headers) {
+      if (headers[name] === null) reply.removeHeader(name);
+      else reply.header(name, headers[name]);
+    }
+    const content = kind === 'text' ? body.toString() : body;
+    const payload = body.length === 0 ? undefined : content;
+    // Earlier onSend hooks have already had their effect on the stored body, but may fail.
+    senders.set(reply, (given) => (reply.statusCode === status ? payload : given));
+    reply.send(payload);
+  }
+
   app.addHook('onSend', (_request: Req, reply: FastifyReply, payload: unknown, done: Done) => {
     const sender = senders.get(reply);
     senders.delete(reply);
     if (sender === undefined) return done(null, payload);
     outsideHandler(() => done(null, sender(payload)));
   });
-  return cache.methods;
+  // The error handler may respond with 200.
+  app.addHook('onError', (_request: Req, reply: FastifyReply, _error: unknown, done: Done) => {
+    recordings.get(reply)?.reject('error');
+    done();
+  });
+  return serve;
 }
 
 function inLoadOrder(app: object & Loader, run: () => void): void {

@@ -5,4 +5,11 @@ export { expressCache } from './express.js';
 export { fastifyCache } from './fastify.js';
 export { fetchCache } from './fetch.js';
 export { type KoaContext, koaCache } from './koa.js';
-export { ANONYMOUS, type Audience, type HttpCache, type HttpCacheOptions } from './options.js';
+export { nestCache } from './nest.js';
+export {
+  ANONYMOUS,
+  type Audience,
+  CREDENTIALS,
+  type HttpCache,
+  type HttpCacheOptions,
+} from './options.js';

@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../compat/inference.js';
 import type { ClientSource } from '../options.js';
+import { isOuterMiddleware, markRequests } from './contexts.js';
 import { setHeaders, targetOf, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';
@@ -23,6 +24,7 @@ export function koaCache<Context extends KoaContext = Untyped>(
   options: HttpCacheOptions<NoInfer<Context>> = {},
 ): HttpCache & ((context: KoaContext, next: () => Promise<unknown>) => Promise<unknown>) {
   const cache = new ResponseCache<Context>(cashe, options);
+  markRequests();
   const middleware = (context: KoaContext, next: () => Promise<unknown>): Promise<unknown> => {
     const { originalUrl, req, res } = context;
     return cache.serve<unknown>(context as Context, {
@@ -34,7 +36,15 @@ export function koaCache<Context extends KoaContext = Untyped>(
       },
       async render(recording) {
         watchHead(res, recording);
+        // Koa sets headers with a body, and sends both only after the handler has returned.
+        let isRunning = true;
+        const { setHeader } = res;
+        res.setHeader = (name, value) => {
+          if (isRunning && isOuterMiddleware(req)) recording.reject('preempted');
+          return setHeader.call(res, name, value);
+        };
         const result = await next();
+        isRunning = false;
         record(context, recording, options.rawJson === true);
         return result;
       },

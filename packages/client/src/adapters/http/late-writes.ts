@@ -3,8 +3,8 @@
  * the write reaches the database's pool, so the response may already be stored. A hit would skip
  * the write, so the response is removed, and those of its key stay private for a while.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { nextTurn } from '../../core/real-timers.js';
+import { asHandler } from './contexts.js';
 import { digestOf } from './stored-response.js';
 
 /** A later write is taken for that of a timer or a socket, which keeps the handler's context. */
@@ -13,17 +13,6 @@ const DELAY_MS_MAX = 10_000;
 const PRIVATE_MS = 60_000;
 /** Beyond this many keys, the oldest is forgotten. */
 const KEYS_MAX = 10_000;
-
-const handlers = new AsyncLocalStorage<(() => void) | undefined>();
-
-export function onLateWrite(): void {
-  handlers.getStore()?.();
-}
-
-/** Runs outer middleware. It also runs on a hit, so its writes, as to a log, do not count. */
-export function outsideHandler<T>(run: () => T): T {
-  return handlers.run(undefined, run);
-}
 
 export class LateWrites {
   /** Pending for one iteration of the event loop after a response. Most late writes begin in it. */
@@ -51,6 +40,6 @@ export class LateWrites {
       if (this.#untilMs.size > KEYS_MAX) this.#untilMs.delete(this.#untilMs.keys().next().value!);
       if (!isKnown) onFirst();
     };
-    return handlers.run(onWrite, handler);
+    return asHandler(onWrite, handler);
   }
 }

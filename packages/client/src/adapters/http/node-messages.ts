@@ -1,8 +1,31 @@
 /** What the adapters for frameworks on `node:http` share. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isOuterMiddleware } from './contexts.js';
 import type { Recording } from './recording.js';
 import type { Target } from './response-cache.js';
 import { copyOf, type HeaderValues, textOf } from './rules.js';
+import type { Reply } from './stored-response.js';
+
+/** How a request goes on from the cache. NestJS runs on Express or Fastify, and has its own way. */
+export interface Flow {
+  /** Runs the handler, or fails the request. */
+  next(error?: unknown): void;
+  /** Runs the handler for a recording. */
+  render(recording: Recording): void;
+  /** Calls `send`, which sends the stored reply. */
+  replay(send: () => void, reply: Reply): void;
+  /** Whether a response that is sent now comes from outer middleware instead of the handler. */
+  isOuter(): boolean;
+}
+
+export function flowOf(request: IncomingMessage, next: (error?: unknown) => void): Flow {
+  return {
+    next,
+    render: () => next(),
+    replay: (send) => send(),
+    isOuter: () => isOuterMiddleware(request),
+  };
+}
 
 /** On a request, the number of HTTP caches that it has entered. */
 const DEPTH: unique symbol = Symbol.for('cashe.http.depth');

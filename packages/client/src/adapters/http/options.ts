@@ -19,6 +19,12 @@ export type Audience = string | number | bigint | false | null | undefined;
  */
 export const ANONYMOUS: string = '\0anonymous';
 
+/**
+ * In an audience, it stands for the request's credentials, such as `Authorization` and the cookies
+ * that are not ignored. Two sessions then never share a response.
+ */
+export const CREDENTIALS: string = '\0credentials';
+
 export interface HttpCacheOptions<Req>
   extends Pick<CachedOptions<[], unknown>, 'near' | 'tags' | 'timeoutMs' | 'version'> {
   /**

@@ -10,12 +10,14 @@ import type { CachedFunction } from '../../options/cached-options.js';
 import { invalid } from '../../options/known-options.js';
 import { warnerOf } from '../../platform/warnings.js';
 import { type ClientSource, clientOf } from '../options.js';
+import { onLateWrite } from './contexts.js';
 import { Cookies } from './cookies.js';
 import { HandlerIdentity } from './handler-identity.js';
-import { LateWrites, onLateWrite } from './late-writes.js';
+import { LateWrites } from './late-writes.js';
 import {
   ANONYMOUS,
   type Audience,
+  CREDENTIALS,
   checkedHttpOptions,
   type HttpCache,
   type HttpCacheOptions,
@@ -23,6 +25,7 @@ import {
 import { PrivateUrls } from './private-urls.js';
 import { Recording } from './recording.js';
 import {
+  CREDENTIAL_HEADERS,
   type HeaderValues,
   hasCredentials,
   isUnmodified,
@@ -175,7 +178,8 @@ export class ResponseCache<Req extends object> {
     const preset = exchange.preset();
     if (preset['set-cookie']) return respond(exchange.pass(bypass('set-cookie')));
 
-    let key = this.#keyOf(target, audience);
+    const credentials = audience.includes(CREDENTIALS) ? valuesOf(CREDENTIAL_HEADERS, headers) : [];
+    let key = this.#keyOf(target, [audience, ...credentials].join('\n'));
     for (let lookups = 0; lookups < LOOKUPS_MAX; lookups++) {
       const found = await this.#lookUp(key, exchange, headers, preset, respond, keepsAudience);
       if (found === undefined) return;

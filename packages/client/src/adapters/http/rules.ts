@@ -3,7 +3,13 @@
 /** Names are in lower case. */
 export type HeaderValues = Record<string, string | number | readonly string[] | null | undefined>;
 
-const CREDENTIALS = ['authorization', 'cookie', 'proxy-authorization', 'x-api-key', 'x-auth-token'];
+export const CREDENTIAL_HEADERS: readonly string[] = [
+  'authorization',
+  'cookie',
+  'proxy-authorization',
+  'x-api-key',
+  'x-auth-token',
+];
 /** With one of these, a request asks for something other than its URL's whole current response. */
 const SPECIAL_REQUESTS = [
   ...['range', 'if-match', 'if-unmodified-since', 'upgrade', 'transfer-encoding'],
@@ -25,7 +31,7 @@ export function copyOf(headers: HeaderValues): HeaderValues {
 }
 
 export function hasCredentials(request: HeaderValues): boolean {
-  return CREDENTIALS.some((name) => request[name] !== undefined);
+  return CREDENTIAL_HEADERS.some((name) => request[name] !== undefined);
 }
 
 /** Why the request must go to its handler, if it must. */

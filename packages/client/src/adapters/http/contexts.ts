@@ -1,0 +1,47 @@
+/**
+ * Tells a handler's work from that of outer middleware, by its async context. A callback of a
+ * shared connection has neither. Handlers often respond from one, so it does not count as outer.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+
+interface Context {
+  /** Only a handler's context has it. */
+  readonly onLateWrite?: () => void;
+}
+
+const contexts = new AsyncLocalStorage<Context | undefined>();
+/** The context in which each request has reached the application. */
+const outerContexts = new WeakMap<object, Context>();
+const REQUEST_START = 'http.server.request.start';
+
+/** Outer middleware starts its timers before the cache runs, so the context must begin earlier. */
+export function markRequests(): void {
+  // One subscription serves all caches.
+  unsubscribe(REQUEST_START, markRequest);
+  subscribe(REQUEST_START, markRequest);
+}
+
+function markRequest(message: unknown): void {
+  const context = {};
+  outerContexts.set((message as { request: object }).request, context);
+  contexts.enterWith(context);
+}
+
+export function isOuterMiddleware(request: object): boolean {
+  const context = contexts.getStore();
+  return context !== undefined && context === outerContexts.get(request);
+}
+
+export function asHandler<T>(onLateWrite: () => void, handler: () => T): T {
+  return contexts.run({ onLateWrite }, handler);
+}
+
+export function onLateWrite(): void {
+  contexts.getStore()?.onLateWrite?.();
+}
+
+/** Runs outer middleware. It also runs on a hit, so its writes, as to a log, do not count. */
+export function outsideHandler<T>(run: () => T): T {
+  return contexts.run(undefined, run);
+}
