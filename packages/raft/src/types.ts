@@ -481,7 +481,8 @@ export interface RaftStatus {
   readonly persistedIndex: LogIndex;
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
-  readonly lastTerm: Term;
+  /** Always reported. It is optional only for the statuses that programs write themselves. */
+  readonly lastTerm?: Term;
   readonly tailBytes: number;
   /** True once an entry of the leader's own term is committed. */
   readonly ownTermCommitted: boolean;

@@ -26,8 +26,7 @@ import {
   type OpCall,
   type SlotRange,
 } from '../core/index.js';
-import type { Time } from '../platform/time.js';
-import { watchSignal } from '../platform/time.js';
+import { type Time, watchSignal } from '../platform/time.js';
 import { warnerOf } from '../platform/warnings.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import { CommandCaller, type Deadline, type Order } from './command-caller.js';

@@ -9,8 +9,7 @@ import { Backoff } from '../core/connections/backoff.js';
 import { CasheError, type CasheErrorCode, type Core } from '../core/index.js';
 import { invalid } from '../core/option-check.js';
 import type { LinkFailure } from '../core/ports.js';
-import type { Time } from '../platform/time.js';
-import { watchSignal } from '../platform/time.js';
+import { type Time, watchSignal } from '../platform/time.js';
 import { Inbox } from './inbox.js';
 import type { SubscriptionEvent } from './types.js';
 

@@ -20,8 +20,7 @@ import type { LinkFailure, WatchConnector, WatchStream } from '../core/ports.js'
 import { realTimers } from '../core/real-timers.js';
 import { invalid } from '../options/known-options.js';
 import type { WatchEvent, Watching, WatchOptions } from '../options/options.js';
-import type { Time } from '../platform/time.js';
-import { watchSignal } from '../platform/time.js';
+import { type Time, watchSignal } from '../platform/time.js';
 import type { OwnWrites, WriteListener } from '../recipes/own-writes.js';
 
 /** The dependencies of a watch. */

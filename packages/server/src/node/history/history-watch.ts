@@ -89,7 +89,7 @@ export class HistoryWatch {
   logEnds(): LogEnd[] {
     return [...this.#member.cluster.host.replicas.values()].map(({ group, raft }) => {
       const { lastIndex, lastTerm, replicaId } = raft.status();
-      return { group, replicaId, term: lastTerm, index: lastIndex };
+      return { group, replicaId, term: lastTerm!, index: lastIndex };
     });
   }
 

@@ -66,7 +66,7 @@ export class RecoveredShards {
     const replica = {
       group,
       replicaId,
-      term: lastTerm,
+      term: lastTerm!,
       index: lastIndex,
       isOnlyVoter: isDeepStrictEqual(configuration.voters, [replicaId]),
       hasCommitted: commitIndex > (this.#startIndexes.get(group) ?? 0),
