@@ -88,10 +88,13 @@ function schemaSource({ name, fields }) {
   return `  ${name}: [\n${rows.join('')}  ],\n`;
 }
 
-/** A write is resent only if the first attempt is known to have had no effect. */
-function effectOf({ name, options, serverStreaming }) {
+/**
+ * The name of an RPC decides whether it may be sent twice. An unfamiliar name counts as a write,
+ * which is resent only if the first attempt is known to have had no effect.
+ */
+function effectOf({ name, serverStreaming }) {
   if (serverStreaming && /^Watch[A-Z]/.test(name)) return 'watch';
-  return options?.idempotencyLevel === 'NO_SIDE_EFFECTS' ? 'read' : 'write';
+  return /^((Get|List)[A-Z].*|Status|Backup)$/.test(name) ? 'read' : 'write';
 }
 
 function signatureSource(method) {

@@ -581,7 +581,7 @@ export const methodSchemas: Readonly<Record<string, MethodSchema>> = {
   UncordonMember: {"path":"/cashe.v1.Cluster/UncordonMember","request":"UncordonMemberRequest","response":"UncordonMemberResponse","effect":"write"},
   MoveReplica: {"path":"/cashe.v1.Cluster/MoveReplica","request":"MoveReplicaRequest","response":"MoveReplicaResponse","effect":"write"},
   SplitGroup: {"path":"/cashe.v1.Cluster/SplitGroup","request":"SplitGroupRequest","response":"SplitGroupResponse","effect":"write"},
-  PlanSplit: {"path":"/cashe.v1.Cluster/PlanSplit","request":"PlanSplitRequest","response":"PlanSplitResponse","effect":"read"},
+  PlanSplit: {"path":"/cashe.v1.Cluster/PlanSplit","request":"PlanSplitRequest","response":"PlanSplitResponse","effect":"write"},
   MergeGroup: {"path":"/cashe.v1.Cluster/MergeGroup","request":"MergeGroupRequest","response":"MergeGroupResponse","effect":"write"},
   CancelReshard: {"path":"/cashe.v1.Cluster/CancelReshard","request":"CancelReshardRequest","response":"CancelReshardResponse","effect":"write"},
   TransferLeadership: {"path":"/cashe.v1.Cluster/TransferLeadership","request":"TransferLeadershipRequest","response":"TransferLeadershipResponse","effect":"write"},
