@@ -120,8 +120,8 @@ const troubles: Readonly<Record<string, () => Promise<void>>> = {
   'more calls arrive than a shard can serve': async () => {
     const args = ['EVAL', "for i = 1, 1e5 do end return redis.call('INCR', KEYS[1])", '1', 'n'];
     const before = Number(await cashe.commands.execute(args));
-    const commands = cashe.commands.with({ timeoutMs: 500 });
-    const calls = Array.from({ length: 8_000 }, () => commands.execute(args));
+    const commands = cashe.commands.with({ timeoutMs: 2_500 });
+    const calls = Array.from({ length: 32_000 }, () => commands.execute(args));
     const codes = (await Promise.allSettled(calls)).map(({ reason }) => reason?.code ?? 'OK');
     const count = (code) => codes.filter((one) => one === code).length;
     const applied = Number(await cashe.get('n')) - before;
