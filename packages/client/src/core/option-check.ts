@@ -104,7 +104,7 @@ export const timeoutRule: OptionRule = numberRule(
 /**
  * Validates the options and returns those in the table, with normalized values. Returns the same
  * object if nothing had to change. `key` is the cache key to put in a thrown CasheError.
- * `warn` is told of the table's `ignored` options, and of invalid values of those `addedLater`.
+ * `warn` reports the table's `ignored` options, and invalid values of its `addedLater` options.
  */
 export function checkedOptions<O extends object>(
   options: O,
