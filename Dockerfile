@@ -13,21 +13,21 @@ COPY tools/bench/package.json tools/bench/
 COPY tools/chaos/package.json tools/chaos/
 COPY packages/cli/package.json packages/cli/
 COPY packages/client/package.json packages/client/
-COPY packages/codec/package.json packages/codec/
-COPY packages/commands/package.json packages/commands/
+COPY packages/core/codec/package.json packages/core/codec/
+COPY packages/redis/commands/package.json packages/redis/commands/
 COPY packages/console/package.json packages/console/
-COPY packages/host/package.json packages/host/
-COPY packages/keyv/package.json packages/keyv/
-COPY packages/lua/package.json packages/lua/
-COPY packages/migration/package.json packages/migration/
-COPY packages/postgres/package.json packages/postgres/
+COPY packages/core/host/package.json packages/core/host/
+COPY packages/integrations/keyv/package.json packages/integrations/keyv/
+COPY packages/redis/lua/package.json packages/redis/lua/
+COPY packages/redis/migration/package.json packages/redis/migration/
+COPY packages/integrations/postgres/package.json packages/integrations/postgres/
 COPY packages/proto/package.json packages/proto/
-COPY packages/raft/package.json packages/raft/
+COPY packages/core/raft/package.json packages/core/raft/
 COPY packages/server/package.json packages/server/
 COPY tools/simulator/package.json tools/simulator/
-COPY packages/store/package.json packages/store/
-COPY packages/testing/package.json packages/testing/
-COPY packages/wal/package.json packages/wal/
+COPY packages/core/store/package.json packages/core/store/
+COPY packages/integrations/testing/package.json packages/integrations/testing/
+COPY packages/core/wal/package.json packages/core/wal/
 
 FROM manifests AS build
 RUN npm ci --no-progress
@@ -38,8 +38,7 @@ RUN node_modules/.bin/tsc -b packages/server
 # What a node loads at run time: the server's dependencies, without tools or install scripts.
 FROM manifests AS dependencies
 RUN npm ci --no-progress --omit=dev --workspace=@cashe/cli \
-  && rm -rf tools packages/keyv packages/postgres packages/testing \
-    package.json package-lock.json .npmrc
+  && rm -rf tools packages/integrations package.json package-lock.json .npmrc
 
 FROM ${NODE_IMAGE} AS final
 ARG VERSION=0.13.0
@@ -54,14 +53,14 @@ ENV NODE_ENV=production CASHE_HTTP_METRICS=:9464
 WORKDIR /opt/cashe
 COPY --from=dependencies /build ./
 COPY --from=build /build/packages/proto/dist packages/proto/dist
-COPY --from=build /build/packages/codec/dist packages/codec/dist
-COPY --from=build /build/packages/raft/dist packages/raft/dist
-COPY --from=build /build/packages/store/dist packages/store/dist
-COPY --from=build /build/packages/commands/dist packages/commands/dist
-COPY --from=build /build/packages/host/dist packages/host/dist
-COPY --from=build /build/packages/wal/dist packages/wal/dist
-COPY --from=build /build/packages/lua/dist packages/lua/dist
-COPY --from=build /build/packages/migration/dist packages/migration/dist
+COPY --from=build /build/packages/core/codec/dist packages/core/codec/dist
+COPY --from=build /build/packages/core/raft/dist packages/core/raft/dist
+COPY --from=build /build/packages/core/store/dist packages/core/store/dist
+COPY --from=build /build/packages/redis/commands/dist packages/redis/commands/dist
+COPY --from=build /build/packages/core/host/dist packages/core/host/dist
+COPY --from=build /build/packages/core/wal/dist packages/core/wal/dist
+COPY --from=build /build/packages/redis/lua/dist packages/redis/lua/dist
+COPY --from=build /build/packages/redis/migration/dist packages/redis/migration/dist
 COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/console/dist packages/console/dist
 COPY --from=build /build/packages/server/dist packages/server/dist

@@ -1,5 +1,13 @@
 // Tests run as CommonJS through swc, on the sources. A test that starts a process or a worker
 // thread runs what `npm run build` wrote to dist.
+const { basename } = require('node:path');
+const { workspaceFolders } = require('./scripts/workspaces.cjs');
+
+const mainEntries = workspaceFolders(__dirname).map((folder) => [
+  `^@cashe/${basename(folder)}$`,
+  `<rootDir>/${folder}/src/index.ts`,
+]);
+
 const ioThreads = process.env.TEST_IO_THREADS;
 // Spawned nodes inherit this variable, and nodes within Jest get the mapping below.
 if (ioThreads) process.env.CASHE_NODE_IO_THREADS = ioThreads;
@@ -13,7 +21,7 @@ module.exports = {
   ...(process.env.TEST_SUITES === undefined
     ? { testPathIgnorePatterns: ['/node_modules/', '/system/'] }
     : { filter: '<rootDir>/test/jest/filter.cjs' }),
-  modulePathIgnorePatterns: ['<rootDir>/(packages|tools)/[^/]+/dist'],
+  modulePathIgnorePatterns: ['<rootDir>/(packages|tools)/([^/]+/){1,2}dist(/|$)'],
   transform: { '^.+\\.ts$': '<rootDir>/test/jest/transformer.cjs' },
   moduleNameMapper: {
     ...(ioThreads && { '/config/io-threads\\.js$': '<rootDir>/test/jest/io-threads.cjs' }),
@@ -25,15 +33,15 @@ module.exports = {
     '^@cashe/client/http$': '<rootDir>/packages/client/src/adapters/http/index.ts',
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
-    '^@cashe/(codec|migration)/([^/]+)$': '<rootDir>/packages/$1/src/$2.ts',
-    '^@cashe/host/(blocking|quotas)$': '<rootDir>/packages/host/src/$1.ts',
+    '^@cashe/codec/([^/]+)$': '<rootDir>/packages/core/codec/src/$1.ts',
+    '^@cashe/migration/([^/]+)$': '<rootDir>/packages/redis/migration/src/$1.ts',
+    '^@cashe/host/(blocking|quotas)$': '<rootDir>/packages/core/host/src/$1.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
     '^@cashe/client/locks$': '<rootDir>/packages/client/src/recipes/lock-parts.ts',
     '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',
     '^@cashe/server/config$': '<rootDir>/packages/server/src/config/index.ts',
     '^@cashe/server/([^/]+)$': '<rootDir>/packages/server/src/$1.ts',
-    '^@cashe/(bench|chaos|simulator)$': '<rootDir>/tools/$1/src/index.ts',
-    '^@cashe/([^/]+)$': '<rootDir>/packages/$1/src/index.ts',
+    ...Object.fromEntries(mainEntries),
   },
   // One more worker than a two-core machine has cores, because tests often wait for I/O or
   // elections.

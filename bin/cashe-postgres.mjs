@@ -7,4 +7,4 @@ try {
   console.error('cashe-postgres: the package pg is missing; run npm install pg');
   process.exit(1);
 }
-await launch('postgres', 'cashe-postgres');
+await launch('packages/integrations/postgres', 'cashe-postgres');

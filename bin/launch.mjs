@@ -1,10 +1,12 @@
 // Runs a command of the root package: the workspace's in a checkout, the bundled copy (see
 // scripts/bundle.mjs) in an installation from git.
 import { existsSync } from 'node:fs';
+import { basename } from 'node:path';
 
+/** `folder` is the package's folder in a checkout. */
 export async function launch(folder, name) {
-  const command = ['packages', 'dist/node_modules/@cashe']
-    .map((parent) => new URL(`../${parent}/${folder}/bin/${name}.mjs`, import.meta.url))
+  const command = [folder, `dist/node_modules/@cashe/${basename(folder)}`]
+    .map((home) => new URL(`../${home}/bin/${name}.mjs`, import.meta.url))
     .find((url) => existsSync(url));
   if (command === undefined) {
     console.error(

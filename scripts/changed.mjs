@@ -7,6 +7,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path/posix';
+import { workspaceFolders } from './workspaces.cjs';
 
 /** These tests read all sources or all pages, so any change can break them. */
 const repositoryWide = /^(test\/([^/]+$|docs\/|tidy\/)|tools\/simulator\/test\/mutants\/)/;
@@ -14,7 +15,7 @@ const repositoryWide = /^(test\/([^/]+$|docs\/|tidy\/)|tools\/simulator\/test\/m
  * The manifests already say what the sources of a package use. The script is a step of every build,
  * so it would connect all tests that pack or build anything with the PostgreSQL package.
  */
-const notFollowed = /^packages\/\w+\/src\/|^scripts\/embed-parser\.mjs$/;
+const notFollowed = /^packages\/(\w+\/){1,2}src\/|^scripts\/embed-parser\.mjs$/;
 
 function runEverything(reason) {
   console.error(`== running everything, because ${reason}`);
@@ -49,8 +50,9 @@ const changed = changedFiles(process.argv[2] ? [process.argv[2]] : ['origin/main
 if (changed.length === 0) runEverything('nothing differs from the base');
 const files = new Set(listFiles('--cached', '--others').filter((file) => existsSync(file)));
 
-/** The folder of the workspace that has the file, such as `packages/raft`. */
-const workspaceOf = (file) => /^(packages|tools)\/[^/]+(?=\/)/.exec(file)?.[0];
+const workspaces = workspaceFolders('.');
+/** The folder of the workspace that has the file, such as `packages/core/raft`. */
+const workspaceOf = (file) => workspaces.find((folder) => file.startsWith(`${folder}/`));
 const manifests = new Map(
   [...files]
     .filter((file) => file === `${workspaceOf(file)}/package.json`)

@@ -292,9 +292,9 @@ const peerMessages = {
 };
 
 export const codecModules = {
-  'codec/src/session/gen/bodies.ts': sessionBodies,
-  'codec/src/ops/gen/values.ts': opValues,
-  'store/src/log/gen/stored.ts': stored,
+  'core/codec/src/session/gen/bodies.ts': sessionBodies,
+  'core/codec/src/ops/gen/values.ts': opValues,
+  'core/store/src/log/gen/stored.ts': stored,
   'client/src/transport/gen/topology.ts': topology,
   'client/src/subscribe/gen/messages.ts': subscriptions,
   'server/src/frontends/grpc/gen/requests.ts': unaryRequests,

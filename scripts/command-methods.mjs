@@ -1,7 +1,7 @@
 // Derives the types of the SDK's command methods from each command's syntax and reply.
 import { camelCase, signaturesOf } from '../packages/client/dist/commands/typed/signature.js';
 import { parseSyntax } from '../packages/client/dist/commands/typed/syntax.js';
-import { replyTypes } from '../packages/commands/dist/index.js';
+import { replyTypes } from '../packages/redis/commands/dist/index.js';
 import { overloadedLater, withInference } from './command-inference.mjs';
 import { membersOf, unionOf } from './type-text.mjs';
 

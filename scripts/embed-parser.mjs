@@ -15,13 +15,13 @@ const grammarFunction = 116;
 const hashOf = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
 export function embedParser() {
-  const home = new URL('../packages/postgres/', import.meta.url);
+  const home = new URL('../packages/integrations/postgres/', import.meta.url);
   const read = (file) => readFileSync(createRequire(home).resolve(file));
   const original = read('libpg-query/wasm/libpg-query.wasm');
   if (hashOf(original) !== expectedHash) {
     throw new Error(
       `libpg-query.wasm has the hash ${hashOf(original)}, not ${expectedHash}. Run npm ci. To ` +
-        'upgrade the parser, follow packages/postgres/src/analysis/parser/parser.ts.',
+        'upgrade the parser, follow packages/integrations/postgres/src/analysis/parser/parser.ts.',
     );
   }
   const scripts = [import.meta.url, './switch-exits.mjs'].map((file) =>

@@ -1,7 +1,7 @@
 // Generates the SDK's command table and typed methods from the built command table. With --check it
 // changes nothing and exits with 1 if they are outdated.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { commands } from '../packages/commands/dist/index.js';
+import { commands } from '../packages/redis/commands/dist/index.js';
 import { hasObjectForm, keyName, methodsSource, repliesOf, wrapped } from './command-methods.mjs';
 
 const folder = new URL('../packages/client/src/commands/gen/', import.meta.url);

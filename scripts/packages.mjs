@@ -21,15 +21,15 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { addCommonJs } from './commonjs.mjs';
 import { embedParser } from './embed-parser.mjs';
+import { packageFolders } from './workspaces.cjs';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** Returns `{ folder, manifest }` for every published package, dependencies first. */
 export function publishedPackages() {
   const byName = new Map();
-  for (const entry of readdirSync(join(root, 'packages')).sort()) {
-    const folder = join(root, 'packages', entry);
-    if (!existsSync(join(folder, 'package.json'))) continue;
+  for (const path of packageFolders(root)) {
+    const folder = join(root, path);
     const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
     if (manifest.publishConfig !== undefined) byName.set(manifest.name, { folder, manifest });
   }

@@ -4,7 +4,7 @@ const { existsSync } = require('node:fs');
 const { join } = require('node:path');
 
 /** New TypeScript in these folders is project code even before `git add`. */
-const sourceFile = /^((packages|tools)\/[^/]+\/(src|test)|test)\/.*\.ts$/;
+const sourceFile = /^((packages(\/[^/]+)?|tools)\/[^/]+\/(src|test)|test)\/.*\.ts$/;
 /** Without Git, as in a source archive, these folders are all that is known to be ours. */
 const codeFolders = ['packages', 'tools', 'test', 'scripts', 'deploy'];
 

@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 
 const home = mkdtempSync(join(tmpdir(), 'cashe-changed-'));
@@ -17,17 +17,17 @@ function append(path: string, text = '\n'): void {
 }
 
 const workspaces = {
-  'packages/raft': [],
-  'packages/host': ['raft'],
+  'packages/core/raft': [],
+  'packages/core/host': ['raft'],
   'packages/server': ['host'],
-  'packages/postgres': [],
-  'packages/keyv': [],
+  'packages/integrations/postgres': [],
+  'packages/integrations/keyv': [],
   'tools/bench': ['postgres', 'server'],
 };
 const files = {
   'tools/bench/src/index.ts': "import '@cashe/server';",
   'tools/bench/src/blog.ts': "import '@cashe/postgres';",
-  'packages/keyv/test/cluster.test.ts': "import '@cashe/bench';",
+  'packages/integrations/keyv/test/cluster.test.ts': "import '@cashe/bench';",
   'test/tidy.test.ts': '',
   'test/system/shop.test.ts': "import './support/shop.js';",
   'test/system/support/shop.ts': "run('program.mjs');",
@@ -39,7 +39,7 @@ const files = {
 
 beforeAll(() => {
   for (const [folder, uses] of Object.entries(workspaces)) {
-    const name = folder.split('/')[1];
+    const name = basename(folder);
     const dependencies = Object.fromEntries(uses.map((one) => [`@cashe/${one}`, '*']));
     append(`${folder}/package.json`, JSON.stringify({ name: `@cashe/${name}`, dependencies }));
     append(`${folder}/src/main.ts`, `// ${name}`);
@@ -70,11 +70,11 @@ function choice(...args: string[]) {
 const PARTS = 'quick medium slow';
 
 it.each([
-  ['packages/postgres/src/main.ts', PARTS, 'bench postgres shop tidy'],
-  ['packages/postgres/src/new.ts', PARTS, 'bench postgres shop tidy'],
-  ['packages/keyv/src/main.ts', `${PARTS} released`, 'cluster keyv tidy'],
+  ['packages/integrations/postgres/src/main.ts', PARTS, 'bench postgres shop tidy'],
+  ['packages/integrations/postgres/src/new.ts', PARTS, 'bench postgres shop tidy'],
+  ['packages/integrations/keyv/src/main.ts', `${PARTS} released`, 'cluster keyv tidy'],
   [
-    'packages/raft/src/main.ts',
+    'packages/core/raft/src/main.ts',
     `${PARTS} threads released soak`,
     'bench cluster host plain proxy raft server shop tidy',
   ],
@@ -86,25 +86,29 @@ it.each([
 });
 
 it('follows both sides of a committed move', () => {
-  git('mv', 'packages/postgres/src/main.ts', 'packages/keyv/src/moved.ts');
+  git(
+    'mv',
+    'packages/integrations/postgres/src/main.ts',
+    'packages/integrations/keyv/src/moved.ts',
+  );
   git('commit', '-m', 'move');
   expect(choice()[1]).toBe('bench cluster keyv postgres shop tidy');
 });
 
 it.each([
-  'packages/postgres/package.json',
+  'packages/integrations/postgres/package.json',
   'packages/unknown/src/main.ts',
   'tools/bench/src/blog.ts',
   'test/system/support/shop.ts',
   'jest.config.cjs',
 ])('runs everything after a change of %s', (path) => {
-  append('packages/postgres/src/main.ts');
+  append('packages/integrations/postgres/src/main.ts');
   append(path);
   expect(choice()).toContain(`because ${path} has changed`);
 });
 
 it('runs everything without a change or without a base', () => {
   expect(choice()).toContain('because nothing differs');
-  append('packages/postgres/src/main.ts');
+  append('packages/integrations/postgres/src/main.ts');
   expect(choice('missing')).toContain('because git cannot compare the checkout with missing');
 });

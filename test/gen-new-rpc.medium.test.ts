@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
 
 const root = join(__dirname, '..');
@@ -58,21 +58,17 @@ server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), async (_, po
 });`;
 
 it('gives the generated client a new service, with its types, comments and retries', () => {
-  const packages = ['client', 'codec', 'proto'];
+  const packages = ['packages/client', 'packages/core/codec', 'packages/proto'];
   const filter = (path: string): boolean => !/\/(dist|test)$/.test(path);
   const paths = ['buf.yaml', 'gen.sh', 'package.json', 'proto', 'scripts', 'third_party'];
-  for (const path of [
-    ...paths,
-    'tsconfig.base.json',
-    ...packages.map((one) => `packages/${one}`),
-  ]) {
+  for (const path of [...paths, 'tsconfig.base.json', ...packages]) {
     cpSync(join(root, path), join(copy, path), { recursive: true, filter });
   }
   symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
   // The copies find each other here, before the checkout's packages.
   mkdirSync(join(copy, 'packages/node_modules/@cashe'), { recursive: true });
-  for (const name of packages) {
-    symlinkSync(join(copy, 'packages', name), join(copy, 'packages/node_modules/@cashe', name));
+  for (const folder of packages) {
+    symlinkSync(join(copy, folder), join(copy, 'packages/node_modules/@cashe', basename(folder)));
   }
   appendFileSync(join(copy, 'proto/cashe/v1/lock.proto'), service);
 

@@ -1,14 +1,14 @@
 // The root package.json is what an installation from git sees, so it has to mirror the workspaces.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+
+const { packageFolders } = require('../scripts/workspaces.cjs');
 
 const root = join(__dirname, '..');
 const read = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
 const rootManifest = read('package.json');
-const published = readdirSync(join(root, 'packages'))
-  .map((name) => `packages/${name}/package.json`)
-  .filter((path) => existsSync(join(root, path)))
-  .map(read)
+const published = packageFolders(root)
+  .map((folder) => read(`${folder}/package.json`))
   .filter((manifest) => manifest.publishConfig !== undefined);
 
 it('the root declares exactly the third-party dependencies of the published packages', () => {

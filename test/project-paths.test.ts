@@ -25,6 +25,7 @@ it('lints tracked files and new sources, but no scratch file', () => {
   execFileSync('git', ['init', '--quiet'], { cwd: root });
   execFileSync('git', ['add', '.'], { cwd: root });
   create('example.mjs', 'examples/mine.mjs', 'app/index.js', 'packages/p/src/new.ts');
+  create('packages/group/q/src/new.ts');
   expect(projectPaths(root)).toEqual(['examples/a.mjs', 'package.json', 'packages']);
 });
 

@@ -54,7 +54,7 @@ describe('imports', () => {
   });
 
   it('keep Redis commands off the path of a plain write', () => {
-    const host = 'packages/host/src';
+    const host = 'packages/core/host/src';
     // These two get the whole replica, so only what they use of it counts.
     const entries = [`${host}/requests/node-calls.ts`, `${host}/requests/submit.ts`];
     const path = [
@@ -97,7 +97,7 @@ describe('imports', () => {
 describe('sources', () => {
   it('of pure packages see no clock, timer, promise, randomness, locale or Node', () => {
     const pure = inArea('src').filter(({ pkg }) => /^(raft|store|codec|commands)$/.test(pkg));
-    const native = /^packages\/codec\/src\/wire\/native\.ts:\d+ Buffer$/;
+    const native = /^packages\/core\/codec\/src\/wire\/native\.ts:\d+ Buffer$/;
     expect(pure.flatMap(impurities).filter((one) => !native.test(one))).toEqual([]);
   });
 
@@ -106,7 +106,7 @@ describe('sources', () => {
       source.pkg === 'host' ? impurities(source) : [],
     );
     const waiting =
-      /^packages\/host\/src\/\w+\/(boot|cluster|local-replicas)\.ts:\d+ (async|await|Promise)$/;
+      /\/core\/host\/src\/\w+\/(boot|cluster|local-replicas)\.ts:\d+ (async|await|Promise)$/;
     expect(found.filter((one) => !waiting.test(one))).toEqual([]);
   });
 

@@ -8,10 +8,13 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
+import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+
+const { packageFolders } = createRequire(import.meta.url)('../../scripts/workspaces.cjs');
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = join(root, '.tsbuild/releases');
@@ -50,10 +53,7 @@ async function build(commit, home) {
   run('git', ['archive', '--output', archive, commit], root);
   run('tar', ['-xf', archive], home);
   fs.rmSync(archive);
-  const packages = fs
-    .readdirSync(join(home, 'packages'), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .map(({ name }) => `packages/${name}`);
+  const packages = packageFolders(home);
   fs.mkdirSync(join(home, 'node_modules/@cashe'), { recursive: true });
   for (const folder of packages) {
     const { name } = readJson(join(home, folder, 'package.json'));

@@ -82,8 +82,9 @@ async function withNode<T>(
 
 /** The built code that can log, without its comments. */
 function codeOf(checkout: string): string {
-  return ['server', 'host', 'wal']
-    .map((name) => join(checkout, 'packages', name, 'dist'))
+  return ['server', 'host', 'execution', 'wal']
+    .map((name) => join(checkout, 'node_modules/@cashe', name, 'dist'))
+    .filter((dist) => fs.existsSync(dist))
     .flatMap((dist) => fs.readdirSync(dist, { recursive: true }).map((file) => join(dist, file)))
     .filter((file) => file.endsWith('.js') && fs.existsSync(sourceOf(file)))
     .map((file) => fs.readFileSync(file, 'utf8').replace(/^\s*(\/\/|\/?\*).*$/gm, ''))

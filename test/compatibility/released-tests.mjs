@@ -7,10 +7,13 @@
 // has unchanged, with all their support files, because the other test runs include those.
 import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
+import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { addedWaits, exceptions } from './released-exceptions.mjs';
+
+const { packageFolder } = createRequire(import.meta.url)('../../scripts/workspaces.cjs');
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const commits = JSON.parse(fs.readFileSync(new URL('releases.json', import.meta.url), 'utf8'));
@@ -24,23 +27,56 @@ const { values, positionals } = parseArgs({
 });
 
 /** Those with public tests, and those whose support files these import. */
-const packages = ['client', 'commands', 'host', 'keyv', 'server', 'store', 'testing'];
+const packages = ['client', 'commands', 'execution', 'host', 'keyv', 'server', 'store', 'testing'];
 /** The tests that use the product as a program does. The others test modules, which may change. */
 const publicTests = [
-  /^packages\/(testing|keyv)\/test\//,
+  /^packages\/(\w+\/)?(testing|keyv)\/test\//,
   /^packages\/client\/test\/(connect|error-messages)\./,
   // The reference test compares the commands with the release's own docs.
   /^packages\/server\/test\/frontends\/redis\/(?!reference).*\.long\./,
 ];
 
-/** Puts the release's test folders beside links to this checkout's sources. */
+/** Maps the folder of each of these packages in the release to its folder in this checkout. */
+function mapFolders(commit) {
+  const args = ['ls-tree', '-r', '--name-only', commit, 'packages'];
+  const paths = execFileSync('git', args, { cwd: root, encoding: 'utf8' });
+  return new Map(
+    packages.flatMap((name) => {
+      const manifest = new RegExp(`^packages/(\\w+/)?${name}(?=/package\\.json$)`, 'm');
+      const folder = manifest.exec(paths)?.[0];
+      // Up to 0.12.0, this package was a part of `host`.
+      if (folder === undefined && name === 'execution') return [];
+      if (folder === undefined) throw new Error(`release ${values.release} has no package ${name}`);
+      return [[folder, packageFolder(root, name)]];
+    }),
+  );
+}
+
+/** The support files that moved from `host` to `execution` after 0.12.0. */
+const ofExecution = /^packages\/host\/(test\/support\/(publications|remote-shards)\.ts)$/;
+
+/** Returns where this checkout has a path of the release, whose packages may have moved since. */
+function inCheckout(path) {
+  const moved = ofExecution.exec(path)?.[1];
+  if (moved !== undefined) return join(root, packageFolder(root, 'execution'), moved);
+  for (const [released, current] of currentFolders) {
+    if (path.startsWith(`${released}/`)) return join(root, current, path.slice(released.length));
+  }
+  return join(root, path);
+}
+
+/**
+ * Puts the release's test folders beside links to this checkout's sources. They keep the release's
+ * layout, so that their relative imports work unchanged.
+ */
 function extract(commit, home) {
   const archive = join(home, 'tests.tar');
-  const folders = packages.map((name) => `packages/${name}/test`);
+  const released = [...currentFolders.keys()];
+  const folders = released.map((folder) => `${folder}/test`);
   execFileSync('git', ['archive', '--output', archive, commit, ...folders], { cwd: root });
   execFileSync('tar', ['-xf', archive], { cwd: home });
-  for (const path of [...packages.map((name) => `packages/${name}/src`), 'docs', 'test']) {
-    fs.symlinkSync(join(root, path), join(home, path));
+  for (const path of [...released.map((folder) => `${folder}/src`), 'docs', 'test']) {
+    fs.symlinkSync(inCheckout(path), join(home, path));
   }
   const filesIn = (folder) => fs.readdirSync(join(home, folder), { recursive: true });
   return folders.flatMap((folder) => filesIn(folder).map((file) => join(folder, file)));
@@ -50,9 +86,9 @@ function extract(commit, home) {
 function linkWiring(home, files) {
   for (const file of files.filter((one) => /(?<!\.test)\.ts$/.test(one))) {
     const importsModules = /'[./]+\/src\//.test(fs.readFileSync(join(home, file), 'utf8'));
-    if (!importsModules || !fs.existsSync(join(root, file))) continue;
+    if (!importsModules || !fs.existsSync(inCheckout(file))) continue;
     fs.rmSync(join(home, file));
-    fs.symlinkSync(join(root, file), join(home, file));
+    fs.symlinkSync(inCheckout(file), join(home, file));
   }
 }
 
@@ -70,13 +106,13 @@ function addWaits(home) {
 function hasChanged(home, file) {
   const files = new Set([file]);
   for (const path of files) {
-    if (!fs.existsSync(join(root, path))) return true;
+    if (!fs.existsSync(inCheckout(path))) return true;
     if (fs.lstatSync(join(home, path)).isSymbolicLink()) continue;
     const text = fs.readFileSync(join(home, path), 'utf8');
-    if (text !== fs.readFileSync(join(root, path), 'utf8')) return true;
+    if (text !== fs.readFileSync(inCheckout(path), 'utf8')) return true;
     for (const [, imported] of text.matchAll(/ from '(\.[^']*)\.js'/g)) {
       const next = join(dirname(path), `${imported}.ts`);
-      if (/^packages\/\w+\/test\//.test(next)) files.add(next);
+      if (/^packages\/(\w+\/){1,2}test\//.test(next)) files.add(next);
     }
   }
   return false;
@@ -95,6 +131,7 @@ function runJest(home, files) {
 
 const commit = commits[values.release];
 if (commit === undefined) throw new Error(`releases.json has no release ${values.release}`);
+const currentFolders = mapFolders(commit);
 // Below the checkout, so that the tests find its libraries.
 fs.mkdirSync(join(root, '.tsbuild'), { recursive: true });
 const home = fs.mkdtempSync(join(root, '.tsbuild/released-'));

@@ -9,6 +9,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { addTypeSurface } from './type-surface.mjs';
 
+const { packageFolder } = createRequire(import.meta.url)('../../scripts/workspaces.cjs');
+
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const PUBLIC_PACKAGES = ['client', 'server', 'cli', 'proto', 'testing', 'raft', 'keyv', 'postgres'];
 
@@ -29,13 +31,13 @@ export async function currentSurface() {
 
 /** Loads one of a package's built files, or its own copy of a library. */
 function requireFrom(folder, name) {
-  return createRequire(join(root, 'packages', folder, 'package.json'))(name);
+  return createRequire(join(root, packageFolder(root, folder), 'package.json'))(name);
 }
 
 function addPackages(add) {
   const entries = [];
   for (const folder of PUBLIC_PACKAGES) {
-    const home = join(root, 'packages', folder);
+    const home = join(root, packageFolder(root, folder));
     const { name, bin = {}, exports } = JSON.parse(readFileSync(join(home, 'package.json')));
     const commands = Object.entries(bin).filter(([, file]) => existsSync(join(home, file)));
     add(
@@ -78,7 +80,7 @@ async function addCommandLine(add) {
 
 /** Reads the help, so a command or flag that is superseded must stay listed there. */
 function addPostgresCommandLine(add) {
-  const command = join(root, 'packages/postgres/bin/cashe-postgres.mjs');
+  const command = join(root, 'packages/integrations/postgres/bin/cashe-postgres.mjs');
   const help = execFileSync(process.execPath, [command, '--help'], { encoding: 'utf8' });
   add('commands cashe-postgres', help.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []);
   add('flags cashe-postgres', help.match(/(?<=^ {2}(?:-\w, )?)--?[a-z][a-z-]*/gm) ?? []);

@@ -24,7 +24,7 @@ const entries = [
 
 function hasEntry(checkout, entry) {
   const [name, ...path] = entry.split('/');
-  const file = join(checkout, 'packages', name, 'package.json');
+  const file = join(checkout, 'node_modules/@cashe', name, 'package.json');
   return existsSync(file) && ['.', ...path].join('/') in JSON.parse(readFileSync(file)).exports;
 }
 

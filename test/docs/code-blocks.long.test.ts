@@ -31,7 +31,7 @@ const pages = [
   'docs/reference/cli.md',
   'packages/client/README.md',
   'packages/server/README.md',
-  'packages/testing/README.md',
+  'packages/integrations/testing/README.md',
 ];
 const blocks = pages
   .flatMap((path) => codeBlocks(readPage(path)).map((block) => ({ ...block, path })))

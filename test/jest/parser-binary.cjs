@@ -5,5 +5,7 @@ const { runInThisContext } = require('node:vm');
 exports.parserBinary = () => {
   const { createRequire } = runInThisContext('process').getBuiltinModule('node:module');
   const load = createRequire(__filename);
-  return load('../../packages/postgres/dist/analysis/parser/parser-binary.js').parserBinary();
+  return load(
+    '../../packages/integrations/postgres/dist/analysis/parser/parser-binary.js',
+  ).parserBinary();
 };

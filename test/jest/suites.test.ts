@@ -3,11 +3,12 @@ import { basename, join } from 'node:path';
 import { expect, it } from '@jest/globals';
 
 const { filesOf, suiteOf, timeoutMsOf, withHeavy } = require('./suites.cjs');
+const { packageFolders } = require('../../scripts/workspaces.cjs');
 
 const root = join(__dirname, '../..');
 
 it.each([
-  ['packages/raft/test/log.test.ts', 'quick'],
+  ['packages/core/raft/test/log.test.ts', 'quick'],
   ['test/gen.medium.test.ts', 'medium'],
   ['test/genesis.test.ts', 'quick'],
   ['tools/chaos/test/chaos.heavy.long.test.ts', 'long'],
@@ -22,8 +23,8 @@ it('gives the slower suites longer timeouts', () => {
 });
 
 it('has no folder of system tests that mirrors a source folder, and so holds unit tests', () => {
-  const mirrors = readdirSync(join(root, 'packages'))
-    .map((name) => join(root, 'packages', name))
+  const mirrors = packageFolders(root)
+    .map((folder) => join(root, folder))
     .filter((home) => existsSync(join(home, 'src')))
     .flatMap((home) =>
       readdirSync(join(home, 'src'), { recursive: true, encoding: 'utf8' })
@@ -46,9 +47,9 @@ it('runs each file either with the heavy ones or before them', () => {
 
 it('keeps quick tests of every package and frontend', () => {
   const folders = [
-    ...readdirSync(join(root, 'packages'))
-      .filter((name) => existsSync(join(root, 'packages', name, 'src')))
-      .map((name) => `packages/${name}/test`),
+    ...packageFolders(root)
+      .filter((folder) => existsSync(join(root, folder, 'src')))
+      .map((folder) => `${folder}/test`),
     ...['grpc', 'redis', 'rest'].map((name) => `packages/server/test/frontends/${name}`),
   ];
   const testsIn = (folder: string): string[] =>

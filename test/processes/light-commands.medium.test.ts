@@ -26,13 +26,16 @@ async function loadedBy(...args: readonly string[]): Promise<readonly string[]> 
   );
   const names = scripts.result.flatMap(({ url }) => {
     const npm = /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(url)?.[1];
-    return npm ?? /\/packages\/(.+)\/[^/]+$/.exec(url)?.[1] ?? [];
+    // A project folder starts at the package's name, without its group.
+    return npm ?? /\/packages\/(?:\w+\/(?=\w+\/dist\/))?(.+)\/[^/]+$/.exec(url)?.[1] ?? [];
   });
   return [...new Set(names)];
 }
 
-const ofNodes =
-  /^(zod|yaml|fastify|winston|prom-client|(host|raft|store|wal|lua)\/.+|server\/dist\/(node|rpc))$/;
+const ofNodes = new RegExp(
+  '^(zod|yaml|fastify|winston|prom-client|(execution|host|raft|store|wal|lua)/.+|' +
+    'server/dist/(node|rpc))$',
+);
 
 it.each([
   [['get', 'k'], /^@grpc/],

@@ -1,9 +1,11 @@
 // Checks that the file lists in Dockerfile, .dockerignore and docker-compose.yml match the
 // repository. deploy/compose-test.sh runs the containers.
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repository } from './support/example-cluster.js';
+
+const { packageFolder, workspaceFolders } = require('../../scripts/workspaces.cjs');
 
 interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>;
@@ -17,13 +19,14 @@ function linesOf(path: string): string[] {
   return read(path).split('\n');
 }
 
-/** The workspaces that the `cashe` command needs at run time, including its own. */
+/** The folders of the workspaces that the `cashe` command needs at run time, including its own. */
 function commandPackages(): string[] {
   const found = new Set<string>();
   const visit = (name: string): void => {
-    if (found.has(name)) return;
-    found.add(name);
-    const { dependencies = {} } = JSON.parse(read(`packages/${name}/package.json`)) as Manifest;
+    const folder: string = packageFolder(repository, name);
+    if (found.has(folder)) return;
+    found.add(folder);
+    const { dependencies = {} } = JSON.parse(read(`${folder}/package.json`)) as Manifest;
     for (const dependency of Object.keys(dependencies)) {
       if (dependency.startsWith('@cashe/')) visit(dependency.slice('@cashe/'.length));
     }
@@ -72,16 +75,13 @@ describe('docker-compose.yml', () => {
 
 describe('the image', () => {
   it('is built with the manifest of every workspace, as npm ci needs them', () => {
-    const names = ['packages', 'tools']
-      .flatMap((top) => readdirSync(join(repository, top)).map((name) => `${top}/${name}`))
-      .filter((folder) => existsSync(join(repository, folder, 'package.json')))
-      .sort();
+    const names = workspaceFolders(repository).sort();
     const copied = linesOf('Dockerfile').flatMap(
-      (line) => /^COPY (\w+\/\w+)\/package\.json \1\/$/.exec(line)?.[1] ?? [],
+      (line) => /^COPY ([\w/]+)\/package\.json \1\/$/.exec(line)?.[1] ?? [],
     );
     expect(copied.sort()).toEqual(names);
     const kept = linesOf('.dockerignore').flatMap(
-      (line) => /^!(\w+\/\w+)\/package\.json$/.exec(line)?.[1] ?? [],
+      (line) => /^!([\w/]+)\/package\.json$/.exec(line)?.[1] ?? [],
     );
     expect(kept.sort()).toEqual(names);
   });
@@ -89,14 +89,13 @@ describe('the image', () => {
   it('has the build of every package the command needs, and its sources in the context', () => {
     const built = linesOf('Dockerfile').flatMap(
       (line) =>
-        /^COPY --from=build \/build\/packages\/(\w+)\/dist packages\/\1\/dist$/.exec(line)?.[1] ??
-        [],
+        /^COPY --from=build \/build\/(packages\/[\w/]+)\/dist \1\/dist$/.exec(line)?.[1] ?? [],
     );
     expect(built.sort()).toEqual(commandPackages());
     const ignore = linesOf('.dockerignore');
-    for (const name of commandPackages()) {
-      expect(ignore).toContain(`!packages/${name}/src`);
-      expect(ignore).toContain(`!packages/${name}/tsconfig.json`);
+    for (const folder of commandPackages()) {
+      expect(ignore).toContain(`!${folder}/src`);
+      expect(ignore).toContain(`!${folder}/tsconfig.json`);
     }
   });
 });

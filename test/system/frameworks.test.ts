@@ -59,7 +59,7 @@ beforeAll(async () => {
   await project.run('npm', 'ci', '--prefer-offline');
   for (const path of ['client/package.json', 'client/dist', 'codec/package.json', 'codec/dist']) {
     const installed = project.path(`node_modules/@cashe/${path}`);
-    cpSync(join(repository, 'packages', path), installed, { recursive: true });
+    cpSync(join(repository, 'node_modules/@cashe', path), installed, { recursive: true });
   }
   cpSync(join(repository, 'node_modules/yaml'), project.path('node_modules/yaml'), {
     recursive: true,

@@ -6,7 +6,7 @@ import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { ClusterProcess, freePorts } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { startPostgres } from '../../packages/postgres/test/support/servers.js';
+import { startPostgres } from '../../packages/integrations/postgres/test/support/servers.js';
 import { ServerProcess } from '../processes/support/server-process.js';
 import { documented, Installers } from './support/installers.js';
 import { Project, repository } from './support/projects.js';

@@ -4,9 +4,12 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { PRODUCTS } from '../../packages/postgres/test/support/application.js';
-import { Fleet, warm } from '../../packages/postgres/test/support/fleet.js';
-import { type Server, startPostgres } from '../../packages/postgres/test/support/servers.js';
+import { PRODUCTS } from '../../packages/integrations/postgres/test/support/application.js';
+import { Fleet, warm } from '../../packages/integrations/postgres/test/support/fleet.js';
+import {
+  type Server,
+  startPostgres,
+} from '../../packages/integrations/postgres/test/support/servers.js';
 import { builtRelease, previousRelease } from '../compatibility/releases.js';
 
 const FLAWLESS = { stale: [], errors: [] };
@@ -17,7 +20,7 @@ let url: string;
 let fleet: Fleet;
 
 function install(home = join(__dirname, '../..')) {
-  const command = join(home, 'packages/postgres/bin/cashe-postgres.mjs');
+  const command = join(home, 'node_modules/@cashe/postgres/bin/cashe-postgres.mjs');
   const args = [command, 'install', '--url', url, '--lock-timeout-ms', '120000'];
   return promisify(execFile)(process.execPath, args);
 }

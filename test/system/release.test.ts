@@ -23,6 +23,12 @@ const registry = createServer(async (request, response) => {
   response.writeHead(status, { connection: 'close' }).end('{}');
 });
 
+const folders = {
+  '@cashe/client': 'packages/client',
+  '@cashe/codec': 'packages/core/codec',
+  '@cashe/keyv': 'packages/integrations/keyv',
+  '@cashe/postgres': 'packages/integrations/postgres',
+};
 const release = (...args: string[]) => project.run('node', 'scripts/release.mjs', ...args);
 
 async function commitChangelog(text: string): Promise<void> {
@@ -62,7 +68,7 @@ beforeAll(async () => {
   for (const name of ['deploy', 'node_modules', 'package.json']) {
     symlinkSync(join(repository, name), project.path(name));
   }
-  for (const name of ['client', 'codec', 'keyv', 'postgres']) addPackage(`packages/${name}`);
+  for (const folder of Object.values(folders)) addPackage(folder);
   cpSync(join(repository, 'LICENSE'), project.path('LICENSE'));
   await project.run('git', 'init');
   await commitChangelog('Done.');
@@ -105,7 +111,7 @@ it(
     await release('--publish', ...names, from);
     const earlier: string[] = [];
     for (const { name, ...manifest } of published) {
-      const source = { url: `git+${home}.git`, directory: name.replace('@cashe', 'packages') };
+      const source = { url: `git+${home}.git`, directory: folders[name] };
       expect(manifest).toMatchObject({ homepage: home, repository: source });
       earlier.push(name);
     }

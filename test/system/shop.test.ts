@@ -5,7 +5,10 @@ import { promisify } from 'node:util';
 import { ClusterProcess, Subprocess, waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Client } from 'pg';
-import { type Server, startPostgres } from '../../packages/postgres/test/support/servers.js';
+import {
+  type Server,
+  startPostgres,
+} from '../../packages/integrations/postgres/test/support/servers.js';
 import { codeBlocks, readPage, shellCommands } from '../docs/markdown.js';
 import { type ConsoleTab, markup, openConsole, PHONE } from './console/browser.js';
 import { repository } from './support/projects.js';

@@ -114,7 +114,7 @@ export function deepImports(repository: Repository): string[] {
     if (!specifier.startsWith('.')) return specifier.startsWith('@cashe/') && target === undefined;
     const isShared =
       source.area === 'test' &&
-      /^(packages|tools)\/[^/]+\/test\/(.*\/)?support\//.test(target ?? '');
+      /^(packages(\/[^/]+)?|tools)\/[^/]+\/test\/(.*\/)?support\//.test(target ?? '');
     if (source.pkg === '') return target?.startsWith('test/') !== true && !isShared;
     const home = `${folderOf(source.pkg)}/${source.area === 'src' ? 'src/' : ''}`;
     return target?.startsWith(home) !== true && !isShared;

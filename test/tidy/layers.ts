@@ -1,6 +1,6 @@
 // The layers of a package's folders, as docs/architecture.md lists them.
 import { posix } from 'node:path';
-import type { Repository } from './repository.js';
+import { folderOf, type Repository } from './repository.js';
 
 /** The folders of each layer, from the top. Folders in one layer do not import each other. */
 type Layers = readonly (readonly string[])[];
@@ -19,7 +19,7 @@ export function layersOf(markdown: string, pkg: string): Layers {
  */
 export function upwardImports(repository: Repository, pkg: string, layers: Layers): string[] {
   const [name = '', part = ''] = pkg.split('/');
-  const root = posix.join('packages', name, 'src', part, '/');
+  const root = posix.join(folderOf(name), 'src', part, '/');
   const placeOf = (file: string): { folder: string; depth: number } | undefined => {
     if (!file.startsWith(root)) return undefined;
     const path = file.slice(root.length);

@@ -4,6 +4,7 @@ import { join, posix } from 'node:path';
 import { parseSource, type Source } from './source.js';
 
 const { scratchFiles } = require('../../scripts/project-paths.cjs');
+const { workspaceFolders } = require('../../scripts/workspaces.cjs');
 
 export interface Manifest {
   readonly exports: ReadonlyMap<string, string>;
@@ -20,17 +21,17 @@ export interface Repository {
 
 const generated = /^packages\/proto\/src\//;
 
+const workspaces: readonly string[] = workspaceFolders(join(__dirname, '../..'));
+
 /** The folder of the workspace with this name. */
 export function folderOf(name: string): string {
-  return `${/^(bench|chaos|simulator)$/.test(name) ? 'tools' : 'packages'}/${name}`;
+  const folder = workspaces.find((one) => posix.basename(one) === name);
+  if (folder === undefined) throw new Error(`there is no workspace ${name}`);
+  return folder;
 }
 
 function packagesOf(root: string): readonly string[] {
-  return ['packages', 'tools'].flatMap((top) =>
-    readdirSync(join(root, top)).filter((name) =>
-      existsSync(join(root, top, name, 'package.json')),
-    ),
-  );
+  return workspaceFolders(root).map((folder: string) => posix.basename(folder));
 }
 
 /** The hand-written files whose path matches `wanted` and whose text matches `containing`. */

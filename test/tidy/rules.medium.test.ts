@@ -10,7 +10,7 @@ import {
   unusedExports,
 } from './graph.js';
 import { layersOf, upwardImports } from './layers.js';
-import type { Repository } from './repository.js';
+import { folderOf, type Repository } from './repository.js';
 import { parseSource, type Source } from './source.js';
 import {
   bannedConstructs,
@@ -146,11 +146,11 @@ const cases: readonly (readonly [string, Rule, readonly string[], readonly strin
 
 describe.each(cases)('%s', (_name, rule, bad, good) => {
   it.each(bad)('reports %j', (text) => {
-    expect(rule(parseSource('packages/raft/src/a.ts', text))).toHaveLength(1);
+    expect(rule(parseSource('packages/core/raft/src/a.ts', text))).toHaveLength(1);
   });
 
   it.each(good)('accepts %j', (text) => {
-    expect(rule(parseSource('packages/raft/src/a.ts', text))).toEqual([]);
+    expect(rule(parseSource('packages/core/raft/src/a.ts', text))).toEqual([]);
   });
 });
 
@@ -166,12 +166,14 @@ function repositoryOf(files: Readonly<Record<string, string>>): Repository {
   return {
     sources,
     manifests: new Map(packages.map((name) => [name, { exports, dependencies: new Set(['zod']) }])),
-    entries: new Set(packages.map((name) => `packages/${name}/src/index.ts`)),
+    entries: new Set(packages.map((name) => `${folderOf(name)}/src/index.ts`)),
     rootDependencies: new Set(['fast-check']),
   };
 }
 
 describe('forbiddenImports', () => {
+  const pathOf = (file: string): string => file.replace(/^\w+/, folderOf);
+
   it.each([
     ['raft/src/a.ts', 'node:fs'],
     ['raft/src/a.ts', '@cashe/codec'],
@@ -198,8 +200,8 @@ describe('forbiddenImports', () => {
     ['simulator/src/a.ts', '@cashe/proto'],
   ])('reports that %s imports %s', (file, specifier) => {
     const text = `import type { x } from '${specifier}';`;
-    expect(forbiddenImports(repositoryOf({ [`packages/${file}`]: text }))).toEqual([
-      `packages/${file}:1 imports ${specifier}`,
+    expect(forbiddenImports(repositoryOf({ [pathOf(file)]: text }))).toEqual([
+      `${pathOf(file)}:1 imports ${specifier}`,
     ]);
   });
 
@@ -221,7 +223,7 @@ describe('forbiddenImports', () => {
     ['raft/test/a.ts', 'node:fs'],
   ])('lets %s import %s', (file, specifier) => {
     const text = `export const x = import('${specifier}');`;
-    expect(forbiddenImports(repositoryOf({ [`packages/${file}`]: text }))).toEqual([]);
+    expect(forbiddenImports(repositoryOf({ [pathOf(file)]: text }))).toEqual([]);
   });
 });
 
@@ -239,7 +241,7 @@ describe('upwardImports', () => {
     ['new/a.ts', './b.js', 1],
   ])('finds in %s, which imports %s, %i offences', (file, specifier, count) => {
     const text = `import type { B } from '${specifier}';`;
-    const repository = repositoryOf({ [`packages/host/src/${file}`]: text });
+    const repository = repositoryOf({ [`packages/core/host/src/${file}`]: text });
     expect(upwardImports(repository, 'host', layersOf(table, 'host'))).toHaveLength(count);
   });
 });
@@ -247,20 +249,21 @@ describe('upwardImports', () => {
 describe('the other import rules', () => {
   it('see imports that leave the package, reach into tests or are not exported', () => {
     const repository = repositoryOf({
-      'packages/store/src/a.ts': "import '../../codec/src/b.js';\nimport '../test/c.js';",
-      'packages/store/test/a.test.ts': "import '../src/a.js';\nimport '@cashe/codec/src/b.js';",
+      'packages/core/store/src/a.ts': "import '../../codec/src/b.js';\nimport '../test/c.js';",
+      'packages/core/store/test/a.test.ts':
+        "import '../src/a.js';\nimport '@cashe/codec/src/b.js';",
       'packages/server/src/a.ts': "import '@cashe/client/core';",
     });
     expect(deepImports(repository)).toEqual([
-      'packages/store/src/a.ts:1 imports ../../codec/src/b.js',
-      'packages/store/src/a.ts:2 imports ../test/c.js',
-      'packages/store/test/a.test.ts:2 imports @cashe/codec/src/b.js',
+      'packages/core/store/src/a.ts:1 imports ../../codec/src/b.js',
+      'packages/core/store/src/a.ts:2 imports ../test/c.js',
+      'packages/core/store/test/a.test.ts:2 imports @cashe/codec/src/b.js',
     ]);
   });
 
   it('see undeclared and unused dependencies', () => {
     const text = "import 'yaml';\nimport 'zod/v4';";
-    const files = packages.map((name) => [`packages/${name}/src/a.ts`, "import 'zod';"]);
+    const files = packages.map((name) => [`${folderOf(name)}/src/a.ts`, "import 'zod';"]);
     const repository = repositoryOf({
       ...Object.fromEntries(files),
       'packages/server/src/a.ts': text,
@@ -275,22 +278,22 @@ describe('the other import rules', () => {
 
   it('follow imports through other files', () => {
     const repository = repositoryOf({
-      'packages/raft/src/a.ts': "import { b } from './b.js';",
-      'packages/raft/src/b.ts': "import type { c } from './c.js';",
-      'packages/raft/src/c.ts': "import { a } from './a.js';",
-      'packages/raft/src/d.ts': "import { a } from './a.js';",
+      'packages/core/raft/src/a.ts': "import { b } from './b.js';",
+      'packages/core/raft/src/b.ts': "import type { c } from './c.js';",
+      'packages/core/raft/src/c.ts': "import { a } from './a.js';",
+      'packages/core/raft/src/d.ts': "import { a } from './a.js';",
     });
-    const reached = reachedFrom(repository, 'packages/raft/src/a.ts').map(({ file }) => file);
-    expect(reached).toEqual(['a', 'b', 'c'].map((name) => `packages/raft/src/${name}.ts`));
+    const reached = reachedFrom(repository, 'packages/core/raft/src/a.ts').map(({ file }) => file);
+    expect(reached).toEqual(['a', 'b', 'c'].map((name) => `packages/core/raft/src/${name}.ts`));
   });
 
   it('see a cycle, types included', () => {
     const repository = repositoryOf({
-      'packages/raft/src/a.ts': "import { b } from './b.js';",
-      'packages/raft/src/b.ts': "export { c } from './c.js';",
-      'packages/raft/src/c.ts': "import type { a } from './a.js';",
+      'packages/core/raft/src/a.ts': "import { b } from './b.js';",
+      'packages/core/raft/src/b.ts': "export { c } from './c.js';",
+      'packages/core/raft/src/c.ts': "import type { a } from './a.js';",
     });
-    const [a, b, c] = ['a', 'b', 'c'].map((name) => `packages/raft/src/${name}.ts`);
+    const [a, b, c] = ['a', 'b', 'c'].map((name) => `packages/core/raft/src/${name}.ts`);
     expect(importCycles(repository)).toEqual([`${a} → ${b} → ${c} → ${a}`]);
   });
 
@@ -307,16 +310,16 @@ describe('the other import rules', () => {
 
   it('see files that nothing reaches and exports that nobody imports', () => {
     const repository = repositoryOf({
-      'packages/raft/src/index.ts': "export { used } from './a.js';\nexport const open = 1;",
-      'packages/raft/src/a.ts': 'export const used = 1;\nexport const idle = 2, tested = 3;',
-      'packages/raft/src/worker.ts': 'export interface Unused {}',
-      'packages/raft/src/orphan.ts': "new URL('./worker.js', import.meta.url);",
-      'packages/raft/test/a.test.ts': "import { tested } from '../src/a.js';",
+      'packages/core/raft/src/index.ts': "export { used } from './a.js';\nexport const open = 1;",
+      'packages/core/raft/src/a.ts': 'export const used = 1;\nexport const idle = 2, tested = 3;',
+      'packages/core/raft/src/worker.ts': 'export interface Unused {}',
+      'packages/core/raft/src/orphan.ts': "new URL('./worker.js', import.meta.url);",
+      'packages/core/raft/test/a.test.ts': "import { tested } from '../src/a.js';",
     });
     expect(unreachableFiles(repository)).toEqual([
-      'packages/raft/src/worker.ts',
-      'packages/raft/src/orphan.ts',
+      'packages/core/raft/src/worker.ts',
+      'packages/core/raft/src/orphan.ts',
     ]);
-    expect(unusedExports(repository)).toEqual(['packages/raft/src/a.ts:2 idle']);
+    expect(unusedExports(repository)).toEqual(['packages/core/raft/src/a.ts:2 idle']);
   });
 });

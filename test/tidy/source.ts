@@ -13,6 +13,8 @@ export interface Node {
 export interface Import {
   readonly specifier: string;
   readonly names: readonly string[];
+  /** Whether it is an `import type` or `export type`, which loads nothing. */
+  readonly isType: boolean;
   readonly line: number;
 }
 
@@ -24,7 +26,7 @@ export interface Export {
 export interface Source {
   /** Path from the repository root. */
   readonly file: string;
-  /** Folder below packages/ or tools/, or '' for the root's own tests. */
+  /** Name of the workspace's folder, or '' for the root's own tests. */
   readonly pkg: string;
   readonly area: 'src' | 'test' | 'bin';
   readonly lines: readonly string[];
@@ -95,7 +97,7 @@ export function parseSource(file: string, text: string): Source {
   const nodes: Node[] = [];
   walk(items, (node) => nodes.push(node));
   const lineOf = (node: Node): number => lineAt(node.span.start);
-  const match = /^(?:(?:packages|tools)\/([^/]+)\/)?(src|test|bin)\//.exec(file);
+  const match = /^(?:(?:packages(?:\/[^/]+)??|tools)\/([^/]+)\/)?(src|test|bin)\//.exec(file);
   return {
     file,
     pkg: match?.[1] ?? '',
@@ -116,7 +118,7 @@ function findImports(nodes: readonly Node[], lineOf: (node: Node) => number): Im
     const specifier = nameOf(target);
     if (specifier === '') continue;
     const names = node.type.endsWith('Declaration') ? importedNames(node) : ['*'];
-    found.push({ specifier, names, line: lineOf(node) });
+    found.push({ specifier, names, isType: node['typeOnly'] === true, line: lineOf(node) });
   }
   return found;
 }

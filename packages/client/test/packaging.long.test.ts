@@ -21,7 +21,10 @@ import { promisify } from 'node:util';
 import { Namespace } from '../src/api/namespace.js';
 import { Cashe } from '../src/index.js';
 
+const { packageFolder } = require('../../../scripts/workspaces.cjs');
+
 const root = join(__dirname, '../../..');
+const homeOf = (name: string): string => join(root, packageFolder(root, name));
 /** The client and its dependencies from this repository. */
 const packages = ['codec', 'client'];
 /** Type instantiations for a program that uses the whole API: the measured 61,541 plus 10%. */
@@ -109,7 +112,7 @@ async function makeProject(contents = packages): Promise<string> {
       if (dependency.startsWith('@cashe/')) continue;
       mkdirSync(dirname(link), { recursive: true });
       rmSync(link, { force: true });
-      const own = join(root, 'packages', name, 'node_modules', dependency);
+      const own = join(homeOf(name), 'node_modules', dependency);
       symlinkSync(existsSync(own) ? own : join(root, 'node_modules', dependency), link);
     }
   }
@@ -178,7 +181,10 @@ describe('the packed client', () => {
   });
 
   it('is fully covered by the consumer program', () => {
-    const source = readFileSync(join(root, 'packages/testing/test/support/consumer.ts'), 'utf8');
+    const source = readFileSync(
+      join(root, 'packages/integrations/testing/test/support/consumer.ts'),
+      'utf8',
+    );
     const methods = [Cashe, Namespace].flatMap((one) => Object.getOwnPropertyNames(one.prototype));
     const left = methods.filter((name) => !new RegExp(`\\.${name}[(.]`).test(source));
     expect(left).toEqual(['constructor', 'constructor']);
@@ -190,7 +196,7 @@ describe('the packed client', () => {
   ])('type-checks a program that uses the whole API, as %s', async (_form, ending) => {
     const project = await makeProject([...packages, 'store', 'commands', 'lua', 'testing']);
     symlinkSync(join(root, 'node_modules/@types'), join(project, 'node_modules/@types'));
-    const source = join(root, 'packages/testing/test/support/consumer.ts');
+    const source = join(root, 'packages/integrations/testing/test/support/consumer.ts');
     cpSync(source, join(project, `consumer.${ending}`));
     const compilerOptions = {
       strict: true,
@@ -263,7 +269,7 @@ describe.each(['server', 'cli'])('the packed %s', (installed) => {
   it('has the cashe command with only its declared dependencies', async () => {
     const needed = new Set([installed]);
     for (const name of needed) {
-      const manifest = readFileSync(join(root, 'packages', name, 'package.json'), 'utf8');
+      const manifest = readFileSync(join(homeOf(name), 'package.json'), 'utf8');
       for (const dependency of Object.keys(JSON.parse(manifest).dependencies ?? {})) {
         if (dependency.startsWith('@cashe/')) needed.add(dependency.slice('@cashe/'.length));
       }
@@ -320,10 +326,10 @@ describe('every published package', () => {
     const files = packed.get(name)?.files ?? [];
     expect(files).toEqual(expect.arrayContaining(['LICENSE', 'README.md', 'dist/index.d.ts']));
     // A relative link would be broken on the registry's page.
-    const page = readFileSync(join(root, 'packages', name, 'README.md'), 'utf8');
+    const page = readFileSync(join(homeOf(name), 'README.md'), 'utf8');
     expect(page.match(/\]\((?!https:|#)[^)]*\)/g) ?? []).toEqual([]);
     // Publishing directly from the package's folder would include whatever files are in it.
-    const manifest = readFileSync(join(root, 'packages', name, 'package.json'), 'utf8');
+    const manifest = readFileSync(join(homeOf(name), 'package.json'), 'utf8');
     expect(JSON.parse(manifest)).toMatchObject({ private: true });
     expect(JSON.parse(manifest).keywords).toContain('cashe');
   });
@@ -362,7 +368,7 @@ describe('every published package', () => {
   /** Copies the parts of the repository that packing the codec needs. */
   function copyOf(...folders: readonly string[]): string {
     const copy = mkdtempSync(join(directory, 'copy-'));
-    const files = ['LICENSE', 'scripts', 'packages/codec/package.json'];
+    const files = ['LICENSE', 'scripts', 'packages/core/codec/package.json'];
     for (const path of [...files, ...folders]) {
       cpSync(join(root, path), join(copy, path), { recursive: true, preserveTimestamps: true });
     }
@@ -374,13 +380,13 @@ describe('every published package', () => {
     run(process.execPath, [join(copy, '../scripts/pack.mjs'), copy]);
 
   it('is not packed if its build is missing or outdated', async () => {
-    const fresh = copyOf('packages/codec/src');
+    const fresh = copyOf('packages/core/codec/src');
     await expect(packIn(fresh)).rejects.toThrow(/@cashe\/codec has no .*npm run build/);
-    const built = copyOf('packages/codec/src', 'packages/codec/dist');
+    const built = copyOf('packages/core/codec/src', 'packages/core/codec/dist');
     await packIn(built);
-    writeFileSync(join(built, 'codec/dist/gone.js'), '');
+    writeFileSync(join(built, 'core/codec/dist/gone.js'), '');
     await expect(packIn(built)).rejects.toThrow(/has dist\/gone\.js, whose source is gone/);
-    writeFileSync(join(built, 'codec/src/index.ts'), '');
+    writeFileSync(join(built, 'core/codec/src/index.ts'), '');
     await expect(packIn(built)).rejects.toThrow(/is older than its sources/);
     expect(readdirSync(fresh).filter((name) => name.endsWith('.tgz'))).toEqual([]);
   });

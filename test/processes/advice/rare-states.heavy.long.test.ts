@@ -40,7 +40,7 @@ it('starts a failed replica again with a restart of its node', async () => {
   await using site = await Operator.plan({ groups: 2 });
   const { client, raft, dataDir } = site.hand.place('n2');
   const flags = ['--id=n2', `--listenaddr=${client}`, `--raftaddr=${raft}`, site.seed('n0')];
-  const preload = join(repositoryRoot, 'packages/store/test/support/faulty-store.mjs');
+  const preload = join(repositoryRoot, 'packages/core/store/test/support/faulty-store.mjs');
   const args = [casheCommand, ...flags, `--data-dir=${dataDir}`];
   const faulty = site.hand.keep(new ServerProcess(args, `--import=${preload}`));
   for (const id of ['n0', 'n1']) site.start(id);

@@ -1,8 +1,11 @@
 import { ClusterProcess } from '@cashe/bench';
 import { migrationSql } from '@cashe/postgres';
 import { afterAll, beforeAll } from '@jest/globals';
-import { PRODUCTS } from '../../../packages/postgres/test/support/application.js';
-import { type Server, startPostgres } from '../../../packages/postgres/test/support/servers.js';
+import { PRODUCTS } from '../../../packages/integrations/postgres/test/support/application.js';
+import {
+  type Server,
+  startPostgres,
+} from '../../../packages/integrations/postgres/test/support/servers.js';
 import { Project } from '../support/projects.js';
 
 /** What `prices` returns if its function is cached, and invalidated by the write. */

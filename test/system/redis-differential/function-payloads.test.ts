@@ -1,5 +1,5 @@
 import { decodeReply } from '@cashe/codec';
-import { newEngine } from '../../../packages/lua/test/support/script-server.js';
+import { newEngine } from '../../../packages/redis/lua/test/support/script-server.js';
 import { startReference } from './harness/reference.js';
 import { StoreSubject } from './harness/store-subject.js';
 

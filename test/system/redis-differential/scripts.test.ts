@@ -1,4 +1,4 @@
-import { newEngine } from '../../../packages/lua/test/support/script-server.js';
+import { newEngine } from '../../../packages/redis/lua/test/support/script-server.js';
 import { functions } from './families/functions.js';
 import { scriptLibraries, scripts } from './families/scripts.js';
 import { compareWithRedis } from './harness/differential.js';

@@ -3,7 +3,7 @@ import { type Cashe, connect } from '@cashe/client';
 import { groupOfKey } from '@cashe/codec';
 import { ExecuteRequest, KVClient } from '@cashe/proto';
 import { credentials, status } from '@grpc/grpc-js';
-import { commandContract } from '../../../testing/test/support/command-contract.js';
+import { commandContract } from '../../../integrations/testing/test/support/command-contract.js';
 import type { RunningNode } from '../../src/index.js';
 import { post, RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 

@@ -1,6 +1,9 @@
 // The SDK's blocking commands on three real nodes, together with blocked Redis clients.
 import { connect } from '@cashe/client';
-import { bestOfThree, blockingContract } from '../../../testing/test/support/blocking-contract.js';
+import {
+  bestOfThree,
+  blockingContract,
+} from '../../../integrations/testing/test/support/blocking-contract.js';
 import { encodeCommand, type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
 import { post } from './rest/support/rest-nodes.js';
 

@@ -1,6 +1,6 @@
 // Subscribers are told whenever they may have missed a message.
 import { describe, expect, it } from '@jest/globals';
-import { randomNumbers } from '../../../wal/test/support/wal.js';
+import { randomNumbers } from '../../../core/wal/test/support/wal.js';
 import { anonymous } from '../support/origins.js';
 import { Listener, PubSubWorld } from './support/pubsub-world.js';
 

@@ -1,7 +1,7 @@
 // Tests pub/sub between nodes on virtual time.
 import { type AccessPolicy, parseKeyspaceEvents, storedKeyOf } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { randomNumbers } from '../../../wal/test/support/wal.js';
+import { randomNumbers } from '../../../core/wal/test/support/wal.js';
 import { defaultPubSubLimits, type PubSubLimits } from '../../src/pubsub/limits.js';
 import { anonymous, originOf } from '../support/origins.js';
 import { Listener, PubSubWorld, type WorldNode } from './support/pubsub-world.js';

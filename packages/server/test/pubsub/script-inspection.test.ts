@@ -1,6 +1,6 @@
 import { LuaEngine } from '@cashe/lua';
-import { errorWith, granting } from '../../../commands/test/support/expectations.js';
-import { ModelServer } from '../../../commands/test/support/model-server.js';
+import { errorWith, granting } from '../../../redis/commands/test/support/expectations.js';
+import { ModelServer } from '../../../redis/commands/test/support/model-server.js';
 import { inspectFromScript } from '../../src/pubsub/script-inspection.js';
 
 describe('a script', () => {

@@ -9,10 +9,10 @@ import {
   slotOfKey,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, keysOf } from '@cashe/commands';
-import { execute, query } from '../../../host/test/support/command-client.js';
-import { HostClient } from '../../../host/test/support/host-client.js';
-import type { HostCluster } from '../../../host/test/support/host-cluster.js';
-import type { SimNode } from '../../../host/test/support/sim-node.js';
+import { execute, query } from '../../../core/host/test/support/command-client.js';
+import { HostClient } from '../../../core/host/test/support/host-client.js';
+import type { HostCluster } from '../../../core/host/test/support/host-cluster.js';
+import type { SimNode } from '../../../core/host/test/support/sim-node.js';
 import {
   type BlockedCall,
   BlockingCommands,

@@ -3,7 +3,7 @@
  * a stall of the process and a slow disk use up none of the nodes' time limits.
  */
 import { VirtualTime } from '../../../../tools/simulator/test/support/time.js';
-import { trackSyncs } from '../../../wal/test/support/sync-deadlines.js';
+import { trackSyncs } from '../../../core/wal/test/support/sync-deadlines.js';
 import { realClock, realScheduler } from '../../src/system/real-time.js';
 
 const BUSY_STEP_MS = 1;

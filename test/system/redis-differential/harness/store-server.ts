@@ -8,8 +8,8 @@ import {
   storedKeyOf,
 } from '@cashe/codec';
 import { Evaluator, isReadOnlyUnit, type Publication, type RequestBudget } from '@cashe/commands';
-import { Driver } from '../../../../packages/store/test/support/driver.js';
-import { commit } from '../../../../packages/store/test/support/effects.js';
+import { Driver } from '../../../../packages/core/store/test/support/driver.js';
+import { commit } from '../../../../packages/core/store/test/support/effects.js';
 
 /** How the store holds a collection: in its record's value, or as a B+ tree. */
 export type Form = 'packed' | 'tree';

@@ -9,7 +9,7 @@ import {
   unitOf,
 } from '@cashe/codec';
 import { resolveCommand } from '@cashe/commands';
-import { nodeBudget } from '../../../../packages/lua/test/support/script-server.js';
+import { nodeBudget } from '../../../../packages/redis/lua/test/support/script-server.js';
 import type { Coverage } from './coverage.js';
 import { StoreServer } from './store-server.js';
 import type { Subject } from './subject.js';

@@ -39,6 +39,9 @@ export async function profile(trial: Profiled, runSeconds: number, dir: string):
   });
 }
 
+/** Includes a package's group, so that a package has the same name in every checkout. */
+const beforePackageName = /^.*\/(packages(\/[^/]+(?=\/[^/]+\/dist\/))?|tools|node_modules)\//;
+
 /** Lists the folders and the functions with the most self time, as shares of the non-idle time. */
 function profileSummary({ nodes }: Pick<Profiler.Profile, 'nodes'>): string {
   const busy = nodes.filter(({ callFrame }) => callFrame.functionName !== '(idle)');
@@ -46,7 +49,7 @@ function profileSummary({ nodes }: Pick<Profiler.Profile, 'nodes'>): string {
   const top = (nameOf: (file: string, functionName: string) => string): string[][] => {
     const hits = new Map<string, number>();
     for (const { callFrame, hitCount = 0 } of busy) {
-      const file = callFrame.url.replace(/^.*\/(packages|tools|node_modules)\//, '');
+      const file = callFrame.url.replace(beforePackageName, '');
       const name = nameOf(file.replace('/dist/', '/'), callFrame.functionName || '(anonymous)');
       if (hitCount > 0) hits.set(name, (hits.get(name) ?? 0) + hitCount);
     }

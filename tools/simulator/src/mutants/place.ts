@@ -19,9 +19,15 @@ export class PlaceError extends Error {
 
 /** The folders of all workspaces, relative to `root`. */
 export function workspacesOf(root: string): string[] {
+  const foldersIn = (parent: string): string[] =>
+    readdirSync(join(root, parent), { withFileTypes: true })
+      .filter((entry) => entry.isDirectory() && entry.name !== 'node_modules')
+      .map(({ name }) => join(parent, name));
+  const hasManifest = (folder: string): boolean => existsSync(join(root, folder, 'package.json'));
+  // A folder without a manifest is a group of packages.
   return ['packages', 'tools']
-    .flatMap((top) => readdirSync(join(root, top)).map((name) => join(top, name)))
-    .filter((folder) => existsSync(join(root, folder, 'package.json')));
+    .flatMap(foldersIn)
+    .flatMap((folder) => (hasManifest(folder) ? [folder] : foldersIn(folder).filter(hasManifest)));
 }
 
 /** All sources except the simulator's, which contain the text of every mutant. */

@@ -164,7 +164,7 @@ const COMPILER_OPTIONS = [
 ];
 
 function outputOf(source: string): string {
-  return source.replace(/^(\w+.[^/\\]+.)src/, '$1dist').replace(/\.ts$/, '.js');
+  return source.replace(/([/\\])src(?=[/\\])/, '$1dist').replace(/\.ts$/, '.js');
 }
 
 /** Compiles one source file into the copy's `dist` folder. */

@@ -12,10 +12,10 @@ import {
   type Place,
   place,
   succeeds,
-} from '../../../../host/test/support/bounded-group.js';
-import { set } from '../../../../host/test/support/host-client.js';
-import { HostCluster } from '../../../../host/test/support/host-cluster.js';
-import { Watcher } from '../../../../host/test/support/watcher.js';
+} from '../../../../core/host/test/support/bounded-group.js';
+import { set } from '../../../../core/host/test/support/host-client.js';
+import { HostCluster } from '../../../../core/host/test/support/host-cluster.js';
+import { Watcher } from '../../../../core/host/test/support/watcher.js';
 import { originOf } from '../../support/origins.js';
 
 type Send = (rejected: (code: Code) => void) => void;

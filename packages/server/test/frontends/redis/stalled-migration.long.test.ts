@@ -3,7 +3,7 @@ import { waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { Evaluator } from '@cashe/commands';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { controlMoves } from '../../../../host/test/support/move-sizes.js';
+import { controlMoves } from '../../../../core/host/test/support/move-sizes.js';
 import { startWithEitherHash } from '../../support/either-hash.js';
 import type { RedisNodes, RespClient } from '../../support/redis-nodes.js';
 

@@ -12,7 +12,7 @@ import {
 } from '@cashe/proto';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { append, hardState, records } from '../../../../wal/test/support/wal.js';
+import { append, hardState, records } from '../../../../core/wal/test/support/wal.js';
 import {
   genesisTerms,
   type Identity,

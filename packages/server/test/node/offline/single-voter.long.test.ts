@@ -9,7 +9,7 @@ import { beginHistory, checkInvariants, encodeEntry } from '@cashe/store';
 import type { FileWal, OpenedStorage } from '@cashe/wal';
 import { openDataDirectory, openSnapshotStore } from '@cashe/wal';
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { SteppedDisk } from '../../../../wal/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../../core/wal/test/support/memory-disk.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -20,7 +20,7 @@ import {
   randomNumbers,
   records,
   SEGMENT_BYTES,
-} from '../../../../wal/test/support/wal.js';
+} from '../../../../core/wal/test/support/wal.js';
 import {
   genesisTerms,
   newGenesisRecord,

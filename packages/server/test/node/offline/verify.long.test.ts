@@ -11,7 +11,12 @@ import { FORMAT_VERSION, openPolicy, type StateDigest } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import { createStore, encodeEntry, type StateMachine } from '@cashe/store';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { append, hardState, records, writeSnapshot } from '../../../../wal/test/support/wal.js';
+import {
+  append,
+  hardState,
+  records,
+  writeSnapshot,
+} from '../../../../core/wal/test/support/wal.js';
 import {
   genesisTerms,
   newGenesisRecord,

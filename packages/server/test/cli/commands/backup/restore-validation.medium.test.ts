@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { BackupPart, BackupResponse, BackupStart } from '@cashe/proto';
 import { BACKUP_FIRST_LINE_WITH_PARTS, backupFrame } from '@cashe/server/calls';
 import { afterAll, expect, it } from '@jest/globals';
-import { seeded } from '../../../../../store/test/support/random.js';
+import { seeded } from '../../../../../core/store/test/support/random.js';
 import { restore } from '../../../../src/cli/commands/backup/restore.js';
 import { CommandError, exitCodes } from '../../../../src/cli/program/exit-codes.js';
 import { fakeIo } from '../../support/io.js';

@@ -3,7 +3,7 @@
 import type { Verification } from '@cashe/server/process';
 import { StorageError } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
-import { hardState, marker } from '../../../../../wal/test/support/wal.js';
+import { hardState, marker } from '../../../../../core/wal/test/support/wal.js';
 import { verifyActions } from '../../../../src/cli/commands/offline/verify-command.js';
 import { CommandError, exitCodes } from '../../../../src/cli/program/exit-codes.js';
 import { fakeIo } from '../../support/io.js';

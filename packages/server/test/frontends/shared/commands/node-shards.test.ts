@@ -13,7 +13,7 @@ import {
   slotOfKey,
   unitOf,
 } from '@cashe/codec';
-import { ModelServer } from '../../../../../commands/test/support/model-server.js';
+import { ModelServer } from '../../../../../redis/commands/test/support/model-server.js';
 import { NodeShards } from '../../../../src/frontends/shared/commands/node-shards.js';
 
 /** Model shards behind a node whose slot map changes only with `announce`. */

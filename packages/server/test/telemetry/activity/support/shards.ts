@@ -1,6 +1,6 @@
 /** Real stores for the key scan. */
 import { type Op, opFor } from '@cashe/codec';
-import { Driver } from '../../../../../store/test/support/driver.js';
+import { Driver } from '../../../../../core/store/test/support/driver.js';
 
 const zeros = new Uint8Array(1 << 20);
 

@@ -309,8 +309,8 @@ export interface EffectList {
 }
 
 /**
- * Effect is one primitive write. EffectKind in packages/codec/src/commands/effects.ts lists the
- * kinds and the fields that each uses.
+ * Effect is one primitive write. EffectKind in packages/core/codec/src/commands/effects.ts lists
+ * the kinds and the fields that each uses.
  */
 export interface Effect {
   kind: number;

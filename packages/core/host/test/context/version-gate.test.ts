@@ -1,0 +1,120 @@
+// An op that a member's older release could not apply is rejected individually, naming that member.
+// Once all members support it, the entry records the format version that it needs.
+import {
+  Code,
+  DecodedOp,
+  decodeOps,
+  deriveLimits,
+  encodeTransaction,
+  OpsEncoder,
+  opFor,
+  TAGS_FORMAT,
+  tagged,
+} from '@cashe/codec';
+import type { NodeRecord } from '@cashe/store';
+import { expect, it } from '@jest/globals';
+import { anonymous } from '../../../../server/test/support/origins.js';
+import { knownToAll } from '../../src/context/version-gate.js';
+import { hostConfig } from '../../src/host-config.js';
+import { Writes } from '../../src/writes/writes.js';
+
+const value = new Uint8Array(1);
+const known = DecodedOp.of(opFor.set('a', value, 5));
+const later = DecodedOp.of(opFor.set('b', value, 0, false, true));
+
+function members(...formats: readonly number[]): NodeRecord[] {
+  return formats.map((formatVersionMax, at) => ({
+    nodeId: `n${at}`,
+    nodeUid: '',
+    clientAddress: '',
+    raftAddress: '',
+    replicaId: at + 1,
+    formatVersionMax,
+    leaving: false,
+    cordoned: false,
+    zone: '',
+  }));
+}
+
+it('rejects only the op that some member could not apply', () => {
+  const rejected = { index: 0, code: Code.TOO_LARGE, message: 'as before' };
+  const batch = { ops: [undefined, known, later], rejections: [rejected], format: 4, weight: 3 };
+  const message = 'node n1 runs a release that does not know this: upgrade it first';
+  expect(knownToAll(batch, members(4, 3, 4))).toEqual({
+    ops: [undefined, known, undefined],
+    rejections: [rejected, { index: 2, code: Code.INVALID_ARGUMENT, message }],
+    format: 1,
+    weight: 3,
+  });
+  expect(knownToAll(batch, members(4, 4, 4))).toBe(batch);
+});
+
+it('logs an invalidation in the format of wildcard tags once all members have it', () => {
+  const ops = [DecodedOp.of(opFor.invalidateTag('a:b'))];
+  const batch = { ops, rejections: [], format: TAGS_FORMAT, weight: 1 };
+  expect(knownToAll(batch, members(23, 22))).toBe(batch);
+  expect(knownToAll(batch, members(23, 23)).format).toBe(23);
+});
+
+it('rejects long keys, also inside a transaction, until all members have format 17', () => {
+  const long = '{a}'.padEnd(1025, 'k');
+  const encoder = new OpsEncoder();
+  encoder.add(opFor.set(long.slice(0, -1), value));
+  encoder.add(opFor.set(long, value));
+  const conditions = [{ key: long, exists: true }];
+  encoder.add(opFor.transaction('{a}', encodeTransaction({ conditions, ops: [], elseOps: [] })));
+  const limits = deriveLimits(4096);
+  const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
+  expect(knownToAll(batch, members(17, 17))).toMatchObject({ rejections: [], format: 17 });
+  expect(knownToAll(batch, members(17, 16)).rejections.map(({ index }) => index)).toEqual([1, 2]);
+});
+
+it('rejects many or long tags, also inside a transaction, until all members have format 19', () => {
+  const set = (...tags: string[]) => tagged(opFor.set('a', value), tags);
+  const encoder = new OpsEncoder();
+  encoder.add(set(...'1234567', 'é'.repeat(128)));
+  encoder.add(set(...'123456789'));
+  encoder.add(set('é'.repeat(129)));
+  const ops = [set(...'123456789')];
+  encoder.add(opFor.transaction('a', encodeTransaction({ conditions: [], ops, elseOps: [] })));
+  const limits = deriveLimits(4096);
+  const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
+  expect(knownToAll(batch, members(19, 19))).toMatchObject({
+    rejections: [],
+    format: 19,
+    weight: 6,
+  });
+  expect(knownToAll(batch, members(19, 18)).rejections.map(({ index }) => index)).toEqual([
+    1, 2, 3,
+  ]);
+});
+
+it('gives an entry the lowest format version that supports its ops', () => {
+  const formatWith = (format: number): number | undefined => {
+    const writes = new Writes(hostConfig());
+    const numbers = { transmission: 1, session: 1, sequence: 1, firstOutstanding: 1 };
+    const batch = { ...numbers, group: 0, remainingMs: 1, ops: new Uint8Array(20) };
+    writes.push({
+      batch: { kind: 'write', ...batch },
+      origin: anonymous,
+      ops: [known],
+      rejections: [],
+      format,
+      weight: 1,
+      crc: 0,
+      deadlineMs: 1,
+      done: () => undefined,
+      released: () => undefined,
+    });
+    const stamp = { clusterTimeMs: 0, restartLeases: false, recencyHints: [], digest: undefined };
+    const limits = deriveLimits(1024 * 1024);
+    const [entry] = writes.take(
+      limits,
+      () => stamp,
+      (write) => write,
+    );
+    return entry?.decoded.payload.header.formatVersion;
+  };
+  expect(formatWith(1)).toBe(1);
+  expect(formatWith(4)).toBe(4);
+});
