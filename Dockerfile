@@ -18,6 +18,7 @@ COPY packages/redis/commands/package.json packages/redis/commands/
 COPY packages/console/package.json packages/console/
 COPY packages/core/host/package.json packages/core/host/
 COPY packages/integrations/keyv/package.json packages/integrations/keyv/
+COPY packages/redis/execution/package.json packages/redis/execution/
 COPY packages/redis/lua/package.json packages/redis/lua/
 COPY packages/redis/migration/package.json packages/redis/migration/
 COPY packages/integrations/postgres/package.json packages/integrations/postgres/
@@ -59,6 +60,7 @@ COPY --from=build /build/packages/core/store/dist packages/core/store/dist
 COPY --from=build /build/packages/redis/commands/dist packages/redis/commands/dist
 COPY --from=build /build/packages/core/host/dist packages/core/host/dist
 COPY --from=build /build/packages/core/wal/dist packages/core/wal/dist
+COPY --from=build /build/packages/redis/execution/dist packages/redis/execution/dist
 COPY --from=build /build/packages/redis/lua/dist packages/redis/lua/dist
 COPY --from=build /build/packages/redis/migration/dist packages/redis/migration/dist
 COPY --from=build /build/packages/client/dist packages/client/dist

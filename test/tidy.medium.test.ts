@@ -8,7 +8,7 @@ import {
   forbiddenImports,
   importCycles,
   packageCycles,
-  reachedFrom,
+  redisLoadedByCore,
   undeclaredDependencies,
   unreachableFiles,
   unusedExports,
@@ -18,7 +18,6 @@ import { folderOf, readRepository } from './tidy/repository.js';
 import type { Source } from './tidy/source.js';
 import {
   bannedConstructs,
-  commandUses,
   consoleUses,
   impurities,
   longLines,
@@ -35,6 +34,13 @@ const repository = readRepository(join(__dirname, '..'));
 const { sources } = repository;
 const inArea = (...areas: readonly Source['area'][]): readonly Source[] =>
   sources.filter(({ area }) => areas.includes(area));
+
+it('the rules see the files of every workspace that npm installs', () => {
+  const { packages } = JSON.parse(readFileSync(join(__dirname, '../package-lock.json'), 'utf8'));
+  const installed = Object.keys(packages).filter((path) => !/^$|node_modules\//.test(path));
+  const seen = new Set(sources.flatMap(({ pkg }) => (pkg === '' ? [] : [folderOf(pkg)])));
+  expect([...seen].sort()).toEqual(installed.sort());
+});
 
 describe('formatting', () => {
   it(`no line is longer than ${lineCharactersMax} characters`, () => {
@@ -53,20 +59,8 @@ describe('imports', () => {
     expect(upwardImports(repository, pkg, layersOf(architecture, pkg))).toEqual([]);
   });
 
-  it('keep Redis commands off the path of a plain write', () => {
-    const host = 'packages/core/host/src';
-    // These two get the whole replica, so only what they use of it counts.
-    const entries = [`${host}/requests/node-calls.ts`, `${host}/requests/submit.ts`];
-    const path = [
-      ...sources.filter(({ file }) => entries.includes(file)),
-      ...reachedFrom(repository, `${host}/replica/proposer.ts`),
-    ];
-    expect(path.map(({ file }) => file)).toEqual(
-      expect.arrayContaining([...entries, `${host}/writes/writes.ts`]),
-    );
-    // These read the `commands` of a decoded request, which are only data.
-    const data = /\/(argument-count|long-runs|long-units)\.ts:\d+ uses commands$/;
-    expect(path.flatMap(commandUses).filter((use) => !data.test(use))).toEqual([]);
+  it('let the core and its tests run without the Redis packages', () => {
+    expect(redisLoadedByCore(repository)).toEqual([]);
   });
 
   it('cross packages only by the names the exports maps give', () => {
@@ -96,7 +90,9 @@ describe('imports', () => {
 
 describe('sources', () => {
   it('of pure packages see no clock, timer, promise, randomness, locale or Node', () => {
-    const pure = inArea('src').filter(({ pkg }) => /^(raft|store|codec|commands)$/.test(pkg));
+    const pure = inArea('src').filter(({ pkg }) =>
+      /^(raft|store|codec|commands|execution)$/.test(pkg),
+    );
     const native = /^packages\/core\/codec\/src\/wire\/native\.ts:\d+ Buffer$/;
     expect(pure.flatMap(impurities).filter((one) => !native.test(one))).toEqual([]);
   });

@@ -48,7 +48,8 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['codec', /^(?!)/],
   ['store', /^@cashe\/(codec|proto\/log)$/],
   ['commands', /^@cashe\/codec$/],
-  ['host', /^@cashe\/(codec|commands|raft|store)$/],
+  ['host', /^@cashe\/(codec|raft|store)$/],
+  ['execution', /^@cashe\/(codec|commands|host\/(executor|quotas)|raft|store)$/],
   ['wal', /^(node:|@cashe\/(host|raft)$)/],
   ['lua', /^(node:|@cashe\/(codec|commands)$)/],
   ['client', /^(?!@cashe\/(?!codec(\/api)?$)|@grpc\/)/],
@@ -56,7 +57,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   [
     'server',
     new RegExp(
-      '^(?!@cashe/(?!proto|(codec|commands|raft|store|host|wal|lua)$|' +
+      '^(?!@cashe/(?!proto|(codec|commands|execution|raft|store|host|wal|lua)$|' +
         '(codec/failures|host/quotas|migration/export|client(/core|/commands|/locks)?)$))',
     ),
   ],
@@ -73,11 +74,17 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['postgres', /^(?!@cashe\/(?!client$))/],
   [
     'testing',
-    /^(?!@cashe\/(?!(codec|commands|lua|store|host\/blocking|client(\/core|\/commands)?)$))/,
+    new RegExp(
+      '^(?!@cashe/(?!(codec|commands|lua|store|(execution|host)/blocking|' +
+        'client(/core|/commands)?)$))',
+    ),
   ],
   [
     'simulator',
-    /^(?!@cashe\/(?!(codec|raft|store|host|wal|server\/simulation|client\/(core|commands))$))/,
+    new RegExp(
+      '^(?!@cashe/(?!(codec|raft|store|host|execution|wal|server/simulation|' +
+        'client/(core|commands))$))',
+    ),
   ],
 ]);
 
@@ -199,17 +206,21 @@ export function unreachableFiles(repository: Repository): string[] {
   return sources.map(({ file }) => file).filter((file) => !reached.has(file));
 }
 
-/** The file and the sources of its package that it imports, directly or not, types included. */
-export function reachedFrom(repository: Repository, file: string): Source[] {
-  const byFile = new Map(repository.sources.map((source) => [source.file, source]));
-  const reached = new Set([byFile.get(file)]);
-  for (const source of reached) {
-    for (const { specifier } of source?.imports ?? []) {
-      if (specifier.startsWith('.'))
-        reached.add(byFile.get(resolve(repository, source!, specifier)!));
+/** The imports through which the core's sources or tests would load a Redis package. */
+export function redisLoadedByCore(repository: Repository): string[] {
+  const loads = new Map<string, Edge[]>(repository.sources.map(({ file }) => [file, []]));
+  for (const edge of edgesOf(repository)) {
+    if (!edge.import.isType) loads.get(edge.source.file)?.push(edge);
+  }
+  const loaded = new Set([...loads.keys()].filter((file) => file.startsWith('packages/core/')));
+  const offenders: string[] = [];
+  for (const file of loaded) {
+    for (const edge of loads.get(file) ?? []) {
+      if (edge.target?.startsWith('packages/redis/')) offenders.push(describeEdge(edge));
+      else if (edge.target !== undefined) loaded.add(edge.target);
     }
   }
-  return [...reached].filter((source) => source !== undefined);
+  return offenders;
 }
 
 /** Exports that no other file (tests included) imports; what an entry exports is public. */

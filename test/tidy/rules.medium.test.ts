@@ -4,7 +4,7 @@ import {
   forbiddenImports,
   importCycles,
   packageCycles,
-  reachedFrom,
+  redisLoadedByCore,
   undeclaredDependencies,
   unreachableFiles,
   unusedExports,
@@ -14,7 +14,6 @@ import { folderOf, type Repository } from './repository.js';
 import { parseSource, type Source } from './source.js';
 import {
   bannedConstructs,
-  commandUses,
   consoleUses,
   impurities,
   longLines,
@@ -32,17 +31,6 @@ const cases: readonly (readonly [string, Rule, readonly string[], readonly strin
     (source) => longLines(source, 20),
     ["const x = '12345678';"],
     ["const x = '1234567';"],
-  ],
-  [
-    'commandUses',
-    commandUses,
-    [
-      "import type { Round } from '../commands/round.js';",
-      'replica?.commands.tick();',
-      'const { commands } = replica;',
-      'const { commands: redis } = replica;',
-    ],
-    ["import { Writes } from '../writes/writes.js';", 'replica.caching.tick();'],
   ],
   [
     'impurities',
@@ -187,6 +175,9 @@ describe('forbiddenImports', () => {
     ['client/src/a.ts', '@cashe/host'],
     ['host/src/a.ts', 'node:fs'],
     ['host/src/a.ts', '@cashe/proto'],
+    ['host/src/a.ts', '@cashe/commands'],
+    ['host/src/a.ts', '@cashe/execution'],
+    ['execution/src/a.ts', '@cashe/host'],
     ['host/src/a.ts', '@cashe/server'],
     ['wal/src/a.ts', '@cashe/client'],
     ['server/src/rpc/a.ts', '@cashe/wal'],
@@ -224,6 +215,17 @@ describe('forbiddenImports', () => {
   ])('lets %s import %s', (file, specifier) => {
     const text = `export const x = import('${specifier}');`;
     expect(forbiddenImports(repositoryOf({ [pathOf(file)]: text }))).toEqual([]);
+  });
+
+  it.each([
+    ['import', ['packages/server/test/support/b.ts:1 imports ../../../redis/lua/c.js']],
+    ['import type', []],
+  ])('follows a test of the core to a Redis package: %s', (keyword, expected) => {
+    const repository = repositoryOf({
+      'packages/core/host/test/a.ts': "import { b } from '../../../server/test/support/b.js';",
+      'packages/server/test/support/b.ts': `${keyword} { c } from '../../../redis/lua/c.js';`,
+    });
+    expect(redisLoadedByCore(repository)).toEqual(expected);
   });
 });
 
@@ -274,17 +276,6 @@ describe('the other import rules', () => {
       'packages/server/src/a.ts:1 imports yaml',
       'packages/client/package.json: zod is not imported',
     ]);
-  });
-
-  it('follow imports through other files', () => {
-    const repository = repositoryOf({
-      'packages/core/raft/src/a.ts': "import { b } from './b.js';",
-      'packages/core/raft/src/b.ts': "import type { c } from './c.js';",
-      'packages/core/raft/src/c.ts': "import { a } from './a.js';",
-      'packages/core/raft/src/d.ts': "import { a } from './a.js';",
-    });
-    const reached = reachedFrom(repository, 'packages/core/raft/src/a.ts').map(({ file }) => file);
-    expect(reached).toEqual(['a', 'b', 'c'].map((name) => `packages/core/raft/src/${name}.ts`));
   });
 
   it('see a cycle, types included', () => {

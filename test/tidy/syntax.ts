@@ -115,21 +115,6 @@ export function privateNodeUses({ file, lines }: Source): string[] {
   return lines.flatMap((line, at) => (isPrivate(line) ? [`${file}:${at + 1}`] : []));
 }
 
-/** Imports from the host's support for Redis commands, and uses of a property named `commands`. */
-export function commandUses(source: Source): string[] {
-  const imports = source.imports
-    .filter(({ specifier }) => /^\.\.\/(commands|transactions)\//.test(specifier))
-    .map(({ line, specifier }) => `${source.file}:${line} imports ${specifier}`);
-  const uses = collect(source, (node) => {
-    const read = node.type === 'MemberExpression' ? [child(node, 'property')] : [];
-    // swc gives a renamed property no span, so `children` would leave it out.
-    const bound = node.type === 'ObjectPattern' ? (node['properties'] as { key?: Node }[]) : [];
-    const names = [...read, ...bound.map(({ key }) => key)].map(nameOf);
-    return names.includes('commands') ? 'uses commands' : undefined;
-  });
-  return [...imports, ...uses];
-}
-
 const bannedSyntax: ReadonlyMap<string, string> = new Map([
   ['ExportDefaultDeclaration', 'default export'],
   ['ExportDefaultExpression', 'default export'],

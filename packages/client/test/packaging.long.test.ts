@@ -39,6 +39,7 @@ const published = [
   'store',
   'commands',
   'host',
+  'execution',
   'wal',
   'lua',
   'migration',

@@ -1,6 +1,6 @@
 /**
- * Internal exports for the simulator and the host's tests, which run the real bootstrap and Session
- * streams on a simulated disk and network. They may change in any release.
+ * Internal exports for the simulator, which runs the real bootstrap and Session streams on a
+ * simulated disk and network. They may change in any release.
  */
 
 export { defaultSessionLimits } from './config/call-limits.js';
@@ -24,4 +24,3 @@ export { keepRecordCurrent } from './node/membership.js';
 export { Storage } from './node/wiring/storage.js';
 export type { BootstrapHandler } from './rpc/bootstrap-rpc.js';
 export { configurationCodec } from './rpc/configuration-codec.js';
-export { decodeFrame, encodeFrame } from './rpc/raft-codec.js';

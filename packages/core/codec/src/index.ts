@@ -2,6 +2,7 @@ export {
   AccessChecks,
   type AccessPermission,
   ANY_NODE,
+  type Authorizer,
   allows,
   bindingMatches,
   isOpenPolicy,

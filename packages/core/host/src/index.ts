@@ -12,8 +12,6 @@ export { type Changes, differences } from './access/audited-changes.js';
 export { ANONYMOUS, callerName, chargeOf, originAt, Quotas } from './access/quotas.js';
 export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './caching/key-feed.js';
-export type { CommandLogPort, CommandPorts, PubSubPort } from './command-ports.js';
-export { requestOf } from './commands/replica-commands.js';
 export { targetVoters } from './context/redundancy.js';
 export type { ApplyObserver } from './context/replica-context.js';
 export { knowZones } from './context/version-gate.js';
@@ -78,7 +76,7 @@ export {
   type TopologyView,
 } from './requests/calls.js';
 export { notServed, rejectedRequest, transmissionOf } from './requests/forward-rejections.js';
-export { queryLocally, readLocally } from './requests/local-reads.js';
+export { readLocally } from './requests/local-reads.js';
 export { NodeCalls } from './requests/node-calls.js';
 export { restoreSnapshot } from './snapshot/restore.js';
 export { verifySnapshot, writeSnapshot } from './snapshot/write.js';

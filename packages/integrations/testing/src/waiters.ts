@@ -10,7 +10,8 @@ import {
   type ReadResponse,
 } from '@cashe/codec';
 import type { RequestContext } from '@cashe/commands';
-import { type KeyChanges, Reservations, Waiters } from '@cashe/host/blocking';
+import { Reservations, Waiters } from '@cashe/execution/blocking';
+import type { KeyChanges } from '@cashe/host/blocking';
 import type { StateMachine } from '@cashe/store';
 
 /** One client connection. */

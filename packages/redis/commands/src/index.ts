@@ -18,7 +18,6 @@ export {
 } from './command.js';
 export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
 export type {
-  Authorizer,
   Backlog,
   Environment,
   KeyObserver,

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { getHeapStatistics } from 'node:v8';
 import { requestedSettingsError } from '@cashe/codec';
+import { redisExecutors } from '@cashe/execution';
 import { Cluster, type HostConfig, type PeerIntroduction } from '@cashe/host';
 import { PageMemory } from '@cashe/store';
 import { tailError } from '../config/limit-rules.js';
@@ -144,12 +145,12 @@ export class Startup {
       configurationCodec,
       calls,
       access: this.#node.access.ports,
-      commands: {
+      newExecutor: redisExecutors({
         pubsub: this.#node.pubsub,
         scripts: this.#node.scripts,
         digest: sha256Of,
         commandLog: this.#node.commandLog,
-      },
+      }),
       memory: {
         freeBytes: () => ledger.freeBytes(),
         makeRoom: (bytes) => ledger.makeRoom(bytes),

@@ -9,10 +9,10 @@ import {
   slotOfKey,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, keysOf } from '@cashe/commands';
-import { execute, query } from '../../../core/host/test/support/command-client.js';
 import { HostClient } from '../../../core/host/test/support/host-client.js';
 import type { HostCluster } from '../../../core/host/test/support/host-cluster.js';
 import type { SimNode } from '../../../core/host/test/support/sim-node.js';
+import { execute, query } from '../../../redis/execution/test/support/command-client.js';
 import {
   type BlockedCall,
   BlockingCommands,

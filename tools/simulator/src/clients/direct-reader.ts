@@ -3,7 +3,7 @@
  * or follower. It sits on that node, so it also reads from nodes that are cut off.
  */
 import { type CommandResult, unitOf } from '@cashe/codec';
-import { queryLocally } from '@cashe/host';
+import { queryLocally } from '@cashe/execution';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { tagOf } from '../reference/command-ledger.js';

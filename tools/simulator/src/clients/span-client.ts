@@ -242,11 +242,14 @@ export class SpanClient {
   /** The largest difference between the Unix times of two leaders. */
   #wallSkewMs(): number {
     const times = [...this.#world.nodes]
-      .flatMap((node) => [...(node.cluster?.host.replicas.values() ?? [])])
-      .filter(({ leads }) => leads)
-      .map(({ clusterClock, commands }) => {
-        return clusterClock.stamp(commands.nowMs()) + commands.wallOffsetMs();
-      });
+      .flatMap(({ cluster }) => (cluster === undefined ? [] : [cluster.host]))
+      .flatMap(({ context, replicas }) =>
+        [...replicas.values()]
+          .filter(({ leads }) => leads)
+          .map(({ clusterClock, reads }) => {
+            return clusterClock.stamp(context.clock.nowMs()) + reads.wallOffset.ms();
+          }),
+      );
     return times.length < 2 ? Infinity : Math.max(...times) - Math.min(...times);
   }
 

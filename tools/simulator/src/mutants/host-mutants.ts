@@ -190,8 +190,8 @@ export const hostMutants: readonly Mutant[] = [
     find: 'knownToAll(access.permit(write), ',
     put: 'knownToAll(write, ',
     also: {
-      find: 'return this.#reporter.write(write, this.#writes);',
-      put: 'return this.#reporter.write(this.access.permit(write), this.#writes);',
+      find: 'return this.reporter.write(write, this.leadership.writes);',
+      put: 'return this.reporter.write(this.access.permit(write), this.leadership.writes);',
     },
   },
   {

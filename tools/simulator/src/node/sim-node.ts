@@ -6,6 +6,7 @@
 import { crc32 } from 'node:zlib';
 import type { Scheduler as ClientScheduler } from '@cashe/client/core';
 import { FORMAT_VERSION } from '@cashe/codec';
+import { redisExecutors } from '@cashe/execution';
 import {
   type ApplyObserver,
   type Clock,
@@ -213,7 +214,7 @@ export class SimNode implements SimulatedNode {
       transport: new SimTransport(this, world, admission.genesis.clusterId, alive),
       configurationCodec,
       calls,
-      commands: { scripts: new SimScripts((ms) => this.work(ms)) },
+      newExecutor: redisExecutors({ scripts: new SimScripts((ms) => this.work(ms)) }),
       access: { tlsOn: true, audit: noAudit },
       random: () => this.random.fraction(),
       fatal: (error) => this.#fatal(error),

@@ -6,7 +6,7 @@
  */
 import { createHash } from 'node:crypto';
 import { type Bytes, type CommandArgs, errorTextOf, type Reply } from '@cashe/codec';
-import type { CommandPorts } from '@cashe/host';
+import type { CommandPorts } from '@cashe/execution';
 
 type ScriptEngine = NonNullable<CommandPorts['scripts']>;
 

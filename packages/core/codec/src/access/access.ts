@@ -7,6 +7,7 @@
  * key: the last one that is not greater than the key.
  */
 
+import type { Bytes } from '../commands/binary.js';
 import { quoted } from '../text/quoted.js';
 import type { AccessBinding, AccessGrant, AccessPolicy, AccessVerb } from './access-policy.js';
 
@@ -25,6 +26,14 @@ export interface Permissions {
   allows(right: AccessPermission, target: string): boolean;
   /** Whether the principal has this permission on at least one key. */
   allowsSome(right: AccessPermission): boolean;
+}
+
+/** The permissions of a request's principal, for the keys of Redis commands. */
+export interface Authorizer {
+  /** An empty key stands for all keys. Has no side effects. */
+  allows(permission: 'read' | 'write', key: Bytes): boolean;
+  /** Returns an error message if the permission is missing, and audits the decision. */
+  check(permission: 'read' | 'write', key: Bytes): Bytes | undefined;
 }
 
 /** A policy that restricts nothing. */

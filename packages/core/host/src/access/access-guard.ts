@@ -8,6 +8,7 @@ import {
   AccessChecks,
   type AccessPermission,
   type AccessPolicy,
+  type Authorizer,
   type Bytes,
   binaryOfText,
   Code,
@@ -26,7 +27,6 @@ import {
   type RejectedOp,
   textOfBinary,
 } from '@cashe/codec';
-import type { Authorizer } from '@cashe/commands';
 import type { AdminCall } from '../ports.js';
 import type { Changes } from './audited-changes.js';
 

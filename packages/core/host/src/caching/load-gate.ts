@@ -15,7 +15,6 @@ import {
   unlessMalformed,
   wildcardsOf,
 } from '@cashe/codec';
-import type { LoadObserver } from '@cashe/commands';
 import type { LoadMemory } from '../context/load-memory.js';
 import type { QueuedWrite } from '../writes/queued-write.js';
 import { LoadTokens } from './load-tokens.js';
@@ -33,7 +32,7 @@ interface Names {
   readonly tags: Set<string>;
 }
 
-export class LoadGate implements LoadObserver {
+export class LoadGate {
   readonly tokens: LoadTokens;
   /** The number of loaded values that were rejected for their token. */
   rejectedCount = 0;

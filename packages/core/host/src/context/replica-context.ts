@@ -3,7 +3,6 @@
 import type { Entry, InstallSnapshotRequest, RaftCore, ReplicaId, SnapshotMeta } from '@cashe/raft';
 import type { AppliedEntry, NodeRecord, StateMachine } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
-import type { CommandPorts } from '../command-ports.js';
 import type { HostConfig } from '../host-config.js';
 import type { NodeMemory } from '../node-memory.js';
 import type { LongRuns } from '../pauses/long-runs.js';
@@ -86,7 +85,6 @@ export interface ReplicaContext {
   readonly loadMemory: LoadMemory;
   readonly nodeMemory: NodeMemory;
   readonly access: AccessPorts;
-  readonly commands: CommandPorts;
   readonly random: () => number;
   readonly members: () => readonly NodeRecord[];
   /** Schedules an iteration of the host's main loop. */

@@ -8,7 +8,6 @@ import { PAYLOAD_COPIES, SLOT_COUNT } from '@cashe/codec';
 import type { InstallSnapshotRequest, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
-import type { CommandPorts } from '../command-ports.js';
 import { GroupCommit } from '../context/group-commit.js';
 import { LoadMemory } from '../context/load-memory.js';
 import type { ApplyObserver, ReplicaContext } from '../context/replica-context.js';
@@ -44,7 +43,6 @@ interface HostPorts {
   readonly transport: Transport;
   readonly wal: Wal;
   readonly access: AccessPorts;
-  readonly commands?: CommandPorts;
   readonly memory?: NodeMemory;
   readonly random: () => number;
   /** The member records that this node has applied. */
@@ -175,7 +173,6 @@ export class Host {
       ),
       nodeMemory: ports.memory ?? {},
       access: ports.access,
-      commands: ports.commands ?? {},
       random: ports.random,
       members: ports.members,
       wake: () => this.wake(),

@@ -4,12 +4,12 @@ import type { ConfigurationCodec, ReplicaId } from '@cashe/raft';
 import type { NodeRecord, PageMemory, StoreGenesis } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { SettingsRule } from '../admin/desired-state.js';
-import type { CommandPorts } from '../command-ports.js';
 import type { ApplyObserver } from '../context/replica-context.js';
 import type { HostConfig } from '../host-config.js';
 import type { ClientDrain } from '../membership/client-drain.js';
 import type { NodeMemory } from '../node-memory.js';
 import type { Clock, Logger, Scheduler, Transport } from '../ports.js';
+import type { NewExecutor } from '../replica/executor-ports.js';
 import type { NodeCalls } from '../requests/node-calls.js';
 import type { SnapshotStore, Wal } from '../storage-ports.js';
 import type { ActivityObserver } from '../telemetry/activity.js';
@@ -47,7 +47,7 @@ export interface ClusterPorts {
   readonly configurationCodec: ConfigurationCodec;
   readonly calls: NodeCalls;
   readonly access: AccessPorts;
-  readonly commands?: CommandPorts;
+  readonly newExecutor: NewExecutor;
   readonly memory?: NodeMemory;
   /** Returns a random number between 0 and 1. */
   readonly random: () => number;

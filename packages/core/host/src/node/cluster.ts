@@ -211,7 +211,7 @@ export class Cluster {
       delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
       holdSplits: (holds) => ports.calls.holdSplits(holds),
       callLeader: (...call) => callLeader(ports.calls, ...call),
-      localReplica: (group) => host.replicas.get(group)?.spans.local,
+      executorOf: (group) => host.replicas.get(group)?.executor,
       keyObserver: () => (cluster === undefined ? undefined : cluster.#keyLearner),
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),
@@ -379,7 +379,7 @@ export class Cluster {
   }
 
   steps(): StepProgress[] {
-    return [...this.host.replicas.values()].flatMap(({ progress }) => progress.current ?? []);
+    return [...this.host.replicas.values()].flatMap(({ staleness }) => staleness.work ?? []);
   }
 
   /** The state that readiness checks evaluate. */
@@ -430,7 +430,7 @@ export class Cluster {
   #yieldsToSpans(): boolean {
     const nowMs = this.#ports.clock.nowMs();
     const replicas = [...this.host.replicas.values()];
-    return replicas.some(({ spans }) => nowMs < this.#newLeaderAtMs + spans.pace.restMs(nowMs));
+    return replicas.some(({ executor }) => nowMs < this.#newLeaderAtMs + executor.restMs(nowMs));
   }
 
   #onLeader(group: number): void {
@@ -457,7 +457,7 @@ export class Cluster {
   #reportShard({ group }: ReplicaView): void {
     const replica = this.host.replicas.get(group);
     if (group === 0 || !replica?.leads) return;
-    this.#groupHeartbeats.report(replica, replica.demandMeter);
+    this.#groupHeartbeats.report(replica, replica.leadership.demandMeter);
   }
 
   #updateReach(): void {

@@ -247,6 +247,7 @@ export class LocalReplicas {
       ...parts,
       raft,
       clusterClock: new ClusterClock(),
+      newExecutor: this.#ports.newExecutor,
       context: { ...this.#host.context, ...this.#callbacks, config },
       snapshotPorts: {
         wal,

@@ -4,7 +4,6 @@
  * requests. See docs/internals/commands.md#long-commands.
  */
 import { type CommandArgs, type CommandUnit, type Origin, transferMs } from '@cashe/codec';
-import { exceedsTime, LimitError, overTime } from '@cashe/commands';
 import { callerName } from '../access/quotas.js';
 import type { Clock } from '../ports.js';
 import { LongUnits } from './long-units.js';
@@ -37,10 +36,6 @@ const MEMORY_CHECK_MS = 10;
 /** A run may use this much memory even on a node that was short of it before. */
 const MEMORY_BYTES_MIN = 32 * 1024 * 1024;
 const CLIENTS_MAX = 1024;
-
-const OUT_OF_MEMORY =
-  'ERR the command exceeds its work budget and has changed nothing: it needs more memory than ' +
-  "is free in the node's memory limit or in Node.js's heap (--max-old-space-size)";
 
 /**
  * A request's place in the queue. Their number is bounded, because a replica has one for all of its
@@ -80,13 +75,14 @@ export class LongRun {
   isOver = false;
   /** The unit's slowest command so far. */
   slowest: { readonly args: CommandArgs; readonly durationMs: number } | undefined;
-  readonly #limitMs: number;
+  /** The unit's time limit. */
+  readonly limitMs: number;
   readonly #freeBytes: () => number;
   #freeBytesMin: number | undefined;
   #memoryCheckMs = 0;
 
   constructor(limitMs: number, freeBytes: () => number) {
-    this.#limitMs = limitMs;
+    this.limitMs = limitMs;
     this.#freeBytes = freeBytes;
   }
 
@@ -103,16 +99,13 @@ export class LongRun {
     if (durationMs >= (this.slowest?.durationMs ?? 0)) this.slowest = { args, durationMs };
   }
 
-  /** Throws a LimitError if the unit has reached the time limit or is about to exhaust memory. */
-  check(elapsedMs: number, steps: number, pendingSteps: number): void {
-    if (exceedsTime(this.#limitMs, elapsedMs, steps, pendingSteps)) {
-      throw new LimitError(overTime(this.#limitMs));
-    }
-    if (elapsedMs < this.#memoryCheckMs) return;
+  /** Whether the unit is about to exhaust the node's memory. */
+  lacksMemory(elapsedMs: number): boolean {
+    if (elapsedMs < this.#memoryCheckMs) return false;
     this.#memoryCheckMs = elapsedMs + MEMORY_CHECK_MS;
     const freeBytes = this.#freeBytes();
     this.#freeBytesMin ??= Math.min(0, freeBytes - MEMORY_BYTES_MIN);
-    if (freeBytes < this.#freeBytesMin) throw new LimitError(OUT_OF_MEMORY);
+    return freeBytes < this.#freeBytesMin;
   }
 }
 

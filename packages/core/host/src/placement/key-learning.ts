@@ -26,10 +26,10 @@ import {
   type UsedKey,
 } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';
-import type { KeyUseObserver } from '../commands/command-callbacks.js';
 import { alwaysFails, needsAllGroups, useOf, withholding } from '../compat/all-groups.js';
 import { outdatedMember } from '../context/version-gate.js';
 import type { AdminCall, Clock } from '../ports.js';
+import type { KeyUseObserver } from '../replica/executor-ports.js';
 import type { Replica } from '../replica/replica.js';
 import { areTogether, BusyKeys } from './busy-keys.js';
 

@@ -13,8 +13,7 @@ export type MovingReplica = Pick<
   | 'store'
   | 'proposeControl'
   | 'clusterClock'
-  | 'commands'
-  | 'spans'
+  | 'executor'
   | 'memory'
 >;
 

@@ -87,7 +87,7 @@ export class Placement {
   #yields({ kind }: PlacementStep): boolean {
     if (kind !== 'place') return false;
     const nowMs = this.#parts.clock.nowMs();
-    if (nowMs < this.#placedAtMs + 2 * this.#meta.spans.pace.restMs(nowMs)) return true;
+    if (nowMs < this.#placedAtMs + 2 * this.#meta.executor.restMs(nowMs)) return true;
     this.#placedAtMs = nowMs;
     return false;
   }

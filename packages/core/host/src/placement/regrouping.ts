@@ -180,7 +180,7 @@ export class Regrouping {
       return record({ ...moves, stage: 'over' }, { keyGroups, nextKeyGroups: '' });
     }
     const nowMs = this.#parts.clock.nowMs();
-    if (nowMs < this.#movedAtMs + this.#meta.spans.pace.restMs(nowMs)) return undefined;
+    if (nowMs < this.#movedAtMs + this.#meta.executor.restMs(nowMs)) return undefined;
     const [from, to] = change.shardsOf(slot);
     const [source, target, frontier] = isBack ? [to, from, slot] : [from, to, slot + 1];
     const { revision } = this.#parts.reported(target)!;

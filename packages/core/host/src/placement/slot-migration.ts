@@ -262,10 +262,10 @@ export class SlotMigration {
   }
 
   #yields({ source, target }: Job): boolean {
-    const busyAtMs = Math.max(source.commands.manyKeysAtMs, target.commands.manyKeysAtMs);
+    const busyAtMs = Math.max(source.executor.manyKeysAtMs, target.executor.manyKeysAtMs);
     const untilMs = Math.min(busyAtMs + MANY_KEYS_QUIET_MS, this.#movedAtMs + YIELD_MS_MAX);
     const nowMs = this.#parts.clock.nowMs();
-    const restMs = Math.max(source.spans.pace.restMs(nowMs), target.spans.pace.restMs(nowMs));
+    const restMs = Math.max(source.executor.restMs(nowMs), target.executor.restMs(nowMs));
     return nowMs < Math.max(untilMs, this.#movedAtMs + restMs);
   }
 

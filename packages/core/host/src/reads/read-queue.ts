@@ -13,14 +13,18 @@
 
 import { Code, type Origin } from '@cashe/codec';
 import type { LogIndex, ReadResult } from '@cashe/raft';
+import type { RecencyHints } from '@cashe/store';
+import type { AccessGuard } from '../access/access-guard.js';
 import { Quotas } from '../access/quotas.js';
 import type { CacheReads } from '../caching/cache-reads.js';
-import type { QueryView } from '../commands/queries.js';
 import { Deadlines } from '../context/deadlines.js';
 import { LoadShedder, lateFromMs, OVERLOADED } from '../context/load-shedder.js';
 import type { StoreView } from '../context/replica-context.js';
+import type { WallOffset } from '../context/wall-offset.js';
 import type { HostConfig } from '../host-config.js';
 import type { Clock } from '../ports.js';
+import type { LongRead } from './long-read.js';
+import type { QueryExecutor } from './queries.js';
 import type { Attempt } from './read-attempt.js';
 
 type Store = StoreView<'isDue' | 'order' | 'prefetch' | 'read' | 'session'>;
@@ -34,8 +38,15 @@ interface ReadBudget {
 }
 
 /** The replica state against which a read is served. */
-export interface ReadView extends QueryView {
+export interface ReadView {
   readonly store: Store;
+  readonly access: AccessGuard;
+  readonly executor: QueryExecutor;
+  /** The cluster time in ms against which expiry is checked. */
+  readonly clusterTimeMs: number;
+  readonly wallOffset: WallOffset;
+  /** Collects the keys that reads find, as LRU recency hints. */
+  readonly hints: RecencyHints | undefined;
   readonly caching: CacheReads;
   readonly config: HostConfig;
   readonly nowMs: number;
@@ -43,6 +54,8 @@ export interface ReadView extends QueryView {
   readonly budget: ReadBudget;
   /** Counts a hit or miss of a get or getMany. */
   looked(found: boolean): void;
+  /** Queues a read of the client for a long run. */
+  longRead(origin: Origin): LongRead;
   /** Whether this leader is about to apply that write batch. */
   hasWrite(session: number, sequence: number): boolean;
 }

@@ -14,10 +14,10 @@ import {
   SCANS_PER_BATCH_MAX,
 } from '@cashe/codec';
 import { type CacheReads, isConfirmation } from '../caching/cache-reads.js';
-import type { LongRead } from '../commands/long-read.js';
-import { Queries, type QueryView, STEPS_PER_OP } from '../commands/queries.js';
 import type { StoreView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
+import type { LongRead } from './long-read.js';
+import { type Queries, STEPS_PER_OP } from './queries.js';
 import type { Attempt } from './read-attempt.js';
 import { NOT_LEADER, type PendingRead, type ReadView } from './read-queue.js';
 
@@ -97,7 +97,7 @@ export class BatchRead implements PendingRead {
     budget.opsLeft -=
       read.ops.length + this.#scans * OPS_PER_SCAN + (queries?.steps ?? 0) / STEPS_PER_OP;
     if (queries?.needsLongRun) {
-      this.#long = view.commands.longRead(this.origin);
+      this.#long = view.longRead(this.origin);
       return 'waiting';
     }
     if (queries?.metUnloggedExpiry) return 'unloggedExpiry';
@@ -158,10 +158,12 @@ function scansIn({ ops }: QueuedRead): number {
 /** Returns the evaluator for the batch's commands, or undefined if it has none. */
 export function queriesOf(
   { ops, origin }: QueuedRead,
-  view: QueryView,
+  { clusterTimeMs, executor }: Pick<ReadView, 'clusterTimeMs' | 'executor'>,
   run: LongRun | 'stale' | undefined,
 ): Queries | undefined {
-  for (const op of ops) if (op?.kind === 'query') return new Queries(view, origin, run);
+  for (const op of ops) {
+    if (op?.kind === 'query') return executor.queries(clusterTimeMs, origin, run);
+  }
   return undefined;
 }
 

@@ -27,7 +27,7 @@ export class FollowerBarrier implements PendingRead {
     this.#context = context;
   }
 
-  serve({ clusterTimeMs, commands, store }: ReadView): Attempt {
+  serve({ clusterTimeMs, store, wallOffset }: ReadView): Attempt {
     const { from: to, id, logTimeMs, term, to: from } = this.#request;
     if (logTimeMs > 0 && store.stats().clusterTimeMs < Math.min(logTimeMs, clusterTimeMs)) {
       return 'unloggedExpiry';
@@ -36,7 +36,7 @@ export class FollowerBarrier implements PendingRead {
     const index = store.appliedIndex;
     // The follower's own estimate of the cluster time is only a lower bound, and EXPIRETIME must
     // return what was set. So it gets the leader's time, and its offset to Unix time.
-    const wallMs = Math.max(0, clusterTimeMs + commands.wallOffsetMs());
+    const wallMs = Math.max(0, clusterTimeMs + wallOffset.ms());
     const kind = 'readIndexResponse';
     raft.replicateNow(to, index);
     this.#context.send(group, { kind, from, to, term, id, index, clusterTimeMs, wallMs });

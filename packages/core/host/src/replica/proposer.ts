@@ -1,6 +1,6 @@
 /**
  * The leader's side of the log: decides when queued writes become entries, and appends every entry
- * that the replica proposes. Batches of Redis commands are left to `Rounds`.
+ * that the replica proposes. Batches of Redis commands are left to the `CommandExecutor`.
  */
 import { Code, type DerivedLimits } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
@@ -16,6 +16,7 @@ import {
   type QueuedWrite,
   type Writes,
 } from '../writes/writes.js';
+import type { CommandExecutor } from './command-executor.js';
 import { HintEntries } from './hint-entries.js';
 import { HINT_BYTES_MAX } from './hint-pace.js';
 import type { LeaderStamp } from './leader-stamp.js';
@@ -27,26 +28,13 @@ type Context = Pick<ReplicaContext, 'clock' | 'config' | 'members' | 'nodeMemory
 /** Queued writes of this size do not wait for earlier ones. */
 const THROTTLED_WRITE_BYTES_MAX = 32 * 1024;
 
-/** Proposes the batches that the leader must evaluate first. See `RoundProposer`. */
-interface Rounds {
-  /** Whether such a batch is queued. */
-  readonly areDue: boolean;
-  /** Whether an evaluated round has no entry yet. No other entry may come before it. */
-  readonly holdsLog: boolean;
-  propose(busySinceMs: number): void;
-  /** Rejects the batches of the round that has no entry yet. */
-  reject(code: Code, message: string): void;
-}
-
-interface Leader
+export interface ProposerOwner
   extends ReplicaView<'propose', 'hasRoomFor' | 'slotsPerNode' | 'slotsPinned' | 'valueBytes'> {
   readonly access: AccessGuard;
   readonly caching: { readonly loads: Pick<LoadGate, 'admit'> };
   readonly isLogFull: boolean;
   readonly limits: DerivedLimits;
-  readonly rounds: Rounds;
-  /** Transactions across shards append their own entries, and may keep all others out. */
-  readonly spans: { readonly holdsLog: boolean; step(): void };
+  readonly executor: CommandExecutor;
 }
 
 interface ProposerParts {
@@ -59,7 +47,7 @@ interface ProposerParts {
 export class Proposer {
   readonly writes: Writes;
   readonly memory: WriteMemory;
-  readonly #leader: Leader;
+  readonly #leader: ProposerOwner;
   readonly #context: Context;
   readonly #parts: ProposerParts;
   readonly #leaderStamp: LeaderStamp;
@@ -69,7 +57,7 @@ export class Proposer {
   #checkedAccessRevision = 0;
   #held: BuiltEntry[] = [];
 
-  constructor(leader: Leader, context: Context, parts: ProposerParts) {
+  constructor(leader: ProposerOwner, context: Context, parts: ProposerParts) {
     this.writes = parts.writes;
     this.#leader = leader;
     this.#context = context;
@@ -86,12 +74,12 @@ export class Proposer {
 
   get isLogOpen(): boolean {
     if (!this.#leader.isSettled || this.hasUnappended()) return false;
-    return !this.#leader.spans.holdsLog && !this.#parts.repairs.holdsWrites();
+    return !this.#leader.executor.holdsLog && !this.#parts.repairs.holdsWrites();
   }
 
   /** Whether an entry has been built that is not in the log yet. */
   hasUnappended(): boolean {
-    return this.#held.length > 0 || this.#leader.rounds.holdsLog;
+    return this.#held.length > 0 || this.#leader.executor.hasUnappended;
   }
 
   /** Whether new writes must wait for a follower that is under repair, for a loan or for hints. */
@@ -102,13 +90,13 @@ export class Proposer {
 
   /** Proposes the queued writes, or rejects them if the disk is `stalled`. */
   propose(stalled: boolean, busySinceMs: number): void {
-    const { isSettled, leads, rounds, spans } = this.#leader;
+    const { executor, isSettled, leads } = this.#leader;
     if (!leads) {
       if (this.writes.hasQueued) this.reject(Code.NOT_LEADER, 'this node is not the leader');
       return;
     }
     this.#rejectRemovedTokens();
-    if (isSettled && !stalled && this.#held.length === 0) spans.step();
+    if (isSettled && !stalled && this.#held.length === 0) executor.step();
     if (stalled) {
       this.reject(Code.BUSY, "the leader's disk is stalled or full");
     } else if (this.#held.length > 0) {
@@ -116,7 +104,7 @@ export class Proposer {
     } else if (this.isLogOpen && !this.#hintEntries.holdsQueue() && this.writes.hasQueued) {
       // The new budget is itself a control op.
       if (this.memory.holdsQueue()) this.append(this.writes.takeControls(this.stamp));
-      else if (rounds.areDue) rounds.propose(busySinceMs);
+      else if (executor.hasCommands) executor.propose(busySinceMs);
       else this.#proposePlain();
     }
   }
@@ -170,7 +158,7 @@ export class Proposer {
   reject(code: Code, message: string): void {
     this.writes.reject(this.#held, code, message);
     this.#held = [];
-    this.#leader.rounds.reject(code, message);
+    this.#leader.executor.reject(code, message);
     this.writes.rejectQueued(code, message);
   }
 
@@ -192,12 +180,12 @@ export class Proposer {
 
   /** Proposes an entry that only advances cluster time, if one is due. */
   maybeClock(readWaits: boolean): void {
-    const { clusterClock, leads, rounds, spans } = this.#leader;
+    const { clusterClock, executor, leads } = this.#leader;
     if (!leads || this.#held.length > 0 || !this.#leaderStamp.clockDue(readWaits)) return;
-    if (rounds.holdsLog || spans.holdsLog) return;
+    if (executor.hasUnappended || executor.holdsLog) return;
     // Redis commands are waiting, and their entry will carry the time. Some are evaluated only once
     // the whole log is applied, so a stream of time-only entries would starve them.
-    if (rounds.areDue && !clusterClock.isProvisional) return;
+    if (executor.hasCommands && !clusterClock.isProvisional) return;
     this.#leaderStamp.clockProposed(this.append([clockEntry(this.stamp(0))]));
   }
 

@@ -8,39 +8,49 @@ import { type Bytes, Code, type Origin } from '@cashe/codec';
 import type { HeartbeatRequest, Ready } from '@cashe/raft';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCaching } from '../caching/replica-caching.js';
-import type { ReplicaCommands } from '../commands/replica-commands.js';
-import { SharedEvaluator } from '../commands/shared-evaluator.js';
 import type { LoadShedder } from '../context/load-shedder.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import { WallOffset } from '../context/wall-offset.js';
 import type { ReadIndexRequest, ReadIndexResponse } from '../read-index-messages.js';
+import { mayFollowerServe } from '../reads/follower-reads.js';
+import { LongRead } from '../reads/long-read.js';
+import type { QueryExecutor } from '../reads/queries.js';
 import type { Attempt } from '../reads/read-attempt.js';
 import { NOT_LEADER, type PendingRead, ReadQueue, type ReadView } from '../reads/read-queue.js';
-import type { BarrierDone } from '../reads/reads.js';
+import { type BarrierDone, BatchRead, type QueuedRead } from '../reads/reads.js';
 import type { LookupCounts } from '../telemetry/lookup-counts.js';
 import { FollowerBarrier } from './follower-barrier.js';
 import { LeaseClock } from './lease-clock.js';
 import { Pacing } from './pacing.js';
 import { ReadIndexClient } from './read-index-client.js';
+import type { ReplicaReporter } from './replica-reporter.js';
 
 type Context = Pick<
   ReplicaContext,
-  'clock' | 'config' | 'nodeMemory' | 'observer' | 'pauses' | 'random' | 'send' | 'wake'
+  'clock' | 'config' | 'longRuns' | 'observer' | 'pauses' | 'random' | 'send' | 'wake'
 >;
 
 /** Queued reads with this many ops do not wait for earlier ones. */
 const THROTTLED_OPS_MAX = 64;
 /** The client identity under which the node's own read barriers count against quotas. */
 const THIS_NODE: Origin = { principal: '', address: '' };
+/**
+ * Work limit per tick for Redis commands served as stale reads, in steps of about 0.2 µs. They run
+ * on arrival, outside the main loop's budgets, so a burst could otherwise delay heartbeats. Beyond
+ * the limit they are rejected until the next tick.
+ */
+const STALE_STEPS_PER_TICK = 100_000;
 
 interface ReadsOwner
   extends ReplicaView<
     'commitEntry' | 'readIndex' | 'readIndexNow' | 'replicateNow',
-    'isDue' | 'order' | 'prefetch' | 'read' | 'session'
+    'isDue' | 'nextExpiryMs' | 'order' | 'prefetch' | 'read' | 'session'
   > {
   readonly access: AccessGuard;
   readonly caching: Pick<ReplicaCaching, 'reads'>;
-  readonly commands: ReplicaCommands;
+  readonly executor: QueryExecutor;
   readonly lookups: LookupCounts;
+  readonly reporter: Pick<ReplicaReporter, 'traced'>;
 }
 
 interface ReadsPorts {
@@ -52,24 +62,25 @@ interface ReadsPorts {
 export class ReplicaReads {
   /** Every time that is passed to the Raft core must come from this clock. */
   readonly leaseClock: LeaseClock;
+  readonly wallOffset: WallOffset;
   readonly #replica: ReadsOwner;
   readonly #context: Context;
   readonly #ports: ReadsPorts;
   readonly #queue: ReadQueue;
-  readonly #evaluator: SharedEvaluator;
   readonly #client: ReadIndexClient;
   readonly #pacing = new Pacing(THROTTLED_OPS_MAX);
   #lastContext = 0;
   /** The latest term whose leader has said that it handles ReadIndex requests. */
   #servedTerm = 0;
   #servesAsFollower = false;
+  #staleStepsLeft = STALE_STEPS_PER_TICK;
 
   constructor(replica: ReadsOwner, context: Context, ports: ReadsPorts) {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;
     this.leaseClock = new LeaseClock(context.clock);
-    this.#evaluator = new SharedEvaluator(replica);
+    this.wallOffset = new WallOffset(context.clock, replica.clusterClock);
     this.#client = new ReadIndexClient(replica, context);
     this.#queue = new ReadQueue(context.config, {
       get store() {
@@ -92,13 +103,29 @@ export class ReplicaReads {
     return this.#servesAsFollower;
   }
 
+  /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
+  get staleStepsLeft(): number {
+    return this.#staleStepsLeft;
+  }
+
+  chargeStaleSteps(steps: number): void {
+    this.#staleStepsLeft -= steps;
+    // A sleeping loop would renew the budget too late.
+    if (this.#staleStepsLeft < STALE_STEPS_PER_TICK / 2) this.#context.wake();
+  }
+
   /**
    * Serves a client's read, before this call returns if the replica holds a lease. Returns false if
-   * the client is over quota. The replica must lead, or `servesAsFollower` must be true.
+   * only the leader can serve it.
    */
-  submit(read: PendingRead): boolean {
-    this.#context.observer?.batch('read', read.opCount);
-    return this.#admit(read);
+  submit(read: QueuedRead): boolean {
+    const { executor, leads, reporter } = this.#replica;
+    if (!leads && !(this.#servesAsFollower && mayFollowerServe(read, executor))) return false;
+    if (read.batch.shedOps) this.shedder.reported(read.batch.shedOps);
+    const pending = new BatchRead(reporter.traced(read));
+    this.#context.observer?.batch('read', pending.opCount);
+    if (!this.#admit(pending)) pending.fail(Code.BUSY, this.quotaMessage);
+    return true;
   }
 
   /** Whether this leader holds a lease, or is the only voter. */
@@ -164,7 +191,7 @@ export class ReplicaReads {
   onResponse(response: ReadIndexResponse): void {
     if (!this.#servesAsFollower || !this.#client.accept(response)) return;
     const { clusterTimeMs, id, index, wallMs } = response;
-    this.#replica.commands.followWallOffset(wallMs - clusterTimeMs);
+    this.wallOffset.follow(wallMs - clusterTimeMs);
     const count = this.#queue.confirmedThrough(id, index, clusterTimeMs);
     this.#context.observer?.confirmed('leader', count);
   }
@@ -193,7 +220,7 @@ export class ReplicaReads {
   tick(nowMs: number): void {
     this.#queue.expire(Math.min(nowMs, this.#context.pauses.deadlineClockMs()));
     this.#pacing.tick();
-    this.#evaluator.release();
+    this.#staleStepsLeft = STALE_STEPS_PER_TICK;
     const { leads, leaderId, term } = this.#replica;
     if (leads) return;
     const hasLeader = leaderId !== 0 && this.#servedTerm === term;
@@ -259,7 +286,7 @@ export class ReplicaReads {
   onLeadership(): void {
     // Another leader's cluster time may be lower than the one that waiting reads were given.
     if (this.#servesAsFollower) this.abandon();
-    this.#replica.commands.followWallOffset(undefined);
+    this.wallOffset.follow(undefined);
   }
 
   /** Fails all reads, so that their senders retry them elsewhere. */
@@ -271,24 +298,30 @@ export class ReplicaReads {
 
   /** The applied state at `clusterTimeMs`, or at the current cluster time if that is 0. */
   #view(clusterTimeMs: number, nowMs: number): ReadView {
-    const { access, caching, clusterClock, commands, store } = this.#replica;
+    const { access, caching, clusterClock, executor, store } = this.#replica;
     return {
       store,
       access,
       caching: caching.reads,
-      commands,
+      executor,
       config: this.#context.config,
-      nodeMemory: this.#context.nodeMemory,
+      wallOffset: this.wallOffset,
       clusterTimeMs: clusterTimeMs || clusterClock.stamp(nowMs),
       leads: this.#replica.leads,
       nowMs,
       hints: store.hints,
-      shared: this.#evaluator,
       budget: this.#queue.budget,
       looked: this.#looked,
+      longRead: this.#longRead,
       hasWrite: this.#ports.hasWrite,
     };
   }
 
   readonly #looked = (found: boolean): void => this.#replica.lookups.count(found);
+
+  readonly #longRead = (origin: Origin): LongRead => {
+    const read = new LongRead(this.#replica, this.#context, origin);
+    this.#context.longRuns.request(read);
+    return read;
+  };
 }

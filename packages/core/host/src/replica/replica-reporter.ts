@@ -2,14 +2,17 @@
  * Reports one replica's batches and entries to metrics, and the progress of sampled batches to
  * traces.
  */
-import { Code, type ReadResponse } from '@cashe/codec';
+import { Code, type DecodedOp, type ReadResponse } from '@cashe/codec';
 import type { Entry, LogIndex } from '@cashe/raft';
 import type { ReplicaContext } from '../context/replica-context.js';
 import type { PeerMessage } from '../ports.js';
 import type { QueuedRead } from '../reads/reads.js';
+import { observed } from '../telemetry/activity.js';
 import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer, WriteTrace } from '../telemetry/tracer.js';
 import type { BuiltEntry, QueuedWrite, Writes } from '../writes/writes.js';
+
+type Context = Pick<ReplicaContext, 'activity' | 'clock' | 'observer' | 'tracer'>;
 
 interface Followed {
   readonly trace: WriteTrace;
@@ -24,6 +27,7 @@ const followedMax = 1024;
 
 export class ReplicaReporter {
   readonly #group: number;
+  readonly #context: Context;
   readonly #observer: HostObserver | undefined;
   readonly #tracer: HostTracer | undefined;
   /**
@@ -32,10 +36,19 @@ export class ReplicaReporter {
    */
   readonly #followed = new Map<QueuedWrite['done'], Followed>();
 
-  constructor(group: number, { observer, tracer }: Pick<ReplicaContext, 'observer' | 'tracer'>) {
+  constructor(group: number, context: Context) {
     this.#group = group;
-    this.#observer = observer;
-    this.#tracer = tracer;
+    this.#context = context;
+    this.#observer = context.observer;
+    this.#tracer = context.tracer;
+  }
+
+  /** Wraps the callback of a client's batch, so that the batch is counted once it is served. */
+  observed<Response extends { readonly code: Code }>(
+    ops: readonly (DecodedOp | undefined)[],
+    done: (response: Response) => void,
+  ): (response: Response) => void {
+    return observed(this.#context, ops, done);
   }
 
   /** Queues the batch; false when the queue is full. */

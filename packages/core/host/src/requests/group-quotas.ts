@@ -3,7 +3,6 @@ import type { Origin } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
 import { SessionQuotas } from '../access/session-quotas.js';
-import { HashRoutedWrites } from '../compat/hash-routed-writes.js';
 import type { Replica } from '../replica/replica.js';
 
 /** Deadline for proposing the eviction of an idle session. No client waits for the result. */
@@ -13,7 +12,6 @@ export class GroupQuotas {
   readonly writeBatches: Quotas;
   readonly writeBytes: Quotas;
   readonly sessionCalls: Quotas;
-  readonly hashRouted: HashRoutedWrites;
   readonly #replica: Replica;
   readonly #nowMs: () => number;
   /** Weak, so that it does not keep a replaced state machine in memory. */
@@ -23,7 +21,6 @@ export class GroupQuotas {
     const { config } = replica;
     this.#replica = replica;
     this.#nowMs = nowMs;
-    this.hashRouted = new HashRoutedWrites(replica);
     this.writeBatches = new Quotas('writeBatches', () => config.proposalsMax);
     this.writeBytes = new Quotas('writeBytes', () => config.proposalBytesMax);
     this.sessionCalls = new Quotas('sessionCalls', () => config.sessionCallsMax);

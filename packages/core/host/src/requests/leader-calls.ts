@@ -6,23 +6,23 @@ import {
   binaryOf,
   bytesOfBinary,
   Code,
+  CodecError,
   decodeReply,
   encodeReply,
   type Origin,
   type ReadBatch,
   type ReadResponse,
   type Reply,
-  type SpanId,
 } from '@cashe/codec';
 import type { ForwardedCall, ForwardedResponse } from '../ports.js';
 import { BARRIER, rejectedRead } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import { decodeCall, decoded, decodeId, encodeCall } from '../transactions/messages.js';
-import type { Respond } from '../transactions/span-role.js';
 import type { Calls } from './calls.js';
 
+/** Undefined reports that the call has failed. */
+type Respond = (response: Reply | undefined) => void;
+
 const LEADERS: Origin = { principal: '', address: 'two-phase commit' };
-const CUT_TIMEOUT_MS = 5_000;
 const PROBE_TIMEOUT_MS = 2_000;
 
 export function isLeaderCall({ principal, address }: Origin): boolean {
@@ -48,7 +48,7 @@ export function callLeader(
     if (leader.group === group) end(undefined);
   });
   const batch = { ...BARRIER, group, remainingMs: Math.ceil(timeoutMs), ops: encode(call) };
-  calls.read(batch, LEADERS, ({ results }) => end(decoded(results[0]?.value, decode)));
+  calls.read(batch, LEADERS, ({ results }) => end(decode(results[0]?.value)));
 }
 
 export function serveLeaderCall(
@@ -66,9 +66,9 @@ export function serveLeaderCall(
     const result = { ...nothing, code: Code.UNSPECIFIED, found: true, value: encode(response) };
     done({ ...rejectedRead(batch, Code.OK, ''), results: [result] });
   };
-  const call = decoded(decoded(batch.ops, decode), decodeCall);
+  const call = decode(batch.ops);
   if (call === undefined || !replica.isSettled) respond(undefined);
-  else replica.spans.receive(call, nowMs + batch.remainingMs, respond);
+  else replica.executor.receive(call, nowMs + batch.remainingMs, respond);
 }
 
 /** A call that has no effect, and tests the path to the group's leader. */
@@ -86,16 +86,12 @@ function encode(message: Reply): Uint8Array {
   return bytesOfBinary(encodeReply(message, 2));
 }
 
-function decode(bytes: Uint8Array): Reply {
-  return decodeReply(binaryOf(bytes));
-}
-
-/** Asks the coordinator for the cut of a new backup. `done` gets undefined if that fails. */
-export function requestCut(
-  calls: Pick<Calls, 'read' | 'onLeader'>,
-  done: (cut: SpanId | undefined) => void,
-): void {
-  callLeader(calls, 0, encodeCall({ kind: 'cut' }), CUT_TIMEOUT_MS, (response) => {
-    done(decoded(response, decodeId));
-  });
+/** Returns undefined if there is no message, or if it is malformed. */
+function decode(bytes: Uint8Array | undefined): Reply | undefined {
+  try {
+    return bytes && decodeReply(binaryOf(bytes));
+  } catch (error) {
+    if (error instanceof CodecError) return undefined;
+    throw error;
+  }
 }

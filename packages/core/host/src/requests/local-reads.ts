@@ -9,7 +9,6 @@
 
 import {
   Code,
-  type CommandRequest,
   Consistency,
   DecodedOp,
   type KeyGroups,
@@ -17,41 +16,23 @@ import {
   type Op,
   type Origin,
   opRule,
-  type QueryResult,
   type ReadBatch,
   type ReadResponse,
   type ReadResult,
   validateKey,
 } from '@cashe/codec';
-import { firstKeyOf } from '@cashe/commands';
 import { BARRIER } from '../reads/reads.js';
 import type { DataCalls } from './calls.js';
 
 type Node = Pick<DataCalls, 'hello' | 'read' | 'slotHistory'>;
 
 /** `done(undefined)` declines the read, which then needs a core to forward and retry it. */
-interface LocalRead<Result> {
+export interface LocalRead<Result> {
   readonly origin: Origin;
   readonly remainingMs: number;
   readonly isStale?: boolean;
   readonly traceparent?: string | undefined;
   done(result: Result | undefined): void;
-}
-
-export function queryLocally(
-  node: Node,
-  request: CommandRequest,
-  read: LocalRead<QueryResult>,
-): void {
-  const { count, slots } = node.slotHistory().groups;
-  const key = count === 1 ? undefined : firstKeyOf(request);
-  const slot =
-    key === undefined ? 0 : (node.hello()?.keyGroups ?? noKeyGroups).slotOf(key, request.database);
-  const op = new DecodedOp('query', BARRIER.ops);
-  op.request = request;
-  node.read(batchOf(slots[slot]!, [op], read), read.origin, ({ results }) =>
-    read.done(results[0]?.commands),
-  );
 }
 
 export function readLocally(
@@ -63,10 +44,10 @@ export function readLocally(
   const group = groupOfOps(ops, node.slotHistory().groups.slots, keyGroups);
   const done = (response: ReadResponse): void => read.done(finalResults(response));
   if (group === undefined || ops.length > (limits?.batchOpsMax ?? 0)) read.done(undefined);
-  else node.read(batchOf(group, ops.map(DecodedOp.of), read), read.origin, done);
+  else node.read(localBatchOf(group, ops.map(DecodedOp.of), read), read.origin, done);
 }
 
-function batchOf(
+export function localBatchOf(
   group: number,
   ownOps: DecodedOp[],
   { isStale, remainingMs, traceparent }: LocalRead<never>,

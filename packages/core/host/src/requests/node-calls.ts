@@ -59,7 +59,6 @@ import { ExpectedSilence } from './expected-silence.js';
 import { notServed } from './forward-rejections.js';
 import { GroupQuotas } from './group-quotas.js';
 import { pausingIfLarge } from './large-responses.js';
-import { requestCut } from './leader-calls.js';
 import type { Leaderless } from './leaderless.js';
 import { type SubmitContext, submitOpen, submitSessionControl, submitWrite } from './submit.js';
 import { submitRead } from './submit-read.js';
@@ -400,16 +399,20 @@ export class NodeCalls implements Calls {
         openBackup(target.replica, clock, clock.nowMs() + remainingMs, done, at);
       if (cut !== 'new') return open(group === 0 ? undefined : cut);
       const hasSpans = group > 0 && this.outdatedMember(FeatureFormat.spans) === undefined;
-      return hasSpans ? this.#atNewCut(open, done) : open(undefined);
+      return hasSpans ? this.#atNewCut(target.replica, open, done) : open(undefined);
     } else
       done({ kind: 'rejected', code: Code.NOT_LEADER, message: this.#notLeaderMessage(group) });
     return () => undefined;
   }
 
-  #atNewCut(open: (cut: SpanId) => () => void, done: (response: BackupResult) => void): () => void {
+  #atNewCut(
+    { executor }: Replica,
+    open: (cut: SpanId) => () => void,
+    done: (response: BackupResult) => void,
+  ): () => void {
     let giveUp: (() => void) | undefined;
     let isLeft = false;
-    requestCut(this, (cut) => {
+    executor.requestCut((cut) => {
       const message = "the meta group's leader does not respond";
       if (cut === undefined) done({ kind: 'rejected', code: Code.UNAVAILABLE, message });
       else if (!isLeft) giveUp = open(cut);

@@ -52,12 +52,12 @@ export function submitRead(
     !asFollower &&
     ops.some((op) => op?.kind === 'query' && !op.request && isCommandWait(op.value))
   ) {
-    replica.commands.waiters.read(read);
+    replica.executor.wait(read);
     return true;
   }
   // Measure latency only for the remaining reads, since watches and blocked commands wait on
   // purpose.
-  read.done = replica.observed(ops, done);
+  read.done = replica.reporter.observed(ops, done);
   if (!isStale) return replica.read(read);
   read.done(serveStale(replica, context, read));
   return true;
@@ -92,18 +92,17 @@ function serveStale(
   const view = {
     store: replica.store,
     access: replica.access,
-    commands: replica.commands,
-    nodeMemory: replica.nodeMemory,
+    executor: replica.executor,
     clusterTimeMs: replica.clusterClock.hiddenUntil(context.nowMs),
     hints: replica.store.hints,
     looked: (found: boolean) => replica.lookups.count(found),
   };
   const queries = queriesOf(read, view, 'stale');
-  if (queries !== undefined && replica.commands.staleStepsLeft <= 0) {
+  if (queries !== undefined && replica.reads.staleStepsLeft <= 0) {
     return rejectedRead(read.batch, Code.BUSY, 'stale commands have used their work budget: retry');
   }
   const response = serveRead(read, view, replica.config.readAnswerBytesMax, queries);
-  if (queries !== undefined) replica.commands.chargeStaleSteps(queries.steps);
+  if (queries !== undefined) replica.reads.chargeStaleSteps(queries.steps);
   replica.reads.reportHints();
   return { ...response, ageMs: Math.round(ageMs) };
 }

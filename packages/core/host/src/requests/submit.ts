@@ -95,7 +95,7 @@ export function submitWrite(
     isMixed,
     crc,
     deadlineMs,
-    done: replica.observed(ops, done),
+    done: replica.reporter.observed(ops, done),
     released,
   };
   const deniedCount = replica.access.countDenied(origin, ops);
@@ -109,7 +109,7 @@ export function submitWrite(
     return;
   }
   const routed = batch.ignoresKeyGroups
-    ? quotas.hashRouted.route(write, context.isMigrating)
+    ? replica.executor.routeByHash(write, context.isMigrating)
     : write;
   if (routed === undefined) {
     released();

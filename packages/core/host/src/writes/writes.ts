@@ -17,7 +17,6 @@ import {
   type WriteBatch,
   type WriteResponse,
 } from '@cashe/codec';
-import type { Speculation } from '@cashe/commands';
 import type { LogIndex, Term } from '@cashe/raft';
 import {
   type AppliedEntry,
@@ -76,14 +75,18 @@ export interface BuiltEntry {
   readonly onAccepted?: (() => void) | undefined;
   /** Called instead if leadership is lost first. The entry may still commit. */
   readonly onAbandoned?: (() => void) | undefined;
-  readonly speculation?: Speculation | undefined;
-  /** Whether the entry is an early round, whose batches are queued again if it is rejected. */
-  readonly isEarly?: boolean | undefined;
+  /** What its scripts have left in the interpreter: shared once logged, kept only if accepted. */
+  readonly speculation?: { share(): void; settle(isKept: boolean): void } | undefined;
+  /**
+   * Set for an early round, and called when that is applied. If it was not accepted, its batches
+   * are queued again.
+   */
+  readonly onEarlyEnd?: ((isAccepted: boolean) => void) | undefined;
   /** The results of those commands that the entry does not hold, because they are too large. */
   readonly unlogged?: readonly UnloggedResult[] | undefined;
 }
 
-/** The part of `Round` that the queue uses. It evaluates Redis commands into one log entry. */
+/** What the queue needs of the executor's round, which evaluates Redis commands into one entry. */
 interface OpenRound {
   readonly isLarge: boolean;
   add(write: QueuedWrite): boolean;
@@ -105,8 +108,6 @@ export class Writes {
   proposedCount = 0;
   /** The number of ops in the rounds among them. */
   evaluatedOps = 0;
-  /** Called when an early round has been applied or rejected. */
-  readonly #onEarlyRound: ((isAccepted: boolean) => void) | undefined;
   readonly #config: HostConfig;
   #queue: QueuedWrite[] = [];
   #head = 0;
@@ -125,8 +126,7 @@ export class Writes {
   /** Requests that already got a timeout response, but whose entry may still commit. */
   readonly #timedOut: Set<QueuedWrite | QueuedControl> = new Set();
 
-  constructor(config: HostConfig, onEarlyRound?: (isAccepted: boolean) => void) {
-    this.#onEarlyRound = onEarlyRound;
+  constructor(config: HostConfig) {
     this.#config = config;
   }
 
@@ -454,7 +454,7 @@ export class Writes {
    */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
     for (const [i, entry] of built.entries()) {
-      const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged, isEarly } = entry;
+      const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged } = entry;
       const endsSpan = this.#inSpan.size > 0 && writes.some((write) => this.#inSpan.has(write));
       const waiter = {
         data,
@@ -465,7 +465,7 @@ export class Writes {
         onAbandoned,
         speculation: entry.speculation,
         unlogged,
-        isEarly,
+        onEarlyEnd: entry.onEarlyEnd,
         term,
         startedMs: endsSpan ? this.#spanStartedMs : this.shedder.nowMs,
       };
@@ -540,8 +540,8 @@ export class Writes {
     // The state machine rejects every batch of a round that it ignores.
     const isAccepted = result.responses.some(isExecuted);
     waiter.speculation?.settle(isAccepted);
-    if (waiter.isEarly) this.#onEarlyRound?.(isAccepted);
-    if (waiter.isEarly && !isAccepted) {
+    waiter.onEarlyEnd?.(isAccepted);
+    if (waiter.onEarlyEnd !== undefined && !isAccepted) {
       this.#requeue(waiter.writes);
       return;
     }

@@ -1,7 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Driver } from '../../../store/test/support/driver.js';
 import { beginRegrouping, Regrouping } from '../../src/placement/regrouping.js';
-import { SpanPace } from '../../src/transactions/span-pace.js';
 
 it('records a move only once its target serves the keys, by current reports', () => {
   const driver = new Driver({}, { groupId: 0, groupCount: 3 });
@@ -13,9 +12,10 @@ it('records a move only once its target serves the keys, by current reports', ()
   };
   const proposeControl = (control) => void driver.control(control);
   let nowMs = 0;
-  const spans = { pace: new SpanPace() };
+  let restMs = 0;
+  const executor = { restMs: () => restMs };
   const parts = { clock: { nowMs: () => nowMs }, reported: (group: number) => reports.get(group) };
-  const regrouping = new Regrouping(parts, { store, spans, isSettled: true, proposeControl });
+  const regrouping = new Regrouping(parts, { store, executor, isSettled: true, proposeControl });
   const step = () => {
     regrouping.step();
     return store.slots.keys.moves;
@@ -33,7 +33,7 @@ it('records a move only once its target serves the keys, by current reports', ()
   expect(step().move).toBeUndefined();
   for (const group of [1, 2]) report(group, id);
   // The transactions that the move has sent back get time for a few spans.
-  spans.pace.ended(200, nowMs);
+  restMs = 800;
   expect(step().move).toBeUndefined();
   nowMs += 800;
   expect(step().move).toMatchObject({ source: target, target: source });

@@ -107,8 +107,7 @@ class World {
       store,
       proposeControl,
       clusterClock,
-      commands: { manyKeysAtMs: -Infinity },
-      spans: { pace: { restMs: () => 0 } },
+      executor: { manyKeysAtMs: -Infinity, restMs: () => 0 },
     };
     return replica as unknown as Moving;
   }

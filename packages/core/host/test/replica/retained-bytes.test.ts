@@ -9,9 +9,13 @@ import {
   openPolicy,
 } from '@cashe/codec';
 import { ENTRY_OVERHEAD_BYTES, type Entry } from '@cashe/raft';
-import { configurationCodec, decodeFrame, encodeFrame } from '@cashe/server/simulation';
 import { createStore, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
+import {
+  configurationCodec,
+  decodeFrame,
+  encodeFrame,
+} from '../../../../server/test/support/encodings.js';
 import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import {
   append,

@@ -51,7 +51,7 @@ function setup(): { replica: Replica; queued: string[] } {
       access: openPolicy,
     }),
     access: new AccessGuard(() => openPolicy, { tlsOn: false, audit: noAudit }),
-    observed: (_ops, done) => done,
+    reporter: { observed: (_ops, done) => done },
     write: () => queued.push('write') > 0,
     read: () => queued.push('read') > 0,
   };

@@ -10,16 +10,16 @@ import {
   openPolicy,
   type Settings,
 } from '@cashe/codec';
-import type { ScriptEngine } from '@cashe/commands';
 import type { Configuration, ReplicaId } from '@cashe/raft';
-import { newGenesisRecord, readGenesis } from '@cashe/server/simulation';
+import { newGenesisRecord, readGenesis } from '../../../../server/test/support/encodings.js';
 import { type append, randomNumbers } from '../../../wal/test/support/wal.js';
 import type { HostConfig } from '../../src/host-config.js';
 import { type Cluster, hostConfig } from '../../src/index.js';
 import type { AdminResponse, ReplicaAddress } from '../../src/ports.js';
+import type { NewExecutor } from '../../src/replica/executor-ports.js';
 import { byNode } from '../../src/requests/calls.js';
+import { noCommands } from './no-commands.js';
 import { LATENCY_MS, SimNode } from './sim-node.js';
-import { spinScripts } from './spin-scripts.js';
 import { AsyncTime } from './virtual-time.js';
 
 export interface HostClusterOptions {
@@ -39,10 +39,8 @@ export interface HostClusterOptions {
   readonly walBytesMax?: number;
   /** Makes the WAL's blocks large enough for a full chunk of a slot migration. */
   readonly hasLargeBlocks?: boolean;
-  /** Gives the nodes the script engine of spin-scripts.ts. */
-  readonly hasScripts?: boolean;
-  /** Replaces that engine. `block` keeps the node busy. */
-  readonly scripts?: (block: (ms: number) => void) => ScriptEngine;
+  /** Called at each start of a node. Without it, the nodes serve no Redis commands. */
+  readonly executorsOf?: (node: SimNode) => NewExecutor;
   /** The configuration a replica's log starts with; without it all nodes are voters. */
   readonly configurationOf?: (replicaId: ReplicaId) => Configuration;
 }
@@ -54,7 +52,7 @@ export class HostCluster {
   readonly config: HostConfig;
   readonly walBytesMax: number | undefined;
   readonly hasLargeBlocks: boolean;
-  readonly scripts: HostClusterOptions['scripts'];
+  readonly executorsOf: (node: SimNode) => NewExecutor;
   readonly #genesis: ReturnType<typeof readGenesis>;
   readonly #configurationOf: (replicaId: ReplicaId) => Configuration;
   readonly #cut = new Set<string>();
@@ -69,7 +67,7 @@ export class HostCluster {
     this.config = hostConfig(options.config);
     this.walBytesMax = options.walBytesMax;
     this.hasLargeBlocks = options.hasLargeBlocks ?? false;
-    this.scripts = options.hasScripts ? spinScripts : options.scripts;
+    this.executorsOf = options.executorsOf ?? (() => noCommands);
 
     const total = count + (options.joiners ?? 0);
     this.nodes = Array.from({ length: total }, (_, index) => {

@@ -1,10 +1,9 @@
 /** One node of a host cluster: the real host, replicas and log, over ports the test controls. */
 import { crc32 } from 'node:zlib';
 import { Code } from '@cashe/codec';
-import type { Publication, ScriptEngine } from '@cashe/commands';
 import type { ReplicaId } from '@cashe/raft';
-import { configurationCodec } from '@cashe/server/simulation';
 import { type FileWal, openSnapshotStore } from '@cashe/wal';
+import { configurationCodec } from '../../../../server/test/support/encodings.js';
 import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import { append, openTestWal, randomBytes } from '../../../wal/test/support/wal.js';
 import type { HostConfig } from '../../src/host-config.js';
@@ -21,6 +20,7 @@ import type {
   TimerHandle,
   Transport,
 } from '../../src/ports.js';
+import type { NewExecutor } from '../../src/replica/executor-ports.js';
 import { Replica } from '../../src/replica/replica.js';
 import { notServed } from '../../src/requests/forward-rejections.js';
 import type { SnapshotStore, Wal } from '../../src/storage-ports.js';
@@ -42,7 +42,7 @@ interface Surroundings {
   nodeOf(replica: ReplicaAddress): SimNode | undefined;
   identityOf(node: SimNode): Parameters<typeof Cluster.load>[0];
   readonly hasLargeBlocks: boolean;
-  readonly scripts: ((block: (ms: number) => void) => ScriptEngine) | undefined;
+  executorsOf(node: SimNode): NewExecutor;
   readonly walBytesMax: number | undefined;
   firstRecords(replicaId: number): Parameters<typeof append>[1][];
   deliver(from: SimNode, to: SimNode | undefined, run: () => void): void;
@@ -75,7 +75,7 @@ export class SimNode {
   /** The end of the synchronous work that `block` has simulated. */
   blockedUntilMs = 0;
   /** The messages that commands have published on this node. */
-  readonly published: Publication[] = [];
+  readonly published: unknown[] = [];
   publishGaps = 0;
   wantsEvents = false;
   freeBytes: () => number = () => Number.POSITIVE_INFINITY;
@@ -118,7 +118,6 @@ export class SimNode {
   }
 
   async #start(): Promise<void> {
-    const wantsEvents = (): boolean => this.wantsEvents;
     this.#generation += 1;
     const { wal, snapshots } = await this.#openStorage();
     this.snapshots = snapshots;
@@ -145,18 +144,7 @@ export class SimNode {
         audit: { ...noAudit, record: (event) => void this.audited.push(event) },
       },
       memory: { freeBytes: () => this.freeBytes() },
-      commands: {
-        scripts: this.sim.scripts?.((ms) => this.block(ms)),
-        pubsub: {
-          get wantsEvents() {
-            return wantsEvents();
-          },
-          subscribers: () => 0,
-          publish: (publications) => void this.published.push(...publications),
-          keyChanged: ignore,
-          reportGap: () => void this.publishGaps++,
-        },
-      },
+      newExecutor: this.sim.executorsOf(this),
       random: this.sim.random,
       fatal: (error) => {
         this.failure = error;

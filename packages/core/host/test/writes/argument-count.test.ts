@@ -1,10 +1,11 @@
 import { encodeCommandRequest, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { argumentCount } from '../../src/writes/argument-count.js';
-import { multi } from '../support/command-client.js';
 
 it('counts the arguments of decoded, encoded and truncated requests', () => {
-  const units = [unitOf(['SET', 'k', 'v'.repeat(300)]), multi(['INCR a', 'MSET b 1 c 2'])];
+  const commands = ['INCR a', 'MSET b 1 c 2'].map((command) => command.split(' '));
+  const multi = { commands, isTransaction: true, watches: [] };
+  const units = [unitOf(['SET', 'k', 'v'.repeat(300)]), multi];
   const request = { database: 3, protocol: 3, units, scripts: ['return 1'] };
   const bytes = encodeCommandRequest(request);
   const op = { kind: 'execute', bytes, valueStart: 0, valueEnd: bytes.length };

@@ -136,14 +136,6 @@ export interface WatchedKeys {
   isUnchanged(key: Bytes, stamp: Bytes): boolean;
 }
 
-/** The permissions of a request's principal. */
-export interface Authorizer {
-  /** An empty key stands for all keys. Has no side effects. */
-  allows(permission: 'read' | 'write', key: Bytes): boolean;
-  /** Returns an error message if the permission is missing, and audits the decision. */
-  check(permission: 'read' | 'write', key: Bytes): Bytes | undefined;
-}
-
 /**
  * A message, keyspace event or line of MONITOR, to send once its command's log entry has committed.
  */

@@ -3,6 +3,7 @@
  * `CommandContext`.
  */
 import {
+  type Authorizer,
   type Bytes,
   binaryOfText,
   bytesOfBinary,
@@ -47,7 +48,7 @@ import type { ScriptEngine } from '../scripts/script-engine.js';
 import { Speculation } from '../scripts/speculation.js';
 import { commandNamed, resolveCommand, watchCommand } from '../table.js';
 import { runOnAllShards } from './all-shards.js';
-import type { Authorizer, Environment, ShardView } from './environment.js';
+import type { Environment, ShardView } from './environment.js';
 import { invalidatedBy, runsWritingScript } from './invalidations.js';
 import { KeyScope } from './key-scope.js';
 import { OverlayKeyspace } from './keyspace.js';

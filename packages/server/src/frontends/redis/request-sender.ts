@@ -28,7 +28,7 @@ import {
   transferMs,
   unitOf,
 } from '@cashe/codec';
-import { queryLocally } from '@cashe/host';
+import { queryLocally } from '@cashe/execution';
 import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
 import { resultOf } from '../shared/commands/node-shards.js';

@@ -11,7 +11,7 @@ import {
   WOKEN_COMMAND,
 } from '@cashe/codec';
 import { commandNamed, keysOf } from '@cashe/commands';
-import { requestOf } from '@cashe/host';
+import { requestOf } from '@cashe/execution';
 
 interface SlowBatch {
   readonly wallMs: number;

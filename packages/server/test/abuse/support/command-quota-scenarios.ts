@@ -1,6 +1,6 @@
 /** Quota scenarios for subscriptions and blocked commands. */
 import { expect } from '@jest/globals';
-import { startCommands } from '../../../../core/host/test/support/command-client.js';
+import { startCommands } from '../../../../redis/execution/test/support/command-client.js';
 import type { SubscriptionKind } from '../../../src/wire/pubsub.js';
 import { PubSubWorld } from '../../pubsub/support/pubsub-world.js';
 import { BlockedClients } from '../../support/blocked-clients.js';

@@ -2,8 +2,8 @@
 import { waitUntil } from '@cashe/bench';
 import { type AdminConnection, connectAdmin, PipelineOrder } from '@cashe/client/admin';
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { spyOnPublications } from '../../../../core/host/test/support/publications.js';
-import { hideLocalShards } from '../../../../core/host/test/support/remote-shards.js';
+import { spyOnPublications } from '../../../../redis/execution/test/support/publications.js';
+import { hideLocalShards } from '../../../../redis/execution/test/support/remote-shards.js';
 import { type RedisNodes, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 import { waitForSteadyCoverage } from '../../support/steady-coverage.js';
 

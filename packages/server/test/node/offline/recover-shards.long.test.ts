@@ -3,7 +3,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connectAdmin } from '@cashe/client/admin';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { withholdDecisions } from '../../../../core/host/test/support/unlogged-decisions.js';
+import { withholdDecisions } from '../../../../redis/execution/test/support/unlogged-decisions.js';
 import { openRecovery } from '../../../src/node/offline/recover.js';
 import { readSurvivor } from '../../../src/node/offline/survivor.js';
 import { resolve } from '../../support/config.js';

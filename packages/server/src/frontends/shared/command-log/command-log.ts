@@ -4,7 +4,8 @@
  * have recently said that one of their clients runs MONITOR.
  */
 import { type Bytes, binaryOf, bytesOfBinary, type CommandArgs, type Origin } from '@cashe/codec';
-import { byNode, type Calls, type CommandLogPort } from '@cashe/host';
+import type { CommandLogPort } from '@cashe/execution';
+import { byNode, type Calls } from '@cashe/host';
 import type { CommandNews } from '@cashe/proto';
 import type { LongCommands } from '../../../telemetry/activity/long-commands.js';
 import type { Relay, RelayHandler } from '../../../wire/relay.js';

@@ -1,0 +1,118 @@
+/** Evaluates a leader's queued Redis commands in rounds, and proposes each round as one entry. */
+import { COMMANDS_FORMAT, type Code } from '@cashe/codec';
+import type {
+  BuiltEntry,
+  Proposer,
+  ReplicaContext,
+  ReplicaView,
+  Writes,
+} from '@cashe/host/executor';
+import { Round, type RoundLeader } from './round.js';
+import { roundBudget } from './round-budget.js';
+import { RoundStarts } from './round-starts.js';
+
+type Context = Pick<ReplicaContext, 'clock' | 'config' | 'members'>;
+type Leader = RoundLeader & ReplicaView<never, 'recordingView'>;
+
+/** In one step. Enough for a session's default window in which every other batch was shed. */
+const PLACEHOLDER_ROUNDS_MAX = 32;
+
+export class RoundProposer {
+  readonly starts: RoundStarts;
+  readonly #leader: Leader;
+  readonly #context: Context;
+  readonly #proposer: Proposer;
+  readonly #writes: Writes;
+  /** An evaluated round that waits for a pause to be encoded. No entry may come before it. */
+  #largeRound: Round | undefined;
+
+  constructor(leader: Leader, context: Context, proposer: Proposer) {
+    this.starts = new RoundStarts(leader, context, proposer.writes);
+    this.#leader = leader;
+    this.#context = context;
+    this.#proposer = proposer;
+    this.#writes = proposer.writes;
+  }
+
+  /**
+   * Whether queued Redis commands are waiting to be evaluated. Always false while a member's
+   * release is too old for commands: they are then handled like other writes, and rejected by the
+   * format version check.
+   */
+  get areDue(): boolean {
+    if (!this.#writes.awaitsRound) return false;
+    return this.#context.members().every((node) => node.formatVersionMax >= COMMANDS_FORMAT);
+  }
+
+  get holdsLog(): boolean {
+    return this.#largeRound !== undefined;
+  }
+
+  /** The commands run at the cluster time that their entry will carry. */
+  propose(busySinceMs: number): void {
+    const { starts } = this;
+    const proposer = this.#proposer;
+    const { clusterClock, longWrites, store } = this.#leader;
+    if (clusterClock.isProvisional) {
+      // TTLs are about to be reset to their full length, because this leader found no valid cluster
+      // time. Until that entry is applied, it is not known which keys have expired.
+      proposer.maybeClock(true);
+      return;
+    }
+    if (longWrites.isHolding) return;
+    const nowMs = this.#context.clock.nowMs();
+    const clusterTimeMs = clusterClock.stamp(nowMs);
+    const early = starts.next(clusterTimeMs, store.hints);
+    if (early === 'wait') return;
+    // A long run is meant for the first batch in the queue.
+    const order = longWrites.hasTurn ? 'oldest' : starts.order;
+    const round = new Round(this.#leader, clusterTimeMs, starts.budget(nowMs, busySinceMs), early);
+    const inFlight = this.#writes.evaluatedOps;
+    proposer.append(this.#writes.takeRound(round, proposer.stamp, proposer.takePlain, order));
+    starts.pacing.started(this.#writes.evaluatedOps - inFlight, nowMs);
+    if (early?.hasStopped) starts.missed();
+    else starts.evaluated(round.isFull);
+    longWrites.roundEnded();
+    if (!round.isLarge) {
+      this.#proposePlaceholders();
+      return;
+    }
+    this.#largeRound = round;
+    // The callback must not hold the round, whose overlay is garbage once its entry is built.
+    const { writes } = round;
+    round.buildLater(() => {
+      if (this.#largeRound?.writes !== writes) return;
+      proposer.append([...proposer.held, this.#buildLargeRound()]);
+    });
+  }
+
+  /** Placeholders read no keys, so their rounds can follow each other without a wait. */
+  #proposePlaceholders(): void {
+    if (!this.#writes.awaitsRound) return;
+    const proposer = this.#proposer;
+    const { stamp, takePlain } = proposer;
+    const { clusterClock, longWrites, store } = this.#leader;
+    const { clock } = this.#context;
+    const budget = roundBudget(0, 0);
+    const untilMs = clock.nowMs() + budget.ms;
+    for (let count = 0; count < PLACEHOLDER_ROUNDS_MAX && clock.nowMs() < untilMs; count++) {
+      if (!this.#writes.awaitsPlaceholders || !proposer.isLogOpen || longWrites.isHolding) return;
+      const clusterTimeMs = clusterClock.stamp(clock.nowMs());
+      const early = this.starts.early(clusterTimeMs, store.hints);
+      if (early === 'wait') return;
+      const round = new Round(this.#leader, clusterTimeMs, budget, early);
+      proposer.append(this.#writes.takeRound(round, stamp, takePlain, 'placeholders'));
+    }
+  }
+
+  #buildLargeRound(): BuiltEntry {
+    const round = this.#largeRound as Round;
+    this.#largeRound = undefined;
+    return round.build(this.#proposer.stamp) as BuiltEntry;
+  }
+
+  reject(code: Code, message: string): void {
+    this.#writes.rejectBatches(this.#largeRound?.writes ?? [], code, message);
+    this.#largeRound = undefined;
+  }
+}

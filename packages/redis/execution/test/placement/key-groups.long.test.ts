@@ -1,0 +1,303 @@
+import { Code, opFor, slotOfKey } from '@cashe/codec';
+import { checkInvariants } from '@cashe/store';
+import { describe, expect, it } from '@jest/globals';
+import { leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
+import { HostClient } from '../../../../core/host/test/support/host-client.js';
+import {
+  admin,
+  groupsOf,
+  merge,
+  split,
+  untilShards,
+} from '../../../../core/host/test/support/splits.js';
+import { Watcher } from '../../../../core/host/test/support/watcher.js';
+import { multi } from '../support/command-client.js';
+import { startCluster } from '../support/command-cluster.js';
+import { ShardedClient } from '../support/sharded-client.js';
+
+async function start(options = {}) {
+  const sim = await startCluster({ config: { splitAfterMs: 500 }, ...options });
+  await sim.waitForLeader();
+  const call = async (request) => admin(sim, await sim.waitForLeader(), request);
+  const client = new ShardedClient(sim);
+  return {
+    sim,
+    client,
+    plan: async (more = {}) => (await call({ kind: 'planSplit', group: 0, into: 2, ...more })).plan,
+    regroup: (keyGroups) => call({ kind: 'changeSettings', changes: { keyGroups } }),
+    /** Changes the groups as a cluster does during an upgrade. Resolves to those in effect. */
+    check: async (nextKeyGroups) => {
+      const { replica } = sim.leader();
+      const control = { kind: 'changeSettings', changes: { nextKeyGroups }, revision: 0 };
+      replica.proposeControl(control, Infinity, () => undefined);
+      await sim.time.run(1_000);
+      return replica.store.settings().keyGroups;
+    },
+    settings: () => sim.leader().replica.store.settings(),
+    halve: async (more = {}) => {
+      await sim.time.run(1_000);
+      expect((await call({ kind: 'splitGroup', group: 0, into: 2, ...more })).result).toBe(
+        'splitting',
+      );
+      await untilShards(sim, 2);
+    },
+    fill: async (prefix, count) => {
+      for (let at = 0; at < count; at++) {
+        expect(await client.run(`INCR ${prefix}${at}`)).toBe(1);
+        await sim.time.run(100);
+      }
+    },
+  };
+}
+
+async function keyCounts(sim) {
+  const counts = [];
+  for (const group of new Set(groupsOf(sim).slots)) {
+    const { store } = replicaOf(await leaderOf(sim, group), group);
+    checkInvariants(store);
+    counts.push(store.keyCount());
+  }
+  return counts;
+}
+
+describe('the key groups that are learned for an SDK before 0.6.0', () => {
+  async function startOlder(options = {}) {
+    const started = await start(options);
+    const { sim } = started;
+    const follower = sim.nodes.find((node) => node.cluster && node !== sim.leader());
+    (follower ?? sim.leader()).calls.keepAllGroups({ principal: 'anonymous', address: '' });
+    return started;
+  }
+
+  it('survive a restart of all nodes, and the split follows their plan', async () => {
+    const { sim, client, plan, halve, fill, settings } = await startOlder();
+    await fill('job:', 30);
+    await fill('page:', 20);
+    await client.run('RENAME job:0 job:100');
+    await client.run('SUNION 1 2');
+    await sim.time.run(2_000);
+    for (const node of sim.nodes) node.crash();
+    await Promise.all(sim.nodes.map((node) => node.start()));
+    const planned = await plan();
+    expect(planned).toMatchObject({
+      keyGroups: [{ patterns: 'job:*', learned: true, keys: 30, slot: slotOfKey('job:') }],
+      failures: [],
+      warnings: [
+        expect.stringMatching(/^an SDK before 0.6.0 has connected/),
+        expect.stringMatching(/^slower .*: sunion on keys without a pattern: \* \*; .*db=0/),
+        expect.stringMatching(/gain little: the key group job:\* holds \d\d%/),
+      ],
+    });
+    expect(planned.observedMs).toBeGreaterThan(1_000);
+    expect(settings().keyGroups).toBe('');
+    await halve();
+    expect(settings()).toMatchObject({ keyGroups: 'job:*', keyUse: '' });
+    expect(await keyCounts(sim)).toEqual(planned.shards.map(({ keys }) => keys));
+    for (let at = 1; at < 30; at++)
+      expect(await client.run(`RENAMENX job:${at} job:n${at}`)).toBe(1);
+  });
+
+  it('can be ignored, and are learned again after a merge', async () => {
+    const { sim, client, plan, halve, fill, settings } = await startOlder({ nodes: 1 });
+    await fill('job:', 20);
+    await client.run('COPY job:0 job:1');
+    await sim.time.run(1_000);
+    expect((await plan({ ignoreLearned: true })).warnings).toContainEqual(
+      expect.stringMatching(/^slower .*: commands on the keys job:\*$/),
+    );
+    await halve({ ignoreLearned: true });
+    expect(settings().keyGroups).toBe('');
+    await sim.time.run(1_000);
+    await merge(sim, sim.nodes[0]);
+    await untilShards(sim, 1);
+    await client.run('COPY job:0 job:1');
+    await halve();
+    expect((await keyCounts(sim)).sort()).toEqual([0, 20]);
+  });
+
+  it('come with the commands that would span shards or fail', async () => {
+    const { sim, client, plan, regroup } = await startOlder({ nodes: 1 });
+    for (const name of 'abcdefghi') await client.run(`SUNION user${name} cart${name}`);
+    await client.run('SUNION 1 2');
+    await client.run(multi(['FLUSHDB']));
+    await sim.time.run(1_000);
+    expect(await plan()).toMatchObject({
+      failures: [expect.stringMatching(/^flushdb in a script or transaction/)],
+      warnings: [
+        expect.stringMatching(/^an SDK before 0.6.0 has connected/),
+        expect.stringContaining('only the key group db=0'),
+      ],
+    });
+    await regroup('db=0');
+    expect((await plan()).warnings.join()).not.toContain('only the key group');
+  });
+
+  it('are applied by an automatic split', async () => {
+    const { sim, client, settings } = await startOlder({
+      joiners: 1,
+      settings: { autoSplit: 'on' },
+    });
+    await client.run('RPOPLPUSH todo doing');
+    await sim.join(sim.nodes[3]);
+    await untilShards(sim, 4);
+    expect(settings().keyGroups).toBe('todo doing');
+  });
+
+  it('leave the number of shards to the cluster if the split only ends a hold', async () => {
+    const { sim, client } = await startOlder({ joiners: 1 });
+    await client.run('RPOPLPUSH todo doing');
+    await sim.join(sim.nodes[3]);
+    await sim.time.run(3_000);
+    expect((await split(sim, sim.nodes[0], 0)).groups).toHaveLength(4);
+    expect(groupsOf(sim).choice.shardsMin).toBe(1);
+  });
+});
+
+describe('a change of the key groups with several shards', () => {
+  it('is accepted only if it moves no stored key, during an upgrade', async () => {
+    const { sim, client, check, halve, fill, settings } = await start();
+    await fill('old:', 5);
+    await halve();
+    expect(await check('old:*')).toBe('');
+    expect(await client.run('INCR old:1')).toBe(2);
+    expect(await check('new:*')).toBe('new:*');
+    await fill('new:', 5);
+    expect(await check('new:*, other new:*')).toContain('other');
+    expect(await client.run('RENAMENX new:1 other')).toBe(1);
+    expect(await check('none')).toContain('other');
+    await client.flush(0);
+    await check('none');
+    expect(settings()).toMatchObject({ keyGroups: '', nextKeyGroups: '' });
+    expect(await keyCounts(sim)).toEqual([0, 0]);
+  });
+
+  const isLow = (key) => slotOfKey(key) < 512;
+  /** The group `k:*` moves this key to the other half of the slots. */
+  const key = [...'abcdef'].map((end) => `k:${end}`).find((one) => isLow(one) !== isLow('k:'));
+
+  it("gives a gap only to a watcher that lags behind a regrouped key's changes", async () => {
+    const { sim, client, check, halve } = await start({ nodes: 1 });
+    await halve();
+    const [live, away] = [new Watcher(sim), new Watcher(sim)];
+    for (const watcher of [live, away]) await watcher.at(sim.nodes[0]);
+    away.stop();
+    for (const command of ['INCR', 'DEL']) await client.run(`${command} ${key}`);
+    await check('k:*');
+    await client.run(`SET ${key} 2`);
+    await away.at(sim.nodes[0]);
+    await sim.time.run(500);
+    expect([live.texts, live.gaps]).toEqual([
+      [`set ${key}=1`, `delete ${key}`, `set ${key}=2`],
+      [],
+    ]);
+    expect([away.texts, away.gaps]).toEqual([[`set ${key}=2`], ['compacted']]);
+    for (const watcher of [live, away]) watcher.forget();
+    // The next entries persist the commit index, so that the restart replays the change.
+    for (const other of 'ab') await client.run(`DEL ${other}`);
+    sim.nodes[0].crash();
+    await sim.nodes[0].start();
+    await sim.waitForLeader();
+    await away.at(sim.nodes[0]);
+    await sim.time.run(500);
+    expect([away.texts, away.gaps]).toEqual([[`set ${key}=2`], ['compacted', 'compacted']]);
+  });
+
+  it("gives no gap for the earlier merges of a watched key's new slot", async () => {
+    const { sim, client, regroup, halve } = await start({ nodes: 1 });
+    const [node] = sim.nodes;
+    await halve();
+    await merge(sim, node, isLow('k:') ? 1 : 2);
+    await untilShards(sim, 1);
+    const watcher = new Watcher(sim, { prefix: key, isKey: true });
+    await watcher.at(node);
+    await regroup('k:*');
+    await halve();
+    await client.run(`SET ${key} 1`);
+    await sim.time.run(500);
+    expect([watcher.texts, watcher.gaps]).toEqual([[`set ${key}=1`], []]);
+  });
+
+  it('lets no shard continue below a revision that another has issued', async () => {
+    const { sim, check, halve, fill } = await start({ nodes: 1 });
+    await halve();
+    await fill('{busy}', 20);
+    const revisions = () => [1, 2].map((group) => replicaOf(sim.nodes[0], group).store.revision);
+    const before = revisions();
+    expect(before[0]).not.toBe(before[1]);
+    await check('lock*');
+    expect(Math.min(...revisions())).toBeGreaterThanOrEqual(Math.max(...before));
+  });
+
+  it('is rejected during a split', async () => {
+    const { sim, regroup } = await start({ nodes: 1 });
+    await split(sim, sim.nodes[0], 0, 2);
+    expect((await regroup('a*')).message).toMatch(/during a split or merge/);
+  });
+
+  it('lets no write create a key in its old shard, and outlives the leader', async () => {
+    const { sim, client, halve, settings } = await start();
+    await halve();
+    const key = ['k1', 'k2', 'k3', 'k4', 'k5'].find(
+      (one) => slotOfKey(one) >> 9 !== slotOfKey('k') >> 9,
+    );
+    const group = groupsOf(sim).slots[slotOfKey(key)];
+    const owner = await leaderOf(sim, group);
+    const writer = new HostClient(sim, undefined, group);
+    await writer.open(owner);
+    const leader = sim.leader();
+    const control = { kind: 'changeSettings', changes: { nextKeyGroups: 'k*' }, revision: 0 };
+    leader.replica.proposeControl(control, Infinity, () => undefined);
+    const isChecking = () => replicaOf(owner, group).store.settings().nextKeyGroups !== '';
+    await sim.time.until(isChecking, 1_000, 'the check');
+    const { exceptions } = await writer.write(owner, [opFor.set(key, Uint8Array.of(55))]);
+    expect(exceptions).toMatchObject([{ code: Code.WRONG_GROUP, revision: group }]);
+    leader.crash();
+    await sim.waitForLeader(leader);
+    expect(await client.run(`INCR ${key}`)).toBe(1);
+    expect(settings()).toMatchObject({ keyGroups: 'k*', nextKeyGroups: '' });
+  });
+});
+
+describe('the memory of a key group', () => {
+  const settings = { entriesMax: 400, eviction: 'noeviction', keyGroups: 'job:*' };
+
+  it('stays with it in a split', async () => {
+    const { sim, halve, fill } = await start({ nodes: 1, settings });
+    await fill('job:', 330);
+    await halve();
+    await fill('job:more', 10);
+    expect((await keyCounts(sim)).sort()).toEqual([0, 340]);
+  });
+
+  it('grows after a split, and returns when the group shrinks', async () => {
+    const { sim, client, halve, fill } = await start({ nodes: 1, settings });
+    await halve();
+    await fill('job:', 330);
+    await client.flush(0);
+    await sim.time.run(5_000);
+    await fill('page:', 330);
+  });
+
+  it.each([1, 4])(
+    'keeps up with a burst in a cluster that began with %i shards',
+    async (groups) => {
+      const { sim, client, halve } = await start({ nodes: 1, groups, settings });
+      if (groups === 1) await halve();
+      await sim.time.run(2_000);
+      for (let at = 0; at < 290; at += 5) {
+        const pairs = [...'abcde'].map((name) => `job:${at}${name} 1`);
+        expect(await client.run(`MSETNX ${pairs.join(' ')}`)).toBe(1);
+      }
+    },
+  );
+
+  it('grows to most of a node in a cluster of six', async () => {
+    const { sim, fill } = await start({ joiners: 3, settings });
+    for (const joiner of sim.nodes.slice(3)) await sim.join(joiner);
+    await untilShards(sim, 6);
+    await sim.time.run(30_000);
+    await fill('page:', 60);
+    await fill('job:', 280);
+    await fill('page:more', 30);
+  });
+});
