@@ -23,13 +23,14 @@ import {
   opRule,
   type ReadResult,
 } from '@cashe/codec';
-import { type DataCalls, Quotas, readLocally } from '@cashe/host';
+import { Quotas, readLocally } from '@cashe/host';
 import type { CallLimits, SessionLimits } from '../../config/call-limits.js';
 import type { RejectionReporter } from '../../net/rejections.js';
 import { realClock, realRandom, realScheduler } from '../../system/real-time.js';
 import { CallError, notInCluster, overQuota, rejectedCall } from './failure.js';
 import { localConnector } from './local-link.js';
 import type { SettledOp } from './ops.js';
+import { ReadCoalescer } from './read-coalescer.js';
 import type { SessionCalls } from './session-stream.js';
 
 type ProxySessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'> &
@@ -65,6 +66,7 @@ export class ProxySessions {
     const { totalBytesMax = Number.POSITIVE_INFINITY } = this.#options.limits;
     return Math.min(coreDefaults.waitingBytesMax, Math.max(CALL_BYTES_MIN, totalBytesMax / 4));
   });
+  readonly #coalescer = new ReadCoalescer(realScheduler);
   #closed: Promise<void> | undefined;
 
   constructor(options: ProxySessionsOptions) {
@@ -104,9 +106,30 @@ export class ProxySessions {
     const isReadOnly = ops.every(onlyReads);
     if (!isReadOnly || options.isStale) return this.#submit(origin, ops, options, isReadOnly);
     this.#requireServing();
-    return settleLocally(this.#options.calls, origin, ops, options).then(
+    return this.#readLocally(origin, ops, options).then(
       (settled) => settled ?? this.#submit(origin, ops, options, true),
     );
+  }
+
+  /** Resolves to undefined if the local replica declines the read. */
+  #readLocally(
+    origin: Origin,
+    ops: readonly Op[],
+    { deadlineMs, trace }: OpRunOptions,
+  ): Promise<readonly SettledOp[] | undefined> {
+    return new Promise((resolve, reject) => {
+      const done = (results: readonly ReadResult[] | undefined): void =>
+        resolve(results?.map((result, at) => settledRead(result, ops[at]!.key)));
+      this.#coalescer.start(origin, () => {
+        const remainingMs = deadlineMs - realClock.nowMs();
+        const read = { origin, remainingMs, traceparent: trace?.traceparent, done };
+        try {
+          readLocally(this.#options.calls, ops, read);
+        } catch (error) {
+          reject(error);
+        }
+      });
+    });
   }
 
   #submit(
@@ -145,21 +168,6 @@ export class ProxySessions {
 /** A `clear` is sent as a read, but the SDK core then deletes the keys that it found. */
 export function onlyReads({ kind }: Op): boolean {
   return !isWrite(kind) && !opRule(kind).isRemoval;
-}
-
-/** Resolves to undefined if the local replica declines the read. */
-function settleLocally(
-  calls: DataCalls,
-  origin: Origin,
-  ops: readonly Op[],
-  { deadlineMs, trace }: OpRunOptions,
-): Promise<readonly SettledOp[] | undefined> {
-  return new Promise((resolve) => {
-    const done = (results: readonly ReadResult[] | undefined): void =>
-      resolve(results?.map((result, at) => settledRead(result, ops[at]!.key)));
-    const remainingMs = deadlineMs - realClock.nowMs();
-    readLocally(calls, ops, { origin, remainingMs, traceparent: trace?.traceparent, done });
-  });
 }
 
 function settledRead(result: ReadResult, key: string): SettledOp {
