@@ -101,6 +101,22 @@ it('manages certificates for tls.identities, and warns of those that they reject
   expect(await cashe('cert renew client/shop')).not.toContain('Warning');
 });
 
+it("replaces neither another issuer's certificate nor a copy of the CA unasked", async () => {
+  await cashe('cert create-ca');
+  await cashe('cert issue client/shop');
+  sh(`openssl req -x509 -newkey ed25519 -nodes -subj /CN=corp -keyout corp.key -out corp.crt
+    openssl req -x509 -newkey ed25519 -nodes -CA corp.crt -CAkey corp.key -subj /CN=partner \
+      -keyout cluster/client/partner.key -out cluster/client/partner.crt
+    cp cluster/ca.crt cluster/client/cashe-ca.crt`);
+  const files = () => ['client/partner.crt', 'client/partner.key', 'client/cashe-ca.crt'].map(read);
+  const before = files();
+  expect(await cashe('cert renew')).toMatch(/^renewed client\/shop.*\nInstall/);
+  for (const step of ['start', 'switch', 'finish']) await cashe(`cert rotate-ca ${step}`);
+  expect(files()).toEqual(before);
+  await cashe('cert renew client/partner');
+  verify('client/partner');
+});
+
 it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
   "signs with the operator's own CA, and not beyond its end: %s",
   async (key) => {

@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { basename, join } from 'node:path';
 import { quoted } from '@cashe/codec';
 import { principalOf } from '../../../operator.js';
-import { readCertificates } from './authority.js';
+import { isSignedBy, readCertificates } from './authority.js';
 import { createFile, fail, namesIn, PUBLIC_MODE, replaceFile } from './setup-files.js';
 import { DAY_MS, newCertificate, type Signer, type Subject } from './x509.js';
 
@@ -48,11 +48,24 @@ export function issuedIn(directory: string): Issued[] {
   return places.flatMap(({ folder, name }) => {
     const file = join(directory, folder, name);
     const [certificate] = name.endsWith('.crt') ? readCertificates(file) : [];
-    const principal =
-      principalOf({ subjectaltname: certificate?.subjectAltName }) ?? principalAt(folder, name);
+    const principal = builtInPrincipalOf(certificate) ?? principalAt(folder, name);
     if (certificate === undefined || principal === undefined) return [];
     return { principal, hosts: hostsOf(certificate), file, certificate };
   });
+}
+
+/**
+ * Whether a certificate may be replaced although the operator has not named it. Without the
+ * built-in URI, it must come from one of `cas`: another issuer's files are not Cashe's to replace.
+ */
+export function isManaged({ certificate, file }: Issued, cas: readonly X509Certificate[]): boolean {
+  if (builtInPrincipalOf(certificate) !== undefined) return true;
+  const isCopyOfCa = cas.some(({ raw }) => raw.equals(certificate.raw));
+  return !isCopyOfCa && readCertificates(file).some((one) => cas.some((ca) => isSignedBy(one, ca)));
+}
+
+function builtInPrincipalOf(certificate: X509Certificate | undefined): string | undefined {
+  return principalOf({ subjectaltname: certificate?.subjectAltName });
 }
 
 /** A certificate for `tls.identities` has no built-in URI, so its place shows whose it is. */

@@ -7,6 +7,7 @@ import { exitCodes } from '../../program/exit-codes.js';
 import { Authority, isSignedBy } from './authority.js';
 import {
   checkedHost,
+  isManaged,
   issuedIn,
   lifetimeWarning,
   type Wanted,
@@ -56,13 +57,17 @@ const setup: Setup = {
       fail(`${dir} has no certificate of ${quoted(unknown)}; see cashe cert list`);
     if (issued.length === 0) fail(`${dir} has no certificates; pass --dir`);
     const added = addHost.map(checkedHost);
+    const ca = new Authority(dir).signer().certificate;
     const wanted = issued
-      .filter(({ principal }) => principals.length === 0 || principals.includes(principal))
+      .filter((one) =>
+        principals.length === 0 ? isManaged(one, [ca]) : principals.includes(one.principal),
+      )
       .map((one) =>
         one.principal.startsWith('node/')
           ? { ...one, hosts: [...new Set([...one.hosts, ...added])] }
           : one,
       );
+    if (wanted.length === 0) fail(`${dir} has no certificates from its own CA`);
     const lines = await writeAll(dir, wanted, days);
     return (
       `${lines}Install the new files where they are used. Nodes need no restart.\n` +
@@ -99,7 +104,9 @@ async function rotate(directory: string, step: RotationStep, days: number): Prom
   if (step !== next && !isRepeated) fail(`the next step is: cashe cert rotate-ca ${next}`);
   const outdated = (): Wanted[] => {
     const ca = authority.signer().certificate;
-    return issuedIn(directory).filter(({ certificate }) => !isSignedBy(certificate, ca));
+    return issuedIn(directory).filter(
+      (one) => isManaged(one, authority.trusted()) && !isSignedBy(one.certificate, ca),
+    );
   };
   if (step === 'switch') {
     if (!isRepeated) authority.switchToNext();
