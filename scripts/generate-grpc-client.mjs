@@ -112,6 +112,7 @@ write(
   'index.ts',
   `export { CasheError } from '../../core/error.js';
 export { connectGrpc, type GrpcClient } from '../connect-grpc.js';
+export { CasheGrpcError } from '../error.js';
 export type { GrpcCallOptions, GrpcOptions, GrpcRequest } from '../types.js';
 export type { GrpcServices, ${services.map(({ name }) => name).join(', ')} } from './services.js';
 `,

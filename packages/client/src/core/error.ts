@@ -28,7 +28,6 @@ export interface CasheErrorDetails {
   readonly cause?: unknown;
   readonly errors?: readonly (CasheError | undefined)[] | undefined;
   readonly replyCode?: string | undefined;
-  readonly reason?: string | undefined;
   readonly replies?: readonly unknown[] | undefined;
 }
 
@@ -70,8 +69,6 @@ export class CasheError extends Error {
   readonly errors: readonly (CasheError | undefined)[] | undefined;
   /** The Redis error code, such as `WRONGTYPE`, if a command got an error reply. */
   declare readonly replyCode?: string;
-  /** For a call of `connectGrpc`, the most specific cause, such as `LOCK_HELD` or `WRONGTYPE`. */
-  declare readonly reason?: string;
   /**
    * For a transaction in which only some commands failed, the reply of each command. For a write
    * whose reply is not UTF-8 text, such as a popped element, the replies as bytes.
@@ -93,7 +90,6 @@ export class CasheError extends Error {
     this.key = details.key;
     this.errors = details.errors;
     if (details.replyCode !== undefined) this.replyCode = details.replyCode;
-    if (details.reason !== undefined) this.reason = details.reason;
     if (details.replies !== undefined) this.replies = details.replies;
   }
 }

@@ -1,7 +1,8 @@
 /** Converts the errors of grpc-js. */
 import type { Metadata } from '@cashe/proto';
 import { codeOf, RpcError, statusName } from '../admin/rpc-error.js';
-import { CasheError, type CasheOutcome } from '../core/error.js';
+import type { CasheError, CasheOutcome } from '../core/error.js';
+import { CasheGrpcError } from './error.js';
 
 /** A `ServiceError` of grpc-js. */
 interface StatusError {
@@ -38,8 +39,8 @@ export function callErrorOf(error: RpcError, outcome: CasheOutcome, key?: string
   const own = trailerOf(cause, 'cashe-code') === 'TOO_LARGE' ? 'TOO_LARGE' : codeOf(error);
   const isRejection = !['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'ABORTED'].includes(own);
   const code = outcome === 'unknown' && !isRejection ? 'UNKNOWN_OUTCOME' : own;
-  const details = { outcome, key, cause, reason: trailerOf(cause, 'cashe-reason') };
-  return new CasheError(code, endpoint ? `${message} (${endpoint})` : message, details);
+  const text = endpoint ? `${message} (${endpoint})` : message;
+  return new CasheGrpcError(code, text, { outcome, key, cause }, trailerOf(cause, 'cashe-reason'));
 }
 
 export function trailerOf(cause: unknown, name: string): string | undefined {

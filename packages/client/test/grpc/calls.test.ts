@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events';
-import { CasheError, connectGrpc } from '@cashe/client/grpc';
+import { CasheError, CasheGrpcError, connectGrpc } from '@cashe/client/grpc';
 import { descriptorSetBase64, InterceptingCall, Metadata } from '@cashe/proto';
 import { loadFileDescriptorSetFromBuffer } from '@grpc/proto-loader';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
@@ -132,6 +132,17 @@ it("reports a rejection's reason, with the original error as its cause", async (
     key: 'k',
     cause: { code: 9, details: 'scripted' },
   });
+});
+
+it('has the reason on a subclass, so that programs may give CasheError their own', async () => {
+  const { kv } = await cluster.connect();
+  cluster.handle = ({ fail }) => fail(failure(9, 'not_committed', { 'cashe-reason': 'WRONGTYPE' }));
+  const error = await kv.get({ key: 'k' }).catch((thrown) => thrown);
+  const plain = new CasheError('CLOSED', 'closed', error);
+  expect(plain).not.toHaveProperty('reason');
+  expect(plain).not.toBeInstanceOf(CasheGrpcError);
+  expect(error).toBeInstanceOf(CasheGrpcError);
+  expect(error).toBeInstanceOf(CasheError);
 });
 
 it.each([

@@ -2,5 +2,6 @@
 
 export { CasheError } from '../../core/error.js';
 export { connectGrpc, type GrpcClient } from '../connect-grpc.js';
+export { CasheGrpcError } from '../error.js';
 export type { GrpcCallOptions, GrpcOptions, GrpcRequest } from '../types.js';
 export type { GrpcServices, KV, Cluster, Hashes, Lists, Sets, SortedSets, Streams, PubSub, Scripts, Locks } from './services.js';
