@@ -179,6 +179,8 @@ for (const { name, content } of modules) {
 write('descriptor.ts', header + descriptorSource());
 write('gen/reflection.ts', header + reflectionSource());
 write('gen/data.ts', header + entryPointSource(dataModules));
+// package.json lists this file under `sideEffects`. Otherwise esbuild drops it, and then does not
+// initialize its modules for the store if the generated client imports them lazily.
 write('gen/log.ts', header + entryPointSource(matching(/[/_]log\.ts$/)));
 write('gen/messages.ts', header + entryPointSource(matching(/(?<!_grpc)\.ts$/)));
 const descriptorExport = "export { descriptorSetBase64 } from './descriptor.js';\n";

@@ -49,7 +49,7 @@ describe.each(['node:test', 'sinon'])('under the fake timers of %s', (library) =
 
 describe.each(['cjs', 'esm'])('bundled by esbuild as %s', (format) => {
   /** Bundles a program into a directory without node_modules, and runs it there. */
-  async function bundled(name) {
+  async function bundled(name, ...flags) {
     const outfile = join(directory, `${name}.${format === 'esm' ? 'mjs' : 'cjs'}`);
     const { stderr } = await run(join(__dirname, '../../../node_modules/.bin/esbuild'), [
       join(__dirname, `programs/${name}.mjs`),
@@ -58,6 +58,7 @@ describe.each(['cjs', 'esm'])('bundled by esbuild as %s', (format) => {
       `--format=${format}`,
       `--outfile=${outfile}`,
       '--log-level=warning',
+      ...flags,
       // Prefers ES modules: the CommonJS build of OpenTelemetry cannot run in an ESM bundle.
       ...(format === 'esm' ? ['--main-fields=module,main'] : []),
     ]);
@@ -68,6 +69,15 @@ describe.each(['cjs', 'esm'])('bundled by esbuild as %s', (format) => {
   it('works without OpenTelemetry', async () => {
     expect(await bundled('plain')).toEqual({ value: 'välue', nodes: 1 });
   });
+
+  // An ESM bundle leaves @cashe/proto out.
+  if (format === 'cjs') {
+    it('loads the generated client beside the in-memory cluster', async () => {
+      // Only scripts need `import.meta`, to find the Lua interpreter.
+      const flag = '--log-override:empty-import-meta=silent';
+      expect(await bundled('grpc-and-testing', flag)).toEqual(['function', 'function']);
+    });
+  }
 
   it('creates client spans as children of the active span', async () => {
     expect(await bundled('traced')).toEqual([
