@@ -244,7 +244,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     return this.#view?.outage;
   }
 
-  beforeTaking(): Promise<unknown> | undefined {
+  missedMemory(): Promise<unknown> | undefined {
     return this.#view?.leaveScope();
   }
 

@@ -78,7 +78,7 @@ export class LogView {
     return this.#readAll(this.#late ? [...needed, ...this.#late] : needed, true);
   }
 
-  /** Only a hit from memory or a call's own run may rely on an earlier read of its scope. */
+  /** Only a hit from memory may rely on a read for an earlier call of its scope. */
   leaveScope(): Promise<unknown> | undefined {
     if (this.#maxStaleMs !== undefined || this.#sinceMs >= this.#callMs) return undefined;
     this.#sinceMs = this.#callMs;

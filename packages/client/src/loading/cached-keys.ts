@@ -86,8 +86,7 @@ export class CachedKeys {
     if (reads.every((found) => found?.isLocal && call.isCurrent(found) === true))
       return this.#answer(keys, reads, call);
     const next = (): T[] | Promise<T[]> => this.#replaceOutdated(keys, reads, call);
-    const mayTake = reads.some((found) => call.mayTake(found));
-    return (mayTake ? call.source.beforeTaking?.()?.then(next) : undefined) ?? next();
+    return call.source.missedMemory?.()?.then(next) ?? next();
   }
 
   #replaceOutdated<T>(
@@ -143,12 +142,7 @@ export class CachedKeys {
       });
       for (const [at, key] of unreadable.entries()) if (!take(key, again[at])) take(key, undefined);
     }
-    const { loads } = this.#caching;
-    // Without a lock or another load, the call starts its own in this turn, and joins no later one.
-    const mayShare = call.options.lock || rest.some((key) => loads.of(key) !== undefined);
-    const caughtUp = mayShare ? call.source.beforeTaking?.() : undefined;
-    if (caughtUp !== undefined) await caughtUp;
-    const caller = new Caller(loads, call, answers);
+    const caller = new Caller(this.#caching.loads, call, answers);
     for (const [key, found] of needed) caller.add(key, found);
     await caller.run();
     for (const key of rest) {

@@ -84,14 +84,6 @@ export class LoadCall<T> implements Reading {
     return result === undefined || this.source.isCurrent(result);
   }
 
-  /** Whether `beforeTaking` is due. No newer change can make an outdated value usable. */
-  mayTake(found: Found): boolean {
-    const { source } = this;
-    const result = source.beforeTaking && usable(found, 0, Number.POSITIVE_INFINITY);
-    if (result === undefined) return false;
-    return source.isCurrent?.(result) !== false || !source.isOutdated?.(result);
-  }
-
   /**
    * Takes a first read. In place of an outdated entry, returns a newer one, or a token. The load's
    * store then replaces the entry, because a delete would cost another commit.
@@ -154,7 +146,6 @@ export class LoadCall<T> implements Reading {
     this.source.check?.(found);
     const result = usable(found, 0, Number.POSITIVE_INFINITY);
     if (result === undefined) return found;
-    if (this.mayTake(found)) await this.source.beforeTaking?.();
     if (this.source.isCurrent === undefined || (await this.source.isCurrent(result))) {
       if (this.decoded(key, result).status === 'fulfilled') return found;
     } else {

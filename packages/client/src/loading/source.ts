@@ -61,8 +61,8 @@ export interface Source<T> {
   isCurrent?(result: Result): boolean | Promise<boolean>;
   /** Set if `isCurrent` cannot judge any result. A waiting call then rejects with it. */
   readonly outage?: unknown;
-  /** The call awaits this before it takes a value from the cluster, or from another call's load. */
-  beforeTaking?(): Promise<unknown> | undefined;
+  /** Called unless the call is a hit from memory. The call awaits it before it uses any value. */
+  missedMemory?(): Promise<unknown> | undefined;
   /** Whether a result inherits the stamps of the cached functions that its query calls. */
   readonly inheritsStamps?: boolean;
   storeFailed?(error: unknown): void;

@@ -208,28 +208,17 @@ describe("another process's commit", () => {
     });
   });
 
-  it('costs the misses of a later scope one read of the log', async () => {
-    const app = await warm({});
-    const readsOfScope = async (isConcurrent: boolean) => {
-      const before = database.statements;
-      await app.cashe.scope(async () => {
-        if (isConcurrent) await Promise.all(IDS.map((id) => app.row('a', id)));
-        else for (const id of IDS) await app.row('a', id);
-      });
-      return database.statements - before;
-    };
-    commit('a:1');
-    await app.row('a', '1');
-    expect(await readsOfScope(false)).toBe(1);
-    for (const isConcurrent of [false, true]) {
-      const { queries } = app.counts;
-      for (const id of IDS) {
-        commit(`a:${id}`);
-        await app.row('b', '1');
-      }
-      expect(await readsOfScope(isConcurrent)).toBe(1);
-      expect(app.counts.queries - queries).toBeGreaterThanOrEqual(IDS.length);
-    }
+  it('during a scope costs each later miss only one load', async () => {
+    const app = await warm({ storeInBackground: false });
+    const ids = IDS.slice(1);
+    await app.cashe.scope(async () => {
+      await app.row('a', '0');
+      commit(...ids.map((id) => `b:${id}`));
+      for (const id of ids) await app.row('b', id);
+    });
+    const { queries } = app.counts;
+    for (const id of ids) expect(await app.row('b', id)).toEqual({ [`b:${id}`]: 1 });
+    expect(app.counts.queries).toBe(queries);
   });
 
   it('during a run is seen by an inner function without near', async () => {
