@@ -31,7 +31,7 @@ export function define<Args extends unknown[], Value>(
   if (HANDLES_REQUESTS in run) {
     caching.functions.expectsStrayTags = true;
     caching.functions.onLateWrite.add(run[HANDLES_REQUESTS] as () => void);
-    definition.silentShards = new SilentShards(caching.time, caching.client.groupOf);
+    definition.silentShards = new SilentShards(caching.client.groupOf);
   }
   let onFirstCall = caching.functions.names.claim(name + definition.version, run, method);
   const tagsOf = (args: Args): ReturnType<typeof definition.tagsOf> =>

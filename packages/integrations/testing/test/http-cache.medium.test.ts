@@ -6,10 +6,12 @@ import {
   ANONYMOUS,
   CREDENTIALS,
   expressCache,
+  fastifyCache,
   fetchCache,
   type HttpCacheOptions,
 } from '@cashe/client/http';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { fastify } from 'fastify';
 import { TestCluster } from '../src/index.js';
 
 const URL = 'http://shop.test/';
@@ -32,6 +34,17 @@ afterEach(async () => {
 async function until(isMet: () => boolean): Promise<void> {
   for (let turn = 0; turn < 100_000 && !isMet(); turn++) await nextTurn();
   expect(isMet()).toBe(true);
+}
+
+/** Each `write` reaches a data source once the run of the calling code has ended. */
+function lateWriter() {
+  const source = cashe.addSource({ name: 'db', maxLagMs: 0, catchUp: async () => undefined });
+  const writes: Promise<void>[] = [];
+  const write = (): void => {
+    const load = source.currentLoad();
+    writes.push(until(() => !load?.isRunning).then(() => load?.writesLate()));
+  };
+  return { write, writes };
 }
 
 describe('fetchCache', () => {
@@ -238,6 +251,12 @@ describe('fetchCache', () => {
     expect([await statusOf('3600'), await statusOf(expires), runs]).toEqual([200, 304, 1]);
   });
 
+  it('takes a date without a time of day', async () => {
+    const { send } = open(() => numbered({ expires: '2999-01-01', 'last-modified': '2024-05-01' }));
+    await send();
+    expect([(await send({ 'if-modified-since': '2024-05-01' })).status, runs]).toEqual([304, 1]);
+  });
+
   it("keeps another cache's status, also in a response that is returned again", async () => {
     const response = new Response(null, { status: 404, headers: { 'cache-status': 'CDN; hit' } });
     const { send } = open(() => response);
@@ -322,12 +341,12 @@ describe('fetchCache', () => {
       cluster.stop();
       const first = read();
       await nextTurn();
-      await cluster.advance(1_000);
+      await cluster.advance(10_000);
+      await first;
       // The clock stands still, so a request that waits for a timeout never ends.
-      expect(await read({}, 'other')).toBe('row 2');
+      expect(await read({}, 'other')).toBe('row 3');
       for (let count = 0; count < 3; count++) {
         await cluster.advance(10_000);
-        await first;
         expect(await read()).toBe(`row ${4 + count}`);
       }
       cluster.start();
@@ -335,6 +354,21 @@ describe('fetchCache', () => {
       expect([await read(), await read()]).toContain('row 1');
     },
   );
+
+  it('runs no handler during an outage that is shorter than the timeout', async () => {
+    const { cache, read } = open(undefined, { timeoutMs: 30_000 });
+    await read();
+    while (!(await cache.explain(URL)).isCached) await nextTurn();
+    cluster.stop();
+    const reads = [read()];
+    await nextTurn();
+    await cluster.advance(2_000);
+    reads.push(read());
+    await nextTurn();
+    cluster.start();
+    await cluster.advance(10_000);
+    expect(await Promise.all(reads)).toEqual(['1', '1']);
+  });
 
   it.each([0, 1, 20])('skips no write that begins %i turns after its response', async (turns) => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
@@ -362,6 +396,47 @@ describe('fetchCache', () => {
     expect(warn.mock.calls).toEqual([[expect.stringMatching('starts a write'), expect.anything()]]);
   });
 
+  it('caches again after a late write that the next run does not repeat', async () => {
+    jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const { write, writes } = lateWriter();
+    const { cache, read } = open(() => {
+      // Both statements belong to one run.
+      if (runs === 1) for (let count = 0; count < 2; count++) write();
+      return numbered();
+    });
+    await read();
+    await Promise.all(writes);
+    while ((await cache.explain(URL)).isCached) await nextTurn();
+    await nextTurn();
+    expect([...(await Promise.all([read(), read()])), await read()]).toEqual(['2', '2', '2']);
+  });
+
+  it('keeps a key private once two of its runs have written late', async () => {
+    jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const { write, writes } = lateWriter();
+    const { cache, send } = open(() => {
+      write();
+      return numbered();
+    });
+    for (let count = 0; count < 2; count++) {
+      await send();
+      await Promise.all(writes);
+      while ((await cache.explain(URL)).isCached) await nextTurn();
+    }
+    expect((await send()).headers.get('cache-status')).toBe('Cashe; fwd=miss; detail=late-write');
+    await Promise.all(writes);
+  });
+
+  it.each([404, 204])('replaces its Cache-Status on a reused %i response', async (status) => {
+    const reused = new Response(null, { status });
+    const [one, other] = [open(() => reused), open(() => reused, { name: 'other' })];
+    const statusOf = async (sent: Promise<Response>) => (await sent).headers.get('cache-status');
+    const bypass = () => statusOf(one.send({ range: 'bytes=0-' }));
+    const seen = await Promise.all([bypass(), bypass()]);
+    seen.push(await statusOf(one.send()), await statusOf(other.send()));
+    expect(seen).toEqual(Array(4).fill(expect.stringMatching(/^Cashe[^,]*$/)));
+  });
+
   it('rejects invalid options and audiences', async () => {
     for (const name of ['verify', 'staleWhileRevalidateMs', 'staleIfErrorMs']) {
       expect(() => open(undefined, { [name]: 1 })).toThrow('after its request');
@@ -370,6 +445,25 @@ describe('fetchCache', () => {
     expect(() => open(undefined, { maxBodyBytes: -1 })).toThrow('maxBodyBytes');
     expect(() => open(undefined, { key: String } as object)).toThrow('no option "key"');
     await expect(open(undefined, { audience: Object }).send()).rejects.toThrow('not this object');
+  });
+});
+
+describe('fastifyCache', () => {
+  it.each([
+    ['onSend', { a: 1 }, 1],
+    ['onSend', 'text', 1],
+    ['preSerialization', { a: 1 }, 2],
+  ])('if an earlier %s hook writes late, %j takes %i runs', async (hook, body, expected) => {
+    jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const { write, writes } = lateWriter();
+    const app = fastify().addHook(hook, async () => write());
+    fastifyCache(app, cashe, patient);
+    app.get('/', async () => ++runs && body);
+    await app.inject('/');
+    await Promise.all(writes);
+    await app.inject('/');
+    await Promise.all(writes);
+    expect([runs, writes.length]).toEqual([expected, 2]);
   });
 });
 
@@ -400,6 +494,32 @@ describe('expressCache on node:http', () => {
       response.writeHead(200, headers).end(`${++runs}`),
     );
     expect([await text(await send()), await text(await send())]).toEqual(['1', second]);
+  });
+
+  describe.each(['before', 'after'])('with a report-only nonce set %s the handler', (when) => {
+    it.each([
+      ['nowhere', {}, '[1]', 1],
+      ['in the body', {}, '["r4nd0m/n0nce+1"]', 2],
+      ['escaped in the body', {}, '["r4nd0m\\/n0nce\\u002b1"]', 2],
+      ['in a header', { link: '</a.js>; nonce="r4nd0m/n0nce+1"' }, '[1]', 2],
+      ['perhaps in an encoded body', { 'content-encoding': 'br' }, '[1]', 2],
+    ])('handles a response that has it %s', async (_, headers, body, expected) => {
+      const { send } = await listen(
+        (_request, response) => {
+          runs++;
+          response.setHeaders(new Headers(headers)).end(body);
+        },
+        (_request, response) => {
+          const policy = "script-src 'nonce-r4nd0m/n0nce+1'";
+          const set = () => response.setHeader('content-security-policy-report-only', policy);
+          const { writeHead } = response;
+          if (when === 'before') set();
+          else response.writeHead = (...args) => Reflect.apply(writeHead, set(), args);
+        },
+      );
+      for (let count = 0; count < 2; count++) await text(await send());
+      expect(runs).toBe(expected);
+    });
   });
 
   it.each(['write', 'flushHeaders'])(
@@ -500,6 +620,23 @@ describe('expressCache on node:http', () => {
     );
     await text(await send());
     await until(() => writes === 1);
+    expect(await text(await send())).toBe('1');
+  });
+
+  it("caches a response although outer middleware writes in the handler's writeHead", async () => {
+    const { write, writes } = lateWriter();
+    const { send } = await listen(
+      (_, response) => response.writeHead(200).end(`${++runs}`),
+      (_, response) => {
+        const { writeHead } = response;
+        response.writeHead = (code) => {
+          write();
+          return writeHead.call(response, code);
+        };
+      },
+    );
+    await text(await send());
+    await Promise.all(writes);
     expect(await text(await send())).toBe('1');
   });
 

@@ -27,6 +27,7 @@ interface FastifyReply {
 
 interface Route {
   preHandler?: unknown;
+  preSerialization?: unknown;
 }
 
 /** Fastify calls `run` once it has loaded all that the current plugin has registered so far. */
@@ -62,7 +63,9 @@ export function fastifyCache<Req extends object = Untyped>(
   app.addHook('onRoute', (route: Route) => {
     // By then every other `onRoute` hook has added its guards, so the cache comes after them all.
     inLoadOrder(app, () => {
-      if (isReached) route.preHandler = [route.preHandler ?? [], preHandler].flat();
+      if (!isReached) return;
+      route.preHandler = [route.preHandler ?? [], preHandler].flat();
+      route.preSerialization = [route.preSerialization ?? [], leaveHandler].flat();
     });
   });
   return cache.methods;
@@ -94,7 +97,9 @@ export function attachToFastify<Req extends object>(
         reply.send = (payload) => {
           if (flow.isOuter()) recording.reject('preempted');
           headers = reply.getHeaders();
-          return send.call(reply, payload);
+          const isSerialized = typeof payload === 'string' || ArrayBuffer.isView(payload);
+          if (!isSerialized && payload !== undefined) return send.call(reply, payload);
+          return outsideHandler(() => send.call(reply, payload));
         };
         senders.set(reply, (payload) => {
           // A hook has responded during the lookup.
@@ -145,6 +150,11 @@ export function attachToFastify<Req extends object>(
     done();
   });
   return serve;
+}
+
+/** Ends what a hit skips. The `onSend` hooks that follow also run on a hit, so they may write. */
+function leaveHandler(_request: unknown, _reply: unknown, payload: unknown, done: Done): void {
+  outsideHandler(() => done(null, payload));
 }
 
 function inLoadOrder(app: object & Loader, run: () => void): void {

@@ -11,6 +11,14 @@ import { textOf } from './rules.js';
 /** A body in more chunks counts as a stream. */
 const CHUNKS_MAX = 64;
 
+/** The property of a response that says which cache last set its `Cache-Status`, and when. */
+const MARK: unique symbol = Symbol('cashe');
+
+interface Call {
+  readonly cache: object;
+  readonly atMs: number;
+}
+
 /** Returns a handler that caches the responses of `handler`, and passes it all arguments. */
 export function fetchCache<Req extends Request, Rest extends unknown[]>(
   cashe: ClientSource,
@@ -26,15 +34,16 @@ export function fetchCache<Req extends Request, Rest extends unknown[]>(
     const headers = Object.fromEntries(request.headers);
     // Next.js puts the server's own address into the URL.
     const alias = url.split('/', 3)[2] === headers['host'] ? undefined : headers['host'];
+    const call = { cache, atMs: performance.now() };
     return cache.serve<Response>(request, {
       target: { method, url, alias, headers },
       preset: () => ({}),
-      pass: async (status) => withStatus(await handler(request, ...rest), status),
+      pass: async (status) => withStatus(await handler(request, ...rest), status, call),
       async render(recording) {
         if (request.signal.aborted) recording.reject('aborted');
         watchSignal(request.signal, () => recording.reject('aborted'));
-        const response = await record(await handler(request, ...rest), recording);
-        return withStatus(response, recording.statusAfter({}));
+        const response = await record(await handler(request, ...rest), recording, call);
+        return withStatus(response, recording.statusAfter({}), call);
       },
       replay({ body, headers: stored, status }) {
         const sent: Record<string, string> = {};
@@ -47,10 +56,11 @@ export function fetchCache<Req extends Request, Rest extends unknown[]>(
   return Object.assign(cached, cache.methods);
 }
 
-async function record(response: Response, recording: Recording): Promise<Response> {
+async function record(response: Response, recording: Recording, call: Call): Promise<Response> {
   const { status, statusText } = response;
   const headers = Object.fromEntries(response.headers);
   if (!recording.allows(status, headers)) return response;
+  if (hasOldStatus(response, call)) delete headers['cache-status'];
   const body = response.body && (await readReady(response.body, recording));
   const etag = recording.made(status, headers, body ?? '');
   recording.sent(status, headers);
@@ -97,12 +107,19 @@ async function readReady(
   });
 }
 
+/** A handler may return one response many times, which then has the entry of another request. */
+function hasOldStatus(response: Response, call: Call): boolean {
+  const mark = (response as { [MARK]?: Call })[MARK];
+  return mark !== undefined && (mark.cache === call.cache || mark.atMs < call.atMs);
+}
+
 /** Adds to the `Cache-Status` of any caches that the handler has used. */
-function withStatus(response: Response, status: string): Response {
+function withStatus(response: Response, status: string, call: Call): Response {
   try {
-    // A handler may return one response many times, and its list must not grow.
-    if (!response.headers.has('cache-status')) {
+    if (!response.headers.has('cache-status') || hasOldStatus(response, call)) {
       response.headers.set('cache-status', status);
+      const value = { cache: call.cache, atMs: performance.now() };
+      Object.defineProperty(response, MARK, { value, configurable: true });
       return response;
     }
   } catch {

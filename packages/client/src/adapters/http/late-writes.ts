@@ -1,7 +1,8 @@
 /**
  * Notices a handler that starts a write and responds without waiting for it. Its run has ended when
  * the write reaches the database's pool, so the response may already be stored. A hit would skip
- * the write, so the response is removed, and those of its key stay private for a while.
+ * the write, so the response is removed. A single write may be a backfill, so the key's responses
+ * become private only if another run writes too.
  */
 import { nextTurn } from '../../core/real-timers.js';
 import { asHandler } from './contexts.js';
@@ -9,22 +10,48 @@ import { digestOf } from './stored-response.js';
 
 /** A later write is taken for that of a timer or a socket, which keeps the handler's context. */
 const DELAY_MS_MAX = 10_000;
-/** A key stays private for this long after its last late write. */
-const PRIVATE_MS = 60_000;
+/** A key is remembered for this long after its last late write. */
+const REMEMBERED_MS = 60_000;
 /** Beyond this many keys, the oldest is forgotten. */
 const KEYS_MAX = 10_000;
+
+interface Writer {
+  untilMs: number;
+  /** Whether several runs have written. */
+  readonly isRepeated: boolean;
+  /** The value of `removals` once the response was removed. Infinite until then. */
+  removal: number;
+}
 
 export class LateWrites {
   /** Pending for one iteration of the event loop after a response. Most late writes begin in it. */
   settled: Promise<void> | undefined;
-  readonly #untilMs = new Map<string, number>();
+  /** Counts the removed responses, to order removals and lookups. */
+  removals = 0;
+  readonly #writers = new Map<string, Writer>();
 
-  has(key: string): boolean {
-    return this.#untilMs.size > 0 && performance.now() < (this.#untilMs.get(digestOf(key)) ?? 0);
+  isPrivate(key: string): boolean {
+    return this.#writerOf(key)?.isRepeated === true;
   }
 
-  /** Runs a handler. Calls `onFirst` if it writes late, and its key was not known for that. */
-  watch<T>(key: string, outcome: Promise<unknown>, handler: () => T, onFirst: () => void): T {
+  /** Whether a lookup that began at this count of `removals` may have found a writer's response. */
+  forbidsHit(key: string, removals: number): boolean {
+    const writer = this.#writerOf(key);
+    return writer !== undefined && (writer.isRepeated || removals < writer.removal);
+  }
+
+  #writerOf(key: string): Writer | undefined {
+    const writer = this.#writers.size > 0 ? this.#writers.get(digestOf(key)) : undefined;
+    return writer && performance.now() < writer.untilMs ? writer : undefined;
+  }
+
+  /** Runs a handler. Its first late write calls `remove`, which reports whether it succeeded. */
+  watch<T>(
+    key: string,
+    outcome: Promise<unknown>,
+    handler: () => T,
+    remove: () => Promise<boolean>,
+  ): T {
     let endMs = Number.POSITIVE_INFINITY;
     void outcome.then(() => {
       endMs = performance.now();
@@ -33,12 +60,22 @@ export class LateWrites {
       });
       this.settled = settled;
     });
+    let own: Writer | undefined;
     const onWrite = (): void => {
       if (performance.now() - endMs > DELAY_MS_MAX) return;
-      const isKnown = this.has(key);
-      this.#untilMs.set(digestOf(key), performance.now() + PRIVATE_MS);
-      if (this.#untilMs.size > KEYS_MAX) this.#untilMs.delete(this.#untilMs.keys().next().value!);
-      if (!isKnown) onFirst();
+      const untilMs = performance.now() + REMEMBERED_MS;
+      if (own !== undefined) {
+        own.untilMs = untilMs;
+        return;
+      }
+      const isRepeated = this.#writerOf(key) !== undefined;
+      const writer = { untilMs, isRepeated, removal: Number.POSITIVE_INFINITY };
+      own = writer;
+      this.#writers.set(digestOf(key), writer);
+      if (this.#writers.size > KEYS_MAX) this.#writers.delete(this.#writers.keys().next().value!);
+      void remove().then((isRemoved) => {
+        if (isRemoved) writer.removal = ++this.removals;
+      });
     };
     return asHandler(onWrite, handler);
   }

@@ -1,6 +1,6 @@
 /** What the adapters for frameworks on `node:http` share. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isOuterMiddleware } from './contexts.js';
+import { isOuterMiddleware, outsideHandler } from './contexts.js';
 import type { Recording } from './recording.js';
 import type { Target } from './response-cache.js';
 import { copyOf, type HeaderValues, textOf } from './rules.js';
@@ -77,7 +77,7 @@ export function watchHead(
     // Once a header is set, older versions of Node.js keep only the last of a list's equal names.
     if (Array.isArray(rest.at(-1))) rest.push(givenHeaders(rest.pop()));
     setHeaders(response, { 'cache-status': recording.statusAfter(headers) });
-    Reflect.apply(writeHead, response, [status, ...rest]);
+    outsideHandler(() => Reflect.apply(writeHead, response, [status, ...rest]));
     if (!isDeferred) recording.sent(response.statusCode, response.getHeaders());
     return response;
   };

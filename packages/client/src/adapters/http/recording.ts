@@ -9,6 +9,7 @@ import {
   freshMsOf,
   type HeaderValues,
   isUnmodified,
+  reportOnlyNoncesOf,
   responseObstacle,
   textOf,
   varyOf,
@@ -84,7 +85,9 @@ export class Recording {
     // It is weak, because outer middleware may compress the body.
     const etag = textOf(headers['etag']) || `W/"${digestOf(body)}"`;
     kind ??= isText ? 'text' : 'bytes';
-    this.#made = { status, headers: { ...copyOf(headers), etag }, body, kind };
+    const made = { status, headers: { ...copyOf(headers), etag }, body, kind };
+    if (this.#mayRepeatNonce(made, headers)) return void this.reject('nonce');
+    this.#made = made;
     return etag;
   }
 
@@ -102,7 +105,19 @@ export class Recording {
     const made = this.#made;
     if (!this.allows(status === 304 && made ? made.status : status, final)) return;
     if (made === undefined) this.reject('stream');
+    else if (this.#mayRepeatNonce(made, final)) this.reject('nonce');
     else this.#resolve(this.#stored(made, final));
+  }
+
+  /** Outer middleware makes a new nonce for a hit, so only the handler's part must lack it. */
+  #mayRepeatNonce({ body, headers }: Reply, sent: HeaderValues): boolean {
+    const nonces = [...reportOnlyNoncesOf(headers), ...reportOnlyNoncesOf(sent)];
+    if (nonces.length === 0) return false;
+    if (headers['content-encoding']) return true;
+    const own = Object.keys(headers)
+      .filter((name) => this.#preset[name] !== textOf(headers[name]))
+      .map((name) => textOf(headers[name]));
+    return nonces.some((nonce) => body.includes(nonce) || own.some((text) => text.includes(nonce)));
   }
 
   #stored(made: Reply, final: HeaderValues): StoredResponse {

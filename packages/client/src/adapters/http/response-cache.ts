@@ -181,11 +181,13 @@ export class ResponseCache<Req extends object> {
     const credentials = audience.includes(CREDENTIALS) ? valuesOf(CREDENTIAL_HEADERS, headers) : [];
     let key = this.#keyOf(target, [audience, ...credentials].join('\n'));
     for (let lookups = 0; lookups < LOOKUPS_MAX; lookups++) {
+      const { removals } = this.#lateWrites;
       const found = await this.#lookUp(key, exchange, headers, preset, respond, keepsAudience);
       if (found === undefined) return;
       if (typeof found === 'string') return respond(exchange.pass(found));
       if (this.#lateWrites.settled !== undefined) await this.#lateWrites.settled;
-      if (this.#lateWrites.has(key)) return respond(exchange.pass(bypass('late-write')));
+      if (this.#lateWrites.forbidsHit(key, removals))
+        return respond(exchange.pass(bypass('late-write')));
       const variant = variantOf(found, headers, preset);
       if (variant === found.variant) return respond(exchange.replay(replyOf(found, headers)));
       key = `${variant}, ${key}`;
@@ -244,11 +246,9 @@ export class ResponseCache<Req extends object> {
       if (!mayRender) return void cashe.doNotCache('its request was a HEAD, or had timed out');
       mayRender = false;
       recording = new Recording(headers, preset, this.#options.maxBodyBytes ?? BODY_BYTES_DEFAULT);
-      if (this.#lateWrites.has(key)) recording.reject('late-write');
+      if (this.#lateWrites.isPrivate(key)) recording.reject('late-write');
       const handler = (): Promise<Result> => render(exchange, recording!);
-      const retract = (): void => {
-        if (typeof own !== 'string') this.#retract(key);
-      };
+      const retract = async (): Promise<boolean> => typeof own === 'string' || this.#retract(key);
       respond(this.#lateWrites.watch(key, recording.outcome, handler, retract));
       own = await recording.outcome;
       if (typeof own !== 'string' && (await keepsAudience?.()) === false) own = 'audience changed';
@@ -270,12 +270,18 @@ export class ResponseCache<Req extends object> {
     }
   }
 
-  #retract(key: string): void {
+  async #retract(key: string): Promise<boolean> {
     this.#warnOfWrite(
       'the HTTP cache does not keep the responses of a handler that starts a write without ' +
         'waiting for it; write in middleware before the cache, which also runs on a hit',
     );
-    this.#connected!.load.invalidate(key).catch((error: unknown) => this.#warnOf(error));
+    try {
+      await this.#connected!.load.invalidate(key);
+      return true;
+    } catch (error) {
+      this.#warnOf(error);
+      return false;
+    }
   }
 
   #warnOf(error: unknown): void {

@@ -15,7 +15,6 @@ const SPECIAL_REQUESTS = [
   ...['range', 'if-match', 'if-unmodified-since', 'upgrade', 'transfer-encoding'],
   ...['x-http-method-override', 'x-http-method', 'x-method-override'],
 ];
-const POLICIES = ['content-security-policy', 'content-security-policy-report-only'];
 const STORED_STATUSES = [200, 203, 204, 300, 301, 308];
 
 export function textOf(value: HeaderValues[string]): string {
@@ -52,9 +51,17 @@ export function responseObstacle(status: number, headers: HeaderValues): string 
   if (headers['trailer'] || /^text\/event-stream/i.test(textOf(headers['content-type'])))
     return 'stream';
   // The body repeats the nonce, which must be new in each response.
-  if (POLICIES.some((name) => /'nonce-/i.test(textOf(headers[name])))) return 'nonce';
+  if (/'nonce-/i.test(textOf(headers['content-security-policy']))) return 'nonce';
   if (freshMsOf(headers) === 0) return 'expired';
   return status === 304 ? 'not-modified' : undefined;
+}
+
+/** The longest alphanumeric part of each report-only nonce, which JSON and HTML do not escape. */
+export function reportOnlyNoncesOf(headers: HeaderValues): string[] {
+  const policy = textOf(headers['content-security-policy-report-only']);
+  return Array.from(policy.matchAll(/'nonce-([^']*)/gi), ([, nonce]) =>
+    nonce!.split(/[^a-z\d]/i).reduce((best, part) => (part.length > best.length ? part : best)),
+  );
 }
 
 export function varyOf({ vary }: HeaderValues): string[] {
@@ -73,10 +80,10 @@ export function freshMsOf(headers: HeaderValues): number | undefined {
   return leftMs > 0 ? leftMs : 0;
 }
 
-/** Returns NaN without a time of day, because `Date.parse` would read `3600` as a year. */
+/** Returns NaN for a text with one number, because `Date.parse` would read `3600` as a year. */
 function dateOf(value: HeaderValues[string]): number {
   const text = textOf(value);
-  return /\d:\d\d/.test(text) ? Date.parse(text) : Number.NaN;
+  return /\d[^\d.]+\d/.test(text) ? Date.parse(text) : Number.NaN;
 }
 
 /** In seconds. */
