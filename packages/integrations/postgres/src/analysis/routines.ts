@@ -1,5 +1,8 @@
 // Says from their source text what the database's own functions and procedures may change.
 import { isOwnFunctionSql } from '../schema/sql.js';
+import { readOnlyFunctions } from './functions.js';
+import { allNodesIn, namesOf, parseStatements } from './syntax.js';
+import { textCache } from './text-cache.js';
 
 /** The source is null if its language is unknown, or if all sources together are too long. */
 export type Routine = readonly [name: string, source: string | null];
@@ -17,6 +20,9 @@ export const routinesSql: string = `ARRAY(
     THEN ${asciiSql('coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), prosrc)')} END)
   FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_language l ON l.oid = prolang
   WHERE p.oid >= 16384 AND lanname NOT IN ('c', 'internal') AND NOT (${isOwnFunctionSql('p')}))`;
+
+export const volatileNamesSql: string = `ARRAY(
+  SELECT DISTINCT ${asciiSql('proname')} FROM pg_catalog.pg_proc WHERE provolatile = 'v')`;
 
 // SQL and PL/pgSQL can change neither without one of these words. A match only costs checks.
 const schemaWords =
@@ -61,6 +67,64 @@ export class Routines {
   mayChangeSchema(text: string): boolean {
     const keys = this.#changingSchema;
     return keys.size > 0 && wordsIn(text).some((word) => keys.has(word));
+  }
+}
+
+/**
+ * Knows the functions that cannot write. PostgreSQL rejects a write in a function that is not
+ * volatile, but lets that function call a volatile one.
+ */
+export class ReadOnlyRoutines {
+  readonly #routines: readonly Routine[];
+  readonly #volatileNames: readonly string[];
+  readonly #verdicts = textCache<{ readonly mayWrite: boolean }>(() => 1);
+  /** Computed at the first use, because most processes never need it. */
+  #names: ReadonlySet<string> | undefined;
+
+  constructor(routines: readonly Routine[] = [], volatileNames: readonly string[] = []) {
+    this.#routines = routines;
+    this.#volatileNames = volatileNames;
+  }
+
+  mayCallWriter(text: string): boolean {
+    const verdict = this.#verdicts.get(text) ?? { mayWrite: !this.#callsOnlyReaders(text) };
+    this.#verdicts.set(text, verdict);
+    return verdict.mayWrite;
+  }
+
+  #callsOnlyReaders(text: string): boolean {
+    try {
+      return allNodesIn(parseStatements(text)).every(
+        (node) => !('FuncCall' in node) || this.#isReadOnly(namesOf(node.FuncCall.funcname)),
+      );
+    } catch {
+      return false;
+    }
+  }
+
+  #isReadOnly(names: readonly string[]): boolean {
+    const builtIn = names.join('.').replace(/^pg_catalog\./, '');
+    this.#names ??= this.#findNames();
+    return readOnlyFunctions.has(builtIn) || this.#names.has(names.at(-1)!);
+  }
+
+  #findNames(): ReadonlySet<string> {
+    const own = new Set(this.#routines.map(([name]) => name));
+    const volatile = this.#volatileNames.filter(
+      (one) => own.has(one) || !readOnlyFunctions.has(one),
+    );
+    // The text of EXECUTE does not show what it calls.
+    const writers = new Set(['execute', ...volatile.map(keyOf)]);
+    const callers = new Map(
+      [...writers, ...[...own].map(keyOf)].map((key) => [key, new Set<string>()]),
+    );
+    for (const [name, source] of this.#routines) {
+      const key = keyOf(name);
+      if (source === null) writers.add(key);
+      else if (!writers.has(key)) for (const word of wordsIn(source)) callers.get(word)?.add(key);
+    }
+    for (const key of writers) for (const caller of callers.get(key)!) writers.add(caller);
+    return new Set([...own].filter((name) => !writers.has(keyOf(name))));
   }
 }
 

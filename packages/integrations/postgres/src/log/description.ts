@@ -1,5 +1,5 @@
 /** What a process needs to know about a database for the length of an epoch. */
-import { type Routine, routinesSql } from '../analysis/routines.js';
+import { type Routine, routinesSql, volatileNamesSql } from '../analysis/routines.js';
 
 export interface Description {
   readonly log: {
@@ -11,6 +11,7 @@ export interface Description {
   readonly server: string;
   readonly isSerializable: boolean;
   readonly routines: readonly Routine[];
+  readonly volatileNames: readonly string[];
   /** The id of format 1, if `install` has replaced that format recently. */
   readonly format1Id: string | null;
 }
@@ -27,4 +28,4 @@ export const describeSql: string = `SELECT pg_catalog.json_build_object(
   'isSerializable', pg_catalog.current_setting('default_transaction_isolation') = 'serializable',
   'format1Id', (SELECT old ->> 'id' FROM cashe.identity() old
     WHERE (old ->> 'retiredAt')::numeric + ${RECENT_SECONDS} > extract(epoch FROM now())),
-  'routines', ${routinesSql})`;
+  'routines', ${routinesSql}, 'volatileNames', ${volatileNamesSql})`;

@@ -1,7 +1,7 @@
 /** The time between two changes of the schema or the server. No result outlives it. */
 import type { Stamp } from '@cashe/client';
 import { Analyzer } from '../analysis/analyzer.js';
-import { Routines } from '../analysis/routines.js';
+import { ReadOnlyRoutines, Routines } from '../analysis/routines.js';
 import { Tags } from '../tags.js';
 import { Changes, type Gap, type Use } from './changes.js';
 import type { Description } from './description.js';
@@ -19,6 +19,7 @@ export class Epoch {
   readonly id: string;
   readonly server: string;
   readonly routines: Routines;
+  readonly readOnlyRoutines: ReadOnlyRoutines;
   readonly tags: Tags;
   readonly analyzer: Analyzer;
   readonly changes: Changes;
@@ -28,13 +29,14 @@ export class Epoch {
 
   constructor(
     id: string,
-    { log, server, routines }: Description,
+    { log, server, routines, volatileNames }: Description,
     snapshot: Snapshot,
     tagsMax: number | undefined,
   ) {
     this.id = id;
     this.server = server;
     this.routines = new Routines(routines);
+    this.readOnlyRoutines = new ReadOnlyRoutines(routines, volatileNames);
     this.tags = new Tags(id.slice(0, ID_CHARACTERS), log.secret);
     this.analyzer = new Analyzer(this.tags);
     this.changes = new Changes(snapshot, this.tags, log.tables, tagsMax);

@@ -8,6 +8,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import type { DataSource, TrackedLoad } from '@cashe/client';
+import type { ReadOnlyRoutines } from '../analysis/routines.js';
 import type { StatementKind } from '../analysis/statements.js';
 
 interface PrismaRequest {
@@ -45,10 +46,15 @@ export class Attribution {
   }
 
   /** A handler may respond without waiting for its write, which then reaches the pool later. */
-  reportIfLateWrite(kinds: readonly StatementKind[]): void {
+  reportIfLateWrite(
+    text: string,
+    kinds: readonly StatementKind[],
+    routines: ReadOnlyRoutines | undefined,
+  ): void {
     if (!kinds.some((kind) => kind === 'write' || kind === 'call')) return;
     const load = this.#source()?.currentLoad();
-    if (load?.isRunning === false) load.writesLate?.();
+    if (load?.isRunning !== false) return;
+    if (kinds.includes('write') || (routines?.mayCallWriter(text) ?? true)) load.writesLate?.();
   }
 
   runningLoads(): readonly TrackedLoad[] {

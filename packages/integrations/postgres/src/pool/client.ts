@@ -80,7 +80,7 @@ export function trackClient(
     const values = Array.isArray(given) ? [...given] : [];
     const kinds = setsIsoDates(text, values) ? NEUTRAL : kindsOf(text);
     const loads = attribution.loadsOf(config, kinds, connection.isInTransaction);
-    attribution.reportIfLateWrite(kinds);
+    attribution.reportIfLateWrite(text ?? '', kinds, tracking.log?.epoch?.readOnlyRoutines);
     const copy = { ...config, text, name, rowMode, types, values: values.length ? values : given };
     let outcome: Parameters<Callback> | undefined;
     const begin = (done: (hasFailed: boolean) => void): void => {

@@ -72,9 +72,6 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
     if (typeof client?.connection?.on !== 'function') {
       throw new TypeError('the hook of trackClients needs a client of pg, and not of pg-native');
     }
-    const owner: Tracking | undefined = Reflect.get(client, TRACKED);
-    if (owner === tracking) return;
-    if (owner !== undefined) throw new Error('another hook of trackClients has this client');
     const session = await intercept(client).inspect();
     if (first === undefined || !session.isReplica) {
       pool.Client = client.constructor as typeof Client;
@@ -89,6 +86,10 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
     if (Reflect.get(Object(client), '_connected') === false) {
       throw new TypeError('the hook of trackClients needs a connected client');
     }
+    const owner: Tracking | undefined = Reflect.get(Object(client), TRACKED);
+    if (owner === tracking) return;
+    // The client works and is tracked, so it stays open.
+    if (owner !== undefined) throw new Error('another hook of trackClients has this client');
     try {
       await add(client);
     } catch (error) {

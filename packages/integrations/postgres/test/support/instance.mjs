@@ -4,7 +4,8 @@ import { pathToFileURL } from 'node:url';
 import pg from 'pg';
 
 const { endpoints, connectionString, maxLagMs, home } = JSON.parse(process.argv[2]);
-const load = (name) => import(pathToFileURL(join(home, 'packages', name, 'dist/index.js')));
+const load = (name) =>
+  import(pathToFileURL(join(home, 'node_modules/@cashe', name, 'dist/index.js')));
 const [{ connect }, { trackPool }] = await Promise.all([load('client'), load('postgres')]);
 const PATIENCE_MS = 120_000;
 const cashe = await connect({ endpoints, timeoutMs: PATIENCE_MS });

@@ -182,10 +182,13 @@ it.each([false, true])(
   },
 );
 
-it('closes a client that it rejects, because the pool does not', async () => {
+it('leaves the client of another hook open', async () => {
   const client = await instance().connect();
   await expect(instance().track(client)).rejects.toThrow('another hook');
-  await expect(client.query('SELECT 1')).rejects.toThrow('not queryable');
+  expect((await client.query('SELECT 1')).rowCount).toBe(1);
+});
+
+it('closes a client that it cannot track, because the pool does not', async () => {
   const native = { end: jest.fn() };
   expect(await new Promise((done) => instance().track(native, done))).toBeInstanceOf(TypeError);
   expect(native.end).toHaveBeenCalledTimes(1);

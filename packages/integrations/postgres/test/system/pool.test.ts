@@ -42,7 +42,13 @@ it.each([
   [UPDATE, false],
   ['SELECT reprice()', false],
   ['SELECT 1', true],
+  ['SELECT total()', true],
+  ['SELECT total(), reprice()', false],
+  ['SELECT disguised()', false],
 ])('after a handler has left %s running, its response stays cached: %s', async (text, isKept) => {
+  await a.pool.query(`
+    CREATE FUNCTION total() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM products';
+    CREATE FUNCTION disguised() RETURNS void STABLE LANGUAGE sql AS 'SELECT reprice()'`);
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   let begin: () => void;
   const mayBegin = new Promise<void>((resolve) => (begin = resolve));
@@ -58,10 +64,10 @@ it.each([
   await isCached(true);
   begin();
   await late;
+  await isCached(isKept);
   const status = (await cache(new Request(url))).headers.get('cache-status');
   warn.mockRestore();
-  expect(status).toMatch(isKept ? 'hit' : 'late-write');
-  await isCached(isKept);
+  expect(status).toMatch(isKept ? 'hit' : 'fwd=');
 });
 
 describe('the first statement of a new connection', () => {
