@@ -1,6 +1,6 @@
 // Like test/processes/fuzz.long.test.ts, but with mutual TLS on every port: invalid handshakes,
-// plaintext, and malformed input after a valid handshake. Runs 1,000 inputs of `npm run fuzz
-// --certs` with a fresh seed, which it reports.
+// plaintext, and malformed input after a valid handshake. Runs 1,000 inputs of `npm run chaos --
+// fuzz --certs` with a fresh seed, which it reports.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
