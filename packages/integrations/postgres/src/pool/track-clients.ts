@@ -69,9 +69,6 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
   }
 
   async function add(client: Client): Promise<void> {
-    if (typeof client?.connection?.on !== 'function') {
-      throw new TypeError('the hook of trackClients needs a client of pg, and not of pg-native');
-    }
     const session = await intercept(client).inspect();
     if (first === undefined || !session.isReplica) {
       pool.Client = client.constructor as typeof Client;
@@ -82,19 +79,22 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
   }
 
   async function addOrClose(client: Client): Promise<void> {
+    // These checks leave the client open, because a program may catch the error and use it.
+    if (typeof client?.connection?.on !== 'function') {
+      throw new TypeError('the hook of trackClients needs a client of pg, and not of pg-native');
+    }
     // Its first query would wait forever.
-    if (Reflect.get(Object(client), '_connected') === false) {
+    if (Reflect.get(client, '_connected') === false) {
       throw new TypeError('the hook of trackClients needs a connected client');
     }
-    const owner: Tracking | undefined = Reflect.get(Object(client), TRACKED);
+    const owner: Tracking | undefined = Reflect.get(client, TRACKED);
     if (owner === tracking) return;
-    // The client works and is tracked, so it stays open.
     if (owner !== undefined) throw new Error('another hook of trackClients has this client');
     try {
       await add(client);
     } catch (error) {
       // The pool drops the client without closing it, and opens another for its next query.
-      if (typeof client?.end === 'function') client.end(() => {});
+      client.end(() => {});
       throw error;
     }
   }

@@ -188,10 +188,19 @@ it('leaves the client of another hook open', async () => {
   expect((await client.query('SELECT 1')).rowCount).toBe(1);
 });
 
-it('closes a client that it cannot track, because the pool does not', async () => {
+it('leaves a client of pg-native open, which a program may go on to use untracked', async () => {
   const native = { end: jest.fn() };
   expect(await new Promise((done) => instance().track(native, done))).toBeInstanceOf(TypeError);
-  expect(native.end).toHaveBeenCalledTimes(1);
+  expect(native.end).not.toHaveBeenCalled();
+});
+
+it('closes a client whose inspection fails, because the pool does not', async () => {
+  const client = new Client(configOf());
+  await client.connect();
+  app.onClose(() => client.end());
+  await expect(client.query('BEGIN; SELECT 1 / 0')).rejects.toThrow('division by zero');
+  await expect(instance().track(client)).rejects.toThrow('transaction is aborted');
+  await expect(client.query('ROLLBACK')).rejects.toThrow('closed');
 });
 
 it('explains wrong calls', async () => {
