@@ -1,11 +1,9 @@
 /** `@cashe/client/express-session`: a session store, with the keys and values of connect-redis. */
 import type { Writable } from 'node:stream';
 import type { Cashe } from '../api/cashe.js';
-import { warnIfIgnored } from '../core/option-check.js';
-import { ignoredBySessionStore } from '../options/foreign-options.js';
-import { invalid } from '../options/known-options.js';
-import { optionWarner } from '../platform/warnings.js';
-import { type ClientSource, checkOptions, clientOf } from './options.js';
+import type { OptionRules } from '../core/option-check.js';
+import { checkedOptions, flag, invalid } from '../options/known-options.js';
+import { type ClientSource, clientOf, storeRules } from './options.js';
 import {
   hasSameCookie,
   hasSameData,
@@ -28,6 +26,12 @@ export interface SessionStoreOptions {
    */
   readonly abortOnFailedSave?: boolean | undefined;
 }
+
+const rules: OptionRules<SessionStoreOptions> = {
+  ...storeRules,
+  disableTouch: flag,
+  abortOnFailedSave: flag,
+};
 
 export interface ListsIds {
   ids(done: (error: unknown, ids?: string[]) => void): void;
@@ -70,14 +74,11 @@ export function createSessionStore<Store extends object>(
     ttlMs: defaultTtlMs = 86_400_000,
     disableTouch = false,
     abortOnFailedSave = true,
-  } = options;
+  } = checkedOptions(options, { name: 'createSessionStore', rules, example: '{ ttlMs: 60000 }' });
   const Base: unknown = expressSession?.Store;
   if (typeof Base !== 'function')
     throw invalid('the first argument must be the express-session module');
   const connected = clientOf(client);
-  checkOptions(keyPrefix, defaultTtlMs);
-  const table = { name: 'createSessionStore', ignored: ignoredBySessionStore };
-  for (const name in options) warnIfIgnored(name, options, table, optionWarner());
   const histories = new WeakMap<Session, History>();
   /**
    * The client keeps the calls on a key in order. Only storing a cookie takes several, so the

@@ -1,5 +1,5 @@
 import type { Cashe } from '../api/cashe.js';
-import { invalid } from '../options/known-options.js';
+import { invalid, type OptionRule, strictRule } from '../core/option-check.js';
 
 type Client = Cashe<'string'> | Cashe<'bytes'>;
 
@@ -15,9 +15,8 @@ export function clientOf(source: ClientSource): Promise<Cashe> {
   return Promise.resolve(source) as Promise<Cashe>;
 }
 
-export function checkOptions(keyPrefix: string, ttlMs: number): void {
-  if (typeof keyPrefix !== 'string' || keyPrefix === '') {
-    throw invalid('keyPrefix must be a non-empty string');
-  }
-  if (!Number.isSafeInteger(ttlMs) || ttlMs < 1) throw invalid('ttlMs must be a positive integer');
-}
+/** The rules of the options that the session store and the Next.js handler share. */
+export const storeRules: Readonly<Record<'keyPrefix' | 'ttlMs', OptionRule>> = {
+  keyPrefix: strictRule('a non-empty string', (value) => typeof value === 'string' && value !== ''),
+  ttlMs: strictRule('a positive integer', (ms) => Number.isSafeInteger(ms) && Number(ms) > 0),
+};

@@ -3,15 +3,15 @@
  * that deduplicates them, so a write is resent only if it is known to have had no effect.
  */
 import { CasheError } from '../core/error.js';
-import { type OptionTable, rule } from '../core/option-check.js';
 import type { ClientStatus } from '../core/status.js';
-import { checkedOptions, flag, optionTables } from '../options/known-options.js';
+import { checkedOptions } from '../options/known-options.js';
 import { randomFraction } from '../platform/unpatched.js';
 import type { AddressOrder } from '../transport/address-order.js';
 import { endpointOf } from '../transport/endpoint.js';
 import type { TlsSource } from '../transport/tls-source.js';
 import { type Authorization, authorizationOf, type TokenSource } from '../transport/token.js';
 import { CallContext } from './call-context.js';
+import { adminCallTable } from './call-options.js';
 import { messageSchemas, methodSchemas } from './gen/schema.js';
 import { MessageCodec } from './message-codec.js';
 import { NodeChannel, type ResponseReader } from './node-channel.js';
@@ -26,16 +26,6 @@ const SILENCE_MS = 1_000;
 const CHANNELS_PER_ADDRESS_MAX = 4;
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 1_000;
-
-const optionTable: OptionTable = {
-  ...optionTables.invalidateTag,
-  name: 'an admin call',
-  rules: {
-    ...optionTables.invalidateTag.rules,
-    endpoint: rule('host:port', (value) => typeof value === 'string' && !!endpointOf(value)),
-    retry: flag,
-  },
-};
 
 interface AdminSettings {
   readonly endpoints: readonly string[];
@@ -145,7 +135,7 @@ export class AdminClient implements AdminInvoker {
   }
 
   #begin(given: AdminCallOptions): [AdminCallOptions, CallContext] {
-    const options = checkedOptions(given, optionTable);
+    const options = checkedOptions(given, adminCallTable);
     const timeoutMs = options.timeoutMs ?? this.#settings.timeoutMs;
     return [options, new CallContext(timeoutMs, options.signal, this.#closed.signal)];
   }

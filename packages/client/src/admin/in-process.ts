@@ -1,6 +1,8 @@
 /** Admin calls that functions in this process serve, as in `@cashe/testing`. */
 import { abortedError } from '../api/callers.js';
 import { CasheError } from '../core/error.js';
+import { checkedOptions } from '../core/option-check.js';
+import { adminCallTable } from './call-options.js';
 import type { AdminCallOptions, AdminInvoker } from './types.js';
 
 /** Gets the method's name in the proto. The response may leave out any field. */
@@ -22,8 +24,8 @@ export async function inProcessAdmin(handle: AdminHandler): Promise<AdminInvoker
     if (!closed.signal.aborted) return;
     throw new CasheError('CLOSED', 'the client is closed', { outcome: 'notCommitted' });
   };
-  const unary: AdminInvoker['unary'] = async (method, given, options) => {
-    requireOpen(options);
+  const unary: AdminInvoker['unary'] = async (method, given, options = {}) => {
+    requireOpen(checkedOptions(options, adminCallTable));
     const { request, response } = methodSchemas[method]!;
     return sent(response, handle(method, sent(request, given ?? {})));
   };

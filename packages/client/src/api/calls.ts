@@ -2,11 +2,10 @@
 
 import { type Op, opRule, transferMs } from '@cashe/codec/api';
 import type { AnnouncedPauses, Core } from '../core/index.js';
-import type { OptionTable, OptionWarner } from '../core/option-check.js';
+import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, requireKey } from '../options/known-options.js';
 import type { ReadOptions } from '../options/options.js';
 import { watchSignal } from '../platform/time.js';
-import { optionWarner } from '../platform/warnings.js';
 import { LOCK_TTL_MS_DEFAULT } from '../recipes/lock.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import {
@@ -39,7 +38,6 @@ interface Settle<T> {
 }
 
 export class Calls {
-  readonly warnOfOption: OptionWarner = optionWarner();
   readonly #core: Core;
   readonly #settings: CallSettings;
   /** The writes of many keys that have yet to submit some of their ops. */
@@ -60,8 +58,7 @@ export class Calls {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       requireKey(key);
-      const options =
-        given === noOptions ? given : checkedOptions(given, table, key, this.warnOfOption);
+      const options = given === noOptions ? given : checkedOptions(given, table, key);
       const policy = this.policy(options, key, table);
       const op = makeOp(options);
       const span = this.#settings.startSpan?.(table.name, 1);
@@ -117,8 +114,7 @@ export class Calls {
     given: O,
   ): Promise<T[]> {
     return new Promise((resolve, reject) => {
-      const options =
-        given === noOptions ? given : checkedOptions(given, table, undefined, this.warnOfOption);
+      const options = given === noOptions ? given : checkedOptions(given, table);
       const policy = this.policy(options, undefined, table);
       const ops = makeOps(options);
       for (const { key } of ops) requireKey(key);

@@ -338,7 +338,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       LoadedTtl<Stated<NonNullable<R>>> &
       Pick<GetOptions<A>, 'as'> = noOptions,
   ): Promise<ValueOf<A> | Extract<R, undefined>> {
-    options = checkedOptions(options, optionTables.getOrSet, undefined, this.#calls.warnOfOption);
+    options = checkedOptions(options, optionTables.getOrSet);
     requireKey(key);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
     const loader = { options, load, ...plainValues };
@@ -357,12 +357,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     load: (keys: string[]) => LoadedMany<R> | Promise<LoadedMany<R>>,
     options: GetOrSetManyOptions & LoadedTtl<R> & Pick<GetOptions<A>, 'as'> = noOptions,
   ): Promise<(ValueOf<A> | undefined)[]> {
-    options = checkedOptions(
-      options,
-      optionTables.getOrSetMany,
-      undefined,
-      this.#calls.warnOfOption,
-    );
+    options = checkedOptions(options, optionTables.getOrSetMany);
     const all = [...requireIterable(keys)];
     for (const key of all) requireKey(key);
     if (typeof load !== 'function') throw invalid('getOrSetMany needs a loader function');
@@ -395,12 +390,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     name: string,
     options: NamespaceOptions<T, Given> = noOptions,
   ): Namespace<T, Given> {
-    const checked = checkedOptions(
-      options,
-      optionTables.namespace,
-      undefined,
-      this.#calls.warnOfOption,
-    );
+    const checked = checkedOptions(options, optionTables.namespace);
     return new Namespace(this, name, checked, this.#native);
   }
 
@@ -598,16 +588,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   /** Writes several keys, not atomically. Returns the results in the order of the entries. */
   setMany<A extends ValueFormat = F>(
     entries: SetEntries,
-    options?: SetOptions<A>,
-  ): Promise<SetResult<ValueOf<A>>[]>;
-  setMany<A extends ValueFormat = F>(
-    entries: SetEntries,
     options: SetOptions<A> = noOptions,
-    batches?: unknown,
   ): Promise<SetResult<ValueOf<A>>[]> {
-    // `batches.map(cashe.setMany, cashe)` passes an index and the array as extra arguments. Ignore
-    // them, instead of rejecting the index as a misplaced TTL.
-    if (typeof options === 'number' && Array.isArray(batches)) return this.setMany(entries);
     const makeOps = (checked: SetOptions): Op[] => setOps(entries, checked);
     const conversion = this.#conversions(options).set as Conversion<SetResult<ValueOf<A>>>;
     return this.#calls.many(optionTables.setMany, makeOps, conversion, options);
@@ -704,6 +686,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     run: (lock: Lock) => T | Promise<T>,
     options: LockOptions = noOptions,
   ): Promise<T> {
+    if (typeof run !== 'function') throw invalid('withLock needs a function to run');
     const lock = await this.lock(key, options);
     try {
       return await run(lock);
@@ -756,6 +739,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
 
   /** Subscribes to connection and leader changes. Returns a function that unsubscribes. */
   onStatus(listener: (event: StatusEvent) => void): () => void {
+    if (typeof listener !== 'function') throw invalid('onStatus needs a listener function');
     return this.#core.onStatus(listener);
   }
 

@@ -3,7 +3,7 @@ import { checked, checkedCodec, jsonCodec } from '../codecs/codecs.js';
 import { LossError, strictJson } from '../codecs/json-values.js';
 import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
-import type { OptionTable, OptionWarner } from '../core/option-check.js';
+import type { OptionTable } from '../core/option-check.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
 import type { LoaderOptions } from '../loading/loader-source.js';
 import type { Result } from '../loading/source.js';
@@ -45,7 +45,7 @@ import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
 import { tagsWithin } from './entry-tags.js';
 import { NamespaceWatch } from './namespace-watch.js';
-import { checkedTags, requireEntries, requireIterable } from './set-entries.js';
+import { checkedTags, ofPair, requireEntries, requireIterable } from './set-entries.js';
 import {
   type AnyTransactionResult,
   type TransactionOptions,
@@ -114,6 +114,16 @@ type NamespaceEntries<T> =
   | Readonly<Record<string, T>>;
 type NamespaceEntry<T> = Omit<SetEntry, 'value'> & { readonly value: T };
 
+/** The options of the client's methods, without `as`, because the codec decides what reads return. */
+const tables = Object.fromEntries(
+  Object.entries(optionTables).map(([method, table]) => {
+    const { as: _, ...rules } = method === 'scan' ? optionTables.count.rules : table.rules;
+    const name = method === 'scan' ? 'a scan of a namespace' : table.name;
+    const places = [[/^as$/, "the namespace's codec decides the type of its values"]] as const;
+    return [method, { ...table, name, rules, places } satisfies OptionTable];
+  }),
+) as Record<string, OptionTable> as typeof optionTables;
+
 /** A key range relative to the namespace. The default is all of its keys. */
 type NamespaceRange = CountOptions;
 
@@ -136,7 +146,6 @@ export class Namespace<T, Given = T> {
   readonly #options: NamespaceOptions<T, Given>;
   readonly #loadOptions: LoaderOptions<Given>;
   readonly #cached: CachedKeys;
-  readonly #warnOfOption: OptionWarner;
 
   /** @internal */
   constructor(
@@ -149,7 +158,6 @@ export class Namespace<T, Given = T> {
       throw invalid('a namespace needs a non-empty name');
     this.prefix = `${name}:`;
     this.#cashe = cashe;
-    this.#warnOfOption = client.caching.calls.warnOfOption;
     const { schema } = options;
     const { decode: parse } = options.near ? client.caching.parsed : jsonCodec();
     const { codec = defaultCodec<T & Given>(parse) } = options;
@@ -174,12 +182,12 @@ export class Namespace<T, Given = T> {
   async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {
     const full = this.#fullKey(key);
     const bytes = this.#encode(full, value);
-    const result = await this.#cashe.set(full, bytes, this.#setOptions(options, optionTables.set));
+    const result = await this.#cashe.set(full, bytes, this.#setOptions(options, tables.set));
     return this.#decodeSetResult(full, result);
   }
 
   async get(key: string, options: ReadOptions = {}): Promise<T | undefined> {
-    return (await this.getEntry(key, options))?.value;
+    return (await this.getEntry(key, checkedOptions(options, tables.get)))?.value;
   }
 
   /** Returns the value with its revision, version and remaining TTL. */
@@ -188,7 +196,7 @@ export class Namespace<T, Given = T> {
     options: ReadOptions & TagsOption = {},
   ): Promise<Entry<T> | undefined> {
     const full = this.#fullKey(key);
-    const read = asBytes(options, optionTables.getEntry);
+    const read = asBytes(options, tables.getEntry);
     const entry =
       this.#readsNear(read) && !read.withTags
         ? (await this.#cached.get([full], read))[0]
@@ -214,6 +222,7 @@ export class Namespace<T, Given = T> {
     options: Decoded<DeleteOptions> = {},
   ): Promise<boolean | DeleteResult<T>> {
     const full = this.#fullKey(key);
+    options = checkedOptions(options, tables.delete);
     if (!returnsPrevious(options)) return this.#cashe.delete(full, options);
     return this.#decodeDeleteResult(
       full,
@@ -228,7 +237,7 @@ export class Namespace<T, Given = T> {
   /** Atomically returns the value and sets a new TTL. */
   async getAndTouch(key: string, options: TouchOptions): Promise<T | undefined> {
     const full = this.#fullKey(key);
-    const bytes = await this.#cashe.getAndTouch(full, asBytes(options, optionTables.getAndTouch));
+    const bytes = await this.#cashe.getAndTouch(full, asBytes(options, tables.getAndTouch));
     return bytes && this.#decode(full, bytes);
   }
 
@@ -251,12 +260,7 @@ export class Namespace<T, Given = T> {
     by?: number | bigint,
     options: IncrementOptions<number | bigint> = {},
   ): Promise<IncrementResult<number | bigint>> {
-    const { ttlMs = this.#ttlMs, ...rest } = checkedOptions(
-      options,
-      optionTables.increment,
-      undefined,
-      this.#warnOfOption,
-    );
+    const { ttlMs = this.#ttlMs, ...rest } = checkedOptions(options, optionTables.increment);
     return this.#cashe.increment(this.#fullKey(key), by, { ...rest, ttlMs });
   }
 
@@ -278,7 +282,7 @@ export class Namespace<T, Given = T> {
     entries: NamespaceEntries<Given>,
     options: Decoded<SetOptions> = {},
   ): Promise<SetResult<T>[]> {
-    const shared = checkedOptions(options, optionTables.setMany, undefined, this.#warnOfOption);
+    const shared = checkedOptions(options, tables.setMany);
     const encoded = entriesOf(entries).map((entry) => {
       const full = this.#fullKey(entry.key);
       const { keepTtl } = entry.ttlMs === undefined && !entry.keepTtl ? shared : entry;
@@ -288,16 +292,13 @@ export class Namespace<T, Given = T> {
         : undefined;
       return { ...entry, key: full, value: this.#encode(full, entry.value), tags };
     });
-    const results = await this.#cashe.setMany(
-      encoded,
-      this.#setOptions(options, optionTables.setMany),
-    );
+    const results = await this.#cashe.setMany(encoded, this.#setOptions(options, tables.setMany));
     return results.map((result, at) => this.#decodeSetResult(encoded[at]?.key ?? '', result));
   }
 
   async getMany(keys: Iterable<string>, options: ReadOptions = {}): Promise<(T | undefined)[]> {
     const full = Array.from(requireIterable(keys), (key) => this.#fullKey(key));
-    const read = asBytes(options, optionTables.getMany);
+    const read = asBytes(options, tables.getMany);
     const values = this.#readsNear(read)
       ? (await this.#cached.get(full, read)).map((entry) => entry?.value)
       : await this.#cashe.getMany(full, read);
@@ -321,6 +322,7 @@ export class Namespace<T, Given = T> {
       const entry = checkedOptions(item, optionTables.deleteEntry);
       return { ...entry, key: this.#fullKey(entry.key) };
     });
+    options = checkedOptions(options, tables.deleteMany);
     if (!returnsPrevious(options)) return this.#cashe.deleteMany(full, options);
     const results = await this.#cashe.deleteMany(full, { ...options, as: 'bytes' });
     return results.map((result, at) => this.#decodeDeleteResult(full[at]?.key ?? '', result));
@@ -339,7 +341,7 @@ export class Namespace<T, Given = T> {
     const full = this.#fullKey(key);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
     const values = this.#cached.getOrSet<Given, T | undefined>([full], {
-      options: this.#loaderOptions(options, optionTables.getOrSet),
+      options: this.#loaderOptions(options, tables.getOrSet),
       load,
       encode: this.#encodeLoaded,
       decode: this.#decodeLoaded,
@@ -357,7 +359,7 @@ export class Namespace<T, Given = T> {
     const full = Array.from(requireIterable(keys), (key) => this.#fullKey(key));
     if (typeof load !== 'function') throw invalid('getOrSetMany needs a loader function');
     return this.#cached.getOrSet(full, {
-      options: { ...this.#loaderOptions(options, optionTables.getOrSetMany), lock: undefined },
+      options: { ...this.#loaderOptions(options, tables.getOrSetMany), lock: undefined },
       loadMany: load,
       encode: this.#encodeLoaded,
       decode: this.#decodeLoaded,
@@ -371,7 +373,7 @@ export class Namespace<T, Given = T> {
 
   #loaderOptions(given: object, table: OptionTable): LoaderOptions<Given> {
     if (given === noOptions) return this.#loadOptions;
-    return withDefaults(checkedOptions(given, table, undefined, this.#warnOfOption), this.#options);
+    return withDefaults(checkedOptions(given, table), this.#options);
   }
 
   /** An application's codec may return views of the bytes, which the near cache still holds. */
@@ -408,7 +410,7 @@ export class Namespace<T, Given = T> {
       (key, value) => this.#encode(key, value as Given),
       (step) => this.#writtenTags(step),
     );
-    const done = await this.#cashe.transaction(full, asBytes(options, optionTables.transaction));
+    const done = await this.#cashe.transaction(full, asBytes(options, tables.transaction));
     const steps = (done.succeeded ? full.then : full.else) ?? [];
     const results = done.results.map((response, at) => {
       const step = steps[at];
@@ -447,11 +449,11 @@ export class Namespace<T, Given = T> {
 
   /** Like `Cashe.watch`, limited to the namespace. Events have keys without the prefix. */
   watch(options: Omit<WatchOptions<'bytes'>, 'as'> = {}): Watching<T> {
-    const { key, prefix = '', start, end, ...rest } = asBytes(options, optionTables.watch);
+    const { key, prefix, start, end, ...rest } = asBytes(options, tables.watch);
     const full = (text: string | undefined): string | undefined => {
       return text === undefined ? undefined : this.#fullKey(text);
     };
-    const within = key === undefined ? { prefix: this.#fullKey(prefix) } : { key: full(key) };
+    const within = { key: full(key), prefix: full(key === undefined ? (prefix ?? '') : prefix) };
     const range = { start: full(start), end: full(end), ...within };
     const watch = this.#cashe.watch({ ...rest, ...range });
     return new NamespaceWatch(watch, (event) => this.#decodeEvent(event));
@@ -472,7 +474,7 @@ export class Namespace<T, Given = T> {
   }
 
   #scanOptions(range: NamespaceRange): AsBytes<ScanOptions<'bytes'>> {
-    return { ...this.#prefixedRange(range, optionTables.scan), as: 'bytes' };
+    return { ...this.#prefixedRange(range, tables.scan), as: 'bytes' };
   }
 
   #prefixedRange(range: NamespaceRange, table: OptionTable): CountOptions {
@@ -491,7 +493,7 @@ export class Namespace<T, Given = T> {
   }
 
   #setOptions(given: Decoded<SetOptions>, table: OptionTable): AsBytes<SetOptions> {
-    const options = checkedOptions(given, table, undefined, this.#warnOfOption);
+    const options = checkedOptions(given, table);
     const hasOwnExpiry = options.ttlMs !== undefined || options.keepTtl === true;
     const { ttlMs = hasOwnExpiry ? undefined : this.#ttlMs } = options;
     return { ...options, ttlMs, tags: this.#writtenTags(options), as: 'bytes' };
@@ -583,7 +585,7 @@ function withDefaults<V>(own: LoaderOptions<V>, defaults: LoaderOptions<V>): Loa
 function returnsPrevious<O extends { readonly returnPrevious?: boolean | undefined }>(
   options: O,
 ): options is O & ReturnPrevious {
-  return options?.returnPrevious === true;
+  return options.returnPrevious === true;
 }
 
 function defaultCodec<T>(parse: (bytes: Uint8Array) => unknown): ValueCodec<T> {
@@ -606,8 +608,7 @@ function entriesOf<T>(entries: NamespaceEntries<T>): readonly NamespaceEntry<T>[
   requireEntries(entries);
   const items = isIterable(entries) ? [...entries] : Object.entries(entries);
   return items.map((item) => {
-    if (isPair(item)) return { key: item[0], value: item[1] };
-    return checkedOptions(item, optionTables.entry);
+    return isPair(item) ? ofPair(item) : checkedOptions(item, optionTables.entry);
   });
 }
 

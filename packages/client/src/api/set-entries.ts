@@ -27,7 +27,7 @@ export function setOps(entries: SetEntries, given: Expiry & WriteOptions): Op[] 
   requireEntries(entries);
   const ops: Op[] = [];
   for (const item of isIterable(entries) ? entries : Object.entries(entries)) {
-    const entry = isPair(item) ? ofPair(item) : checkedOptions(item, optionTables.entry);
+    const entry: SetEntry = isPair(item) ? ofPair(item) : checkedOptions(item, optionTables.entry);
     const op = setOp(entry, entry.ttlMs === undefined && !entry.keepTtl ? given : entry);
     ops.push(withWriteOptions(op, mergedOptions(entry, given)));
   }
@@ -94,7 +94,7 @@ function isConditional({ ifAbsent, ifPresent, ifRevision }: Condition): boolean 
   return ifAbsent === true || ifPresent === true || ifRevision !== undefined;
 }
 
-function ofPair(pair: readonly [string, string | Uint8Array]): SetEntry {
+export function ofPair<V>(pair: readonly [string, V]): { key: string; value: V } {
   if (pair.length === 2) return { key: pair[0], value: pair[1] };
   throw invalid('a pair must be [key, value]; for a TTL, use { key, value, ttlMs }');
 }

@@ -12,8 +12,7 @@ import {
 import type { ValueFormat } from '../api/values.js';
 import { CasheError } from '../core/error.js';
 import { type OptionTable, rule } from '../core/option-check.js';
-import { ofCommand } from '../options/foreign-options.js';
-import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import { checkedOptions, flag, invalid, optionTables } from '../options/known-options.js';
 import { Waits } from './blocking/waits.js';
 import { commandNames, infoOf } from './command-info.js';
 import { consume } from './consume/consume.js';
@@ -40,9 +39,6 @@ const commandOptions: OptionTable = {
       (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) < DATABASE_COUNT,
     ),
   },
-  foreignNames: [[/^db$/i, 'database']],
-  unsupported: /^watch/i,
-  translate: ofCommand,
 };
 const transactionOptions: OptionTable = {
   ...commandOptions,
@@ -54,6 +50,11 @@ const transactionOptions: OptionTable = {
       (value) => Array.isArray(value) && value.every((token) => token instanceof Uint8Array),
     ),
   },
+};
+const scriptOptions: OptionTable = {
+  name: 'defineScript',
+  example: '{ readOnly: true }',
+  rules: { readOnly: flag },
 };
 
 type Settings = CommandTransactionOptions & UnitOptions & { readonly as: ValueFormat };
@@ -157,13 +158,11 @@ class CommandClient {
 
   consume(key: Text, options: ConsumeOptions) {
     const ports = this.#consumerPorts();
-    const signal = options?.signal ?? this.#defaults.signal;
-    return consume(ports, key, { ...options, signal }, ports.closing.aborted);
+    return consume(ports, key, options, ports.closing.aborted);
   }
 
   work(key: Text, options: WorkOptions, handler: (job: Job) => unknown) {
-    const signal = options?.signal ?? this.#defaults.signal;
-    return work(this.#consumerPorts(), key, { ...options, signal }, handler);
+    return work(this.#consumerPorts(), key, options, handler);
   }
 
   /** A consumer's calls have no default signal, so that running jobs can finish after an abort. */
@@ -179,10 +178,12 @@ class CommandClient {
       return reply;
     };
     const typed = commands as CommandClient & Commands;
-    return { commands: typed, call, time, closing, warnOfEviction, as: settings.as };
+    const { as, signal } = this.#defaults;
+    return { commands: typed, call, time, closing, warnOfEviction, as, signal };
   }
 
-  defineScript(text: unknown, { readOnly = false } = {}) {
+  defineScript(text: unknown, given: { readonly readOnly?: boolean } = {}) {
+    const { readOnly } = checkedOptions(given, scriptOptions);
     const source = argumentOf(text, 0);
     const script = { source, digest: createHash('sha1').update(source, 'latin1').digest('hex') };
     const suffix = readOnly ? '_ro' : '';
@@ -205,7 +206,7 @@ class CommandClient {
   #settings(options: object | undefined, table: OptionTable = commandOptions): Settings {
     if (options === undefined) return this.#defaults;
     const given = Object.entries(checkedOptions(options, table));
-    const known = given.filter(([name, value]) => name in table.rules && value !== undefined);
+    const known = given.filter(([, value]) => value !== undefined);
     return { ...this.#defaults, ...Object.fromEntries(known) };
   }
 

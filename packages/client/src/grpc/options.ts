@@ -1,4 +1,3 @@
-/** Unlike the SDK's tables, these reject every unknown option, because no release ignored one. */
 import { type OptionRules, type OptionTable, rule } from '../core/option-check.js';
 import { connectRules } from '../options/connect-options.js';
 import { optionTables } from '../options/known-options.js';
@@ -23,7 +22,6 @@ export const connectTable: OptionTable = {
   name: 'connectGrpc',
   rules,
   example: "{ endpoints: ['localhost:3000'] }",
-  unsupported: /^/,
 };
 
 export const callTable: OptionTable = {
@@ -33,5 +31,4 @@ export const callTable: OptionTable = {
     metadata: rule("an object such as { traceparent: '…' }", isRecord),
   },
   example: '{ timeoutMs: 1000 }',
-  unsupported: /^/,
 };

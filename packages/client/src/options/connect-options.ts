@@ -12,10 +12,8 @@ import {
   timeoutRule,
 } from '../core/option-check.js';
 import { breakAfterMsOf, type CoreOptions, coreDefaults } from '../core/options.js';
-import { optionWarner } from '../platform/warnings.js';
 import type { CaList, TlsOptions } from '../transport/tls-source.js';
 import { LOCAL_URL, parseConnectionUrl } from './connection-url.js';
-import { ignoredByConnect, ignoredByTls } from './foreign-options.js';
 import { checkedOptions, flag, format, invalid, text } from './known-options.js';
 import type { AnyConnectOptions } from './options.js';
 
@@ -90,28 +88,25 @@ export const connectRules: OptionRules<AnyConnectOptions> = {
 const connectTable: OptionTable = {
   name: 'connect',
   rules: connectRules,
-  addedLater: ['nearMaxBytes'],
-  ignored: ignoredByConnect,
   example: "{ endpoints: ['localhost:3000'] }",
-  foreignNames: [[/^(ssl|use_?(tls|ssl))$/i, 'tls']],
+  places: [[/^(key|passphrase|serverName)$/, 'it belongs inside tls']],
 };
-const tlsTable: OptionTable = {
-  name: 'tls',
-  rules: tlsRules,
-  addedLater: ['passphrase'],
-  ignored: ignoredByTls,
-  example: "{ ca: 'ca.crt' }",
-  foreignNames: [
-    [/^ca_?(cert|file|path)/i, 'ca'],
-    [/^cert_?(ificate|file|path)/i, 'cert'],
-    [/^(private_?key|key_?(file|path))/i, 'key'],
-  ],
+const tlsTable: OptionTable = { name: 'tls', rules: tlsRules, example: "{ ca: 'ca.crt' }" };
+const tokenTable: OptionTable = {
+  name: 'token',
+  rules: { file: rule('the path of a file', isPath) },
+  example: "{ file: 'token.txt' }",
+};
+const readFromTable: OptionTable = {
+  name: 'readFrom',
+  rules: { zone: text },
+  example: "{ zone: 'eu-1a' }",
 };
 const tuningTable: OptionTable = { name: 'tuning', rules: tuningRules, example: '{ linksMax: 4 }' };
 
 /**
- * Option names that look like an address. If one is present, the caller meant a specific cluster,
- * so `connect` must not fall back to the default URL.
+ * Option names that look like an address. Even if it is undefined, the caller meant a specific
+ * cluster, so `connect` must not fall back to the default URL.
  */
 const addressNames =
   /^(endpoints?|config|ur[li]s?|host(name)?s?|port|addr(ess(es)?)?|nodes|servers?|socket)$/i;
@@ -126,6 +121,9 @@ export function connectOptionsOf(
   defaultUrl: string | undefined,
 ): AnyConnectOptions {
   const isUrl = typeof first === 'string' || first instanceof URL;
+  if (!isUrl && first !== undefined && second !== undefined) {
+    throw invalid('connect takes a URL and options, or one object with all options');
+  }
   const given = isUrl || first === undefined ? (second ?? {}) : first;
   const options = checkedConnectOptions(given);
   const hasAddress = options.endpoints !== undefined || options.config !== undefined;
@@ -134,24 +132,25 @@ export function connectOptionsOf(
     return withUrl(options, String(first), 'the URL given to connect');
   }
   if (hasAddress) return options;
-  if (!isObject(given) || Object.keys(given).some((name) => addressNames.test(name))) {
+  if (Object.keys(given).some((name) => addressNames.test(name))) {
     throw invalid(`connect needs endpoints, a config file, or a URL such as '${LOCAL_URL}'`);
   }
   return withUrl(options, defaultUrl || LOCAL_URL, 'CASHE_URL');
 }
 
-function checkedConnectOptions(given: AnyConnectOptions): AnyConnectOptions {
-  const warn = optionWarner();
-  const options = checkedOptions(given, connectTable, undefined, warn);
+export function checkedConnectOptions(given: AnyConnectOptions): AnyConnectOptions {
+  const options = checkedOptions(given, connectTable);
   const endpoints = options.endpoints && [...options.endpoints];
   if (endpoints?.some((endpoint) => typeof endpoint !== 'string')) {
     throw invalid(`endpoints of connect must be ${connectRules.endpoints.expected}`);
   }
-  const { tls, tuning } = options;
+  const { readFrom, tls, token, tuning } = options;
+  if (typeof token === 'object') checkedOptions(token, tokenTable);
+  if (typeof readFrom === 'object') checkedOptions(readFrom, readFromTable);
   return {
     ...options,
     endpoints,
-    tls: isObject(tls) ? checkedOptions(tls, tlsTable, undefined, warn) : tls,
+    tls: isObject(tls) ? checkedOptions(tls, tlsTable) : tls,
     // Object.create makes checkedOptions return a copy without undefined properties, which would
     // otherwise override the defaults.
     tuning: tuning && checkedOptions(Object.create(tuning), tuningTable),

@@ -11,20 +11,11 @@ import {
   oneOf,
   rule,
   strictRule,
-  type Translator,
   timeoutRule,
 } from '../core/option-check.js';
 import type { SubscribeOptions } from '../subscribe/types.js';
 import type { CachedOptions, DataSourceOptions } from './cached-options.js';
 import type { LoadedTtl, LoadOptions, NearOptions } from './caching-options.js';
-import {
-  ignoredByNamespace,
-  ignoredByWrites,
-  ofRange,
-  ofSet,
-  ofTouch,
-  ofWrite,
-} from './foreign-options.js';
 import type {
   CallOptions,
   ClearOptions,
@@ -159,14 +150,6 @@ const loading: OptionRules<Omit<LoadOptions, 'lock'> & LoadedTtl<unknown>> = {
   ),
   onMismatch: callback,
 };
-const newerLoadOptions = [
-  'tagsOfValue',
-  'lockTtlMs',
-  'storeInBackground',
-  'shareInOutage',
-  'verify',
-  'onMismatch',
-];
 const loadingCall = { ttlMs: ttl, ...loading, tags, ...call, as: format };
 const getOrSet: OptionRules<GetOrSetOptions> = { ...loadingCall, lock: oneOf('cluster') };
 const getOrSetMany: OptionRules<GetOrSetManyOptions> = loadingCall;
@@ -236,34 +219,8 @@ const entry: OptionRules<SetEntry> = {
 };
 const deleteEntry: OptionRules<DeleteEntry> = { key: payload, ifRevision: revision };
 
-const foreignNames: NonNullable<OptionTable['foreignNames']> = [
-  [/^(ttl|[ep]x(at)?$|exp$|p?expir|max_?age|lifetime|time_?to_?live)/i, 'ttlMs'],
-  [/^(nx|if_?not_?exists?|only_?if_?absent)$/i, 'ifAbsent'],
-  [/^(xx|if_?exists?|only_?if_?present)$/i, 'ifPresent'],
-  [/^(cas|if_?match|if_?version|expected_?revision)$/i, 'ifRevision'],
-  [/^(return_?prev|prev_?kv)$/i, 'returnPrevious'],
-  [/^abort_?(signal|controller)$/i, 'signal'],
-];
-
-// Options that are rejected instead of ignored by calls that do not support them, because ignoring
-// them would change what is written or selected.
-const conditions = 'ifAbsent|ifPresent|ifRevision|nx|xx';
-const onRemoval = new RegExp(`^(${conditions})$`, 'i');
-const onWrite = new RegExp(`^(${conditions}|keepTtl|tags)$`, 'i');
-const onStep = new RegExp(`^(${conditions}|keepTtl|tags|as|returnPrevious)$`, 'i');
-const onRange = /^(keys?|start|end|match|pattern|glob|limit|reverse|tags?|delimiter)$/i;
-const anything = /^/;
-
-function table(
-  name: string,
-  rules: OptionTable['rules'],
-  example: string,
-  unsupported?: RegExp,
-  translate: Translator | undefined = unsupported && ofWrite,
-): OptionTable {
-  const checks = { ...(unsupported && { unsupported }), ...(translate && { translate }) };
-  const ignored = 'ttlMs' in rules ? ignoredByWrites : [];
-  return { name, rules, example, foreignNames, ignored, ...checks };
+function table(name: string, rules: OptionTable['rules'], example: string): OptionTable {
+  return { name, rules, example };
 }
 
 const waits = '{ timeoutMs: 1000 }';
@@ -308,71 +265,56 @@ type TableName =
   | 'deleteEntry';
 
 export const optionTables: Readonly<Record<TableName, OptionTable>> = {
-  set: table('set', set, expires, undefined, ofSet),
-  setLoaded: table('setLoaded', { ttlMs: ttl, tags, ...call }, expires, anything),
-  getForLoad: table('getForLoad', { tags, failOpen: flag, as: format, ...call }, waits, anything),
+  set: table('set', set, expires),
+  setLoaded: table('setLoaded', { ttlMs: ttl, tags, ...call }, expires),
+  getForLoad: table('getForLoad', { tags, failOpen: flag, as: format, ...call }, waits),
   get: table('get', get, waits),
-  getEntry: { ...table('getEntry', { ...get, withTags: flag }, waits), addedLater: ['withTags'] },
-  getOrSet: {
-    ...table('getOrSet', getOrSet, expires, onWrite),
-    addedLater: ['loadTimeoutMs', 'onRefreshError', 'ttlMsOf', 'tagsOf', ...newerLoadOptions],
-  },
-  getOrSetMany: {
-    ...table('getOrSetMany', getOrSetMany, expires, new RegExp(`${onWrite.source}|^lock$`, 'i')),
-    addedLater: newerLoadOptions,
-  },
-  cached: table('cached', cached, expires, anything),
-  addSource: table('addSource', addSource, "{ name: 'shop', maxLagMs: 1000, catchUp }", anything),
-  near: table('near', near, '{ maxStaleMs: 1000 }', anything),
+  getEntry: table('getEntry', { ...get, withTags: flag }, waits),
+  getOrSet: table('getOrSet', getOrSet, expires),
+  getOrSetMany: table('getOrSetMany', getOrSetMany, expires),
+  cached: table('cached', cached, expires),
+  addSource: table('addSource', addSource, "{ name: 'shop', maxLagMs: 1000, catchUp }"),
+  near: table('near', near, '{ maxStaleMs: 1000 }'),
   has: table('has', read, waits),
-  delete: table('delete', remove, waits, onRemoval),
-  increment: table('increment', { ...counting, ...call }, '{ max: 100 }', /^by$|^(if[A-Z]|tags$)/),
+  delete: table('delete', remove, waits),
+  increment: table('increment', { ...counting, ...call }, '{ max: 100 }'),
   lock: table('lock', lock, expires),
   elect: table('elect', elect, "{ candidate: 'worker-1' }"),
   elected: table('elected', call, waits),
   followElected: table('followElected', { signal }, '{ signal }'),
-  touch: table('touch', touch, expires, onWrite, ofTouch),
-  getAndTouch: table('getAndTouch', { ...touch, as: format }, expires, onWrite, ofTouch),
+  touch: table('touch', touch, expires),
+  getAndTouch: table('getAndTouch', { ...touch, as: format }, expires),
   ttl: table('ttl', read, waits),
-  clear: table('clear', clear, ranges, onRange, ofRange),
-  count: table('count', count, ranges, onRange, ofRange),
-  watch: table('watch', watch, ranges, onRange),
+  clear: table('clear', clear, ranges),
+  count: table('count', count, ranges),
+  watch: table('watch', watch, ranges),
   publish: table('publish', call, waits),
   subscribe: table('subscribe', subscribe, "{ patterns: ['news.*'] }"),
-  scan: table('scan', scan, ranges, onRange, ofRange),
-  setMany: table('setMany', set, expires, undefined, ofSet),
+  scan: table('scan', scan, ranges),
+  setMany: table('setMany', set, expires),
   getMany: table('getMany', get, waits),
-  deleteMany: table('deleteMany', removeMany, waits, onRemoval),
-  transaction: table('transaction', { ...call, as: format }, waits, onWrite),
+  deleteMany: table('deleteMany', removeMany, waits),
+  transaction: table('transaction', { ...call, as: format }, waits),
   invalidateTag: table('invalidateTag', call, waits),
   invalidateTags: table('invalidateTags', call, waits),
-  namespace: {
-    ...table('namespace', namespace, expires, onWrite),
-    addedLater: [...Object.keys(loading), 'lock', 'near', 'onNotCached'],
-    ignored: ignoredByNamespace,
-  },
-  entry: table('an entry of setMany', entry, "{ key: 'k', value: 'v' }", undefined, ofSet),
-  deleteEntry: table('a key of deleteMany', deleteEntry, "{ key: 'k' }", onRemoval),
+  namespace: table('namespace', namespace, expires),
+  entry: table('an entry of setMany', entry, "{ key: 'k', value: 'v' }"),
+  deleteEntry: table('a key of deleteMany', deleteEntry, "{ key: 'k' }"),
 };
 
 const list = strictRule('an array', Array.isArray);
 
 function step(command: string, rules: OptionTable['rules'], example: string): OptionTable {
-  return table(`a ${command} of a transaction`, { [command]: payload, ...rules }, example, onStep);
+  return table(`a ${command} of a transaction`, { [command]: payload, ...rules }, example);
 }
 
 type TransactionPart = 'request' | 'condition' | 'get' | 'set' | 'delete' | 'touch' | 'increment';
 
-/**
- * Option rules for transactions. Unknown properties of a request or a condition are rejected,
- * because ignoring a misspelled check would make the write unconditional.
- */
 export const transactionTables: Readonly<Record<TransactionPart, OptionTable>> = {
   request: table(
     'transaction',
     { if: list, then: list, else: list },
     "{ then: [{ set: 'k', value: 'v' }] }",
-    anything,
   ),
   condition: table(
     'a condition of a transaction',
@@ -384,7 +326,6 @@ export const transactionTables: Readonly<Record<TransactionPart, OptionTable>> =
       value: payload,
     },
     "{ key: 'k', exists: true }",
-    anything,
   ),
   get: step('get', {}, "{ get: 'k' }"),
   set: step('set', { value: payload, ...expiry, tags }, "{ set: 'k', value: 'v' }"),

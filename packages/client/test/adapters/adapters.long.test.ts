@@ -305,7 +305,7 @@ describe('the Next.js cache handler', () => {
 
   it('rejects a URL or a client in place of its options', () => {
     for (const given of ['cashe://', { url: '' }, cashe, Promise.resolve(cashe)]) {
-      expect(() => createCacheHandler(given)).toThrow('createCacheHandler takes');
+      expect(() => createCacheHandler(given)).toThrow(/createCacheHandler (takes|has no option)/);
     }
   });
 });

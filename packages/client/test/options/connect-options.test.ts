@@ -1,5 +1,5 @@
 // How connect turns its arguments and CASHE_URL into endpoints, TLS and a token.
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { connectOptionsOf, coreOptionsOf } from '../../src/options/connect-options.js';
 
 describe('a connection URL', () => {
@@ -49,7 +49,7 @@ describe('a connection URL', () => {
 });
 
 describe('without an address', () => {
-  it.each([undefined, {}, { lazy: true, region: 'eu' }])('%j uses the defaults', (options) => {
+  it.each([undefined, {}, { lazy: true }])('%j uses the defaults', (options) => {
     expect(connectOptionsOf(options, undefined, 'cashe://a:1').endpoints).toEqual(['a:1']);
     for (const unset of [undefined, '']) {
       expect(connectOptionsOf(options, undefined, unset).endpoints).toEqual(['localhost:3000']);
@@ -65,7 +65,7 @@ describe('without an address', () => {
     expect(connectOptionsOf({ endpoints: ['a:1'] }, undefined, 'x').endpoints).toEqual(['a:1']);
   });
 
-  it.each([{ host: 'a', port: 1 }, { url: 'cashe://a' }, { endpoints: undefined }])(
+  it.each([{ host: undefined }, { url: undefined }, { endpoints: undefined }])(
     '%j does not fall back to another cluster',
     (options) => {
       expect(() => connectOptionsOf(options, undefined, undefined)).toThrow(/needs endpoints/);
@@ -73,21 +73,15 @@ describe('without an address', () => {
   );
 });
 
-it("takes an application's own configuration object", () => {
+it('normalizes values that come from an environment', () => {
   const config = {
     endpoints: new Set(['a:1']),
-    region: 'eu',
-    name: 'shop',
-    cluster: 'blue',
-    url: 'https://shop.example',
-    port: 8080,
-    ttl: 60,
     timeoutMs: '9000',
     connectTimeoutMs: Number.POSITIVE_INFINITY,
     waitingOpsMax: '50',
     token: null,
-    tls: { ca: 'ca.crt', rejectUnauthorized: true },
-    tuning: { linksMax: undefined, sweepMs: 5, comment: 'ours' },
+    tls: { ca: 'ca.crt' },
+    tuning: { linksMax: undefined, sweepMs: 5 },
   };
   const options = connectOptionsOf(config, undefined, undefined);
   expect(options).toEqual({
@@ -103,29 +97,28 @@ it("takes an application's own configuration object", () => {
 
 it.each([
   [{ ttl: 5 }, 'cache.default_ttl_ms'],
-  [{ ttlMs: 5 }, 'ttlMs of a namespace'],
-  [{ defaultTtlSeconds: 5 }, 'ttlMs of a namespace'],
+  [{ ttlMs: 5 }, 'ttlMs to a write or a namespace'],
+  [{ defaultTtlSeconds: 5 }, 'ttlMs to a write or a namespace'],
   [{ maxBytes: 5 }, 'cache.max_bytes'],
-  [{ namespace: 'app' }, 'a namespace'],
+  [{ namespace: 'app' }, 'cashe.namespace(name)'],
   [{ near: true }, 'a namespace with near'],
   [{ consistency: 'stale' }, 'each read'],
   [{ ca: 'ca.crt' }, 'tls: {'],
-  [{ tls: { pfx: 'client.p12' } }, 'cert and key'],
-])('warns of %j, and names %s', (given, instead) => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  connectOptionsOf('cashe://a:1', given, undefined);
-  const warnings = [...warn.mock.calls];
-  warn.mockRestore();
-  expect(warnings).toEqual([[expect.stringContaining(instead), { code: 'CASHE_IGNORED_OPTION' }]]);
+  [{ key: 'client.key' }, 'inside tls'],
+  [{ tls: { pfx: 'client.p12' } }, 'did you mean cert?'],
+  [{ tls: { rejectUnauthorized: false } }, 'it takes ca, cert'],
+  [{ token: { file: 'token.txt', encoding: 'hex' } }, 'it takes file'],
+  [{ readFrom: { zone: 'a', fallback: false } }, 'it takes zone'],
+  [{ host: 'a' }, 'did you mean endpoints?'],
+  [{ db: 0 }, 'commands.with({ database })'],
+  [{ keyPrefix: 'app:' }, 'cashe.namespace(name)'],
+  [{ password: 'secret' }, 'did you mean token?'],
+  [{ lazyConnect: true, lazy: true }, 'did you mean lazy?'],
+])('rejects %j, and names %s', (given, instead) => {
+  expect(() => connectOptionsOf('cashe://a:1', given, undefined)).toThrow(instead);
 });
 
-it('warns of the options of other clients that it ignores', () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  const given = { db: 2, keyPrefix: 'app:', database: 0, lazyConnect: true, lazy: true };
-  expect(connectOptionsOf('cashe://a:1', given, undefined).endpoints).toEqual(['a:1']);
-  expect(warn.mock.calls.map(([message]) => message)).toEqual([
-    'connect ignores the option db; use commands.with({ database })',
-    'connect ignores the option keyPrefix; use a namespace',
-  ]);
-  warn.mockRestore();
+it('rejects a second object of options', () => {
+  const connect = () => connectOptionsOf({ endpoints: ['a:1'] }, { tls: true }, undefined);
+  expect(connect).toThrow('one object with all options');
 });

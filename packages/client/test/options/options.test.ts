@@ -1,11 +1,11 @@
-// An option with a wrong value, or a property that cannot safely be ignored, is rejected by name
+// An unknown option, or one with a wrong value, is rejected by name
 // before anything is sent. The client runs over a core that only counts what is submitted.
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { createSessionStore } from '../../src/adapters/express-session.js';
+import { createCacheHandler } from '../../src/adapters/next/index.js';
 import { Cashe } from '../../src/api/cashe.js';
 import type { Core } from '../../src/core/index.js';
 import { type CasheError, connect } from '../../src/index.js';
-import { checkedOptions, optionTables } from '../../src/options/known-options.js';
 import { createCaching } from '../../src/recipes/caching.js';
 import { globalTime } from '../support/global-time.js';
 
@@ -143,34 +143,15 @@ describe('a call rejects', () => {
   });
 });
 
-describe('an invalid value of an option that a release lacked', () => {
-  it('is ignored', () => {
-    for (const table of Object.values(optionTables)) {
-      const own = Object.fromEntries((table.addedLater ?? []).map((name) => [name, 'its own']));
-      expect(checkedOptions(own, table)).toEqual({});
-    }
-    expect(checkedOptions({ ttlMs: 5, verify: true }, optionTables.getOrSet)).toEqual({ ttlMs: 5 });
-    expect(() => checkedOptions({ verify: true }, optionTables.cached)).toThrow('verify of cached');
-  });
-
-  it('causes one warning', () => {
-    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-    for (const name of ['a', 'b']) cashe.namespace(name, { verify: true });
-    const message = 'verify of namespace must be a number from 0 to 1, not true, so it is ignored';
-    expect(warn.mock.calls).toEqual([[message, { code: 'CASHE_IGNORED_OPTION' }]]);
-    warn.mockRestore();
-  });
-});
-
-it("warns of connect-redis's options in a session store", () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  createSessionStore({ Store: class {} }, cashe, { ttl: 60, prefix: 'app:' });
-  const messages = warn.mock.calls.map(([message]) => message);
-  warn.mockRestore();
-  expect(messages).toEqual([
-    'createSessionStore ignores the option ttl; use ttlMs, in milliseconds',
-    'createSessionStore ignores the option prefix; use keyPrefix',
-  ]);
+it.each([
+  [{ ttl: 60 }, /no option "ttl"; did you mean ttlMs/],
+  [{ prefix: 'app:' }, /no option "prefix"; did you mean keyPrefix\?/],
+  [{ keyPrefix: '' }, /keyPrefix of \w+ must be a non-empty string/],
+  [{ ttlMs: 0 }, /ttlMs of \w+ must be a positive integer/],
+  [Promise.resolve(), /takes its options as an object/],
+])('the session store and the Next.js handler reject %j', (options, message) => {
+  expect(() => createSessionStore({ Store: class {} }, cashe, options)).toThrow(message);
+  expect(() => createCacheHandler(options)).toThrow(message);
 });
 
 it('points to namespaces if set is given an object', async () => {

@@ -1,6 +1,7 @@
 import { randomFillSync } from 'node:crypto';
 import { Cashe, CasheError, type ValueFormat } from '@cashe/client';
 import {
+  checkedConnectOptions,
   createCaching,
   createCommands,
   inProcessAdmin,
@@ -17,9 +18,7 @@ import {
   type LinkHandler,
   numberRule,
   type OptionTable,
-  oneOf,
   rule,
-  timeoutRule,
 } from '@cashe/client/core';
 import { parseKeyspaceEvents, settingRules } from '@cashe/codec';
 import { deferTask, TestClock } from './clock.js';
@@ -66,23 +65,6 @@ const clusterTable: OptionTable = {
   example: '{ capacity: 100 }',
 };
 /**
- * The options that a test client supports. Other options of the real `connect` are ignored, so a
- * test can pass its production options.
- */
-const clientTable: OptionTable = {
-  name: 'connect',
-  rules: {
-    values: oneOf('string', 'bytes'),
-    timeoutMs: timeoutRule,
-    failOpen: oneOf(true, false),
-    breakAfterMs: atLeastZero,
-    nearMaxBytes: atLeastZero,
-  },
-  addedLater: ['nearMaxBytes'],
-  example: '{ timeoutMs: 1000 }',
-};
-
-/**
  * An in-memory cluster for tests. Its clients are real `@cashe/client` clients, and they talk to
  * the server's real state machine, without a network, Raft log or disk.
  */
@@ -107,7 +89,8 @@ export class TestCluster {
   connect(options?: TestClientOptions<'string'>): Cashe;
   connect<F extends ValueFormat>(options: TestClientOptions<F>): Cashe<F>;
   connect(given: TestClientOptions<ValueFormat> = {}): Cashe<ValueFormat> {
-    const options = checkedOptions(given, clientTable);
+    // The other options of the real `connect` have no effect, so a test can pass those of production.
+    const options = checkedConnectOptions(given);
     const clock = this.#clock;
     const random = {
       bytes8: (): Uint8Array => randomFillSync(new Uint8Array(8)),

@@ -7,7 +7,6 @@ import type {
   CachedStats,
 } from '../../options/cached-options.js';
 import { invalid, optionTables } from '../../options/known-options.js';
-import { warnerOf } from '../../platform/warnings.js';
 import { isCookieList } from './cookies.js';
 
 /** Names the visitors who get the same responses. `undefined`, `null`, `false` and '' name none. */
@@ -73,6 +72,6 @@ export function checkedHttpOptions<Req>(given: HttpCacheOptions<Req>): HttpCache
     rawJson: rule('true or false', (value) => typeof value === 'boolean'),
     name: rule('a non-empty string', (value) => typeof value === 'string' && value !== ''),
   };
-  const table = { ...cached, name: 'the HTTP cache', rules, addedLater: ['ignoreCookies'] };
-  return checkedOptions(given, table, undefined, warnerOf('CASHE_IGNORED_OPTION'));
+  const table = { ...cached, name: 'the HTTP cache', rules };
+  return checkedOptions(given, table);
 }

@@ -1,9 +1,10 @@
 /** `@cashe/client/next`: one cache for all instances of a Next.js application. */
 import type { Cashe } from '../../api/cashe.js';
 import { connect } from '../../connect.js';
-import { invalid } from '../../options/known-options.js';
+import { type OptionRules, rule } from '../../core/option-check.js';
+import { callback, checkedOptions, flag } from '../../options/known-options.js';
 import type { ConnectOptions } from '../../options/options.js';
-import { type ClientSource, checkOptions, clientOf } from '../options.js';
+import { type ClientSource, clientOf, storeRules } from '../options.js';
 import { buildEntries, sharedEntries } from './entries.js';
 import { type FunctionCache, functionCache } from './function-cache.js';
 import { type PageCache, pageCache } from './page-cache.js';
@@ -32,6 +33,15 @@ export interface CacheHandlerOptions {
   readonly failRevalidations?: boolean | undefined;
 }
 
+const rules: OptionRules<CacheHandlerOptions> = {
+  connection: rule('a URL, the options of connect, or a client', (value) =>
+    /^(string|object)$/.test(typeof value),
+  ),
+  ...storeRules,
+  onError: callback,
+  failRevalidations: flag,
+};
+
 const WARNING_INTERVAL_MS = 60_000;
 
 /** Returns a handler for both `cacheHandler` and `cacheHandlers` in Next.js's configuration. */
@@ -42,14 +52,7 @@ export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache
     ttlMs = 7 * 86_400_000,
     onError = throttledWarner(),
     failRevalidations = false,
-    ...unknown
-  } = options;
-  if ('then' in Object(options) || Object.keys(unknown).length > 0) {
-    throw invalid(
-      'createCacheHandler takes { connection, keyPrefix, ttlMs, onError, failRevalidations }',
-    );
-  }
-  checkOptions(keyPrefix, ttlMs);
+  } = checkedOptions(options, { name: 'createCacheHandler', rules, example: '{ connection }' });
   let opened: Promise<Cashe> | undefined;
   const client = (): Promise<Cashe> => {
     opened ??= clientOf(open(connection)).catch((error) => {

@@ -1,11 +1,13 @@
 /** The iterator form of a consumer. */
 import { abortedError } from '../../api/callers.js';
 import { CasheError } from '../../core/error.js';
+import { checkedOptions } from '../../core/option-check.js';
 import type { Text } from '../typed/types.js';
 import type { Job } from '../types.js';
 import { Consumer, type ConsumerPorts, closedError } from './consumer.js';
 import { ENTRIES_PER_PAGE } from './group.js';
 import type { Lease } from './leases.js';
+import { consumerTables } from './options.js';
 import type { ConsumeOptions } from './types.js';
 
 const ENTRIES_PER_READ = 100;
@@ -19,12 +21,14 @@ const HIDDEN: PropertyDescriptorMap = {
 export async function* consume(
   ports: ConsumerPorts,
   key: Text,
-  options: ConsumeOptions,
+  given: ConsumeOptions,
   wasClosed: boolean,
 ): AsyncGenerator<Job, void> {
+  const options = checkedOptions(given, consumerTables.consume);
   if (wasClosed) throw closedError();
   // After a crash, entries that were fetched ahead would each have used up a delivery.
-  const { count = options.maxDeliveries === undefined ? ENTRIES_PER_READ : 1, signal } = options;
+  const { count = options.maxDeliveries === undefined ? ENTRIES_PER_READ : 1 } = options;
+  const signal = options.signal ?? ports.signal;
   const pageSize = count > 0 ? count : ENTRIES_PER_PAGE;
   const claimable = options.maxDeliveries === undefined ? pageSize : 1;
   const consumer = new Consumer(ports, key, options, false);

@@ -19,6 +19,8 @@ export interface ConsumerPorts extends GroupPorts, UpkeepPorts {
   readonly as: ValueFormat;
   /** Aborted when the client closes. */
   readonly closing: AbortSignal;
+  /** The signal of a consumer that has none of its own. */
+  readonly signal: AbortSignal | undefined;
 }
 
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED|UNKNOWN_OUTCOME|RESOURCE_EXHAUSTED)$/;
@@ -47,13 +49,10 @@ export class Consumer implements JobOwner {
   #hasStarted = false;
 
   constructor(ports: ConsumerPorts, key: Text, options: ConsumeOptions, isUnattended: boolean) {
-    const { group, consumer, claimAfterMs = Infinity, maxDeliveries, signal } = options;
+    const { group, consumer, claimAfterMs = Infinity, maxDeliveries } = options;
+    const signal = options.signal ?? ports.signal;
     if (group === undefined || consumer === undefined) {
       throw invalid("consume needs a group and a consumer, as in { group: 'mail', consumer: 'a' }");
-    }
-    if (!(claimAfterMs >= 1)) throw invalid('claimAfterMs of consume must be at least 1');
-    if (maxDeliveries !== undefined && !(maxDeliveries >= 1)) {
-      throw invalid('maxDeliveries must be at least 1');
     }
     if (
       options.deadLetter !== undefined &&

@@ -3,13 +3,14 @@ import { type Bytes, textOfBinary } from '@cashe/codec';
 import type { ValueFormat } from '../../api/values.js';
 import { failedToCross } from '../../compat/text-crossing.js';
 import { CasheError } from '../../core/error.js';
-import { invalid } from '../../options/known-options.js';
+import { checkedOptions, invalid } from '../../options/known-options.js';
 import { argumentOf, fieldOf, valueOfReply } from '../conversions.js';
 import { pairsOf } from '../reply-json.js';
 import type { Text } from '../typed/types.js';
 import type { Commands, Job } from '../types.js';
 import { DELAY_MS_MAX, DELAYED, type Group, hasReplyCode, type Queue } from './group.js';
 import { goneError, type Lease, lostError, type Report } from './leases.js';
+import { consumerTables } from './options.js';
 import type { RetryOptions } from './types.js';
 import type { Upkeep } from './upkeep.js';
 
@@ -78,10 +79,7 @@ async function commit(owner: JobOwner, lease: Lease, queue: Queue): Promise<unkn
 }
 
 async function retry(owner: JobOwner, lease: Lease, options: RetryOptions = {}): Promise<void> {
-  const { delayMs = 0, reason = 'handed back' } = options;
-  if (!(delayMs >= 0 && delayMs <= DELAY_MS_MAX)) {
-    throw invalid('delayMs of retry must be from 0 to 365 days');
-  }
+  const { delayMs = 0, reason = 'handed back' } = checkedOptions(options, consumerTables.retry);
   const { group } = owner;
   const { entry } = lease;
   // A renewal must not take the entry again after it has been handed back.

@@ -1,12 +1,8 @@
 /** Times the application's work on each entry, and enforces the limit on it. */
 import { CasheError } from '../../core/error.js';
-import { invalid } from '../../options/known-options.js';
 import type { Time } from '../../platform/time.js';
 import type { Fetcher } from './fetcher.js';
 import type { Lease } from './leases.js';
-
-/** The longest delay that Node.js timers support. */
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 interface Run {
   readonly startedMs: number;
@@ -20,11 +16,6 @@ export class Runs {
   readonly #running = new Map<Lease, Run>();
 
   constructor(fetcher: Fetcher, time: Time, timeoutMs: number = Infinity) {
-    if (!(timeoutMs > 0 && (timeoutMs <= TIMEOUT_MS_MAX || timeoutMs === Infinity))) {
-      throw invalid(
-        `timeoutMs of a job must be above 0 and at most ${TIMEOUT_MS_MAX}, or Infinity`,
-      );
-    }
     this.#fetcher = fetcher;
     this.#time = time;
     this.#timeoutMs = timeoutMs;

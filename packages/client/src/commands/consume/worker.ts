@@ -1,12 +1,13 @@
 /** The handler form of a consumer. */
 
 import { CasheError } from '../../core/error.js';
-import { invalid } from '../../options/known-options.js';
+import { checkedOptions, invalid } from '../../options/known-options.js';
 import { watchSignal } from '../../platform/time.js';
 import type { Text } from '../typed/types.js';
 import type { Job } from '../types.js';
 import { Consumer, type ConsumerPorts, closedError } from './consumer.js';
 import type { Lease } from './leases.js';
+import { consumerTables } from './options.js';
 import type { StreamWorker, WorkOptions } from './types.js';
 
 const CLAIM_AFTER_MS = 30_000;
@@ -20,17 +21,12 @@ function backoffMs(deliveries: number): number {
 export function work(
   ports: ConsumerPorts,
   key: Text,
-  options: WorkOptions,
+  given: WorkOptions,
   handler: (job: Job) => unknown,
 ): StreamWorker {
+  const options = checkedOptions(given, consumerTables.work);
   const { concurrency = 1, claimAfterMs = CLAIM_AFTER_MS, retryDelayMs = backoffMs } = options;
   if (typeof handler !== 'function') throw invalid('work takes a key, options and a handler');
-  if (!Number.isInteger(concurrency) || concurrency < 1) {
-    throw invalid('concurrency must be an integer of at least 1');
-  }
-  if (typeof retryDelayMs !== 'function' && !(retryDelayMs >= 0)) {
-    throw invalid('retryDelayMs must be at least 0, or a function');
-  }
   if (ports.closing.aborted) throw closedError();
   const consumer = new Consumer(ports, key, { ...options, claimAfterMs }, true);
   let running = 0;
@@ -91,7 +87,8 @@ export function work(
     .then(() => waitUntil(() => running === 0))
     .then(() => consumer.leave());
 
-  const stop: StreamWorker['stop'] = async ({ timeoutMs } = {}) => {
+  const stop: StreamWorker['stop'] = async (limits = {}) => {
+    const { timeoutMs } = checkedOptions(limits, consumerTables.stop);
     consumer.stop();
     if (timeoutMs === undefined) return stopped;
     await new Promise<void>((resolve) => {
