@@ -24,6 +24,7 @@ const releases = {
   'release-3562da40': ['dependent'],
   'release-ffb43ce5': ['dependent'],
   'release-184dbaee': ['dependent'],
+  'release-ed3e0f67': ['dependent'],
 };
 
 async function cashe(...args: string[]): Promise<string> {
