@@ -122,7 +122,6 @@ const isChosen = (test) =>
   (mentions(test, pages) && mentions(test, ['md']));
 
 const parts = ['quick', 'medium', 'slow'];
-if (affectsNodes) parts.push('threads', 'released', 'soak');
-else if (mentions('test/compatibility/released-tests.mjs', packageNames)) parts.push('released');
+if (affectsNodes) parts.push('threads', 'soak');
 console.log(parts.join(' '));
 console.log([...files].filter((file) => file.endsWith('.test.ts') && isChosen(file)).join(' '));

@@ -34,7 +34,6 @@ const files = {
   'test/system/support/program.mjs': "import '@cashe/postgres';",
   'test/system/proxy.test.ts': "import '@cashe/bench'; readPage('docs/proxies.md');",
   'test/system/plain.test.ts': '',
-  'test/compatibility/released-tests.mjs': "const packages = ['keyv'];",
 };
 
 beforeAll(() => {
@@ -72,10 +71,10 @@ const PARTS = 'quick medium slow';
 it.each([
   ['packages/integrations/postgres/src/main.ts', PARTS, 'bench postgres shop tidy'],
   ['packages/integrations/postgres/src/new.ts', PARTS, 'bench postgres shop tidy'],
-  ['packages/integrations/keyv/src/main.ts', `${PARTS} released`, 'cluster keyv tidy'],
+  ['packages/integrations/keyv/src/main.ts', PARTS, 'cluster keyv tidy'],
   [
     'packages/core/raft/src/main.ts',
-    `${PARTS} threads released soak`,
+    `${PARTS} threads soak`,
     'bench cluster host plain proxy raft server shop tidy',
   ],
   ['docs/proxies.md', PARTS, 'proxy tidy'],

@@ -61,7 +61,7 @@ function ci(args: string, variables = {}) {
 
 it('runs all parts, adds up their tests, and lists the files by CPU time', () => {
   const { status, stdout, parts, total } = ci('');
-  expect(parts).toEqual(['quick', 'medium', 'slow', 'threads', 'released', 'soak']);
+  expect(parts).toEqual(['quick', 'medium', 'slow', 'threads', 'soak']);
   expect([status, total]).toEqual([0, '6 passed, 0 failed']);
   expect(stdout).toMatch(/12.0 s +2 x quick.test.ts\n +9.0 s +1 x slow.test.ts\n/);
 });
@@ -106,7 +106,6 @@ it.each([
   ['quick --all', '*nodejs=26'],
   ['medium', 'npm run test:medium'],
   ['threads', '*bundle-command*'],
-  ['released', 'npm ci'],
   ['soak', '*--one-shard*'],
 ])('fails `%s` if %s fails', (args, pattern) => {
   const { status, total } = ci(args, { FAILING: pattern });

@@ -35,7 +35,6 @@ jobs:
           - slow 2/3
           - slow 3/3
           - threads
-          - released
           - soak
         exclude:
           - { all: false, part: heavy 1/2 }

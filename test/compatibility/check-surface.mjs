@@ -1,4 +1,4 @@
-// Compares the current build with public-surface.txt, the record of every released public name.
+// Compares the current build with public-surface.txt, the record of the public names.
 //
 //   node test/compatibility/check-surface.mjs [RECORD]   fails if a recorded name is missing
 //   npm run surface                                      also adds new names to the record
@@ -6,8 +6,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { currentSurface } from './surface.mjs';
 
-const HEADER = `# The public names of Cashe, as "owner: name name ...". This record may only grow.
-# Add new names with \`npm run surface\`. Never remove one: released programs depend on it.
+const HEADER = `# The public names of Cashe, as "owner: name name ...". Add new names with \`npm run surface\`.
+# Delete a name by hand. If the previous release's manual shows it, the changelog needs a step.
 `;
 
 function parse(text) {

@@ -7,12 +7,12 @@ import { expect, it } from '@jest/globals';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
-import { builtRelease, commandOf, current, packageOf, previousRelease } from './releases.js';
+import { commandOf, current, packageOf, previousRelease } from './releases.js';
 
 const WAIT_MS = 100_000;
 
 it('the previous release reads a forwarded batch, and finds the CRC that was logged', () => {
-  const old = packageOf(builtRelease(previousRelease), '@cashe/codec');
+  const old = packageOf(previousRelease(), '@cashe/codec');
   const requests = [3, 1100, 300_000].map((size) => {
     const units = [unitOf(['APPEND', 'key', 'x'.repeat(size)])];
     return { database: 0, protocol: 2, units, scripts: [], suppliesScripts: true };
@@ -32,7 +32,7 @@ it('the previous release reads a forwarded batch, and finds the CRC that was log
 }, 600_000);
 
 it('a large command of a deposed leader runs once when the previous release leads', async () => {
-  const old = builtRelease(previousRelease);
+  const old = previousRelease();
   const ids = ['new', 'old1', 'old2'];
   const hand = await ByHand.plan(...ids);
   const ports = (await freePorts(ids.length)).map((port) => `127.0.0.1:${port}`);

@@ -1,4 +1,4 @@
-// Released SDKs on three nodes with key groups, through leader changes, a split and a merge.
+// The previous release's SDK on three nodes with key groups, through leader changes, a split and a merge.
 import { deepStrictEqual } from 'node:assert';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { CheckedLoad, keyValueLane, type Lane } from './checked-load.js';
 import { collidingKeys, LOW, MIDDLE, migrated, range, splitWithGroups } from './grouped-keys.js';
-import { builtRelease, releases, sdkOf } from './releases.js';
+import { previousRelease, sdkOf } from './releases.js';
 
 const timeoutMs = 100_000;
 jest.setTimeout(400_000);
@@ -28,7 +28,7 @@ afterAll(async () => {
 });
 
 /** Keeps several batches in flight. Each count shows that its write ran once and in order. */
-function pipelinedLane(cashe: Cashe, key: string, awaitsEach: () => boolean): Lane {
+function pipelinedLane(cashe: Cashe, key: string): Lane {
   const length = 6;
   return async (n) => {
     const calls: Promise<unknown>[] = [];
@@ -36,7 +36,7 @@ function pipelinedLane(cashe: Cashe, key: string, awaitsEach: () => boolean): La
       const call =
         at % 2 ? cashe.increment(key).then(({ count }) => count) : cashe.commands.incr(key);
       calls.push(call.catch(String));
-      await (awaitsEach() ? call : new Promise((resolve) => setImmediate(resolve)));
+      await new Promise((resolve) => setImmediate(resolve));
     }
     const counts = range(length).map((at) => n * length + at + 1);
     const replies = await Promise.all([...calls, cashe.get(key)]);
@@ -45,8 +45,8 @@ function pipelinedLane(cashe: Cashe, key: string, awaitsEach: () => boolean): La
 }
 
 /** Begins a clear and writes newer keys. The returned function finishes and checks it. */
-async function pausedClear(release: string): Promise<() => Promise<void>> {
-  const prefix = `clear ${release} `;
+async function pausedClear(): Promise<() => Promise<void>> {
+  const prefix = 'clear ';
   // A group matches a key's hash tag.
   const keysOf = (name: string, count: number) =>
     range(count).map((at) => `${prefix}${name}{${[MIDDLE, 'k-'][at % 9] ?? LOW}${at}}`);
@@ -55,7 +55,7 @@ async function pausedClear(release: string): Promise<() => Promise<void>> {
   await write(old);
   const resumed = new Int32Array(new SharedArrayBuffer(4));
   const options = { endpoints: cluster.endpoints, timeoutMs };
-  const workerData = { checkout: builtRelease(release), options, prefix, resumed };
+  const workerData = { checkout: previousRelease(), options, prefix, resumed };
   const worker = new Worker(join(__dirname, 'paused-clear.mjs'), { workerData });
   closers.push(() => worker.terminate());
   expect((await once(worker, 'message'))[0]).toBeLessThan(old.length);
@@ -97,23 +97,15 @@ async function merge(): Promise<void> {
 }
 
 it('fails, repeats and reorders no call, and clears no newer key', async () => {
-  let isMigrating = false;
-  const lanes: Lane[] = [];
-  for (const release of releases) {
-    const sdk = sdkOf(builtRelease(release));
-    const cashe = await sdk.connect({ endpoints: cluster.endpoints, timeoutMs });
-    closers.push(() => cashe.close());
-    // SDK 0.3.0 can reorder its calls while their slot migrates, also in its own release.
-    const awaitsEach = () => isMigrating && release === '0.3.0';
-    lanes.push(...collidingKeys(release).map((key) => pipelinedLane(cashe, key, awaitsEach)));
-    lanes.push(await keyValueLane(cashe, LOW + release));
-  }
-  const clears = await Promise.all(releases.map(pausedClear));
+  const cashe = await sdkOf(previousRelease()).connect({ endpoints: cluster.endpoints, timeoutMs });
+  closers.push(() => cashe.close());
+  const lanes = collidingKeys('old').map((key) => pipelinedLane(cashe, key));
+  lanes.push(await keyValueLane(cashe, `${LOW}old`));
+  const finishClear = await pausedClear();
   const load = new CheckedLoad(lanes);
   await load.during(changeLeaders, 2);
   await load.during(killLeader, 2);
-  isMigrating = true;
   await load.during(split, 2);
   await load.during(merge, 2);
-  for (const finish of clears) await finish();
+  await finishClear();
 });

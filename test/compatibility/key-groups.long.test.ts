@@ -1,20 +1,18 @@
-// SDKs before 0.5.0 keep one route per hash slot. Here each slot has keys in three shards.
-import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
+// The previous release's SDK on a cluster in which a hash slot has keys in three shards.
+import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { collidingKeys, LOW, MIDDLE, migrated, range, splitWithGroups } from './grouped-keys.js';
-import { builtSdk, releases, sdkOf } from './releases.js';
+import { collidingKeys, LOW, MIDDLE, range, splitWithGroups } from './grouped-keys.js';
+import { previousRelease, sdkOf } from './releases.js';
 
 const timeoutMs = 60_000;
 jest.setTimeout(400_000);
 const KEYS = collidingKeys('');
 let cluster: ClusterProcess;
 let other: Cashe;
-let metricsAddress: string;
 
 beforeAll(async () => {
-  metricsAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
-  cluster = await ClusterProcess.start({ size: 1, args: [`--metricsaddr=${metricsAddress}`] });
+  cluster = await ClusterProcess.start({ size: 1 });
   other = await connect({ endpoints: cluster.endpoints, timeoutMs });
   await splitWithGroups(other);
   // The client routes by the groups once it has used them.
@@ -37,43 +35,15 @@ async function beside(load: () => Promise<unknown>, work: () => Promise<void>): 
   await Promise.all([repeat(), work().finally(end)]);
 }
 
-/** Scrapes are cached, so this waits for a newer one than the first. */
-async function crossSlotErrors(): Promise<number> {
-  const scrape = async () => (await fetch(`http://${metricsAddress}/metrics`)).text();
-  const cached = await scrape();
-  const text = await waitUntil('a new scrape', timeoutMs, async () => {
-    const next = await scrape();
-    return next === cached ? undefined : next;
-  });
-  const series = [...text.matchAll(/^cashe_cross_slot_errors_total\S* (\d+)/gm)];
-  expect(series).not.toEqual([]);
-  return series.reduce((sum, [, count]) => sum + Number(count), 0);
-}
-
-describe.each(releases)('with key groups, the SDK of %s', (release) => {
+describe('with key groups, the previous SDK', () => {
   let cashe: Cashe;
   beforeAll(async () => {
-    const sdk = sdkOf(builtSdk(release));
+    const sdk = sdkOf(previousRelease());
     cashe = await sdk.connect({ endpoints: cluster.endpoints, timeoutMs });
   });
   afterAll(() => cashe.close());
   const mset = (keys, value) =>
     cashe.commands.execute(['MSET', ...keys.flatMap((key) => [key, value(key)])]);
-
-  it('raises the count of CROSSSLOT errors only when a command fails', async () => {
-    const before = await crossSlotErrors();
-    await mset(KEYS, String);
-    await cashe.commands.mget(...KEYS);
-    const script = `return redis.call('GET', '${KEYS[1]}')`;
-    const outcomes = await Promise.allSettled(
-      [cashe, other].flatMap(({ commands }) =>
-        ['EVAL', 'EVAL_RO'].map((name) => commands.execute([name, script, 1, KEYS[0]])),
-      ),
-    );
-    const failed = outcomes.filter(({ status }) => status === 'rejected');
-    expect(failed).toHaveLength(releases.indexOf(release) < releases.indexOf('0.6.0') ? 2 : 0);
-    expect((await crossSlotErrors()) - before).toBe(failed.length);
-  });
 
   it('runs commands on many keys', async () => {
     const many = range(900).map((at) => `${[LOW, MIDDLE, 'k-'][at % 3]}x${at}`);
@@ -88,7 +58,7 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
   });
 
   it('counts every write once while its keys join a group', async () => {
-    const prefix = `new-${release}:`;
+    const prefix = 'new:';
     const keys = range(9).map((at) => prefix + at);
     let count = 0;
     const load = async () => {
@@ -154,8 +124,6 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
     const push = async () => {
       for (const key of KEYS) await cashe.commands.rpush(key, key);
     };
-    // The pops of SDK 0.3.0 do not wait.
-    if (release === '0.3.0') await push();
     const pops = KEYS.map((key) => cashe.commands.execute(['BLPOP', key, 0]));
     await cashe.commands.dbsize();
     await push();
@@ -177,9 +145,6 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
 });
 
 describe('calls that are not awaited', () => {
-  const connected = (release: string, { endpoints }: ClusterProcess) =>
-    sdkOf(builtSdk(release)).connect({ endpoints, timeoutMs });
-
   /** Each call on many keys must see the writes before it, and none after it. */
   async function expectOrder(cashe: Cashe, keys: string[]): Promise<void> {
     const { commands } = cashe;
@@ -202,9 +167,9 @@ describe('calls that are not awaited', () => {
   }
   const spread = range(12).map((at) => `${[LOW, 'k-'][at % 2]}${at}`);
 
-  const ordering = releases.filter((release) => release !== '0.3.0');
-  it.each(ordering)('keep their order with SDK %s in a configured group', async (release) => {
-    const cashe = await connected(release, cluster);
+  it('keep their order with the previous SDK in a configured group', async () => {
+    const { endpoints } = cluster;
+    const cashe = await sdkOf(previousRelease()).connect({ endpoints, timeoutMs });
     try {
       await waitUntil('the topology', timeoutMs, async () => cashe.status().topology);
       for (const keys of [KEYS, spread, ...KEYS.map((key) => [key])])
@@ -213,33 +178,4 @@ describe('calls that are not awaited', () => {
       await cashe.close();
     }
   });
-
-  it.each(['0.3.0', '0.4.0'])(
-    'keep their order with SDK %s, whose keys get no learned group',
-    async (release) => {
-      const fresh = await ClusterProcess.start({ size: 1 });
-      const operator = await connect({ endpoints: fresh.endpoints, timeoutMs });
-      let cashe = await connected(release, fresh);
-      try {
-        for (const prefix of [LOW, MIDDLE])
-          await operator.commands.copy(`${prefix}1`, `${prefix}2`);
-        await cashe.set(`${LOW}1`, 'v');
-        await waitUntil('the plan', timeoutMs, async () => {
-          const { warnings } = await operator.admin.planSplit({ group: 0, into: 3 });
-          return warnings.find((warning) => warning.includes(`${LOW}* is left out`));
-        });
-        await operator.admin.splitGroup({ group: 0, into: 3 });
-        await migrated(operator);
-        // In its own release, too, SDK 0.3.0 orders such calls only once it knows all routes.
-        await cashe.close();
-        cashe = await connected(release, fresh);
-        await waitUntil('the topology', timeoutMs, async () => cashe.status().topology);
-        await expectOrder(cashe, spread);
-        expect(await operator.commands.sunion(`${MIDDLE}1`, `${MIDDLE}2`)).toEqual([]);
-      } finally {
-        await Promise.all([cashe.close(), operator.close()]);
-        await fresh.stop('kill');
-      }
-    },
-  );
 });

@@ -4,7 +4,7 @@ import { connect } from '@cashe/client';
 import { afterEach, expect, it } from '@jest/globals';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
-import { builtRelease, commandOf, current, previousRelease } from './releases.js';
+import { commandOf, current, previousRelease } from './releases.js';
 
 const WAIT_MS = 100_000;
 let hand: ByHand | undefined;
@@ -15,7 +15,7 @@ it.each([
   ['old', 'new'],
   ['new', 'old'],
 ])('bootstraps a cluster whose initial members are %s and %s', async (...ids) => {
-  const checkouts = { old: builtRelease(previousRelease), new: current };
+  const checkouts = { old: previousRelease(), new: current };
   const own = await ByHand.plan(...ids);
   hand = own;
   const config = own.founders('cashe.json', ids, { capacity: 500 });

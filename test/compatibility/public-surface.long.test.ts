@@ -1,4 +1,4 @@
-// The public names of earlier releases must all still exist. Runs on dist: build first.
+// No public name may disappear unnoticed. Runs on dist: build first.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

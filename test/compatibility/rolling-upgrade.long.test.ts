@@ -24,16 +24,7 @@ import {
   redisLane,
   sdkLane,
 } from './checked-load.js';
-import {
-  builtRelease,
-  builtSdk,
-  bundledCommandOf,
-  commandOf,
-  current,
-  previousRelease,
-  releases,
-  sdkOf,
-} from './releases.js';
+import { bundledCommandOf, commandOf, current, previousRelease, sdkOf } from './releases.js';
 
 const WAIT_MS = 200_000;
 const timeouts = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
@@ -173,7 +164,7 @@ async function expectUpgraded({ hand, nodes }: MixedCluster, oldSdk: Cashe): Pro
 }
 
 it('replicates, elects and sends snapshots in both directions between the releases', async () => {
-  const old = builtRelease(previousRelease);
+  const old = previousRelease();
   const { cluster, step, oldSdk, fill } = await startLoaded(old, 1);
   const catchUp = async (id: string, checkout: string): Promise<void> => {
     await (await cluster.start(id, checkout)).logged('snapshot installed');
@@ -200,7 +191,7 @@ it('replicates, elects and sends snapshots in both directions between the releas
 });
 
 it('moves shards between the releases', async () => {
-  const old = builtRelease(previousRelease);
+  const old = previousRelease();
   const { cluster, step, oldSdk } = await startLoaded(old, 2);
   await step(async () => {}, CYCLE);
   await step(() => cluster.upgrade('a'));
@@ -244,8 +235,8 @@ it('moves shards between the releases', async () => {
   expect(await oldSdk.commands.mget('job:1', 'job:2', 'spread:0')).toEqual([null, 'v', '2']);
 });
 
-it('merges the shards that the old release split, under the SDKs of all releases', async () => {
-  const old = builtRelease(previousRelease);
+it('merges the shards that the old release split', async () => {
+  const old = previousRelease();
   const { cluster, step, oldSdk } = await startLoaded(old, 1);
   const { hand } = cluster;
   const hasShards = (count: number) =>
@@ -257,13 +248,7 @@ it('merges the shards that the old release split, under the SDKs of all releases
   await step(() => cluster.start('d', old).then(() => hasShards(4)));
   for (const id of ids) await cluster.upgrade(id);
 
-  const options = { endpoints: hand.endpoints(...initial), ...timeouts };
-  const lanes = releases.map(async (release) => {
-    const sdk = await sdkOf(builtSdk(release)).connect(options);
-    closers.push(() => sdk.close());
-    return keyValueLane(sdk, release);
-  });
-  const released = new CheckedLoad(await Promise.all(lanes));
+  const released = new CheckedLoad([await keyValueLane(oldSdk, 'previous')]);
   const shrink = async (): Promise<void> => {
     await oldSdk.admin.removeMember({ nodeId: 'd' }, { timeoutMs: WAIT_MS });
     cluster.nodes.delete('d');
@@ -277,7 +262,7 @@ it('merges the shards that the old release split, under the SDKs of all releases
 });
 
 it('goes back to the previous release while the nodes keep its log format', async () => {
-  const old = builtRelease(previousRelease);
+  const old = previousRelease();
   const { cluster, step, oldSdk, fill } = await startLoaded(old, 2);
   const format = (await cluster.hand.status('a')).formatVersionMax;
   const keep = `--max-log-format=${format}`;

@@ -4,7 +4,6 @@ import { promisify } from 'node:util';
 import { ClusterProcess, ownCommand } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { builtSdk, sdkOf } from './releases.js';
 
 jest.setTimeout(400_000);
 const timeoutMs = 60_000;
@@ -13,33 +12,16 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-async function start(args: string[], sdk = { connect }) {
+async function start(args: string[]) {
   const cluster = await ClusterProcess.start({ size: 1, args });
   cleanups.push(() => cluster.stop('kill'));
   const { dir, endpoints } = cluster;
-  const cashe = await sdk.connect({ endpoints, timeoutMs });
+  const cashe = await connect({ endpoints, timeoutMs });
   cleanups.push(() => cashe.close());
   const run = (...words: string[]) =>
     promisify(execFile)(process.execPath, [ownCommand, ...words, `--endpoint=${endpoints[0]}`]);
-  return { cashe, dir, endpoints, run };
+  return { cashe, dir, run };
 }
-
-it('warns of an SDK that does not know the hash of Redis, then rejects its calls', async () => {
-  const sdk = sdkOf(builtSdk('0.6.0'));
-  const { cashe, endpoints, run } = await start([], sdk);
-  const change = ['config', 'set', 'cluster.slot_hash', 'redis'];
-  await expect(run(...change)).rejects.toThrow(/SDKs before 0.7.0 are connected/);
-  await cashe.set('key', 'value');
-  await run(...change, '--force');
-  const later = await sdk.connect({ endpoints, timeoutMs });
-  cleanups.push(() => later.close());
-  const advice = /INVALID_ARGUMENT.*upgrade @cashe.client/;
-  for (const client of [cashe, later]) {
-    await expect(client.get('key')).rejects.toThrow(advice);
-    await expect(client.set('key', 'other')).rejects.toThrow(advice);
-    await expect(client.commands.incr('count')).rejects.toThrow(advice);
-  }
-});
 
 it('moves a sharded cluster to that hash by backup and restore', async () => {
   const [from, to] = [

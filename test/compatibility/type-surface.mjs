@@ -75,6 +75,6 @@ function nestedIn(checker, type, depth) {
 }
 
 /** Excludes private members and those inherited from the standard library or from Node.js. */
-export function isOwnPublic({ name, declarations }) {
+function isOwnPublic({ name, declarations }) {
   return !name.includes('#') && !declarations.some(({ path }) => path.includes('/node_modules/'));
 }

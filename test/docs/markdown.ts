@@ -36,6 +36,8 @@ export interface CodeBlock {
   readonly language: string;
   readonly code: string;
   readonly line: number;
+  /** The anchor of the last heading before the block. */
+  readonly section: string;
   /** False if the block follows a comment `<!-- not run: REASON -->`. */
   readonly isRunnable: boolean;
 }
@@ -45,6 +47,7 @@ export function codeBlocks(page: string): CodeBlock[] {
     language,
     code,
     line: page.slice(0, index).split('\n').length,
+    section: anchors(page.slice(0, index)).at(-1) ?? '',
     isRunnable: !/<!-- not run: .+ -->\s*$/.test(page.slice(0, index)),
   }));
 }

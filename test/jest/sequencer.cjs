@@ -5,14 +5,14 @@ const { default: Sequencer } = require('@jest/test-sequencer');
 
 /** The files of each kind are spread evenly over this first share of the run. */
 const kinds = [
-  [/\/(release-records|damage|series)\.heavy\./, 0],
+  [/\/(damage|series)\.heavy\./, 0],
   [/\/(install|start|tidy|raft-citations|gen|gen-new-rpc|mutants)\.(medium\.)?test\./, 0],
   [
     /\/(chaos|rolling-upgrade|key-groups-failover|grow-and-shrink|redis-(workloads|scaling|failover|cluster))\./,
     0.75,
   ],
   [
-    /\/(production|existing-certificates|grpc-failover|grpc-pages|generated-client|frameworks|keyv|seeds|conformance|packaging|release|earlier-releases|genesis|value-limit)\./,
+    /\/(production|existing-certificates|grpc-failover|grpc-pages|generated-client|frameworks|keyv|seeds|conformance|packaging|release|genesis|value-limit)\./,
     0.6,
   ],
   [

@@ -1,12 +1,11 @@
-// Key groups as an operator meets them: the plan, the split, SDKs of every release, and a backup.
+// Key groups as an operator meets them: the plan, the split, both releases' SDKs, and a backup.
 import { join } from 'node:path';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { slotOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/server/test/cli/support/command.js';
-import { migrated } from '../compatibility/grouped-keys.js';
-import { builtRelease, current, releases, sdkOf } from '../compatibility/releases.js';
+import { current, previousRelease, sdkOf } from '../compatibility/releases.js';
 
 const timeoutMs = 100_000;
 const names = (prefix: string, length: number) =>
@@ -78,13 +77,13 @@ it('a later command works without a group, and with one that is added for it', a
   expect(await cashe.commands.with({ database: 2 }).sunion('1', '2', '3')).toHaveLength(0);
 }, 200_000);
 
-it.each([...releases, 'this'])(
+it.each(['the previous', 'this'])(
   'the SDK of %s release reaches every key',
   async (release) => {
-    const sdk = sdkOf(release === 'this' ? current : builtRelease(release));
+    const sdk = sdkOf(release === 'this' ? current : previousRelease());
     const cashe = await sdk.connect({ endpoints: clusters[0].endpoints, timeoutMs });
     try {
-      // Each grouped key has a twin with the same hash, so an older SDK's routes keep changing.
+      // Each grouped key has a twin with the same hash, which is in another shard.
       const grouped = names('job:sdk', 40);
       const others = names('other', 20_000);
       const twins = grouped.map((key) => others.find((one) => slotOfKey(one) === slotOfKey(key)));
@@ -123,19 +122,4 @@ it('a restore brings the groups to a cluster that has several shards', async () 
   await using cashe = await open(clusters[1]);
   await cashe.commands.rename('job:2', 'job:3');
   expect(await cashe.get('job:3')).toBe('job:2');
-}, 200_000);
-
-it('a rare command of SDK 0.5.0 still works after the split', async () => {
-  const cluster = await ClusterProcess.start({ size: 1 });
-  clusters.push(cluster);
-  const sdk = sdkOf(builtRelease('0.5.0'));
-  await using cashe = await sdk.connect({ endpoints: cluster.endpoints, timeoutMs });
-  const unite = () => cashe.commands.sunion(...names('set:', 20));
-  await unite();
-  await waitUntil('the group', timeoutMs, async () => {
-    return (await run(['split', '0', '--dry-run'], cluster)).includes('set:*') || undefined;
-  });
-  await run(['split', '0', '--into=4'], cluster);
-  await migrated(cashe);
-  expect(await unite()).toHaveLength(0);
 }, 200_000);

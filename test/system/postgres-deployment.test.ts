@@ -1,4 +1,4 @@
-// An application moves from an earlier release under load. 0.10.0 sees only tracked writes at once.
+// An application moves from the previous release under load.
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,7 +10,7 @@ import {
   type Server,
   startPostgres,
 } from '../../packages/integrations/postgres/test/support/servers.js';
-import { builtRelease, previousRelease } from '../compatibility/releases.js';
+import { previousRelease } from '../compatibility/releases.js';
 
 const FLAWLESS = { stale: [], errors: [] };
 let server: Server;
@@ -26,14 +26,13 @@ function install(home = join(__dirname, '../..')) {
 }
 
 beforeAll(async () => {
-  for (const version of ['0.10.0', '0.11.0', previousRelease]) builtRelease(version);
+  release = previousRelease();
   [server, cluster] = await Promise.all([startPostgres(15), ClusterProcess.start({ size: 1 })]);
 }, 600_000);
 afterAll(() => Promise.all([cluster?.stop('kill'), server?.stop()]));
 afterEach(() => fleet.stop());
 
-async function startOn(version: string) {
-  release = builtRelease(version);
+async function startOnPrevious() {
   url = await server.createDatabase();
   await server.query(PRODUCTS, url);
   await install(release);
@@ -41,40 +40,22 @@ async function startOn(version: string) {
   await warm(await fleet.add(release), 1);
 }
 
-it('serves nothing stale if the deployment comes before install', async () => {
-  await startOn('0.10.0');
-  expect(await fleet.traffic(() => fleet.add(), ['write'])).toEqual(FLAWLESS);
-  await warm(fleet.instances[0], 1);
-  expect(await fleet.traffic(() => install(), ['write'])).toEqual(FLAWLESS);
-  await warm(fleet.instances[1], 1);
-});
-
-it('serves nothing stale if install comes first, and still starts an old instance', async () => {
-  await startOn('0.10.0');
-  expect(await fleet.traffic(() => install(), ['write'])).toEqual(FLAWLESS);
-  const both = () => Promise.all([fleet.add(release), fleet.add()]);
-  expect(await fleet.traffic(both)).toEqual(FLAWLESS);
-  await warm(await fleet.add(), 1);
-});
-
-it.each([
-  ['0.11.0', 'install'],
-  ['0.11.0', 'the deployment'],
-  [previousRelease, 'install'],
-  [previousRelease, 'the deployment'],
-])('keeps %s caching if %s comes first', async (version, first) => {
-  await startOn(version);
-  const steps = [() => install(), () => fleet.add()];
-  if (first !== 'install') steps.reverse();
-  const rollBack = () => install(release).then(() => fleet.add(release));
-  for (const step of [...steps, rollBack]) {
-    expect(await fleet.traffic(step)).toEqual(FLAWLESS);
-    for (const instance of fleet.instances) {
-      for (const id of [1, 2]) await warm(instance, id);
-      const loads = await instance('loads');
-      const price = await instance('writeOutside', 1);
-      await instance('page', 2);
-      expect([await instance('loads'), await instance('page', 1)]).toEqual([loads, price]);
+it.each(['install', 'the deployment'])(
+  'keeps both releases caching if %s is first',
+  async (first) => {
+    await startOnPrevious();
+    const steps = [() => install(), () => fleet.add()];
+    if (first !== 'install') steps.reverse();
+    const rollBack = () => install(release).then(() => fleet.add(release));
+    for (const step of [...steps, rollBack]) {
+      expect(await fleet.traffic(step)).toEqual(FLAWLESS);
+      for (const instance of fleet.instances) {
+        for (const id of [1, 2]) await warm(instance, id);
+        const loads = await instance('loads');
+        const price = await instance('writeOutside', 1);
+        await instance('page', 2);
+        expect([await instance('loads'), await instance('page', 1)]).toEqual([loads, price]);
+      }
     }
-  }
-});
+  },
+);

@@ -1,6 +1,6 @@
 /** `npm run chaos -- soak`: checks that a cluster keeps serving an application. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
@@ -38,21 +38,14 @@ Needs Linux, openssl, cc and the git history.
   --one-shard      the default setup: one shard and the default pipeline order; has no resize
                    and no regroup
   --cluster-port   send ioredis's single commands to the Redis Cluster port; has no upgrade
-  --release NAME   test the server and SDK of an earlier release, such as 0.6.0
+  --previous       test the server and SDK of the previous release
   --libraries DIR  an npm project with bullmq and ioredis (default test/system/redis-libraries)
   --dir DIR        where to write data and logs (default data/chaos)`;
 
-/** Builds a release from the git history, by default the latest, and returns its directory. */
-function builtRelease(name?: string): string {
-  const commits: Record<string, string> = JSON.parse(
-    readFileSync(new URL('releases.json', compatibility), 'utf8'),
-  );
-  const commit = name === undefined ? Object.values(commits).at(-1) : commits[name];
-  if (commit === undefined) {
-    throw new UsageError(`--release takes ${Object.keys(commits).join(', ')}; not ${name}`);
-  }
+/** Builds the previous release from the git history, and returns its directory. */
+function previousRelease(): string {
   const script = fileURLToPath(new URL('build-release.mjs', compatibility));
-  return execFileSync(process.execPath, [script, commit], { encoding: 'utf8' }).trim();
+  return execFileSync(process.execPath, [script], { encoding: 'utf8' }).trim();
 }
 
 function optionsOf(args: readonly string[]): SoakOptions | undefined {
@@ -65,14 +58,14 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
       ci: { type: 'boolean', default: false },
       'one-shard': { type: 'boolean', default: false },
       'cluster-port': { type: 'boolean', default: false },
-      release: { type: 'string' },
+      previous: { type: 'boolean', default: false },
       libraries: { type: 'string', default: librariesDir },
       dir: { type: 'string', default: 'data/chaos' },
       help: { type: 'boolean', default: false },
     },
   });
   if (values.help) return undefined;
-  const { ci: isCi, 'cluster-port': hasClusterPort, release, libraries } = values;
+  const { ci: isCi, 'cluster-port': hasClusterPort, previous, libraries } = values;
   const names = listOf('events', values.events, eventNames);
   const isSharded = !values['one-shard'];
   const events = repeatedEvents.filter(
@@ -84,15 +77,15 @@ function optionsOf(args: readonly string[]): SoakOptions | undefined {
     throw new UsageError(`BullMQ is missing; run npm ci --prefix ${libraries}`);
   }
   const rate = values.rate ?? (isCi ? ciRate : undefined);
-  const upgrades = release === undefined && !hasClusterPort && names.includes(upgrade.name);
+  const upgrades = !previous && !hasClusterPort && names.includes(upgrade.name);
   return {
     dir: resolve(values.dir, `${new Date().toISOString().replace(/[:.]/g, '-')}-soak`),
     minutes: wholeNumber('minutes', values.minutes ?? (isCi ? '0' : '60'), 0, 1_440),
     rate: rate === undefined ? undefined : wholeNumber('rate', rate, 10, 100_000),
-    checkout: release === undefined ? undefined : builtRelease(release),
+    checkout: previous ? previousRelease() : undefined,
     hasClusterPort,
     isSharded,
-    previous: upgrades ? builtRelease() : undefined,
+    previous: upgrades ? previousRelease() : undefined,
     libraries: resolve(libraries),
     events,
     isCi,
