@@ -19,7 +19,5 @@ tls:
   ca: /run/cashe/tls/ca.crt
   client_auth: require
 cache:
-  # These fit the memory limit in docker-compose.yml; see docs/operating/sizing.md.
-  capacity: 1000000
+  # This fits the memory limit in docker-compose.yml; see docs/operating/sizing.md.
   max_bytes: 256MiB
-  eviction: lru

@@ -127,18 +127,19 @@ cache:
   # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 64MiB;
   # replicated. Default: 64MiB, or at most 16MiB if a member has under 3.3GiB of memory.
   # max_value_bytes: 16MiB
-  # --eviction, CASHE_CACHE_EVICTION: when full: lru or allkeys-lru (evict the least recently used
-  # keys), volatile-lru (only those with a TTL) or noeviction (reject writes); replicated.
-  eviction: lru
+  # --eviction, CASHE_CACHE_EVICTION: when full: volatile-lru (evict the least recently used keys
+  # that have a TTL), lru or allkeys-lru (also those without one) or noeviction (reject writes);
+  # replicated. Default: volatile-lru, or lru if cache.capacity is set.
+  # eviction: volatile-lru
   # --default-ttl, CASHE_CACHE_DEFAULT_TTL_MS: time to live of entries that are set without one; 0
   # or none: they do not expire; replicated.
   default_ttl_ms: none
   # CASHE_CACHE_ENTRY_BYTES: bytes charged per entry in addition to its key and value; 28 more
   # with a TTL; replicated.
   entry_bytes: 72
-  # --reads, CASHE_CACHE_READS: lease (fastest; it relies on clocks) or quorum (a majority
-  # confirms each read); replicated.
-  reads: lease
+  # --reads, CASHE_CACHE_READS: quorum (a majority confirms each read) or lease (faster, but it
+  # relies on clocks); replicated.
+  reads: quorum
   # --ttl-after-restart, CASHE_CACHE_TTL_AFTER_RESTART: after a restart of all nodes: continue
   # (TTLs count the downtime, by the wall clock) or reset (TTLs restart at full length, as lock
   # TTLs always do); replicated.

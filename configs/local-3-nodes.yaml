@@ -12,6 +12,4 @@ cluster:
     - { id: raft2, client: "127.0.0.1:3002", raft: "127.0.0.1:4002" }
   replication_factor: 3
 cache:
-  capacity: 100000
   max_bytes: 256MiB
-  eviction: lru

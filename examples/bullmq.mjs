@@ -1,6 +1,6 @@
 // A BullMQ job queue on the Redis port. Once `add` resolves, the job is on a majority's disks.
-// Run `npm install --no-save bullmq ioredis` and start a cluster with `npm start`. Turn eviction
-// off with `npx cashe config set cache.eviction noeviction`, then `node examples/bullmq.mjs`.
+// Run `npm install --no-save bullmq ioredis` and start a cluster with `npm start`, then run
+// `node examples/bullmq.mjs`. BullMQ warns of the eviction policy, although it keeps the jobs.
 import { Queue, QueueEvents, Worker } from 'bullmq';
 
 const connection = { url: process.env.REDIS_URL ?? 'redis://localhost:6379' };

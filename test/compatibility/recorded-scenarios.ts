@@ -124,6 +124,7 @@ const scenarios: Record<string, Scenario> = {
   },
   evicting: {
     async write(client, run, backUp) {
+      run('config', 'set', 'cache.eviction', 'lru');
       run('config', 'set', 'cache.max_bytes', '512KiB');
       await churn(client, 0, 500);
       await backUp();
@@ -134,6 +135,7 @@ const scenarios: Record<string, Scenario> = {
   },
   budgets: {
     async write(client, run, backUp) {
+      run('config', 'set', 'cache.eviction', 'lru');
       run('config', 'set', 'cache.max_bytes', '1MiB');
       await churn(client, 0, 300);
       run('split', '0', '--into=2');

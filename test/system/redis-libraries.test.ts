@@ -58,7 +58,7 @@ async function startCluster(): Promise<void> {
     args: ['--redisaddr=127.0.0.1:0'],
     config: { limits: { call_deadline_ms: timeoutMs } },
   });
-  // The setup that docs/guides/queues.md prescribes. BullMQ prints a warning without it.
+  // BullMQ prints a warning under any other policy.
   const connection = [`--endpoint=${cluster.node(0).clientAddress}`, `--timeout=${timeoutMs}`];
   const setting = ['config', 'set', 'cache.eviction', 'noeviction'];
   await project.run(process.execPath, casheCommand, ...setting, ...connection);

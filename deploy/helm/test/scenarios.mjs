@@ -211,7 +211,6 @@ async function hungNode() {
 }
 
 async function scaleUpAndDown() {
-  await cashe('config', 'set', 'cache.eviction', 'volatile-lru', '--timeout=60000');
   await cashe('config', 'set', 'cache.max_bytes', `${CACHE_KIB}KiB`, '--timeout=60000');
   // A departing pod closes its connections, which these applications would count as an error.
   const staying = podsOf(3).map(({ sandbox }) => ({ host: sandbox.ip, port: 6379 }));

@@ -89,6 +89,7 @@ export {
   type TextRule,
 } from './cluster/setting-rules.js';
 export {
+  bootstrapSettings,
   type ChangeableSetting,
   changeableSettings,
   changedSettings,

@@ -61,6 +61,7 @@ export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { ScratchKeys } from './scratch-keys.js';
 export { smallPreviousBytesMax } from './sessions/large-previous.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';
+export { withAdvice } from './sessions/results.js';
 export type {
   GroupsState,
   KeyReorder,

@@ -39,7 +39,10 @@ const anyRoom = { take: (): boolean => true };
 /** Returns an engine without a memory limit. It is empty between trials, so it can be reused. */
 export function scratchEngine(last: Engine | undefined, defaultTtlMs: number): Engine {
   if (last?.capacity.settings.defaultTtlMs === defaultTtlMs) return last;
-  return new Engine({ ...initialSettings, bytesMax: INTEGER_MAX, entriesMax: 0, defaultTtlMs }, 0);
+  return new Engine(
+    { ...initialSettings, bytesMax: INTEGER_MAX, eviction: 'lru', defaultTtlMs },
+    0,
+  );
 }
 
 export class ScratchTrials implements OpTrials {

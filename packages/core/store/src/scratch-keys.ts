@@ -13,7 +13,10 @@ import { createKeyView } from './engine/key-view.js';
 import { maintain } from './engine/upkeep.js';
 
 export class ScratchKeys {
-  readonly #engine: Engine = new Engine({ ...initialSettings, bytesMax: INTEGER_MAX }, 0);
+  readonly #engine: Engine = new Engine(
+    { ...initialSettings, bytesMax: INTEGER_MAX, eviction: 'lru' },
+    0,
+  );
 
   /** What the keys count against `cache.max_bytes` in a new cluster. */
   get bytes(): number {

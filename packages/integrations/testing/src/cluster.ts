@@ -30,7 +30,8 @@ const timeoutMsDefault = 5_000;
 
 export interface TestClusterOptions {
   /**
-   * The maximum number of keys, beyond which keys are evicted. Default: no limit on their number.
+   * The maximum number of keys, beyond which the least recently used ones are evicted, with or
+   * without a TTL. Default: no limit on their number, and only keys with a TTL can be evicted.
    */
   readonly capacity?: number | undefined;
   /**

@@ -2,6 +2,7 @@
 import { crc32 } from 'node:zlib';
 import {
   type BatchEnvelope,
+  bootstrapSettings,
   COMMANDS_FORMAT,
   Code,
   type ControlOp,
@@ -12,7 +13,6 @@ import {
   type EntryHeader,
   FeatureFormat,
   formatVersionOf,
-  initialSettings,
   isCommandWait,
   missedRead,
   Outcome,
@@ -38,6 +38,7 @@ import {
   encodeEntry,
   formatOfHints,
   type StateMachine,
+  withAdvice,
 } from '@cashe/store';
 import { serveAdmin } from './admin.js';
 import { TestChannels } from './channels.js';
@@ -77,7 +78,7 @@ export class TestNode {
   readonly channels: TestChannels;
 
   constructor(settings: Partial<Settings>, clock: Clock) {
-    this.#settings = { ...initialSettings, ...settings };
+    this.#settings = bootstrapSettings(settings);
     this.#limits = deriveLimits(this.#settings.valueBytesMax, {
       requestBytesMax: this.#settings.requestBytesMax || PAYLOAD_BYTES_DEFAULT,
       replyBytesMax: this.#settings.replyBytesMax || PAYLOAD_BYTES_DEFAULT,
@@ -252,7 +253,7 @@ export class TestNode {
     const [result] = responses;
     if (result?.code !== Code.OK) return { ...rejected, code: result?.code ?? Code.UNAVAILABLE };
     this.#caching.loads.applied(decoded.ops, result.exceptions);
-    const exceptions = result.exceptions.map((one) => {
+    const exceptions = withAdvice(result.exceptions).map((one) => {
       const message = rejections.find(({ index }) => index === one.index)?.message;
       return { ...one, message: message ?? one.message };
     });

@@ -16,7 +16,7 @@ it('describes its node and its keys', async () => {
   expect([groups[0].entries, groups[0].roleName, cache.evictionName, waitingFor]).toEqual([
     2,
     'leader',
-    'lru',
+    'volatile-lru',
     '',
   ]);
   const { members } = await cashe.admin.listMembers();

@@ -38,7 +38,7 @@ describe('the example file', () => {
     const plain = resolveOptions([], { terminal: false }).options;
     const { settings, ...specified } = resolveOptions([source], { terminal: false }).options;
     expect({ ...specified, settings: {} }).toEqual(plain);
-    expect(settings).toMatchObject({ eviction: 'lru', replicationFactor: 3 });
+    expect(settings).toMatchObject({ reads: 'quorum', replicationFactor: 3 });
   });
 
   it.each(optionKeys)('includes %s with a valid value', (key) => {

@@ -42,7 +42,12 @@ describe.each([
   let cluster: RedisNodes;
   const open = () => cluster.connect(undefined, tls);
   beforeAll(async () => {
-    cluster = await startRedisNodes(1, { ioThreads, maxBytes: 8 << 20, tls: tls && tlsFiles() });
+    cluster = await startRedisNodes(1, {
+      ioThreads,
+      maxBytes: 8 << 20,
+      eviction: 'lru',
+      tls: tls && tlsFiles(),
+    });
   });
   afterAll(() => cluster.stop());
 

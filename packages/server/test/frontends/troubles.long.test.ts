@@ -102,7 +102,6 @@ const troubles: Readonly<Record<string, () => Promise<void>>> = {
     const [first, second] = cluster.nodes;
     for (const node of [first, second]) node?.pause();
     expect((await failure(plain.set('k', 'v'))).code).toMatch(/DEADLINE_EXCEEDED|UNKNOWN_OUTCOME/);
-    // By now a remaining leader has lost its lease.
     expect(await failure(plain.get('k'))).toMatchObject({ code: 'DEADLINE_EXCEEDED' });
     expect(await open.get('k')).toBeUndefined();
     expect(await open.getOrSet('k', () => 'loaded')).toBe('loaded');

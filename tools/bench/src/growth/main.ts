@@ -100,6 +100,7 @@ async function growCashe(options: Options): Promise<void> {
   const flags = [
     `--groups=${options.groups}`,
     `--max-bytes=${maxBytes}`,
+    '--eviction=lru',
     '--auto-split=on',
     '--slot-hash=redis',
   ];

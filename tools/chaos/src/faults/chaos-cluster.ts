@@ -11,6 +11,7 @@ interface ChaosClusterOptions {
   readonly dir: string;
   /** Path to another build's `cashe` command, to test that build. */
   readonly command: string | undefined;
+  readonly reads: 'quorum' | 'lease';
 }
 
 const mib = 2 ** 20;
@@ -45,7 +46,7 @@ export class ChaosCluster {
   }
 
   /** Cleans up all processes and proxies if startup fails. */
-  static async start({ dir, command }: ChaosClusterOptions): Promise<ChaosCluster> {
+  static async start({ dir, command, reads }: ChaosClusterOptions): Promise<ChaosCluster> {
     const routes = new ProxiedMembers({ hasRedis: true });
     let processes: ClusterProcess | undefined;
     try {
@@ -53,7 +54,7 @@ export class ChaosCluster {
         dir,
         command,
         logLevel: 'info',
-        args: [`--capacity=${capacity}`],
+        args: [`--capacity=${capacity}`, `--reads=${reads}`],
         config: { raft },
         // Allows a forced GC before measuring, so that uncollected garbage does not look like a
         // leak.

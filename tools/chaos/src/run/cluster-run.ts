@@ -33,7 +33,8 @@ export async function runCluster(options: ChaosOptions, dir: string): Promise<Cl
   const { parts, command } = options;
   const schedule = makeSchedule({ ...options, nodes, lastsMsMin });
   writeJson(dir, 'schedule.json', schedule);
-  const cluster = await ChaosCluster.start({ dir, command });
+  const reads = options.seed % 2 === 0 ? 'lease' : 'quorum';
+  const cluster = await ChaosCluster.start({ dir, command, reads });
   let greedy: GreedyProcess | undefined;
   /** Violations found by checks other than the linearizability and exactly-once checkers. */
   const others: string[] = [];

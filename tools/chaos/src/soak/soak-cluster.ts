@@ -249,8 +249,7 @@ export class SoakCluster {
     return {
       node: { memory_bytes: '4GiB' },
       cluster: { genesis, ...(isSharded && sharding) },
-      // The counters and queues have no TTL, and must not be evicted.
-      cache: { eviction: 'volatile-lru', max_bytes: cacheBytes },
+      cache: { max_bytes: cacheBytes },
       // A node gives this deadline to Redis commands.
       ...(isCi && { limits: { call_deadline_ms: deadlineMs } }),
       tls: tlsFilesOf(this.#certs, '<id>'),

@@ -33,6 +33,7 @@ import { TtlCheck } from '../../src/reference/ttl-check.js';
 
 const settings: Settings = {
   ...initialSettings,
+  eviction: 'lru',
   entriesMax: 4,
   bytesMax: 600,
   sessionsMax: 2,

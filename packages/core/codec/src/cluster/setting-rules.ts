@@ -220,7 +220,7 @@ export class SettingRules {
     field: 3,
     snapshotField: 30,
     kind: 'choice',
-    initial: 'lru',
+    initial: 'volatile-lru',
     choices: ['lru', 'noeviction', 'volatile-lru'],
     choiceFormats: { 'volatile-lru': 17 },
     aliases: { 'allkeys-lru': 'lru' },
@@ -228,8 +228,10 @@ export class SettingRules {
     option: {
       flag: { name: '--eviction', argument: 'POLICY' },
       help:
-        'when full: lru or allkeys-lru (evict the least recently used keys), volatile-lru (only ' +
-        'those with a TTL) or noeviction (reject writes)',
+        'when full: volatile-lru (evict the least recently used keys that have a TTL), lru or ' +
+        'allkeys-lru (also those without one) or noeviction (reject writes)',
+      defaultText: 'volatile-lru, or lru if cache.capacity is set',
+      example: 'volatile-lru',
     },
     redis: { name: 'maxmemory-policy', isSettable: true },
   };
@@ -264,18 +266,17 @@ export class SettingRules {
       help: 'bytes charged per entry in addition to its key and value; 28 more with a TTL',
     },
   };
-  // A cluster created before this setting existed reads it as `quorum`.
   readonly reads: ChoiceRule<'quorum' | 'lease', 'cache.reads'> = {
     key: 'cache.reads',
     field: 11,
     format: 6,
     kind: 'choice',
-    initial: 'lease',
+    initial: 'quorum',
     choices: ['quorum', 'lease'],
     about: 'How a leader confirms its leadership before serving a read.',
     option: {
       flag: { name: '--reads', argument: 'MODE' },
-      help: 'lease (fastest; it relies on clocks) or quorum (a majority confirms each read)',
+      help: 'quorum (a majority confirms each read) or lease (faster, but it relies on clocks)',
     },
   };
   readonly groupsPerNode: NumberRule<'cluster.groups_per_node'> & { readonly isOwn: true } = {

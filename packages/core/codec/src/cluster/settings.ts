@@ -47,6 +47,15 @@ export const initialSettings: Settings = Object.fromEntries(
   settingNames.map((name) => [name, settingRules[name].initial]),
 ) as Settings;
 
+/**
+ * The settings of a cluster that is bootstrapped with these options. A capacity asks for a cache of
+ * that many keys, so it makes every key evictable, unless the options also name a policy.
+ */
+export function bootstrapSettings(given: Partial<Settings>): Settings {
+  const eviction = given.entriesMax ? 'lru' : initialSettings.eviction;
+  return { ...initialSettings, eviction, ...given };
+}
+
 /** Converts a value to its wire form: a choice as its 1-based position, others unchanged. */
 export function settingOnWire(name: SettingName, value: SettingValue): number | string {
   const rule: SettingRule = settingRules[name];

@@ -24,6 +24,7 @@ import {
   type DecodedEntry,
   formatOfHints,
   type Usage,
+  withAdvice,
 } from '@cashe/store';
 import { chargeOf } from '../access/quotas.js';
 import { Deadlines } from '../context/deadlines.js';
@@ -754,8 +755,9 @@ export function responseOf(
     outcome: Outcome.COMMITTED,
     message: '',
     firstRevision: response.firstRevision,
-    exceptions:
+    exceptions: withAdvice(
       write.rejections.length === 0 ? response.exceptions : explained(response.exceptions, write),
+    ),
   };
 }
 

@@ -32,7 +32,7 @@ class Double implements StateReplica {
 
   constructor(group: number, nodes: readonly NodeRecord[] = []) {
     this.group = group;
-    const settings = initialSettings;
+    const settings = { ...initialSettings, eviction: 'lru' } as const;
     this.store = createStore({
       groupId: group,
       groupCount: 1,

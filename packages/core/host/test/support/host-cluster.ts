@@ -80,11 +80,11 @@ export class HostCluster {
     const founders = bootstrapping.map(({ index, nodeId, nodeUid }) => {
       return { nodeId, nodeUid, ...addressesOf(nodeId), zone: options.zones?.[index] ?? '' };
     });
-    // Most tests time elections or count on a read to need a majority. Those of leases enable them.
+    // Most tests of a full cache write keys without a TTL. Those of the other policies name them.
     const settings = {
       ...initialSettings,
       valueBytesMax: 1 << 20,
-      reads: 'quorum' as const,
+      eviction: 'lru' as const,
       ...options.settings,
     };
     const { access = openPolicy, groups = 1 } = options;

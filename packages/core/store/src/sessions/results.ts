@@ -7,11 +7,28 @@ import type { BatchResponse } from '../types.js';
 export const noExceptions: readonly OpException[] = Object.freeze([]);
 
 const noRoom = 'the cache has no room for it';
+const loggedAdvice = 'raise its limits or delete keys';
+const advice =
+  'give keys a TTL, delete keys, raise cache.max_bytes or cache.capacity, ' +
+  'or set cache.eviction to lru';
 
 /** Says why a write does not fit. */
 export function noRoomIn({ eviction }: Settings): string {
   if (eviction !== 'volatile-lru') return noRoom;
-  return `${noRoom}, and volatile-lru evicts only keys with a TTL: raise its limits or delete keys`;
+  return `${noRoom}, and volatile-lru evicts only keys with a TTL: ${loggedAdvice}`;
+}
+
+/**
+ * Names all the ways out of a full cache in a response to a client. The cached response keeps its
+ * shorter text, which is part of the replicated state.
+ */
+export function withAdvice(exceptions: readonly OpException[]): readonly OpException[] {
+  if (!exceptions.some(isExhausted)) return exceptions;
+  return exceptions.map((one) => ({ ...one, message: one.message.replace(loggedAdvice, advice) }));
+}
+
+function isExhausted({ code }: OpException): boolean {
+  return code === Code.RESOURCE_EXHAUSTED;
 }
 
 /**

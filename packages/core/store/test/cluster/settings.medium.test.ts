@@ -49,7 +49,7 @@ describe('settings of earlier releases', () => {
     sessionIdleMs: 2 ** 33 + 1,
     entryBytes: 0,
     ttlAfterRestart: 'reset',
-    reads: 'quorum',
+    eviction: 'lru',
   };
   const inHeader = 'f2011d080510838080808020180520802028073009380b4081808080';
 

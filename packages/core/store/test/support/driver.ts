@@ -35,7 +35,7 @@ export const defaultSettings: Settings = {
   sessionBytesMax: 1 << 20,
   sessionIdleMs: 60_000,
   ttlAfterRestart: 'reset',
-  reads: 'quorum',
+  eviction: 'lru',
 };
 
 /** Returns the bytes charged for a record of these lengths. */

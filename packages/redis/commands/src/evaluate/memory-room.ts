@@ -10,7 +10,9 @@ import type { Footprint, Overlay, Savepoint } from './overlay.js';
 import { KEY_TOO_LARGE } from './write-limits.js';
 
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
-const NOTHING_TO_EVICT = `${OUT_OF_MEMORY} Keys without a TTL fill the cache (volatile-lru).`;
+const NOTHING_TO_EVICT =
+  `${OUT_OF_MEMORY} Keys without a TTL fill the cache (volatile-lru): give keys a TTL, ` +
+  'delete keys, raise cache.max_bytes or cache.capacity, or set cache.eviction to lru.';
 const RESERVE_USED =
   `${OUT_OF_MEMORY} The reserve for consumers is used up too: ` +
   'delete finished jobs, or raise cache.max_bytes.';

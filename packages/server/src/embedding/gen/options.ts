@@ -56,8 +56,9 @@ export type EmbeddedSettings = {
    */
   readonly maxValueBytes?: EmbeddedValue<'cache.max_value_bytes'>;
   /**
-   * `cache.eviction`: when full: lru or allkeys-lru (evict the least recently used keys),
-   * volatile-lru (only those with a TTL) or noeviction (reject writes). Default: lru.
+   * `cache.eviction`: when full: volatile-lru (evict the least recently used keys that have a
+   * TTL), lru or allkeys-lru (also those without one) or noeviction (reject writes). Default:
+   * volatile-lru, or lru if cache.capacity is set.
    */
   readonly eviction?: EmbeddedValue<'cache.eviction'>;
   /**
@@ -71,8 +72,8 @@ export type EmbeddedSettings = {
    */
   readonly entryBytes?: EmbeddedValue<'cache.entry_bytes'>;
   /**
-   * `cache.reads`: lease (fastest; it relies on clocks) or quorum (a majority confirms each
-   * read). Default: lease.
+   * `cache.reads`: quorum (a majority confirms each read) or lease (faster, but it relies on
+   * clocks). Default: quorum.
    */
   readonly reads?: EmbeddedValue<'cache.reads'>;
   /**

@@ -4,10 +4,10 @@ import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
 import {
   type AccessPolicy,
+  bootstrapSettings,
   changeableSettings,
   FORMAT_VERSION,
   formatOfGroups,
-  initialSettings,
   openPolicy,
   type Settings,
   settingRules,
@@ -27,7 +27,7 @@ export function genesisTerms(
   options: Pick<NodeOptions, 'settings' | 'access' | 'keyGroups'>,
   defaultBytesMax: number,
 ): GenesisTerms {
-  const settings: Settings = { ...initialSettings, ...options.settings };
+  const settings = bootstrapSettings(options.settings);
   const isConfigured = options.settings.bytesMax !== undefined;
   const { access, keyGroups } = options;
   const groupCount = keyGroups === 1 ? 1 : keyGroups + 1;

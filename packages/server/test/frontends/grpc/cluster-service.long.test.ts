@@ -84,7 +84,7 @@ describe('Status', () => {
       uptimeMs: 1234,
       members: [memberMessage],
       limits: { valueBytesMax: 1024 * 1024, batchOpsMax: 1024, sessionWindow: 64 },
-      cache: { entriesMax: 0, eviction: Eviction.LRU, replicationFactor: 3 },
+      cache: { entriesMax: 0, eviction: Eviction.VOLATILE_LRU, replicationFactor: 3 },
     });
     expect(response.groups).toEqual([
       {

@@ -1,10 +1,42 @@
 import { waitUntil } from '@cashe/bench';
-import { afterAll, expect, it } from '@jest/globals';
+import { connect } from '@cashe/client';
+import { connectGrpc } from '@cashe/client/grpc';
+import { afterEach, expect, it } from '@jest/globals';
 import { scrape } from '../../support/observed-nodes.js';
 import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
 
 let cluster: RedisNodes;
-afterAll(() => cluster.stop());
+afterEach(() => cluster.stop());
+
+it('by default evicts only keys with a TTL, and every protocol then names the ways out', async () => {
+  cluster = await startRedisNodes(1, { maxBytes: 1 << 20, rest: '127.0.0.1:0' });
+  const [{ clientAddress, restAddress }] = cluster.nodes;
+  await using cashe = await connect({ endpoints: [clientAddress] });
+  await using grpc = await connectGrpc(`cashe://${clientAddress}`);
+  const redis = cluster.connect();
+  const value = 'x'.repeat(200_000);
+  await redis.pipeline('RPUSH jobs a b', 'INCRBY invoice 1041');
+  for (let page = 0; page < 12; page++)
+    await cashe.set(`page:${page}`, value, { ttlMs: 3_600_000 });
+  for (let file = 0; file < 5; file++) await cashe.set(`file:${file}`, value);
+
+  const messageOf = ({ message }) => message;
+  const put = { method: 'PUT', body: value };
+  const rejections = await Promise.all([
+    cashe.set('more', value).catch(messageOf),
+    cashe.transaction({ then: [{ set: 'more', value }] }).catch(messageOf),
+    grpc.kv.set({ key: 'more', value: Buffer.from(value) }).catch(messageOf),
+    redis.call('SET', 'more', value),
+    fetch(`http://${restAddress}/v1/keys/more`, put).then((response) => response.text()),
+  ]);
+  for (const text of rejections) {
+    expect(text).toMatch(
+      /give keys a TTL, delete keys, raise cache.max_bytes.*cache.eviction to lru/,
+    );
+  }
+  expect(await redis.pipeline('LLEN jobs', 'GET invoice', 'DBSIZE')).toEqual([2, '1041', 7]);
+  expect((await cashe.admin.status()).cache.readsName).toBe('quorum');
+});
 
 it('warns when lru evicts a queue, and keeps queues after CONFIG SET', async () => {
   const warnings: string[] = [];

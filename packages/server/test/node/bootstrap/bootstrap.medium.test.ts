@@ -177,8 +177,11 @@ describe('an initial member', () => {
   });
 
   it('hashes its configuration as 0.5.0 does, unless it uses a newer setting', () => {
-    const hashOf = (settings: object): string =>
-      foundersHash(founders, genesisTerms({ settings, access: openPolicy, keyGroups: 1 }, 2 ** 30));
+    const hashOf = (given: object): string => {
+      const settings = { eviction: 'lru', reads: 'lease', ...given };
+      const own = genesisTerms({ settings, access: openPolicy, keyGroups: 1 }, 2 ** 30);
+      return foundersHash(founders, own);
+    };
     const released = 'a3f600038ca5d992';
     expect(hashOf({})).toBe(released);
     expect(hashOf({ pipelineOrder: 'connection' })).toBe(released);
@@ -299,7 +302,7 @@ describe('initial members with different files', () => {
 
   it.each(
     [
-      ['cache.capacity', { settings: { entriesMax: 7 } }],
+      ['cache.capacity, cache.eviction', { settings: { entriesMax: 7 } }],
       ['cluster.pipeline_order', { settings: { pipelineOrder: 'key' } }],
       ['cluster.groups', { keyGroups: 2 }],
       [

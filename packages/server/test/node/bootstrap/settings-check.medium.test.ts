@@ -74,7 +74,7 @@ describe('the settings check', () => {
         expect.stringMatching(
           /^--capacity .* is 7, but the cluster has 500, .*'cashe config set cache\.capacity 7'$/,
         ),
-        expect.stringMatching(/^--eviction .* is noeviction, but the cluster has lru/),
+        expect.stringMatching(/^--eviction .* is noeviction, but the cluster has volatile-lru/),
       ],
     ],
   ])("%j: reports each difference from the leader's settings", async (given, reported) => {

@@ -20,7 +20,7 @@ cluster:
   genesis: # the initial members; leave it as it is when hosts come and go
 ${members.join('\n')}
 cache:
-  eviction: lru # for queues and other data that must stay, use noeviction
+  eviction: volatile-lru # lru also evicts keys without a TTL, and noeviction evicts nothing
 tls:
   ca: /etc/cashe/ca.crt
   cert: /etc/cashe/node.crt

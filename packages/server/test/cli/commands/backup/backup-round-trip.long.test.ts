@@ -299,6 +299,7 @@ it('keeps locks exempt from eviction after a split', async () => {
   const names = Array.from({ length: 6 }, (_, n) => `lock:${n}`);
   const locks = await Promise.all(names.map((name) => source.cashe.lock(name, { ttlMs: HOUR_MS })));
   await command(source, 'split', '0', '--into=2');
+  await command(source, 'config', 'set', 'cache.eviction', 'lru');
   await command(source, 'config', 'set', 'cache.capacity', String(CAPACITY));
   await source.cashe.setMany(Array.from({ length: 5 * CAPACITY }, (_, n) => [`page:${n}`, 'x']));
   expect(await source.cashe.count()).toBeLessThan(2 * CAPACITY);

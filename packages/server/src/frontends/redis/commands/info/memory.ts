@@ -9,7 +9,7 @@ export function usedBytesOf(node: NodeView): number {
 }
 
 export function memory({ facts, node }: NodeSource): Section {
-  const { bytesMax = 0, entryBytes = 0, eviction = 'lru' } = node.settings ?? {};
+  const { bytesMax = 0, entryBytes = 0, eviction = 'volatile-lru' } = node.settings ?? {};
   const [used, rss, lua] = [usedBytesOf(node), process.memoryUsage.rss(), facts.luaBytes()];
   const overhead = Math.min(used, entryBytes * sum(node, ({ stats }) => stats.entries));
   const logBytes = sum(node, ({ raft }) => raft.tailBytes);
