@@ -40,6 +40,8 @@ export async function openDataDirectory(
     await completed((done) => writeRecordFile(directory, NODE_UID_FILE, uid, done));
   }
   for (const name of temporary) await completed((done) => directory.unlink(name, done));
+  // The previous process may have ended between renaming a record and this sync.
+  await completed((done) => directory.sync(done));
   const nodeUid = await readNodeUid(directory);
   const records = new Map<DirectoryRecord, Uint8Array>();
   for (const record of DIRECTORY_RECORDS) {

@@ -1,8 +1,16 @@
 /**
  * WAL crash recovery at startup. Finds the segments, replays every block, distinguishes a torn
- * final write from corruption, and zeroes the torn tail. See docs/internals/membership.md#recovery.
+ * final write from corruption, zeroes the torn tail, and makes the rest durable. See
+ * docs/internals/membership.md#recovery.
  */
-import { blockFormatVersion, blockPayload, equalBytes, FORMAT_VERSION } from './block.js';
+import {
+  blockFormatVersion,
+  blockPayload,
+  checkBlock,
+  equalBytes,
+  FORMAT_VERSION,
+  peekBlock,
+} from './block.js';
 import { MalformedBytes } from './bytes.js';
 import {
   completed,
@@ -49,14 +57,17 @@ export interface InspectedLog extends RecoveredLog {
   /** Number of the first block of each of `segments`. */
   readonly firstNumbers: readonly number[];
   readonly tornEnds: readonly TornEnd[];
+  /** Where the last valid block begins in the last of `segments`. */
+  readonly lastOffset: number;
   /** Names of incomplete temporary files. */
   readonly unfinished: readonly string[];
 }
 
 /**
  * Opens the WAL in `directory` and cleans up after a crash: zeroes a torn tail, and deletes
- * temporary files and a preallocated segment whose size is not `segmentBytes`. On failure it closes
- * all files and throws a `StorageError`. A `corrupt` WAL is left unmodified.
+ * temporary files and a preallocated segment whose size is not `segmentBytes`. All that it returns
+ * is durable. On failure it closes all files and throws a `StorageError`. A `corrupt` WAL is left
+ * unmodified.
  */
 export async function recover(
   directory: Directory,
@@ -66,8 +77,10 @@ export async function recover(
   const log = await inspectLog(directory, onProgress);
   try {
     for (const name of log.unfinished) await completed((done) => directory.unlink(name, done));
-    if (log.unfinished.length > 0) await completed((done) => directory.sync(done));
+    // The previous process may have ended between renaming or deleting a segment and this sync.
+    await completed((done) => directory.sync(done));
     for (const end of log.tornEnds) await zero(end);
+    await rewriteLastBlock(log);
     const { prepared } = log;
     if (prepared === undefined || prepared.bytes === segmentBytes) return log;
     await remove(directory, prepared);
@@ -157,12 +170,14 @@ async function replay(
   const firstNumbers: number[] = [];
   const tornEnds: TornEnd[] = [];
   let prepared: Segment | undefined;
+  let lastOffset = 0;
   let end: SegmentScan = { endOffset: 0, lastNumber: 0, dirtyEnd: 0 };
   for (const [i, segment] of all.entries()) {
     onProgress?.(i, all.length);
     const previous = i === 0 ? undefined : end.lastNumber;
     const scan = await scanSegment(segment.file, segment, previous, (block) => {
       if (block.offset === 0) firstNumbers.push(block.header.number);
+      lastOffset = block.offset;
       replayBlock(groups, segment, block, i === 0);
     });
     if (scan.endOffset === 0) {
@@ -182,7 +197,8 @@ async function replay(
   if (current !== undefined) tornEnds.push(...tornEnd(current, end));
   requireComplete(directory, groups);
   const { endOffset, lastNumber } = end;
-  return { groups, segments: used, prepared, endOffset, lastNumber, firstNumbers, tornEnds };
+  const positions = { endOffset, lastOffset, lastNumber, firstNumbers, tornEnds };
+  return { groups, segments: used, prepared, ...positions };
 }
 
 function tornEnd(segment: Segment, scan: SegmentScan): TornEnd[] {
@@ -215,6 +231,27 @@ async function remove(directory: Directory, segment: Segment): Promise<void> {
   await completed((done) => directory.unlink(segment.name, done));
   await completed((done) => directory.sync(done));
   await completed((done) => segment.file.close(done));
+}
+
+/**
+ * The last block may be only in the page cache, because the previous process was killed before its
+ * sync, or because that sync failed. A failed sync marks the pages clean, so they must be written
+ * again. Every earlier block was durable before its successor was written.
+ */
+async function rewriteLastBlock({ segments, lastOffset, endOffset }: InspectedLog): Promise<void> {
+  const segment = segments.at(-1);
+  if (segment === undefined) return;
+  const { file, salt } = segment;
+  const block = new Uint8Array(endOffset - lastOffset);
+  await result<number>((done) => file.read(block, lastOffset, done));
+  const header = peekBlock(block, salt, block.length);
+  if (header === undefined || !checkBlock(block, header)) {
+    // The kernel has evicted those pages since the replay. The next start sees a torn write.
+    const message = `the last block of ${file.path} changed while it was read: start the node again`;
+    throw new StorageError('io', message, { file: file.path, offset: lastOffset });
+  }
+  await completed((done) => file.write(block, lastOffset, done));
+  await completed((done) => file.datasync(done));
 }
 
 /** Erases a torn tail. This must be durable before any new block is appended. */

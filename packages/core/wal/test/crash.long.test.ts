@@ -3,7 +3,8 @@
  * workload of appends, truncations, rollovers, snapshots, releases and tombstones runs on a disk
  * that crashes before step n, for every n. Unsynced pages and file names survive at random. After
  * the restart, the WAL must match the model as of the last acknowledged append or the append in
- * flight, and must keep working.
+ * flight, and must keep working. The same holds if only the process ends at step n, and whatever
+ * the next process finds in the page cache must then survive a power loss.
  */
 
 import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
@@ -208,10 +209,19 @@ function describeModel(model: Model): unknown {
   return model.map((group) => ({ ...group, log: texts(group.log) }));
 }
 
-/** Runs the workload and crashes before `stopAtStep`. Returns false if it finishes first. */
-async function crashRun(seed: number, stopAtStep: number): Promise<boolean> {
+type Ending = 'a power loss' | 'a kill' | 'a failed sync';
+
+/** Runs the workload until `ending` hits step `stopAtStep`. Returns false if it finishes first. */
+async function crashRun(seed: number, stopAtStep: number, ending: Ending): Promise<boolean> {
   const disk = new SteppedDisk();
   disk.stopAtStep = stopAtStep;
+  const hasFailingSync = ending === 'a failed sync';
+  let hasFailed = false;
+  disk.fault = (step) => {
+    if (!hasFailingSync || disk.steps !== stopAtStep || !step.endsWith('sync')) return undefined;
+    hasFailed = true;
+    return 'EIO';
+  };
   const blank = Array.from({ length: GROUPS }, () => EMPTY);
   let workload: Workload | undefined;
   const run = async (): Promise<'ended'> => {
@@ -220,10 +230,13 @@ async function crashRun(seed: number, stopAtStep: number): Promise<boolean> {
     await workload.run(STEPS);
     return 'ended';
   };
-  const ended = await Promise.race([run(), disk.stopped]);
+  const ended = await Promise.race([run(), disk.stopped]).catch((error: unknown) => {
+    if (!hasFailed) throw error;
+  });
+  if (hasFailingSync && !hasFailed) return ended !== 'ended';
   const survival = randomNumbers(seed * 7919 + stopAtStep);
   const chance = survival();
-  const after = disk.crash(() => survival() < chance);
+  const after = ending === 'a power loss' ? disk.crash(() => survival() < chance) : disk.kill();
 
   const [wal, snapshots] = await open(after, seed + 100);
   const observed = await observe(wal, snapshots);
@@ -235,11 +248,21 @@ async function crashRun(seed: number, stopAtStep: number): Promise<boolean> {
   });
   if (!matches) expect(found).toEqual(describeModel(acknowledged));
 
-  // The WAL keeps working, and a clean restart sees the same contents.
+  // A node confirms what it has recovered without writing it again.
+  const rebooted = await open(
+    after.crash(() => false),
+    seed + 400,
+  );
+  expect(describeModel(await observe(...rebooted))).toEqual(found);
+
+  // The WAL keeps working, and keeps what it acknowledges from now on.
   const more = new Workload(wal, snapshots, observed, seed + 200);
   await more.run(3);
   await completed((done) => wal.close(done));
-  const [again, snapshotsAgain] = await open(after, seed + 300);
+  const [again, snapshotsAgain] = await open(
+    after.crash(() => false),
+    seed + 300,
+  );
   const reopened = await observe(again, snapshotsAgain);
   expect(describeModel(reopened)).toEqual(describeModel(more.acknowledged));
   return ended !== 'ended';
@@ -265,11 +288,17 @@ describe('crash at every write and sync boundary', () => {
     }
   });
 
-  for (const seed of SEEDS) {
-    it(`keeps what was acknowledged, seed ${seed}`, async () => {
+  it.each([
+    ['a power loss', 1],
+    ['a power loss', 2],
+    ['a kill', 2],
+    ['a failed sync', 1],
+  ] as const)(
+    'keeps what was acknowledged or recovered after %s, seed %i',
+    async (ending, seed) => {
       let crashes = 0;
-      while (await crashRun(seed, crashes)) crashes += 1;
+      while (await crashRun(seed, crashes, ending)) crashes += 1;
       expect(crashes).toBeGreaterThan(200);
-    });
-  }
+    },
+  );
 });

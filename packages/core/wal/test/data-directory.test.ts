@@ -66,6 +66,19 @@ describe('a data directory', () => {
     }
   });
 
+  it('keeps a record through a power loss once a restart has found it', async () => {
+    for (let step = 0; ; step += 1) {
+      const disk = new SteppedDisk();
+      const data = await open(disk);
+      disk.stopAtStep = disk.steps + step;
+      const outcome = await Promise.race([write(data, 'me').then(() => 'written'), disk.stopped]);
+      const restarted = disk.kill();
+      const found = text(await open(restarted));
+      expect(text(await open(restarted.crash(() => false)))).toBe(found);
+      if (outcome === 'written') return;
+    }
+  });
+
   it('is empty or complete after a crash during its first opening', async () => {
     for (let step = 0; ; step += 1) {
       const disk = new SteppedDisk();

@@ -111,6 +111,60 @@ describe('reopening a log', () => {
     expect(wal.groupLog(0)?.hardState.commitIndex).toBe(2);
   });
 
+  /** A disk whose last block, with entry 1, is readable although its sync has failed. */
+  async function afterFailedSync(): Promise<SteppedDisk> {
+    const disk = new SteppedDisk();
+    const wal = await bootstrapped(disk);
+    disk.fault = (step, path) => (step === 'datasync' && path.endsWith('.wal') ? 'EIO' : undefined);
+    await expect(append(wal, records(0, { entries: entries(1, 1) }))).rejects.toThrow('EIO');
+    return disk.kill();
+  }
+
+  it('syncs a block that a killed process left in the page cache', async () => {
+    const disk = new SteppedDisk();
+    const wal = await bootstrapped(disk);
+    disk.fault = (step, path) => {
+      if (step === 'write' && path.endsWith('.wal')) disk.stopAtStep = disk.steps;
+      return undefined;
+    };
+    await Promise.race([append(wal, records(0, { entries: entries(1, 1) })), disk.stopped]);
+    const restarted = disk.kill();
+    await expectIndexes(await reopen(restarted), 0, [1]);
+    await expectIndexes(await reopen(restarted.crash(() => false)), 0, [1]);
+  });
+
+  it('writes a block again whose sync has failed', async () => {
+    const disk = await afterFailedSync();
+    await append(await reopen(disk), records(0, { entries: entries(2, 1) }));
+    await expectIndexes(await reopen(disk.crash(() => false)), 0, [1, 2]);
+  });
+
+  it('fails if such a block leaves the page cache after it was replayed', async () => {
+    const disk = await afterFailedSync();
+    let isReplayed = false;
+    disk.fault = (step, path) => {
+      isReplayed ||= step === 'sync' && path.endsWith('/wal');
+      if (isReplayed) for (const { inode } of disk.files()) inode.evict();
+      return undefined;
+    };
+    expect((await rejection(disk)).message).toContain('start the node again');
+    await expectIndexes(await reopen(disk), 0, []);
+  });
+
+  it('syncs the name of a segment that a killed process had just renamed', async () => {
+    const disk = new SteppedDisk();
+    disk.fault = (step) => {
+      if (step === 'rename') disk.stopAtStep = disk.steps;
+      return undefined;
+    };
+    await Promise.race([openTestWal(disk.root), disk.stopped]);
+    const restarted = disk.kill();
+    // A full disk keeps the next segment, and thus any other sync of the directory, from coming.
+    restarted.fault = (step) => (step === 'create' ? 'ENOSPC' : undefined);
+    await append(await bootstrapped(restarted), records(0, { entries: entries(1, 1) }));
+    await expectIndexes(await reopen(restarted.crash(() => false)), 0, [1]);
+  });
+
   it('uses the prepared segment of the last run', async () => {
     const disk = await threeBlocks();
     const before = disk.names('wal');

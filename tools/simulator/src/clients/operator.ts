@@ -213,7 +213,7 @@ export class Operator {
     if (time.nowMs - (this.#startedMs.get(node.nodeId) ?? -RESTART_MS) < RESTART_MS) return;
     this.#startedMs.set(node.nodeId, time.nowMs);
     trace.call(this.#world, () => `operator starts ${node.nodeId} through ${leader.nodeId}`);
-    if (node.isRunning) node.crash(() => true);
+    if (node.isRunning) node.kill();
     node.joinThrough = leader.clientAddress;
     node.rejoin ||= node.isRetired;
     node.start();

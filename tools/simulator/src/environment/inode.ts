@@ -17,6 +17,8 @@ export class Inode {
   #currentBytes = 0;
   /** Unsynced pages. Only these may be modified in place. */
   readonly #dirty: Set<number> = new Set();
+  /** Pages that a failed sync has dropped: readable, but not on disk and no longer dirty. */
+  readonly #dropped: Set<number> = new Set();
   /**
    * The buffer that `contents` last returned. The pages are views into it. Cleared when the file
    * changes.
@@ -34,7 +36,8 @@ export class Inode {
     this.read(buffer, 0);
     for (let index = 0; index < count; index += 1) {
       this.#current[index] = buffer.subarray(index * PAGE_BYTES, (index + 1) * PAGE_BYTES);
-      if (!this.#dirty.has(index)) this.#durable[index] = this.#current[index];
+      const isOnDisk = !this.#dirty.has(index) && !this.#dropped.has(index);
+      if (isOnDisk) this.#durable[index] = this.#current[index];
     }
     this.#contents = buffer.subarray(0, this.#currentBytes);
     return this.#contents;
@@ -78,17 +81,23 @@ export class Inode {
   }
 
   /**
-   * Models a failed fsync: all pages are marked clean, but those that did not reach the disk revert
-   * to their old contents. Retrying the fsync therefore cannot save them.
+   * Models a failed fsync on Linux: all pages are marked clean, whether or not they reached the
+   * disk, so a later fsync skips them. They stay readable until `evict` or a reboot.
    */
-  loseUnsynced(survives: () => boolean): void {
-    this.#contents = undefined;
+  failSync(reachesDisk: () => boolean): void {
     for (const page of this.#dirty) {
-      if (survives()) this.#durable[page] = this.#current[page];
-      else this.#current[page] = this.#durable[page];
+      if (reachesDisk()) this.#durable[page] = this.#current[page];
+      else this.#dropped.add(page);
     }
     this.#durableBytes = Math.max(this.#durableBytes, this.#currentBytes);
     this.#dirty.clear();
+  }
+
+  /** Removes the clean pages from the page cache, so that reads return what is on disk. */
+  evict(): void {
+    this.#contents = undefined;
+    for (const page of this.#dropped) this.#current[page] = this.#durable[page];
+    this.#dropped.clear();
   }
 
   /** Flips a bit both on disk and in the page cache. */
@@ -105,7 +114,24 @@ export class Inode {
   truncate(bytes: number): void {
     this.#contents = undefined;
     this.#dirty.clear();
+    this.#dropped.clear();
     this.#resize(this.#durable.slice(0), bytes);
+  }
+
+  /** Returns an independent copy with the same page cache. */
+  copy(): Inode {
+    this.#contents = undefined;
+    const inode = new Inode();
+    inode.#durable = [...this.#durable];
+    inode.#durableBytes = this.#durableBytes;
+    inode.#current = [...this.#current];
+    inode.#currentBytes = this.#currentBytes;
+    for (const page of this.#dropped) inode.#dropped.add(page);
+    for (const page of this.#dirty) {
+      inode.#dirty.add(page);
+      inode.#current[page] = this.#current[page]?.slice();
+    }
+    return inode;
   }
 
   /**
@@ -143,6 +169,7 @@ export class Inode {
     const known = this.#current[index];
     const isDirty = this.#dirty.has(index);
     this.#dirty.add(index);
+    this.#dropped.delete(index);
     if (known === undefined && isZero(data)) {
       if (this.#current.length <= index) this.#current[index] = undefined;
       return;

@@ -1,7 +1,7 @@
 /**
- * An in-memory disk that loses unsynced data in a crash. All callbacks run asynchronously through
- * `schedule`. After `crash`, synced pages and directory entries remain, and the `survives` callback
- * decides whether each unsynced 4 KiB page or directory entry is kept.
+ * An in-memory disk with a page cache that outlives the process but not the power. After `kill`,
+ * unsynced 4 KiB pages and directory entries are still readable, and still unsynced. After `crash`,
+ * the `survives` callback decides which of them remain. All callbacks run through `schedule`.
  */
 import type { StorageDone } from '@cashe/host';
 import { type Directory, type DiskFile, type FileDone, systemError } from '@cashe/wal';
@@ -17,10 +17,24 @@ type Node = Inode | Folder;
 
 /** Reads and writes are atomic per sector. */
 const SECTOR_BYTES = 512;
+/** How often the pages of a failed sync leave the page cache before anybody reads them. */
+const EVICTION_CHANCE = 0.25;
 
 export class Folder {
   durable: Map<string, Node> = new Map();
   current: Map<string, Node> = new Map();
+
+  /** Returns an independent copy, in which the same entries and pages are unsynced. */
+  copy(): Folder {
+    const nodes = new Set([...this.durable.values(), ...this.current.values()]);
+    const copies = new Map([...nodes].map((node) => [node, node.copy()]));
+    const copied = (entries: Map<string, Node>): Map<string, Node> =>
+      new Map([...entries].map(([name, node]) => [name, copies.get(node) ?? node]));
+    const folder = new Folder();
+    folder.durable = copied(this.durable);
+    folder.current = copied(this.current);
+    return folder;
+  }
 
   afterCrash(survives: () => boolean): Folder {
     const folder = new Folder();
@@ -80,6 +94,12 @@ export class MemoryDisk {
     this.root = new MemoryDirectory(this, folder, '/data');
   }
 
+  /** Returns the disk as the next process finds it. This disk schedules no further callbacks. */
+  kill(): MemoryDisk {
+    this.schedule = () => undefined;
+    return new MemoryDisk(this.folder.copy());
+  }
+
   /** Returns the disk as found after a reboot. This disk schedules no further callbacks. */
   crash(survives: () => boolean): MemoryDisk {
     this.schedule = () => undefined;
@@ -118,12 +138,15 @@ export class MemoryDisk {
     else this.schedule(false, () => done(error));
   }
 
-  /** If the sync fails, each dirty page is kept or lost at random. */
+  /** If the sync fails, each dirty page reaches the disk or is dropped at random. */
   datasync({ path, inode }: OpenFile, done: StorageDone): void {
     this.schedule(true, () => {
       const error = this.#failure('sync', path);
       if (error === undefined) inode.sync();
-      else inode.loseUnsynced(() => this.faults?.random.chance(0.5) ?? false);
+      else {
+        inode.failSync(() => this.faults?.random.chance(0.5) ?? false);
+        if (this.faults?.random.chance(EVICTION_CHANCE)) inode.evict();
+      }
       done(error);
     });
   }

@@ -17,6 +17,27 @@ export const logMutants: readonly Mutant[] = [
     put: '',
   },
   {
+    name: 'recovered-block-unsynced',
+    breaks: 'a restart counts a WAL block as durable that is only in the page cache',
+    test: 'syncs a block that a killed process left in the page cache',
+    find: 'file.write(block, lastOffset, done)); await completed((done) => file.datasync(done));',
+    put: 'file.write(block, lastOffset, done));',
+  },
+  {
+    name: 'failed-sync-only-repeated',
+    breaks: 'a restart syncs a WAL block whose sync has failed, but does not write it again',
+    test: 'writes a block again whose sync has failed',
+    find: 'await completed((done) => file.write(block, lastOffset, done));',
+    put: '',
+  },
+  {
+    name: 'recovered-name-unsynced',
+    breaks: 'a restart appends to a WAL segment whose name is only in the page cache',
+    test: 'syncs the name of a segment that a killed process had just renamed',
+    find: 'await completed((done) => directory.sync(done)); for (const end of log.tornEnds)',
+    put: 'for (const end of log.tornEnds)',
+  },
+  {
     name: 'first-piece-durable',
     breaks: 'a write that is split into chunks counts as durable after the first chunk',
     test: 'reports a split Ready durable only after its last chunk',

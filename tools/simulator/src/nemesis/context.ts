@@ -38,7 +38,7 @@ const DOWN_MS_MAX = 2_000;
 
 /**
  * Crashes the node and restarts it later. `survivors` is the probability that an unsynced page
- * survives: 1 for a killed process, less for a power loss.
+ * survives a power loss. With 1, only the process is killed, and the page stays unsynced.
  */
 export function crash(
   { world, random, later }: FaultContext,
@@ -47,8 +47,13 @@ export function crash(
   downMs: number = DOWN_MS_MAX,
 ): void {
   if (!node.isRunning) return;
-  world.trace(() => `${node.nodeId} crashes, unsynced pages survive with probability ${survivors}`);
-  node.crash(() => random.chance(survivors));
+  if (survivors === 1) {
+    world.trace(() => `${node.nodeId} is killed`);
+    node.kill();
+  } else {
+    world.trace(() => `${node.nodeId} loses power, and keeps ${survivors} of its unsynced pages`);
+    node.crash(() => random.chance(survivors));
+  }
   node.clock.jumpWall(random.pick(WALL_JUMPS_MS));
   later(downMs, () => startAgain(node));
 }

@@ -128,7 +128,7 @@ export class LeaderTransferNemesis {
     const { network, nodes } = this.#world;
     const awayMs = moment.random.between(10, AWAY_MS_MAX);
     if (kind === 'transferToCrashed') {
-      node.crash(() => true);
+      node.kill();
       this.#after(awayMs, () => node.start());
     } else if (kind === 'transferToPaused') {
       node.pause();
@@ -155,7 +155,7 @@ export class LeaderTransferNemesis {
     this.#oncePromoted(group, joiners, POLLS_MAX, (current, promoted) => {
       this.#world.trace(() => `${kind}: ${promoted.nodeId} votes, ${current.nodeId} leads`);
       if (kind === 'stopAtPromotion') {
-        current.crash(() => true);
+        current.kill();
         this.#after(random.between(10, AWAY_MS_MAX), () => current.start());
         return;
       }

@@ -185,7 +185,7 @@ export class MembershipNemesis {
   }
 
   #removeCrashed(node: SimulatedNode): void {
-    node.crash(() => true);
+    node.kill();
     this.#removeThroughAnother(node);
     this.#later(AWAY_MS_MAX, () => node.start());
   }
@@ -212,7 +212,7 @@ export class MembershipNemesis {
       if (others.length === 0) return;
       const member = through?.isUp === true ? through : this.#random.pick(others);
       this.#send(node, member, () => {
-        node.crash(() => true);
+        node.kill();
         node.joinThrough = member.clientAddress;
         node.start();
       });

@@ -62,7 +62,7 @@ export class Nemesis {
       node.slowSyncMs = 0;
       // A process that saw a disk error might stop later, when nothing would restart it, so restart
       // it now.
-      if (node.diskFaults.hasReported) node.crash(() => true);
+      if (node.diskFaults.hasReported) node.kill();
       node.diskFaults.heal();
       node.clock.setRate(1);
       node.clock.thawWall();

@@ -25,7 +25,7 @@ export function rollBack({ world, any: node, later }: FaultContext): boolean {
   later(COPY_AGE_MS_MAX, () => {
     if (!isIntact(node)) return;
     const lost = statusesOf(node);
-    node.crash(() => true);
+    node.kill();
     const isStillDown = node.alive();
     later(DOWN_MS_MAX, () => {
       if (isStillDown() && hasSameMembers(copied, lost) && isRedundant(world, node, lost)) {

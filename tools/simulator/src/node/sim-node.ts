@@ -265,7 +265,7 @@ export class SimNode implements SimulatedNode {
         () => {
           if (!alive()) return;
           this.world.trace(() => `${this.nodeId} was removed and wrote its tombstone`);
-          this.crash(() => true);
+          this.kill();
           this.isRetired = true;
         },
         (error: unknown) => {
@@ -303,7 +303,15 @@ export class SimNode implements SimulatedNode {
     this.#loop.enter(run);
   }
 
+  kill(): void {
+    this.#endProcess(() => this.#disk.kill());
+  }
+
   crash(survives: () => boolean): void {
+    this.#endProcess(() => this.#disk.crash(survives));
+  }
+
+  #endProcess(nextDisk: () => MemoryDisk): void {
     this.isEnding = false;
     this.cluster?.host.stop();
     this.cluster = undefined;
@@ -316,7 +324,7 @@ export class SimNode implements SimulatedNode {
     this.load = new Quotas('opBytes', () => defaultSessionLimits.totalBytesMax);
     this.generation += 1;
     this.diskFaults.processEnded();
-    this.#disk = this.#disk.crash(survives);
+    this.#disk = nextDisk();
     this.#notifyEnded();
   }
 
@@ -330,10 +338,10 @@ export class SimNode implements SimulatedNode {
   }
 
   copyDisk(): () => void {
-    this.crash(() => true);
+    this.kill();
     const copy = this.#disk.crash(() => true);
     return () => {
-      this.crash(() => true);
+      this.kill();
       this.#disk = copy;
       for (const { canon } of this.world.groups.all) canon.rolledBack(this);
     };
@@ -352,7 +360,7 @@ export class SimNode implements SimulatedNode {
   repair(): void {
     const intact = this.#intact;
     if (intact === undefined) return;
-    if (this.isRunning) this.crash(() => true);
+    if (this.isRunning) this.kill();
     this.#disk = intact;
     this.#intact = undefined;
     this.damagedBy = undefined;
@@ -401,7 +409,7 @@ export class SimNode implements SimulatedNode {
   #end(error: Error): void {
     if (this.damagedBy !== undefined && 'kind' in error && error.kind === 'corrupt') {
       this.world.trace(() => `${this.nodeId} refuses to open: ${error.message}`);
-      this.crash(() => true);
+      this.kill();
       return;
     }
     if (!(error instanceof AdmissionError)) {
@@ -409,7 +417,7 @@ export class SimNode implements SimulatedNode {
       return;
     }
     this.world.trace(() => `${this.nodeId} exits: ${error.message}`);
-    this.crash(() => true);
+    this.kill();
   }
 
   #onApplied(...[group, entry, result, store]: Parameters<ApplyObserver>): void {
@@ -437,7 +445,7 @@ export class SimNode implements SimulatedNode {
       this.isEnding = true;
       this.world.trace(() => `${this.nodeId} stops: ${error.message}`);
       this.world.time.after(LOOP_MS, () => {
-        if (alive()) this.crash(() => true);
+        if (alive()) this.kill();
       });
       return;
     }

@@ -66,8 +66,10 @@ export interface SimulatedNode {
   readonly isBusy: boolean;
   /** Runs the callback now, or once the node is no longer paused or busy. */
   enter(run: () => void): void;
+  /** Ends the process. What it has not synced stays in the page cache. */
+  kill(): void;
   /**
-   * Kills the process. `survives` is called for each unsynced page and directory entry, and returns
+   * Cuts the power. `survives` is called for each unsynced page and directory entry, and returns
    * whether to keep it.
    */
   crash(survives: () => boolean): void;

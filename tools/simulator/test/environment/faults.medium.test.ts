@@ -100,25 +100,47 @@ describe('the network', () => {
 });
 
 describe('the disk', () => {
-  it('cannot recover lost pages by retrying a failed sync', () => {
+  const pages = new Uint8Array(64 * 4096).fill(1);
+
+  function diskWithFile(): { disk: MemoryDisk; file: DiskFile } {
     const disk = new MemoryDisk();
     disk.schedule = (_sync, run) => run();
-    disk.faults = new DiskFaults(new SeededRandom(7));
-    const responses: (string | undefined)[] = [];
-    let file: DiskFile | undefined;
-    disk.root.create('f', (_error, created) => {
-      file = created;
-    });
+    const files: DiskFile[] = [];
+    disk.root.create('f', (_error, created) => files.push(created!));
+    return { disk, file: files[0]! };
+  }
+
+  function hasPages(disk: MemoryDisk): boolean {
+    return disk.files().some(({ inode }) => Buffer.compare(inode.contents(), pages) === 0);
+  }
+
+  it('keeps unsynced pages and names through a kill, but not through a later power loss', () => {
+    const { disk, file } = diskWithFile();
+    file.write(pages, 0, () => undefined);
+    const next = disk.kill();
+    file.write(new Uint8Array(1), 0, () => undefined);
+    expect(hasPages(next)).toBe(true);
+    expect(next.crash(() => false).files()).toEqual([]);
+    next.schedule = (_sync, run) => run();
+    next.root.sync(() => undefined);
+    expect(next.crash(() => false).files()).toMatchObject([{ inode: { bytes: 0 } }]);
+  });
+
+  it('keeps the pages of a failed sync readable, and saves them only if they are rewritten', () => {
+    const { disk, file } = diskWithFile();
     disk.root.sync(() => undefined);
-    const pages = new Uint8Array(64 * 4096).fill(1);
+    disk.faults = new DiskFaults(new SeededRandom(7));
     disk.faults.arm('sync', 0);
-    file?.writeDurably(pages, 0, (error) => responses.push(error?.kind));
-    file?.datasync((error) => responses.push(error?.kind));
+    const responses: (string | undefined)[] = [];
+    file.writeDurably(pages, 0, (error) => responses.push(error?.kind));
+    file.datasync((error) => responses.push(error?.kind));
     expect(responses).toEqual(['io', undefined]);
-    const [survivor] = disk.crash(() => true).files();
-    const found = new Uint8Array(pages.length);
-    survivor?.inode.read(found, 0);
-    expect(found.includes(0)).toBe(true);
+    const next = disk.kill();
+    expect(hasPages(next)).toBe(true);
+    expect(hasPages(next.crash(() => true))).toBe(false);
+    disk.schedule = (_sync, run) => run();
+    file.writeDurably(pages, 0, () => undefined);
+    expect(hasPages(disk.crash(() => false))).toBe(true);
   });
 });
 

@@ -56,6 +56,11 @@ export class SteppedDisk extends MemoryDisk {
     return new SteppedDisk(this.folder.afterCrash(survives));
   }
 
+  /** Returns the disk as the next process would find it, with the same page cache. */
+  override kill(): SteppedDisk {
+    return new SteppedDisk(this.folder.copy());
+  }
+
   override step(
     step: DiskStep,
     path: string,
@@ -80,7 +85,11 @@ export class SteppedDisk extends MemoryDisk {
   }
 
   override datasync({ path, inode }: OpenFile, done: StorageDone): void {
-    this.step('datasync', path, () => void inode.sync(), done);
+    const effect = (): undefined => void inode.sync();
+    this.step('datasync', path, effect, (error) => {
+      if (error !== undefined) inode.failSync(() => false);
+      done(error);
+    });
   }
 
   /** A file's live bytes: modify them to corrupt it. `path` is relative to the root. */
