@@ -53,12 +53,16 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['wal', /^(node:|@cashe\/(host|raft)$)/],
   ['lua', /^(node:|@cashe\/(codec|commands)$)/],
   ['client', /^(?!@cashe\/(?!codec(\/api)?$)|@grpc\/)/],
-  ['migration', /^(node:|@cashe\/(client(\/commands)?|codec(\/failures)?|commands|proto|store)$)/],
+  [
+    'migration',
+    /^(node:|@cashe\/(client(\/commands)?|codec(\/failures)?|commands|proto|store|wal\/files)$)/,
+  ],
   [
     'server',
     new RegExp(
       '^(?!@cashe/(?!proto|(codec|commands|execution|raft|store|host|wal|lua)$|' +
-        '(codec/failures|host/quotas|migration/export|client(/core|/commands|/locks)?)$))',
+        '(codec/failures|host/quotas|migration/export|wal/files|' +
+        'client(/core|/commands|/locks)?)$))',
     ),
   ],
   [

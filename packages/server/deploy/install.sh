@@ -47,7 +47,9 @@ check_data_dir() {
 # Renames the file $1 into place, because a running node reloads it. $2 is its mode.
 put() {
   install -m "${2:-640}" -g cashe "$1" "$etc/$1.new"
+  sync "$etc/$1.new"
   mv -f "$etc/$1.new" "$etc/$1"
+  sync $etc
 }
 
 # Each build has its own directory, so that an upgrade never changes the files of a running node.
@@ -58,6 +60,8 @@ install_program() {
     mkdir -p "$target.new"
     tar -xzf program.tgz -C "$target.new" --no-same-owner
     chmod -R a+rX,go-w "$target.new"
+    # A later run trusts a directory of this name to be complete.
+    sync -f "$target.new"
     mv "$target.new" "$target"
   fi
   ln -sfn "$target" /opt/cashe/current
@@ -77,6 +81,7 @@ install_node() {
   } >$units/cashe.service.d/host.conf
   systemctl daemon-reload
   systemctl enable cashe
+  sync -f /opt/cashe/current $units
   systemctl restart cashe || {
     journalctl -u cashe -p warning -n 5 -o cat --no-pager >&2 || true
     fail "node $NODE_ID did not start; see journalctl -u cashe"
@@ -123,6 +128,7 @@ if [ "$BACKUPS" = on ]; then
     echo 'the backup token has changed. Unless the cluster knows it, backups fail until you run "cashe access token add backup > cluster/backup.token" and "cashe init", and install this host again'
   put backup.env 600
   systemctl enable --now cashe-backup.timer
+  sync -f $units
 elif [ "$BACKUPS" = off ] && [ -f $etc/backup.env ]; then
   systemctl disable --now cashe-backup.timer
   rm -f $etc/backup.env backup.env

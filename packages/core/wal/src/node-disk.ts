@@ -18,15 +18,9 @@ import {
   unlink,
   write,
 } from 'node:fs';
-import { dirname, join, resolve as resolvePath } from 'node:path';
+import { join, resolve as resolvePath } from 'node:path';
 import type { StorageDone, WalError } from '@cashe/host';
-import {
-  completed,
-  type Directory,
-  type DiskFile,
-  type FileDone,
-  type ReadableDirectory,
-} from './disk.js';
+import type { Directory, DiskFile, FileDone, ReadableDirectory } from './disk.js';
 import { errorCode, StorageError, systemError } from './errors.js';
 import { SyncThread } from './sync-thread.js';
 
@@ -48,8 +42,7 @@ export async function openNodeDisk(
   options: { readonly syncWorker: URL | undefined },
 ): Promise<NodeDisk> {
   const absolute = resolvePath(path);
-  const created = await makeDirectories(absolute);
-  if (created !== undefined) await syncParents(absolute, created);
+  await makeDirectories(absolute);
   const { syncWorker } = options;
   const thread = syncWorker === undefined ? undefined : new SyncThread(syncWorker);
   return { root: new NodeDirectory(absolute, thread), close: () => thread?.close() };
@@ -60,11 +53,11 @@ export function openForReading(path: string): ReadableDirectory {
   return new NodeDirectory(resolvePath(path), undefined, constants.O_RDONLY);
 }
 
-/** Like `mkdir -p`. Returns the topmost directory that was created, if any. */
-function makeDirectories(path: string): Promise<string | undefined> {
+/** Like `mkdir -p`. */
+function makeDirectories(path: string): Promise<void> {
   return new Promise((done, reject) => {
-    mkdir(path, { recursive: true, mode: DIRECTORY_MODE }, (error, created) => {
-      if (error === null) done(created);
+    mkdir(path, { recursive: true, mode: DIRECTORY_MODE }, (error) => {
+      if (error === null) done();
       else if (errorCode(error) !== 'EEXIST') reject(systemError('mkdir', path, error));
       else reject(new StorageError('io', `${path} is a file, not a directory`, { file: path }));
     });
@@ -87,14 +80,6 @@ export function closeToOthers(path: string): Promise<void> {
       else end(error);
     });
   });
-}
-
-/** A new directory is durable only after its parent directory has been synced. */
-async function syncParents(path: string, topmost: string): Promise<void> {
-  for (let at = path; at.length >= topmost.length; at = dirname(at)) {
-    const parent = new NodeDirectory(dirname(at), undefined);
-    await completed((done) => parent.sync(done));
-  }
 }
 
 class NodeDirectory implements Directory {

@@ -1,13 +1,16 @@
 /** Opens a data directory: takes its lock, reads its identity, then opens snapshots and the WAL. */
+import { join } from 'node:path';
 import type { DataDirectory, SnapshotStore } from '@cashe/host';
-import { openDataDirectory } from './data-directory.js';
+import { NODE_UID_FILE, openDataDirectory } from './data-directory.js';
 import { completed, type Directory, result } from './disk.js';
+import { errorCode, systemError } from './errors.js';
 import type { FileWal, WalEnvironment } from './file-wal.js';
+import { syncFilesIn, syncName } from './files.js';
 import { lockDirectory } from './lock.js';
 import { closeToOthers, openNodeDisk } from './node-disk.js';
 import { type OpenWalOptions, openWal, WAL_DIRECTORY } from './open-wal.js';
 import { readRecordFile, writeRecordFile } from './record-file.js';
-import { openSnapshotStore } from './snapshot-store.js';
+import { openSnapshotStore, SNAPSHOTS_DIRECTORY } from './snapshot-store.js';
 
 /**
  * The file in the WAL directory that holds the owning node's uid, to detect a WAL copied from
@@ -60,6 +63,7 @@ export async function openStorage(options: StorageOptions): Promise<OpenedStorag
       // Change permissions only now that the directory is known to be a Cashe data directory.
       await closeToOthers(path);
       const snapshots = await openSnapshotStore(disk.root, random);
+      await syncFound(disk.root.path);
       const openLog: OpenedStorage['openLog'] = async (sizes) => {
         wal = undefined;
         wal = await openWal({ ...sizes, parent: disk.root, environment });
@@ -73,6 +77,20 @@ export async function openStorage(options: StorageOptions): Promise<OpenedStorag
   } catch (error) {
     disk.close();
     throw error;
+  }
+}
+
+/** The directory may just have been created, moved or copied, and neither `mv` nor `cp` syncs. */
+async function syncFound(path: string): Promise<void> {
+  try {
+    await syncFilesIn(path);
+    await syncFilesIn(join(path, SNAPSHOTS_DIRECTORY));
+    await syncFilesIn(join(path, WAL_DIRECTORY)).catch((error: unknown) => {
+      if (errorCode(error) !== 'ENOENT') throw error;
+    });
+    await syncName(join(path, NODE_UID_FILE));
+  } catch (error) {
+    throw systemError('fsync', path, error);
   }
 }
 

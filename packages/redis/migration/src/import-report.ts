@@ -1,7 +1,8 @@
 /** Counts what an import copies and skips, and prints its progress and its report. */
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, fstatSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import { type Bytes, printable, quantity } from '@cashe/codec';
 import { CommandError, errorText, exitCodes } from '@cashe/codec/failures';
+import { syncNameSync } from '@cashe/wal/files';
 import { placeOf } from './key-place.js';
 import type { Io } from './ports.js';
 
@@ -44,13 +45,17 @@ export class ImportReport {
     this.#done = isDryRun ? 'to import' : 'imported';
     try {
       this.#file = file === undefined ? undefined : openSync(file, 'w');
+      if (file !== undefined) syncNameSync(file);
     } catch (error) {
       throw new CommandError(exitCodes.usage, `--report cannot be written: ${errorText(error)}`);
     }
   }
 
   close(): void {
-    if (this.#file !== undefined) closeSync(this.#file);
+    if (this.#file === undefined) return;
+    // A pipe or a terminal cannot be synced.
+    if (fstatSync(this.#file).isFile()) fsyncSync(this.#file);
+    closeSync(this.#file);
   }
 
   skipped(database: number, key: Bytes, reason: string): void {

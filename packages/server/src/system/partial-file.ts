@@ -5,6 +5,7 @@
 import { renameSync, rmSync, type Stats, statSync } from 'node:fs';
 import { type FileHandle, open, readlink, realpath, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute } from 'node:path';
+import { syncName } from '@cashe/wal/files';
 
 const DESCRIPTORS = /^(\/dev\/|\/proc\/.+\/)?fd$/;
 /** The same limit as in Linux. */
@@ -70,6 +71,7 @@ export class PartialFile {
     this.#bytes = bytes;
   }
 
+  /** Resolves once the file and its name are durable. */
   async commit(): Promise<void> {
     await this.#handle.sync();
     if (!this.#hasName()) {
@@ -78,6 +80,7 @@ export class PartialFile {
     // Waiting for anything here would give another writer time to take the name.
     renameSync(`${this.#file}.partial`, this.#file);
     await this.#handle.close();
+    await syncName(this.#file);
   }
 
   async abandon(): Promise<void> {

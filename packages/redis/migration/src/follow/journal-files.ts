@@ -4,19 +4,11 @@
  * would be a key that the source does not have.
  */
 import { randomUUID } from 'node:crypto';
-import {
-  appendFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { errorText } from '@cashe/codec/failures';
+import { replaceFile } from '@cashe/wal/files';
 import type { Journal } from '../imported-keys.js';
 
 const KEPT_MS = 30 * 86_400_000;
@@ -61,7 +53,7 @@ export class JournalFiles implements Journal {
   }
 
   append(records: Buffer): void {
-    this.#attempt((path) => appendFileSync(`${path}.keys`, records));
+    this.#attempt((path) => appendFileSync(`${path}.keys`, records, { flush: true }));
   }
 
   replace(records: Buffer): void {
@@ -91,10 +83,7 @@ export class JournalFiles implements Journal {
   }
 
   #write(extension: string, content: Buffer | string): void {
-    this.#attempt((path) => {
-      writeFileSync(`${path}.new`, content);
-      renameSync(`${path}.new`, `${path}.${extension}`);
-    });
+    this.#attempt((path) => replaceFile(`${path}.${extension}`, content));
   }
 
   #attempt<T>(step: (path: string) => T): T | undefined {

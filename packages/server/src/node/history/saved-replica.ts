@@ -1,6 +1,4 @@
 /** Writes the keys of a replica that no longer runs to a file that `cashe restore` reads. */
-import { open } from 'node:fs/promises';
-import { dirname } from 'node:path';
 import type { Backup, CancelSignal } from '@cashe/host';
 import { SavedEntries } from '@cashe/store';
 import { sendBackup } from '../../frontends/grpc/backup-stream.js';
@@ -41,12 +39,6 @@ export async function saveReplica(
     await file.abandon();
     throw error;
   }
-  await syncDirectory(dirname(path));
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path);
-  await directory.sync().finally(() => directory.close());
 }
 
 /** The backup dates from the replica's last entry, as do the remaining TTLs of its keys. */

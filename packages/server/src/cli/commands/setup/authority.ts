@@ -4,12 +4,12 @@
  * a CA is ever overwritten or deleted, and an interrupted step can be repeated.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { existsSync, renameSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorText } from '../../../calls.js';
+import { createFile, errorText, moveFile, replaceFile } from '../../../calls.js';
 import { RevocationListError, readRevocationLists } from '../../../operator.js';
 import { readPemFile } from '../../connection/call-options.js';
-import { createFile, fail, namesIn, PUBLIC_MODE, readText, replaceFile } from './setup-files.js';
+import { fail, namesIn, PUBLIC_MODE, readText } from './setup-files.js';
 import { newAuthority, type Signer } from './x509.js';
 
 /** Returns at least one certificate. */
@@ -90,8 +90,8 @@ export class Authority {
     replaceFile(this.file, [next, ...former].join(''), PUBLIC_MODE);
     const base = join(this.#retired, `ca-${new Date().toISOString().replace(/[-:.]/g, '')}`);
     if (former.length > 0) createFile(`${base}.crt`, former.join(''), PUBLIC_MODE);
-    if (existsSync(this.#keyFile)) renameSync(this.#keyFile, `${base}.key`);
-    renameSync(this.#nextKeyFile, this.#keyFile);
+    if (existsSync(this.#keyFile)) moveFile(this.#keyFile, `${base}.key`);
+    moveFile(this.#nextKeyFile, this.#keyFile);
   }
 
   /** Fails if the nodes would then reject the revocation list. */

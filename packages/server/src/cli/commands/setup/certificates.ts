@@ -3,9 +3,10 @@ import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { basename, join } from 'node:path';
 import { quoted } from '@cashe/codec';
+import { createFile, replaceFile } from '../../../calls.js';
 import { principalOf } from '../../../operator.js';
 import { isSignedBy, readCertificates } from './authority.js';
-import { createFile, fail, namesIn, PUBLIC_MODE, replaceFile } from './setup-files.js';
+import { fail, namesIn, PUBLIC_MODE } from './setup-files.js';
 import { DAY_MS, newCertificate, type Signer, type Subject } from './x509.js';
 
 export interface Wanted extends Subject {

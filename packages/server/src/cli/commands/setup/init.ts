@@ -2,8 +2,9 @@
  * `cashe init`. The CA, the certificates, `backup.token`, `cashe.yaml` and each host's `node.env`
  * are created once, and then belong to the operator. Every run derives all other files from them.
  */
-import { chmodSync, copyFileSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { createFile, replaceFile } from '../../../calls.js';
 import { parseConfig, readConfigText } from '../../../config/index.js';
 import { newToken } from '../../../operator.js';
 import { Authority } from './authority.js';
@@ -26,15 +27,7 @@ import {
 } from './init-text.js';
 import { archiveProgram, type Program } from './program-archive.js';
 import type { InitFlags } from './setup-command.js';
-import {
-  createFile,
-  fail,
-  namesIn,
-  PUBLIC_MODE,
-  packaged,
-  readText,
-  replaceFile,
-} from './setup-files.js';
+import { fail, namesIn, PUBLIC_MODE, packaged, readText } from './setup-files.js';
 import { hasNameConstraints } from './x509.js';
 
 /** What `cashe cert` or the operator may put into the directory before the first run. */
@@ -162,7 +155,7 @@ function writeHost(host: Host, plan: Plan, program: Program | undefined): void {
   if (backupToken && host === backupHost)
     replaceFile(at('backup.env'), backupText(hosts, backupToken));
   else rmSync(at('backup.env'), { force: true });
-  if (program) copyFileSync(program.file, at('program.tgz'));
+  if (program) replaceFile(at('program.tgz'), readFileSync(program.file), PUBLIC_MODE);
   else rmSync(at('program.tgz'), { force: true });
   const variables = {
     NODE_ID: host.id,

@@ -12,14 +12,13 @@ import {
   mkdtempSync,
   readFileSync,
   realpathSync,
-  renameSync,
   rmSync,
   statSync,
   symlinkSync,
 } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { packageVersion } from '../../../calls.js';
-import { fail, namesIn, packaged } from './setup-files.js';
+import { packageVersion, replaceFile } from '../../../calls.js';
+import { fail, namesIn, PUBLIC_MODE, packaged } from './setup-files.js';
 
 const SERVER = 'node_modules/@cashe/server';
 const UNUSED = /^node_modules$|\.(map|d\.[cm]?ts)$/;
@@ -125,7 +124,7 @@ function pack(files: readonly Copy[], archive: string): void {
       options,
     );
     if (status !== 0) fail(`tar cannot write ${archive}: ${error?.message ?? stderr}`);
-    renameSync(join(root, 'all.tgz'), archive);
+    replaceFile(archive, readFileSync(join(root, 'all.tgz')), PUBLIC_MODE);
   } finally {
     rmSync(root, { recursive: true, force: true });
   }

@@ -1,6 +1,5 @@
-/** Reads and writes the files of a cluster's directory, most of which hold secrets. */
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+/** Reads the files of a cluster's directory, most of which hold secrets. */
+import { existsSync, readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { readTextFile } from '../../../calls.js';
 import { reading } from '../../io/text-input.js';
@@ -26,17 +25,4 @@ export function readText(file: string): string {
 export function namesIn(directory: string): string[] {
   const names = existsSync(directory) ? readdirSync(directory) : [];
   return names.filter((name) => !name.startsWith('.')).sort();
-}
-
-/** Fails if the file exists. */
-export function createFile(file: string, content: string, mode = 0o600): void {
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  writeFileSync(file, content, { flag: 'wx', flush: true, mode });
-}
-
-/** Readers see either the old or the new content. */
-export function replaceFile(file: string, content: string, mode?: number): void {
-  rmSync(`${file}.new`, { force: true });
-  createFile(`${file}.new`, content, mode);
-  renameSync(`${file}.new`, file);
 }

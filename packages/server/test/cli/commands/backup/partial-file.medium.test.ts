@@ -13,6 +13,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { unsyncedAfter } from '../../../../../core/wal/test/support/sync-record.js';
 import { PartialFile } from '../../../../src/system/partial-file.js';
 
 let directory: string;
@@ -33,6 +34,15 @@ it('commits only the later of two overlapping writers, with only its own bytes',
   await later.commit();
   expect(readFileSync(file, 'utf8')).toBe('later');
 }, 60_000);
+
+it('syncs the content and the name before it reports a commit', async () => {
+  const unsynced = await unsyncedAfter(directory, async () => {
+    const partial = await PartialFile.create(file);
+    await partial.append(Buffer.from('backup'));
+    await partial.commit();
+  });
+  expect(unsynced).toEqual([]);
+});
 
 it('writes the target of a chain of links, whether or not it exists', async () => {
   const [outer, inner] = [join(directory, 'outer'), join(directory, 'inner')];
