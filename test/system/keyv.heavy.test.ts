@@ -33,7 +33,7 @@ afterAll(async () => {
 it('keeps invalidations final under NestJS and cache-manager', async () => {
   project.env.CASHE_ENDPOINTS = cluster.endpoints.join(',');
   const report = await project.run('node', '--test', '--test-reporter=tap', 'frameworks.js');
-  expect(report).toContain('# pass 9\n# fail 0\n');
+  expect(report).toContain('# pass 7\n# fail 0\n');
 });
 
 it.each([

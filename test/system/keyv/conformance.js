@@ -88,8 +88,8 @@ it('reports an outage on every call, and emits each failure once', async (t) => 
   expect(errors).toEqual(['CasheError']);
 });
 
-it('with loadTokens, drops an outdated load and keeps two that agree', async () => {
-  const options = { namespace: 'tokens', loadTokens: true, loadMsMax: 600_000 };
+it('drops an outdated load and keeps two that agree', async () => {
+  const options = { namespace: 'tokens', ttl: 600_000, loadMsMax: 600_000 };
   const keyv = createKeyv(client, options);
   await keyv.clear();
   await keyv.get('k');

@@ -37,7 +37,7 @@ function wrap(keyv, query) {
 }
 
 /** Starts two instances on one row. `load` begins a request that misses, and holds its query. */
-async function deploy(t, start, loadTokens) {
+async function deploy(t, start, loadMsMax = ttl) {
   const database = Object.assign(new EventEmitter(), { row: 'old' });
   const query = () =>
     new Promise((resolve) => {
@@ -45,7 +45,7 @@ async function deploy(t, start, loadTokens) {
       if (!database.emit('query', () => resolve(row))) resolve(`${row}, uncached`);
     });
   async function instance() {
-    const keyv = createKeyv(connection, { namespace: t.name, loadTokens, loadMsMax: ttl });
+    const keyv = createKeyv(connection, { namespace: t.name, loadMsMax });
     const { cache, read, close } = await start(keyv, query);
     t.after(() => Promise.all([close(), keyv.disconnect()]));
     async function load() {
@@ -63,12 +63,11 @@ async function deploy(t, start, loadTokens) {
 const invalidations = {
   del: (cache) => cache.del(KEY),
   clear: (cache) => cache.clear(),
-  set: (cache) => cache.set(KEY, 'new'),
 };
 
 for (const start of [nest, wrap]) {
-  it(`${start.name} keeps the old row without loadTokens`, async (t) => {
-    const { a, b } = await deploy(t, start, false);
+  it(`${start.name} keeps the old row with a loadMsMax of 0`, async (t) => {
+    const { a, b } = await deploy(t, start, 0);
     const finish = await a.load();
     await b.cache.del(KEY);
     await finish();
@@ -77,7 +76,7 @@ for (const start of [nest, wrap]) {
 
   for (const [name, invalidate] of Object.entries(invalidations)) {
     it(`${start.name} caches the new row after the other instance's ${name}`, async (t) => {
-      const { database, a, b } = await deploy(t, start, true);
+      const { database, a, b } = await deploy(t, start);
       const finish = await a.load();
       database.row = 'new';
       await invalidate(b.cache);
@@ -89,7 +88,7 @@ for (const start of [nest, wrap]) {
 }
 
 it("nest does not store an old load under a later request's token", async (t) => {
-  const { database, a, b } = await deploy(t, nest, true);
+  const { database, a, b } = await deploy(t, nest);
   const finishOld = await a.load();
   database.row = 'new';
   await b.cache.del(KEY);

@@ -19,6 +19,8 @@ export interface GetForLoadResult<V> {
   readonly entry: Entry<V> | undefined;
   /** Undefined on a hit, in an outage with `failOpen`, and before log format 22. */
   readonly loadToken: string | undefined;
+  /** Comes with a token. It is equal for two misses only if the key was not invalidated between. */
+  readonly generation?: string | undefined;
 }
 
 export class LoadTokens {
@@ -45,9 +47,12 @@ export class LoadTokens {
       near: false,
     };
     // A read that fails open has no result.
-    const { entry, token } = (await this.#ops.read(key, query, policy, options.signal)) ?? {};
+    const { entry, token, generation } =
+      (await this.#ops.read(key, query, policy, options.signal)) ?? {};
     // An entry in its stale period comes with a token, and counts as a miss.
-    if (entry === undefined || token !== undefined) return { entry: undefined, loadToken: token };
+    if (entry === undefined || token !== undefined) {
+      return { entry: undefined, loadToken: token, generation };
+    }
     const convert = converts[options.as ?? defaultFormat] as Convert<ValueOf<F>>;
     return { entry: { ...entry, value: convert(key, entry.value) }, loadToken: undefined };
   }

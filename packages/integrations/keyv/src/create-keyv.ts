@@ -1,5 +1,7 @@
+import { checkedOptions } from '@cashe/client/core';
 import { Keyv, type KeyvOptions } from 'keyv';
-import { type Connection, KeyvCashe, type KeyvCasheOptions } from './store.js';
+import { type KeyvCasheOptions, ofCreateKeyv } from './options.js';
+import { type Connection, KeyvCashe } from './store.js';
 
 /**
  * Returns a Keyv instance backed by Cashe whose calls reject during an outage. A plain Keyv 5
@@ -9,9 +11,8 @@ export function createKeyv<Value = unknown>(
   connection: Connection = {},
   options: KeyvCasheOptions & Omit<KeyvOptions, 'store'> = {},
 ): Keyv<Value> {
-  const { keyPrefix, loadTokens, loadMsMax, fillsOnly, skipFillsInOutage, ...keyvOptions } =
-    options;
-  const storeOptions = { keyPrefix, loadTokens, loadMsMax, fillsOnly, skipFillsInOutage };
+  const checked = checkedOptions(options, ofCreateKeyv);
+  const { keyPrefix, loadMsMax, skipFillsInOutage, ...keyvOptions } = checked;
   // `throwOnErrors` and `useKeyPrefix` make Keyv 5 behave like Keyv 6, which ignores them. The
   // explicit namespace makes both versions use the same keys.
   const keyv = new Keyv<Value>({
@@ -19,7 +20,7 @@ export function createKeyv<Value = unknown>(
     useKeyPrefix: false,
     ...keyvOptions,
     namespace: keyvOptions.namespace ?? 'keyv',
-    store: new KeyvCashe(connection, storeOptions),
+    store: new KeyvCashe(connection, { keyPrefix, loadMsMax, skipFillsInOutage }),
   });
   explainWrapping(keyv);
   return keyv;

@@ -1,119 +1,120 @@
-/** The reads and writes of a store with `loadTokens`. See docs/internals/caching.md#keyv. */
+/**
+ * The reads and writes of a store, which keep a load from outlasting a deletion of its key.
+ * See docs/internals/caching.md#keyv.
+ */
 import type { Cashe, CasheError } from '@cashe/client';
 import { contentOf, isEmpty, unexpired } from './entries.js';
-import type { KeyLoads } from './key-loads.js';
+import type { Guard } from './key-loads.js';
+import type { Settings } from './options.js';
 import { digestOf, RecentLoads } from './recent-loads.js';
 
-/** Keeps a large `getMany` within the client's queue. */
-const READS_MAX = 1_000;
+/** `failOpen: false` overrides a shared client's, which would turn an outage into misses. */
 const readText = { failOpen: false, as: 'string' } as const;
 const OUTAGE_CODES: readonly string[] = ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'RESOURCE_EXHAUSTED'];
 
-const warnings = {
-  CASHE_KEYV_NO_TOKENS:
-    'the Keyv store caches no loads, because the cluster issues no load tokens: upgrade all nodes',
-  CASHE_KEYV_LOADS_DIFFER:
-    'a Keyv entry stays uncached, because its loads overlap and return different values: ' +
-    'leave timestamps out of cached values, or pass fillsOnly if you never update a key with set',
-} as const;
-
-interface Write {
+/** Where an entry is in the cluster. */
+export interface Place {
   readonly key: string;
+  /** A key that is never set, but deleted with the entry. Its generation shows deletions. */
+  readonly witness: string;
+}
+
+interface Write extends Place {
   readonly value: string;
   readonly ttlMs: number | undefined;
 }
 
+/** Both keys begin with the namespace's prefix, so `clear` and permissions cover both. */
+export function placeOf(prefix: string, name: string): Place {
+  return { key: prefix + name, witness: `${prefix}<deleted>${digestOf(String(name))}` };
+}
+
 export class GuardedEntries {
-  readonly #recent: RecentLoads;
-  readonly #fillsOnly: boolean;
+  readonly #recent: RecentLoads | undefined;
   readonly #skipsFillsInOutage: boolean;
-  readonly #warned = new Set<string>();
+  /** The fills in flight that no later `set` of this store has superseded, by key. */
+  readonly #fills = new Map<string, Write>();
 
-  constructor(loadMsMax: number, fillsOnly: boolean, skipsFillsInOutage: boolean) {
-    this.#recent = new RecentLoads(loadMsMax);
-    this.#fillsOnly = fillsOnly;
-    this.#skipsFillsInOutage = skipsFillsInOutage;
+  constructor({ loadMsMax, skipFillsInOutage }: Settings) {
+    this.#recent = loadMsMax > 0 ? new RecentLoads(loadMsMax) : undefined;
+    this.#skipsFillsInOutage = skipFillsInOutage;
   }
 
-  async get(client: Cashe, key: string): Promise<string | undefined> {
-    const { entry, loadToken } = await client.getForLoad(key, readText).catch((error: unknown) => {
+  async get(client: Cashe, { key, witness }: Place): Promise<string | undefined> {
+    if (this.#recent === undefined) return unexpired(await client.get(key, readText));
+    try {
+      const { entry, loadToken } = await client.getForLoad(key, readText);
+      const value = unexpired(entry?.value);
+      if (value === undefined || isEmpty(value)) {
+        const generation = await generationOf(client, witness);
+        this.#recent.missed(key, { loadToken, revision: entry?.revision, generation });
+      }
+      return value;
+    } catch (error) {
       // cache-manager takes a failure for a miss, and loads the value.
-      this.#recent.missed(key, undefined);
+      this.#recent.missed(key, {});
       throw error;
-    });
-    const value = unexpired(entry?.value);
-    const guard = entry?.revision ?? loadToken;
-    if (guard === undefined) this.#warnOnce('CASHE_KEYV_NO_TOKENS');
-    if (value === undefined || isEmpty(value)) this.#recent.missed(key, guard);
-    const loads = entry && this.#recent.of(key);
-    if (loads !== undefined) loads.deletedFor = undefined;
-    return value;
+    }
   }
 
-  async getMany(client: Cashe, keys: readonly string[]): Promise<(string | undefined)[]> {
-    const values: (string | undefined)[] = [];
-    for (let at = 0; at < keys.length; at += READS_MAX) {
-      const reads = keys.slice(at, at + READS_MAX).map((key) => this.get(client, key));
-      values.push(...(await Promise.all(reads)));
-    }
-    return values;
-  }
-
-  /** Returns the outage's error if it has skipped a fill. */
-  async set(client: Cashe, write: Write): Promise<CasheError | undefined> {
-    const loads = this.#recent.of(write.key);
-    if (loads?.expectsSet) {
-      const filled = this.#fill(client, write, loads).then(() => undefined);
-      return this.#skipsFillsInOutage ? filled.catch(ifOutage) : filled;
-    }
-    if (loads !== undefined || this.#recent.isIncomplete) {
-      // With more sets than misses, one was an update, and this one may be the load that it passed.
-      if ((await renewIfEqual(client, write)) !== 'equal') await client.delete(write.key);
-    } else {
-      await client.set(write.key, write.value, { ttlMs: write.ttlMs });
-    }
-    return undefined;
-  }
-
-  async #fill(client: Cashe, write: Write, loads: KeyLoads): Promise<void> {
+  /** Returns whether the value was stored, or the outage's error if it has skipped a fill. */
+  async set(client: Cashe, write: Write): Promise<boolean | CasheError> {
     const { key, value, ttlMs } = write;
-    const content = digestOf(contentOf(value));
-    const guard = loads.guardFor(content);
-    const isStored =
-      typeof guard === 'number'
-        ? (await client.set(key, value, { ttlMs, ifRevision: guard })).applied
-        : await client.setLoaded(key, value, guard, { ttlMs });
-    loads.settled(isStored);
-    if (isStored || this.#fillsOnly) return;
-    if (loads.neverAgrees) this.#warnOnce('CASHE_KEYV_LOADS_DIFFER');
-    // This may be an update, so it must remove an older value and void the loads of one. It voids
-    // them once per value, or the loads of a busy key would reject each other forever.
-    const found = await renewIfEqual(client, write);
-    if (found === 'equal' || (found === 'absent' && loads.deletedFor === content)) return;
+    const guard = this.#recent?.of(key)?.guardFor(digestOf(contentOf(value)), performance.now());
+    this.#fills.delete(key);
+    // An entry without a TTL may be the only copy of its data, so it is never dropped.
+    if (guard === undefined || ttlMs === undefined) {
+      await client.set(key, value, { ttlMs });
+      return true;
+    }
+    this.#fills.set(key, write);
+    try {
+      return (
+        (await setIfUnchanged(client, write, guard)) || (await this.#retry(client, write, guard))
+      );
+    } catch (error) {
+      const isOutage = OUTAGE_CODES.includes((error as CasheError).code);
+      if (isOutage && this.#skipsFillsInOutage) return error as CasheError;
+      throw error;
+    } finally {
+      if (this.#fills.get(key) === write) this.#fills.delete(key);
+    }
+  }
+
+  /** Decides on a `set` whose key has changed since the miss. Only a deletion drops it. */
+  async #retry(client: Cashe, write: Write, guard: Guard): Promise<boolean> {
+    const { key, witness } = write;
+    const { entry, loadToken } = await client.getForLoad(key, readText);
+    const hasWitnessChanged = async (): Promise<boolean> =>
+      guard.generation === undefined || guard.generation !== (await generationOf(client, witness));
+    // This shows the deletions of programs that do not know the witness, such as `cashe del`.
+    const hasVanished = entry === undefined && guard.loadToken !== undefined && guard.isOnlyMiss;
+    const isDeleted = hasVanished || (await hasWitnessChanged());
+    if (this.#fills.get(key) !== write) return !isDeleted;
+    const isEqual = entry !== undefined && contentOf(entry.value) === contentOf(write.value);
+    if (isDeleted && !isEqual) {
+      // This may be an update, which must not leave an older value behind.
+      if (entry !== undefined) await client.delete(key, { ifRevision: entry.revision });
+      return false;
+    }
+    // If this fails, a later write has replaced the value.
+    const isStored = await setIfUnchanged(client, write, { loadToken, revision: entry?.revision });
+    // A deletion reaches the witness later than the key if they are in different shards.
+    if (!isStored || isEqual || !(await hasWitnessChanged())) return true;
     await client.delete(key);
-    loads.deletedFor = content;
-  }
-
-  #warnOnce(code: keyof typeof warnings): void {
-    if (!this.#warned.has(code)) process.emitWarning(warnings[code], { code });
-    this.#warned.add(code);
+    return false;
   }
 }
 
-function ifOutage(error: unknown): CasheError {
-  if (OUTAGE_CODES.includes((error as CasheError).code)) return error as CasheError;
-  throw error;
+async function generationOf(client: Cashe, witness: string): Promise<string | undefined> {
+  return (await client.getForLoad(witness, readText)).generation;
 }
 
-/** Compares the stored value with the write's, and gives an equal one the write's expiry. */
-async function renewIfEqual(
+async function setIfUnchanged(
   client: Cashe,
   { key, value, ttlMs }: Write,
-): Promise<'absent' | 'equal' | 'different'> {
-  const stored = await client.getEntry(key, readText);
-  if (stored === undefined) return 'absent';
-  if (contentOf(stored.value) !== contentOf(value)) return 'different';
-  // If this fails, a later write has replaced the value.
-  await client.set(key, value, { ttlMs, ifRevision: stored.revision });
-  return 'equal';
+  { loadToken, revision }: Guard,
+): Promise<boolean> {
+  if (revision === undefined) return client.setLoaded(key, value, loadToken, { ttlMs });
+  return (await client.set(key, value, { ttlMs, ifRevision: revision })).applied;
 }

@@ -1,2 +1,3 @@
 export { createKeyv } from './create-keyv.js';
-export { type Connection, KeyvCashe, type KeyvCasheOptions } from './store.js';
+export type { KeyvCasheOptions } from './options.js';
+export { type Connection, KeyvCashe } from './store.js';

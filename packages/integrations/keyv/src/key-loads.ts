@@ -4,8 +4,16 @@
  * See docs/internals/caching.md#keyv.
  */
 
-/** A load token, or the revision of an entry that counts as a miss. A failed read has neither. */
-export type Guard = string | number | undefined;
+/** What a miss has seen. After a failed read it is empty, and lets nothing be stored. */
+export interface Guard {
+  readonly loadToken?: string | undefined;
+  /** That of an entry which counts as a miss, and so has no token. */
+  readonly revision?: number | undefined;
+  /** That of the key's witness. */
+  readonly generation?: string | undefined;
+  /** Whether this process has had no other miss or `set` of the key since. */
+  readonly isOnlyMiss?: boolean;
+}
 
 interface Miss {
   readonly guard: Guard;
@@ -20,45 +28,23 @@ interface Miss {
 
 /** Beyond this many, misses that are close in time are merged, which keeps about as many again. */
 const EXACT_MISSES_MAX = 128;
-/** After this many rejected values in a row, all different, loads are not expected to agree. */
-const DISAGREEMENTS_MAX = 10;
 
 export class KeyLoads {
-  /** The content of the rejected `set` that has last deleted the key, until it has a value. */
-  deletedFor: string | undefined;
   readonly #loadMsMax: number;
   #misses: Miss[] = [];
   /** Misses without a `set`. Some never get one, because their query fails or finds nothing. */
   #open = 0;
-  #openSinceMs = 0;
   #sets = 0;
   #lastContent: string | undefined;
   #equalSets = 0;
-  #disagreements = 0;
 
   constructor(loadMsMax: number) {
     this.#loadMsMax = loadMsMax;
   }
 
-  get expectsSet(): boolean {
-    return this.#open > 0;
-  }
-
-  get neverAgrees(): boolean {
-    return this.#disagreements >= DISAGREEMENTS_MAX;
-  }
-
-  /** Whether no load can still be running. */
-  isOver(nowMs: number): boolean {
-    return nowMs - (this.#misses.at(-1)?.lastMs ?? -Infinity) > this.#loadMsMax;
-  }
-
   missed(guard: Guard, nowMs: number): void {
     this.#forgetBefore(nowMs - this.#loadMsMax);
-    if (this.#open === 0) {
-      this.#misses = [];
-      this.#openSinceMs = nowMs;
-    }
+    if (this.#open === 0) this.#misses = [];
     const last = this.#misses.length < EXACT_MISSES_MAX ? undefined : this.#misses.at(-1);
     if (last !== undefined && nowMs - last.firstMs < this.#loadMsMax / EXACT_MISSES_MAX) {
       last.count += 1;
@@ -70,8 +56,10 @@ export class KeyLoads {
     this.#open += 1;
   }
 
-  /** Counts an expected `set`, and returns its guard. */
-  guardFor(content: string): Guard {
+  /** Counts a `set`, and returns its guard, unless no load can be running. */
+  guardFor(content: string, nowMs: number): Guard | undefined {
+    this.#forgetBefore(nowMs - this.#loadMsMax);
+    if (this.#open === 0) return undefined;
     this.#open -= 1;
     this.#sets += 1;
     this.#equalSets = content === this.#lastContent ? this.#equalSets + 1 : 1;
@@ -80,19 +68,13 @@ export class KeyLoads {
     const proven = this.#misses.findLast(
       ({ rivals, setsBefore }) => Math.min(this.#equalSets, this.#sets - setsBefore) > rivals,
     );
-    return (proven ?? this.#misses[0])?.guard;
-  }
-
-  settled(isStored: boolean): void {
-    this.#disagreements = isStored || this.#equalSets > 1 ? 0 : this.#disagreements + 1;
-    if (isStored) this.deletedFor = undefined;
+    const { guard, setsBefore } = proven ?? this.#misses[0]!;
+    return { ...guard, isOnlyMiss: this.#misses.length === 1 && this.#sets === setsBefore + 1 };
   }
 
   #forgetBefore(timeMs: number): void {
     this.#misses = this.#misses.filter(({ lastMs }) => lastMs >= timeMs);
     const recent = this.#misses.reduce((sum, { count }) => sum + count, 0);
-    // Without agreement, one failed query would keep a key uncached for as long as it is read.
-    const isStuck = this.neverAgrees && this.#openSinceMs < timeMs;
-    this.#open = isStuck ? 0 : Math.min(this.#open, recent);
+    this.#open = Math.min(this.#open, recent);
   }
 }

@@ -1,4 +1,4 @@
-/** The keys that this process has missed within `loadMsMax`, in bounded memory. */
+/** The keys that this process has missed within `loadMsMax`, or else the latest of them. */
 import { createHash } from 'node:crypto';
 import { type Guard, KeyLoads } from './key-loads.js';
 
@@ -17,21 +17,14 @@ export class RecentLoads {
   #current = new Map<string, KeyLoads>();
   #previous = new Map<string, KeyLoads>();
   #currentSinceMs = -Infinity;
-  #forgottenUntilMs = -Infinity;
 
   constructor(loadMsMax: number) {
     this.#loadMsMax = loadMsMax;
   }
 
-  /** Whether a load may be running whose miss was dropped for lack of memory. */
-  get isIncomplete(): boolean {
-    return performance.now() - this.#forgottenUntilMs < this.#loadMsMax;
-  }
-
   of(key: string): KeyLoads | undefined {
     const name = digestOf(key);
-    const loads = this.#current.get(name) ?? this.#previous.get(name);
-    return loads?.isOver(performance.now()) ? undefined : loads;
+    return this.#current.get(name) ?? this.#previous.get(name);
   }
 
   missed(key: string, guard: Guard): void {
@@ -39,7 +32,6 @@ export class RecentLoads {
     const loads = this.of(key) ?? new KeyLoads(this.#loadMsMax);
     loads.missed(guard, nowMs);
     if (this.#current.size >= KEYS_MAX || nowMs - this.#currentSinceMs > this.#loadMsMax) {
-      if (this.#previous.size > 0) this.#forgottenUntilMs = this.#currentSinceMs;
       this.#previous = this.#current;
       this.#current = new Map();
       this.#currentSinceMs = nowMs;

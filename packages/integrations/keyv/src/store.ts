@@ -1,34 +1,13 @@
 import { EventEmitter } from 'node:events';
 import { type Cashe, CasheError, type ConnectOptions, connect } from '@cashe/client';
 import { unexpired } from './entries.js';
-import { GuardedEntries } from './guarded-entries.js';
+import { GuardedEntries, placeOf } from './guarded-entries.js';
+import { type KeyvCasheOptions, settingsOf } from './options.js';
 
 type Client = Cashe<'string'> | Cashe<'bytes'>;
 
 /** A `cashe://` URL, the options of `connect`, or a client that the caller owns and closes. */
 export type Connection = string | URL | ConnectOptions | Client;
-
-export interface KeyvCasheOptions {
-  /** Precedes every key, and so limits what `clear` can delete; default `keyv:`. */
-  readonly keyPrefix?: string | undefined;
-  /**
-   * Stores no value whose load overlaps an invalidation of its key. A `set` that may be such a
-   * value deletes the key instead, so use this only for data that can be loaded again.
-   */
-  readonly loadTokens?: boolean | undefined;
-  /** With `loadTokens`, the longest time from a miss to its `set`; default 60,000. */
-  readonly loadMsMax?: number | undefined;
-  /**
-   * With `loadTokens`, declares that the application never updates a key with `set`. A rejected
-   * load then leaves the key alone.
-   */
-  readonly fillsOnly?: boolean | undefined;
-  /**
-   * With `loadTokens`, a `set` that follows a miss resolves to false in an outage, instead of
-   * rejecting. cache-manager's `wrap` then returns its query's result.
-   */
-  readonly skipFillsInOutage?: boolean | undefined;
-}
 
 interface KeyvEntry {
   readonly key: string;
@@ -38,7 +17,8 @@ interface KeyvEntry {
 
 /** Overrides a shared client's `failOpen`, which would turn an outage into misses. */
 const failClosed = { failOpen: false } as const;
-const readText = { ...failClosed, as: 'string' } as const;
+/** Keeps a large `getMany` within the client's queue. */
+const READS_MAX = 1_000;
 
 /**
  * A Keyv storage adapter. It implements the interface of Keyv 5, which Keyv 6 wraps in a
@@ -52,7 +32,7 @@ export class KeyvCashe extends EventEmitter {
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
   readonly #connection: Exclude<Connection, URL>;
   readonly #keyPrefix: string;
-  readonly #guarded: GuardedEntries | undefined;
+  readonly #entries: GuardedEntries;
   #client: Promise<Cashe<'string'>> | undefined;
   #isDisconnected = false;
   #isKeyv6 = false;
@@ -60,10 +40,7 @@ export class KeyvCashe extends EventEmitter {
   /** Connects on first use; by default to `CASHE_URL` or `localhost:3000`. */
   constructor(connection: Connection = {}, options: KeyvCasheOptions = {}) {
     super();
-    const { keyPrefix = 'keyv:' } = options;
-    if (typeof keyPrefix !== 'string' || keyPrefix === '') {
-      throw invalid('keyPrefix must be a non-empty string');
-    }
+    const settings = settingsOf(options);
     const isObject = typeof connection === 'object' && connection !== null;
     if (isObject ? 'then' in connection : typeof connection !== 'string') {
       throw invalid(
@@ -71,9 +48,8 @@ export class KeyvCashe extends EventEmitter {
       );
     }
     this.#connection = connection instanceof URL ? connection.href : connection;
-    this.#keyPrefix = keyPrefix;
-    this.#guarded = guardedEntriesOf(options);
-    warnOfTtl(options);
+    this.#keyPrefix = settings.keyPrefix;
+    this.#entries = new GuardedEntries(settings);
   }
 
   /**
@@ -86,11 +62,9 @@ export class KeyvCashe extends EventEmitter {
   }
 
   async get<Value = string>(key: string): Promise<Value | undefined> {
-    const stored = this.#prefix() + key;
+    const place = placeOf(this.#prefix(), key);
     try {
-      const client = await this.#connect();
-      if (this.#guarded) return (await this.#guarded.get(client, stored)) as Value | undefined;
-      return unexpired(await client.get(stored, readText)) as Value | undefined;
+      return (await this.#entries.get(await this.#connect(), place)) as Value | undefined;
     } catch (error) {
       // Keyv 5 emits `error` for failed writes but not for failed reads, so emit it here.
       if (!this.#isKeyv6) this.emit('error', error);
@@ -99,11 +73,13 @@ export class KeyvCashe extends EventEmitter {
   }
 
   async getMany<Value = string>(keys: readonly string[]): Promise<(Value | undefined)[]> {
-    const stored = this.#storedKeys(keys);
+    const places = keys.map((key) => placeOf(this.#prefix(), key));
     const client = await this.#connect();
-    const values = this.#guarded
-      ? await this.#guarded.getMany(client, stored)
-      : (await client.getMany(stored, readText)).map(unexpired);
+    const values: (string | undefined)[] = [];
+    for (let at = 0; at < places.length; at += READS_MAX) {
+      const reads = places.slice(at, at + READS_MAX).map((one) => this.#entries.get(client, one));
+      values.push(...(await Promise.all(reads)));
+    }
     return values as (Value | undefined)[];
   }
 
@@ -116,22 +92,19 @@ export class KeyvCashe extends EventEmitter {
     return Promise.all(keys.map((key) => this.has(key)));
   }
 
-  /** `ttl` is in milliseconds. Resolves to false only with `skipFillsInOutage`. */
+  /** `ttl` is in milliseconds. Resolves to false if the value is dropped as an outdated load. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     if (typeof value !== 'string') {
       throw invalid('Keyv must serialize values to strings: do not disable its serializer');
     }
-    const stored = this.#prefix() + key;
-    const client = await this.#connect();
     // A negative TTL means that the entry has expired already.
-    if (ttl !== undefined && ttl < 0) await client.delete(stored);
-    else if (this.#guarded) {
-      const outage = await this.#guarded.set(client, { key: stored, value, ttlMs: toTtlMs(ttl) });
-      // Keyv 6 would throw the error again, and so would an emitter without a listener.
-      if (outage && !this.#isKeyv6 && this.listenerCount('error') > 0) this.emit('error', outage);
-      return outage === undefined;
-    } else await client.set(stored, value, { ttlMs: toTtlMs(ttl) });
-    return true;
+    if (ttl !== undefined && ttl < 0) return this.delete(key).then(() => true);
+    const write = { ...placeOf(this.#prefix(), key), value, ttlMs: toTtlMs(ttl) };
+    const outcome = await this.#entries.set(await this.#connect(), write);
+    if (typeof outcome === 'boolean') return outcome;
+    // Keyv 6 would throw the error again, and so would an emitter without a listener.
+    if (!this.#isKeyv6 && this.listenerCount('error') > 0) this.emit('error', outcome);
+    return false;
   }
 
   /** Resolves to one boolean per entry. The result is generic because Keyv 5 declares `void`. */
@@ -142,14 +115,12 @@ export class KeyvCashe extends EventEmitter {
   }
 
   async delete(key: string): Promise<boolean> {
-    const stored = this.#prefix() + key;
-    return (await this.#connect()).delete(stored);
+    return (await this.#remove([key]))[0]!;
   }
 
   /** Resolves to one boolean per key for Keyv 6, and to whether every key existed for Keyv 5. */
   async deleteMany<Result = boolean>(keys: readonly string[]): Promise<Result> {
-    const stored = this.#storedKeys(keys);
-    const deleted = await (await this.#connect()).deleteMany(stored);
+    const deleted = await this.#remove(keys);
     return (this.#isKeyv6 ? deleted : deleted.every(Boolean)) as Result;
   }
 
@@ -182,9 +153,10 @@ export class KeyvCashe extends EventEmitter {
     return `${this.#keyPrefix}${namespace}:`;
   }
 
-  #storedKeys(keys: readonly string[]): string[] {
-    const prefix = this.#prefix();
-    return keys.map((key) => prefix + key);
+  async #remove(keys: readonly string[]): Promise<boolean[]> {
+    const places = keys.map((key) => placeOf(this.#prefix(), key));
+    const stored = [...places.map(({ witness }) => witness), ...places.map(({ key }) => key)];
+    return (await (await this.#connect()).deleteMany(stored)).slice(keys.length);
   }
 
   async #connect(): Promise<Cashe<'string'>> {
@@ -208,27 +180,6 @@ export class KeyvCashe extends EventEmitter {
     });
     return this.#client;
   }
-}
-
-/** A store has no TTL of its own, so its keys would never expire. */
-function warnOfTtl(options: object): void {
-  for (const [name, value] of Object.entries(options)) {
-    if (!value || !/^(default)?ttl(ms|seconds)?$/i.test(name)) continue;
-    const message = `KeyvCashe ignores the option ${name}; use ttl of Keyv, in milliseconds`;
-    process.emitWarning(message, { code: 'CASHE_IGNORED_OPTION' });
-  }
-}
-
-function guardedEntriesOf(options: KeyvCasheOptions): GuardedEntries | undefined {
-  const { loadTokens = false, fillsOnly = false, loadMsMax = 60_000 } = options;
-  const { skipFillsInOutage = false } = options;
-  if ([loadTokens, fillsOnly, skipFillsInOutage].some((flag) => typeof flag !== 'boolean')) {
-    throw invalid('loadTokens, fillsOnly and skipFillsInOutage must be true or false');
-  }
-  if (!Number.isSafeInteger(loadMsMax) || loadMsMax <= 0) {
-    throw invalid('loadMsMax must be a positive whole number of milliseconds');
-  }
-  return loadTokens ? new GuardedEntries(loadMsMax, fillsOnly, skipFillsInOutage) : undefined;
 }
 
 /** Keyv allows fractions, and uses 0 and Infinity for "no TTL". */

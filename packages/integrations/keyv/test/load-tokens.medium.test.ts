@@ -9,17 +9,15 @@ import { RecentLoads } from '../src/recent-loads.js';
 
 stopRealTime();
 
-const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
 let cluster: TestCluster;
 let [a, b]: Keyv[] = [];
 let nowMs = 0;
 let ttlMs = 3_600_000;
 
-const instance = (options = {}) => createKeyv(cluster.connect(), { loadTokens: true, ...options });
+const instance = (options = {}) => createKeyv(cluster.connect(), { ttl: 3_600_000, ...options });
 
 beforeEach(() => {
   jest.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  warn.mockClear();
   cluster = new TestCluster();
   [a, b] = [instance(), instance()];
 });
@@ -31,14 +29,15 @@ const stored = () => createKeyv(cluster.connect()).get('k');
 it.each([
   ['a delete', () => b.delete('k')],
   ['a clear', () => b.clear()],
-  ['an update', () => b.set('k', 'new')],
-  ['an update that follows a miss', () => b.get('k').then(() => b.set('k', 'new'))],
-  ["the same instance's update", () => a.set('k', 'new')],
-  ["the same instance's delete and update", () => a.delete('k').then(() => a.set('k', 'new'))],
+  ['a delete of many keys', () => b.deleteMany(['other', 'k'])],
+  ["the same instance's delete", () => a.delete('k')],
+  ["another program's delete", () => cluster.connect().delete('keyv:keyv:k')],
+  ['a delete and a reload', () => b.delete('k').then(() => b.set('k', 'new'))],
+  ['a clear and a reload', () => b.clear().then(() => b.set('k', 'new'))],
 ])('stores no load that overlaps %s, but the next one', async (_, invalidate) => {
   await a.getMany(['k']);
   await invalidate();
-  await a.set('k', 'old');
+  expect(await a.set('k', 'old')).toBe(false);
   expect(await a.get('k')).toBeUndefined();
   await a.set('k', 'new');
   expect(await stored()).toBe('new');
@@ -93,8 +92,8 @@ it.each(['before', 'after'])('fails no load if an outage begins %s its miss', as
   expect(await settled(a.set('never read', 'updated'))).toBe('rejected');
 });
 
-it.each([false, true])('rejects that set by default (fillsOnly: %s)', async (fillsOnly) => {
-  const keyv = instance({ fillsOnly });
+it('rejects that set by default', async () => {
+  const keyv = instance();
   await keyv.get('k');
   cluster.stop();
   expect(await settled(keyv.set('k', 'updated'))).toBe('rejected');
@@ -102,31 +101,58 @@ it.each([false, true])('rejects that set by default (fillsOnly: %s)', async (fil
 
 it('rejects a load that fails for another reason', async () => {
   const client = cluster.connect();
-  const keyv = createKeyv(client, { loadTokens: true, skipFillsInOutage: true });
+  const keyv = createKeyv(client, { ttl: 1_000, skipFillsInOutage: true });
   await keyv.get('k');
   await client.close();
   await expect(keyv.set('k', 'loaded')).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
-it.each(['stored', 'loading'])(
-  'lets a rejected update remove a value that is %s',
-  async (state) => {
-    await a.get('k');
-    await b.delete('k');
-    await b.get('k');
-    if (state === 'stored') await b.set('k', 'old');
-    await a.set('k', 'new');
-    if (state === 'loading') await b.set('k', 'old');
-    expect(await stored()).toBeUndefined();
-  },
-);
+it.each([
+  ['has no TTL', { ttl: undefined }, 0],
+  ['comes after loadMsMax', {}, 60_001],
+  ['belongs to a store that guards no loads', { loadMsMax: 0 }, 0],
+])('stores a set after a miss and a delete if it %s', async (_, options, laterMs) => {
+  const keyv = instance(options);
+  await keyv.get('k');
+  await Promise.all([keyv.delete('k'), b.clear()]);
+  nowMs += laterMs;
+  expect([await keyv.set('k', 'session'), await stored()]).toEqual([true, 'session']);
+});
 
-it('stores an update once no load can be running', async () => {
+it('gives no TTL to a set without one, which could then be evicted', async () => {
+  const keyv = instance({ ttl: undefined });
+  await keyv.get('k');
+  await keyv.set('k', 'session');
+  const entry = await cluster.connect().getEntry('keyv:keyv:k');
+  expect([entry?.value, entry?.ttlMs]).toEqual(['{"value":"session"}', undefined]);
+});
+
+it('keeps the order of writes that are not awaited', async () => {
   await a.get('k');
-  await a.set('k', 'loaded');
-  nowMs += 60_001;
-  await a.set('k', 'new');
-  expect(await stored()).toBe('new');
+  await b.set('k', 'first');
+  await Promise.all([a.set('k', 'second'), a.set('k', 'third')]);
+  expect(await stored()).toBe('third');
+  await Promise.all([b.delete('k'), b.set('k', 'fourth')]);
+  expect(await stored()).toBe('fourth');
+});
+
+it('stores every set of a key that nobody deletes, whatever the misses', async () => {
+  const steps = fc.array(fc.tuple(fc.boolean(), fc.boolean()), { minLength: 8, maxLength: 12 });
+  let runs = 0;
+  const property = fc.asyncProperty(steps, async (list) => {
+    const key = `k${runs++}`;
+    let last: number | undefined;
+    for (const keyv of [a, b]) await keyv.get(key);
+    for (const [at, [isSet, isA]] of list.entries()) {
+      const keyv = isA ? a : b;
+      if (isSet) {
+        expect(await keyv.set(key, at)).toBe(true);
+        last = at;
+      }
+      expect(await keyv.get(key)).toBe(last);
+    }
+  });
+  await fc.assert(property, { numRuns: 20 });
 });
 
 it('never serves a deleted version, however loads overlap or fail', async () => {
@@ -176,37 +202,19 @@ async function lastMissSecond(instances: Keyv[], loadSeconds: number, query: () 
 it('caches a busy key again after a failed query and a delete', async () => {
   await a.get('k');
   expect(await lastMissSecond([a, b], 5, () => 'row')).toBeLessThan(25);
-  expect(warn).not.toHaveBeenCalled();
 });
 
-it('gives up on a failed query if the loads of its key never agree', async () => {
+it('caches a busy key whose loads never agree once loadMsMax has passed', async () => {
   await a.get('k');
-  expect(await lastMissSecond([a], 0, () => nowMs)).toBe(61);
+  expect(await lastMissSecond([a, b], 5, () => nowMs)).toBeLessThan(80);
 });
 
-it('warns of a busy key whose loads never agree, which fillsOnly caches', async () => {
-  await lastMissSecond([a, b], 5, () => nowMs);
-  expect(warn).toHaveBeenCalledWith(expect.any(String), { code: 'CASHE_KEYV_LOADS_DIFFER' });
-  const instances = [0, 1].map(() => instance({ fillsOnly: true, loadMsMax: 10_000 }));
-  expect(await lastMissSecond(instances, 5, () => nowMs)).toBeLessThan(25);
-});
-
-it('knows for how long it has forgotten misses', () => {
+it('remembers a bounded number of misses', () => {
   // A mock would record every call.
   jest.mocked(performance.now).mockRestore();
   const recent = new RecentLoads(3_600_000);
-  for (let at = 0; at < 100_000; at++) recent.missed(`${at}`, 'token');
-  expect([recent.of('0')?.expectsSet, recent.isIncomplete]).toEqual([true, false]);
-  recent.missed('one more', 'token');
-  expect([recent.of('0'), recent.isIncomplete]).toEqual([undefined, true]);
-  const laterMs = performance.now() + 3_600_001;
-  jest.spyOn(performance, 'now').mockReturnValue(laterMs);
-  expect(recent.isIncomplete).toBe(false);
-});
-
-it.each([
-  [{ loadTokens: 'yes' }, 'must be true or false'],
-  [{ loadMsMax: 0 }, 'loadMsMax must be'],
-])('rejects the options %j', (options, message) => {
-  expect(() => instance(options)).toThrow(message);
+  for (let at = 0; at < 100_000; at++) recent.missed(`${at}`, {});
+  expect(recent.of('0')).toBeDefined();
+  recent.missed('one more', {});
+  expect(recent.of('0')).toBeUndefined();
 });

@@ -2,7 +2,7 @@
 // against real nodes, under Keyv 5 and 6.
 import type { Cashe } from '@cashe/client';
 import { TestCluster } from '@cashe/testing';
-import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Keyv } from 'keyv';
 import { stopRealTime } from '../../testing/test/support/real-time.js';
 import { createKeyv, KeyvCashe } from '../src/index.js';
@@ -142,17 +142,20 @@ it('leaves a shared client open when it disconnects', async () => {
 });
 
 it('names the cause of bad input', async () => {
-  expect(() => new KeyvCashe(client, { keyPrefix: '' })).toThrow('keyPrefix must be');
+  expect(() => new KeyvCashe(client, { keyPrefix: '' })).toThrow('a non-empty string');
   expect(() => new KeyvCashe(Promise.resolve(client))).toThrow('await it first');
   await expect(new KeyvCashe(client).set('k', {})).rejects.toThrow('serialize values to strings');
   await expect(createKeyv('redis://localhost').get('k')).rejects.toThrow('cashe://');
   await expect(createKeyv({ endpoints: ['no port'] }).get('k')).rejects.toThrow('no port');
 });
 
-it('warns of a TTL that is given to the store instead of Keyv', () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  new KeyvCashe(cluster.connect(), { ttl: 500 });
-  const messages = warn.mock.calls.map(([message]) => message);
-  warn.mockRestore();
-  expect(messages).toEqual(['KeyvCashe ignores the option ttl; use ttl of Keyv, in milliseconds']);
+it('rejects an option that would be ignored, and names its place', () => {
+  const client = cluster.connect();
+  expect(() => new KeyvCashe(client, { ttl: 500 })).toThrow('give Keyv the option ttl');
+  expect(() => createKeyv(client, { ttlMs: 500 })).toThrow('use ttl');
+  expect(() => createKeyv(client, { ttl: '1h' })).toThrow('a number of milliseconds');
+  expect(() => createKeyv(client, { namspace: 'n' })).toThrow('namespace');
+  expect(() => createKeyv(client, { loadTokens: true })).toThrow('always guarded');
+  expect(() => createKeyv(client, { loadMsMax: -1 })).toThrow('at least 0');
+  expect(createKeyv(client, { stats: true, emitErrors: false }).stats.enabled).toBe(true);
 });
