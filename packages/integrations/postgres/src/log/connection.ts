@@ -62,6 +62,8 @@ export class LogConnection {
   #hasFailed = false;
   /** A serializable read could make writers fail. Other levels need no further statement. */
   #isSerializable = true;
+  /** The last read that has found the schema unchanged. */
+  #checked: { readonly epoch: string; readonly snapshot: string } | undefined;
 
   /** The application's pool will not do: requests that wait for the log may hold all of it. */
   constructor(followed: LogTarget) {
@@ -78,10 +80,17 @@ export class LogConnection {
     this.#pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}));
   }
 
-  async read({ since, before, relids, checksSchema }: Request): Promise<Reply> {
+  async read(request: Request): Promise<Reply> {
+    const { since, before, relids, checksSchema } = request;
+    const checked = checksSchema ? this.#checked : undefined;
+    // The check costs several times as much as the rest. While the snapshot is the same, no
+    // transaction has ended, and so the schema cannot have changed.
+    const checks = checked
+      ? `pg_catalog.pg_current_snapshot()::text <> ${literal(checked.snapshot)}`
+      : checksSchema;
     const tables = relids.length > LISTED_TABLES_MAX ? 'NULL' : `'{${relids}}'`;
     const end = before === undefined ? 'NULL' : `'${before}'`;
-    const call = `SELECT cashe.read(${literal(since)}, ${end}, ${tables}, ${checksSchema})`;
+    const call = `SELECT cashe.read(${literal(since)}, ${end}, ${tables}, ${checks})`;
     const isPlain = !this.#isSerializable && !this.#hasFailed;
     const text = await this.#query(isPlain ? call : this.#settings() + call);
     const reply: {
@@ -92,6 +101,12 @@ export class LogConnection {
       next: number | null;
     } = JSON.parse(text!);
     const { epoch, prune, rows, next } = reply;
+    if (checked?.snapshot === reply.snapshot && checked.epoch !== epoch) {
+      // This may be another server, whose snapshot is the same by chance.
+      this.#checked = undefined;
+      return this.read(request);
+    }
+    if (checksSchema && epoch !== null) this.#checked = { epoch, snapshot: reply.snapshot };
     const snapshot = parseSnapshot(reply.snapshot)!;
     return { epoch, prune, snapshot, rows: rows ?? [], next: next ?? undefined };
   }
