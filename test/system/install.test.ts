@@ -311,7 +311,7 @@ describe.each(installs)('installed from $route by $installer', (install) => {
       (globalThis.test ?? require('node:test'))('invalidates', async () => {
         const cashe = new TestCluster().connect();
         const pool = new Pool({ connectionString: '${postgres.url}' });
-        await trackPool(cashe, pool, { takeOver: true, waitMs: 100_000 });
+        await trackPool(cashe, pool, { waitMs: 100_000 });
         const load = async () => (await pool.query('SELECT cents FROM prices')).rows[0].cents;
         const price = cashe.cached('price', load, { ttlMs: 600_000, storeInBackground: false });
         try {

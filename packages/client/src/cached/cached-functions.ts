@@ -30,6 +30,8 @@ export class CachedFunctions {
   readonly #caching: LoadPorts;
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
+  /** While one of these is in place, a run that begins is not stored. */
+  readonly #obstacles = new Set<{ readonly reason: string }>();
   readonly #warnings = new Set<string>();
   readonly #lengths = new Map<string, number>();
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
@@ -55,6 +57,7 @@ export class CachedFunctions {
 
   async track<T>(dependencies: Dependencies, run: () => T | PromiseLike<T>): Promise<T> {
     this.#running.add(dependencies);
+    if (this.#obstacles.size > 0) dependencies.pending = new Set(this.#obstacles);
     this.#busyClients.add(this.#excludeCaller);
     try {
       // The query builders of ORMs start only when they are awaited, which must be in the context.
@@ -166,6 +169,11 @@ export class CachedFunctions {
         return run && viewOf(run);
       },
       runningLoads: () => Array.from(this.#running, viewOf),
+      doNotStoreAny: (reason) => {
+        const obstacle = { reason };
+        this.#obstacles.add(obstacle);
+        return () => void this.#obstacles.delete(obstacle);
+      },
       changed: () => {
         this.logs.changedMs = scopes.nowMs();
       },

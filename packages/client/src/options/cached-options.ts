@@ -131,6 +131,11 @@ export interface DataSource {
   currentLoad(): TrackedLoad | undefined;
   /** All of the client's runs in flight, for a query that could belong to any of them. */
   runningLoads(): TrackedLoad[];
+  /**
+   * Keeps all of the client's runs that begin before the returned function is called from being
+   * stored. It is for a source that cannot yet tell which runs use it.
+   */
+  doNotStoreAny(reason: string): () => void;
   /** Reports a commit of this process, so that even open scopes read the change log again. */
   changed?(): void;
   remove(): void;

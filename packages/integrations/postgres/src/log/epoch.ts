@@ -31,6 +31,7 @@ export class Epoch {
     id: string,
     { log, server, routines, volatileNames }: Description,
     snapshot: Snapshot,
+    sessionId: string,
     tagsMax: number | undefined,
   ) {
     this.id = id;
@@ -40,7 +41,8 @@ export class Epoch {
     this.tags = new Tags(id.slice(0, ID_CHARACTERS), log.secret);
     this.analyzer = new Analyzer(this.tags);
     this.changes = new Changes(snapshot, this.tags, log.tables, tagsMax);
-    this.#prefix = `${id}/`;
+    // To a pool with another role or other settings, a result is that of another database.
+    this.#prefix = `${id}/${sessionId}/`;
   }
 
   get position(): string {

@@ -26,6 +26,8 @@ export const WAIT_MS_DEFAULT = 1_000;
 export type CasheClient = Pick<Cashe, 'addSource' | 'invalidateTags' | 'status'>;
 
 export interface ReaderSettings {
+  /** Stands for the role and the settings of the pool's connections. */
+  readonly sessionId: string;
   readonly maxLagMs: number;
   readonly waitMs: number | undefined;
   readonly onError: (error: Error) => void;
@@ -281,7 +283,8 @@ export class LogReader implements ChangeLog {
       throw new Error('the schema keeps changing');
     }
     this.#older.note(description.format1Id);
-    this.#epoch = new Epoch(id, description, snapshot, this.#settings.tagsMax);
+    const { sessionId, tagsMax } = this.#settings;
+    this.#epoch = new Epoch(id, description, snapshot, sessionId, tagsMax);
   }
 
   #fail(error: Error): void {

@@ -50,7 +50,7 @@ export function watchConnect<C>(attribution: Attribution, connect: () => Promise
 }
 
 /** The loads are not stored if they end before the returned function is called. */
-export function doNotStoreYet(loads: readonly TrackedLoad[], reason: string): () => void {
+function doNotStoreYet(loads: readonly TrackedLoad[], reason: string): () => void {
   const ends = loads.map((load) => load.doNotStoreYet?.(reason));
   return () => {
     for (const end of ends) end?.();

@@ -1,11 +1,15 @@
 /** The options of `trackPool` and `trackClients`. */
+import { checkedOptions, type OptionTable, oneOf, rule } from '@cashe/client/core';
 import type { ClientConfig } from 'pg';
 import { messageOf, type Settings } from './tracking.js';
 
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface TrackPoolOptions {
-  /** How long DDL from outside the tracked pools may go unnoticed. The default is 1,000. */
+  /**
+   * How long DDL from outside the tracked pools may go unnoticed. The default is 0. More saves
+   * checks of the schema, which matters in a busy database with hundreds of tables.
+   */
   readonly maxLagMs?: number | undefined;
   /**
    * How long a cached call waits for the change log before it runs uncached, and DDL for the next
@@ -22,8 +26,6 @@ export interface TrackPoolOptions {
    * waits at most `waitMs`. Functions run uncached until tracking has begun.
    */
   readonly requireDatabase?: boolean | undefined;
-  /** @deprecated Has no effect, because any number of clusters may follow one database. */
-  readonly takeOver?: boolean | undefined;
   /** Called when reads of the change log begin to fail. The default emits a process warning. */
   readonly onError?: ((error: Error) => void) | undefined;
 }
@@ -37,34 +39,45 @@ export interface TrackClientsOptions
   readonly connection?: (() => ClientConfig | Promise<ClientConfig>) | undefined;
 }
 
-export function settingsOf(caller: string, options: TrackPoolOptions): Settings {
+const millisecondsFrom = (min: number): ReturnType<typeof rule> =>
+  rule(
+    `an integer from ${min} to ${TIMER_MS_MAX}`,
+    (ms) => typeof ms === 'number' && Number.isInteger(ms) && ms >= min && ms <= TIMER_MS_MAX,
+  );
+const callback = rule('a function', (value) => typeof value === 'function');
+const flag = oneOf(true, false);
+const common = { maxLagMs: millisecondsFrom(0), waitMs: millisecondsFrom(1), onError: callback };
+const example = '{ waitMs: 500 }';
+const ofPool: OptionTable = {
+  name: 'trackPool',
+  rules: { ...common, requireDatabase: flag, requireInstall: flag },
+  example,
+};
+const ofClients: OptionTable = {
+  name: 'trackClients',
+  rules: { ...common, connection: callback },
+  example,
+};
+
+export function poolSettingsOf(options: TrackPoolOptions): Settings {
   const {
-    maxLagMs = 1_000,
+    maxLagMs = 0,
     waitMs,
     requireDatabase = true,
     requireInstall = requireDatabase,
-    takeOver = false,
     onError = warn,
-    ...rest
-  } = options;
-  for (const name of Object.keys(rest)) throw new TypeError(`${caller} has no option "${name}"`);
-  for (const [name, value, min] of [
-    ['maxLagMs', maxLagMs, 0],
-    ['waitMs', waitMs, 1],
-  ] as const) {
-    if (value === undefined) continue;
-    if (!Number.isInteger(value) || value < min || value > TIMER_MS_MAX) {
-      throw new RangeError(`${name} must be an integer from ${min} to ${TIMER_MS_MAX}`);
-    }
-  }
-  for (const [name, value] of Object.entries({ requireDatabase, requireInstall, takeOver })) {
-    if (typeof value !== 'boolean') throw new TypeError(`${name} must be true or false`);
-  }
+  } = checkedOptions(options, ofPool);
   if (requireInstall && !requireDatabase) {
     throw new TypeError('requireInstall cannot be true if requireDatabase is false');
   }
-  if (typeof onError !== 'function') throw new TypeError('onError must be a function');
   return { maxLagMs, waitMs, requireDatabase, requireInstall, onError };
+}
+
+export function clientSettingsOf(
+  options: TrackClientsOptions,
+): Settings & Pick<TrackClientsOptions, 'connection'> {
+  const { connection, ...rest } = checkedOptions(options, ofClients);
+  return { ...poolSettingsOf({ ...rest, requireDatabase: false }), connection };
 }
 
 function warn(error: Error): void {

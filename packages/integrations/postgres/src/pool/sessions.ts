@@ -1,4 +1,5 @@
-/** Checks that a connection sees what every other instance would see. */
+/** The state of a connection on which the results of its queries depend. */
+import { createHash } from 'node:crypto';
 import { serverSql } from '../log/description.js';
 
 export type Query = (
@@ -14,6 +15,7 @@ export interface Session {
   readonly settings: Readonly<Record<string, string>>;
 }
 
+const ID_CHARACTERS = 16;
 /** The analysis reads a query as PostgreSQL does only with these values. */
 const required = {
   standard_conforming_strings: 'on',
@@ -27,6 +29,9 @@ const settings = [
   'IntervalStyle',
   'extra_float_digits',
   'bytea_output',
+  'xmlbinary',
+  'timezone_abbreviations',
+  'quote_all_identifiers',
   'client_encoding',
   'default_text_search_config',
   'lc_monetary',
@@ -48,6 +53,12 @@ const sessionSql = `SELECT pg_catalog.json_build_object(
 export async function readSession(query: Query): Promise<Session> {
   const { rows } = await query(sessionSql, []);
   return JSON.parse(String(rows[0]?.['session']));
+}
+
+/** Equal for two sessions with the same role and settings, which may share their results. */
+export function idOf(session: Session): string {
+  const hash = createHash('sha256').update(JSON.stringify(session.settings));
+  return hash.digest('base64url').slice(0, ID_CHARACTERS);
 }
 
 /** Why what this connection reads must not be cached, if there is a reason. */

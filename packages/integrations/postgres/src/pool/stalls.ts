@@ -6,7 +6,6 @@ import type { TrackedLoad } from '@cashe/client';
 import type { Client, Pool, PoolClient } from 'pg';
 import { realTimers } from '../real-timers.js';
 import type { Connection } from './connection.js';
-import { doNotStoreYet } from './failures.js';
 import type { Tracking } from './tracking.js';
 
 /** How often the pool is examined while a load waits for a connection. */
@@ -15,8 +14,6 @@ const CHECK_MS = 10;
 const STANDING_MS = 1_000;
 /** Without a view of the queue, a shorter wait could be that for a new connection. */
 const INFERRED_MS = 100;
-const MAY_HAVE_TIMED_OUT =
-  'transactions held all connections, so it may have got none; call trackKnex or trackSequelize';
 
 /** The parts of `pg` that show which connections run a statement. They are not a public API. */
 interface PoolInternals {
@@ -94,16 +91,12 @@ export function watchForStalls(pool: Pool, loadsOfCaller: () => readonly Tracked
  * connection, and twice as many with each second. If the pool was not full, the first query of such
  * a call opens a connection, which ends the suspicion.
  *
- * Nor does the hook see a request time out. So a load that has counted as queued for a second,
- * with no connection busy, is stored only if it runs a statement afterwards.
- *
  * Returns a function to call whenever a client has finished a statement.
  */
 export function inferStalls(
   open: ReadonlyMap<Client, Connection>,
   tracking: Tracking,
 ): (connection: Connection) => void {
-  const suspects = new WeakMap<TrackedLoad, () => void>();
   let standingMs = new Map<TrackedLoad, number>();
   let isChecking = false;
 
@@ -115,23 +108,16 @@ export function inferStalls(
     const idle = connections.filter((one) => !one.isBusy);
     if (idle.length === 0 || !idle.every((one) => one.isInTransaction)) return;
     const served = new Set(connections.flatMap((one) => one.loads));
-    const isAllIdle = idle.length === connections.length;
-    const firstMs = isAllIdle ? INFERRED_MS : STANDING_MS;
+    const firstMs = idle.length === connections.length ? INFERRED_MS : STANDING_MS;
     for (const load of tracking.attribution.runningLoads()) {
       if (served.has(load)) continue;
       const ms = (earlier.get(load) ?? 0) + CHECK_MS;
       standingMs.set(load, ms);
       if (ms >= firstMs) load.releaseSomeWaiters?.(idle.length * 2 ** Math.floor(ms / STANDING_MS));
-      if (ms < STANDING_MS || !isAllIdle || tracking.seesRequests || suspects.has(load)) continue;
-      suspects.set(load, doNotStoreYet([load], MAY_HAVE_TIMED_OUT));
     }
   }
 
-  return ({ isInTransaction, loads }) => {
-    for (const load of loads) {
-      suspects.get(load)?.();
-      suspects.delete(load);
-    }
+  return ({ isInTransaction }) => {
     // The connection goes back to the pool, so the queue moves.
     if (!isInTransaction) standingMs.clear();
     else if (!isChecking) check();

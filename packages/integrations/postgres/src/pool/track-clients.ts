@@ -4,7 +4,7 @@ import { Classifier } from '../analysis/statements.js';
 import type { CasheClient } from '../log/reader.js';
 import { trackClient } from './client.js';
 import type { Connection } from './connection.js';
-import { settingsOf, type TrackClientsOptions } from './options.js';
+import { clientSettingsOf, type TrackClientsOptions } from './options.js';
 import type { Session } from './sessions.js';
 import { inferStalls } from './stalls.js';
 import { TRACKED, Tracking } from './tracking.js';
@@ -19,22 +19,19 @@ export interface ClientTracker {
   end(): Promise<void>;
 }
 
+const UNSEEN_REQUESTS =
+  'the hook of trackClients cannot see a pool timeout: call trackKnex or trackSequelize';
+
 /**
  * Makes cached functions depend on the rows that they read through the clients that the returned
- * hook gets. Tracking begins with the first client, so this needs no database.
+ * hook gets. Tracking begins with the first client, so this needs no database. The Cashe client
+ * stores no result until `trackKnex` or `trackSequelize` has been called with the hook.
  */
 export function trackClients(cashe: CasheClient, options: TrackClientsOptions = {}): ClientTracker {
   if (typeof cashe?.addSource !== 'function') {
     throw new TypeError('the first argument of trackClients must be a Cashe client');
   }
-  const { connection: configOfLog, ...rest } = options;
-  if (configOfLog !== undefined && typeof configOfLog !== 'function') {
-    throw new TypeError('connection must be a function that returns the settings of a pg client');
-  }
-  for (const name of ['requireDatabase', 'requireInstall', 'takeOver']) {
-    if (name in rest) throw new TypeError(`trackClients has no option "${name}"`);
-  }
-  const settings = settingsOf('trackClients', { ...rest, requireDatabase: false });
+  const { connection: configOfLog, ...settings } = clientSettingsOf(options);
   const refreshOptions = async (): Promise<void> => {
     pool.options = await configOfLog!();
   };
@@ -50,7 +47,8 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
   const tracking = new Tracking('trackClients', pool, async () => first!);
   const [classifier, open] = [new Classifier(), new Map<Client, Connection>()];
   const onStatementEnd = inferStalls(open, tracking);
-  tracking.watchLoads(cashe);
+  // A run that gets no connection never reaches the hook, and may return a fallback.
+  tracking.allowStoring = tracking.watchLoads(cashe).doNotStoreAny(UNSEEN_REQUESTS);
 
   function intercept(client: Client): Connection {
     const connection = trackClient(client, tracking, classifier, true);
@@ -69,17 +67,6 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
   }
 
   async function add(client: Client): Promise<void> {
-    const session = await intercept(client).inspect();
-    if (first === undefined || !session.isReplica) {
-      pool.Client = client.constructor as typeof Client;
-      if (pool.isCopy) pool.options = configOf(client);
-    }
-    first ??= session;
-    if (tracking.log === undefined && !pool.ending) await tracking.tryToBegin(cashe, settings);
-  }
-
-  async function addOrClose(client: Client): Promise<void> {
-    // These checks leave the client open, because a program may catch the error and use it.
     if (typeof client?.connection?.on !== 'function') {
       throw new TypeError('the hook of trackClients needs a client of pg, and not of pg-native');
     }
@@ -90,11 +77,21 @@ export function trackClients(cashe: CasheClient, options: TrackClientsOptions = 
     const owner: Tracking | undefined = Reflect.get(client, TRACKED);
     if (owner === tracking) return;
     if (owner !== undefined) throw new Error('another hook of trackClients has this client');
+    const session = await intercept(client).inspect();
+    if (first === undefined || !session.isReplica) {
+      pool.Client = client.constructor as typeof Client;
+      if (pool.isCopy) pool.options = configOf(client);
+    }
+    first ??= session;
+    if (tracking.log === undefined && !pool.ending) await tracking.tryToBegin(cashe, settings);
+  }
+
+  async function addOrClose(client: Client): Promise<void> {
     try {
       await add(client);
     } catch (error) {
       // The pool drops the client without closing it, and opens another for its next query.
-      client.end(() => {});
+      client?.end?.(() => {});
       throw error;
     }
   }

@@ -3,7 +3,7 @@ import { watchConnect } from './failures.js';
 import type { ClientTracker } from './track-clients.js';
 import { TRACKED, type Tracking } from './tracking.js';
 
-/** Keeps a result from being stored if Knex has got no connection for it. Returns the instance. */
+/** Completes `trackClients` for Knex, so that results can be stored. Returns the instance. */
 export function trackKnex<K extends object>(track: ClientTracker, knex: K): K {
   const client: unknown = Reflect.get(Object(knex), 'client');
   if (!hasMethod(client, 'acquireConnection')) {
@@ -48,5 +48,5 @@ function watch<Name extends string>(tracking: Tracking, owner: Having<Name>, nam
   owner[name] = function (this: unknown, ...args) {
     return watchConnect(tracking.attribution, () => plain.apply(this, args));
   };
-  tracking.seesRequests = true;
+  tracking.allowStoring?.();
 }

@@ -4,7 +4,7 @@ import type { CasheClient } from '../log/reader.js';
 import { inCallersContext, trackClient } from './client.js';
 import type { Connection } from './connection.js';
 import { beginConnect, watchConnect } from './failures.js';
-import { settingsOf, type TrackPoolOptions } from './options.js';
+import { poolSettingsOf, type TrackPoolOptions } from './options.js';
 import type { Session } from './sessions.js';
 import { watchForStalls } from './stalls.js';
 import { TRACKED, Tracking, Untrackable } from './tracking.js';
@@ -24,7 +24,7 @@ export async function trackPool<P extends Pool>(
   if (typeof pool?.totalCount !== 'number') {
     throw new TypeError('the second argument of trackPool must be a Pool of the package pg');
   }
-  const settings = settingsOf('trackPool', options);
+  const settings = poolSettingsOf(options);
   const tracking: Tracking = Reflect.get(Object(pool), TRACKED) ?? intercept(pool);
   Object.defineProperty(pool, TRACKED, { value: tracking, configurable: true });
   if (settings.requireDatabase) await tracking.begin(cashe, settings);

@@ -2,7 +2,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { DataSource, TrackedLoad } from '@cashe/client';
 import type { Pool } from 'pg';
-import { LogConnection, type LogTarget, Unusable } from '../log/connection.js';
+import { LogConnection, type LogTarget } from '../log/connection.js';
 import { PoolServers } from '../log/pool-servers.js';
 import {
   type CasheClient,
@@ -13,7 +13,7 @@ import {
 import { realTimers } from '../real-timers.js';
 import { Attribution } from './attribution.js';
 import { KeyAdvice } from './key-advice.js';
-import type { Session } from './sessions.js';
+import { idOf, type Session } from './sessions.js';
 
 /** While the database is unreachable, the queries of loads start another attempt this often. */
 const RETRY_MS = 1_000;
@@ -25,7 +25,7 @@ type TrackedPool = LogTarget & Pick<Pool, 'totalCount' | 'ending'>;
 /** The pool's queries cannot be intercepted, so no retry would help. */
 export class Untrackable extends TypeError {}
 
-export interface Settings extends ReaderSettings {
+export interface Settings extends Omit<ReaderSettings, 'sessionId'> {
   readonly requireDatabase: boolean;
   readonly requireInstall: boolean;
 }
@@ -43,8 +43,8 @@ export class Tracking {
    * calls share their runs until then, as they do with any other pool.
    */
   isOptional = false;
-  /** Whether `trackKnex` or `trackSequelize` reports the requests for a connection. */
-  seesRequests = false;
+  /** Set if the Cashe client stores nothing, because runs could use the pool unnoticed. */
+  allowStoring: (() => void) | undefined;
   readonly #name: string;
   readonly #pool: TrackedPool;
   readonly #readSession: () => Promise<Session>;
@@ -61,7 +61,7 @@ export class Tracking {
     this.#readSession = readSession;
   }
 
-  /** False for a pool that cannot be tracked, whose queries then pass through unchanged. */
+  /** False until the pool has a Cashe client. Its queries then pass through unchanged. */
   get isOn(): boolean {
     return this.#source !== undefined;
   }
@@ -99,6 +99,7 @@ export class Tracking {
   }
 
   async end(): Promise<void> {
+    this.allowStoring?.();
     this.#source?.remove();
     await this.log?.close();
   }
@@ -123,18 +124,16 @@ export class Tracking {
     let log: LogReader | undefined;
     try {
       this.initial = await this.#readSession();
-      log = new LogReader(cashe, new LogConnection(this.#pool), settings, this.servers);
+      const ofReader = { ...settings, sessionId: idOf(this.initial) };
+      log = new LogReader(cashe, new LogConnection(this.#pool), ofReader, this.servers);
       await log.start(settings.requireInstall);
     } catch (error) {
       await log?.close();
       this.#attempt = undefined;
       const retry = async (): Promise<void> => this.begin(cashe, settings);
       this.#failure = { error: error as Error, atMs: realTimers.nowMs(), retry };
-      // An application may go on without triggers, and rely on its TTLs.
-      if (error instanceof Unusable || error instanceof Untrackable) {
-        watcher.remove();
-        this.#source = undefined;
-      }
+      // The application may go on, and no query of this pool would show which runs use it.
+      if (error instanceof Untrackable) this.allowStoring ??= watcher.doNotStoreAny(error.message);
       throw error;
     }
     watcher.remove();
@@ -146,12 +145,8 @@ export class Tracking {
   }
 }
 
-/** An earlier release of the SDK has no `doNotStore`. */
 export function doNotStore(loads: readonly TrackedLoad[], reason: string, isShared: boolean): void {
-  for (const load of loads) {
-    if (load.doNotStore) load.doNotStore(reason, isShared);
-    else load.doNotCache(reason);
-  }
+  for (const load of loads) load.doNotStore!(reason, isShared);
 }
 
 /** If all addresses of a host refuse a connection, the error of Node.js has only a code. */

@@ -1,4 +1,5 @@
 /** The schema `cashe` as SQL that can be run any number of times. */
+import { checkedOptions, type OptionTable, rule } from '@cashe/client/core';
 import { type KeyChange, keyChangesOf } from './keys.js';
 import { lockAllSql } from './locks.js';
 import { repairSql } from './repair.js';
@@ -22,6 +23,22 @@ export interface MigrationOptions {
   /** How long to wait for a table's lock, while writes to it queue up. The default is 500. */
   readonly lockTimeoutMs?: number | undefined;
 }
+
+const names = rule(
+  'an array of names',
+  (list) => Array.isArray(list) && list.every((name) => typeof name === 'string'),
+);
+const migrationOptions: OptionTable = {
+  name: 'migrationSql',
+  rules: {
+    tables: names,
+    roles: names,
+    keys: names,
+    forgetKeys: names,
+    lockTimeoutMs: rule('a number', (ms) => typeof ms === 'number'),
+  },
+  example: "{ tables: ['products'] }",
+};
 
 /** Runs PL/pgSQL statements under a lock timeout, and then restores the caller's. */
 export function blockSql(statements: string, lockTimeoutMs: number = LOCK_TIMEOUT_MS): string {
@@ -79,7 +96,8 @@ function tableLocksSql(
 }
 
 /** Returns SQL that installs the schema and the triggers. Run it in one transaction. */
-export function migrationSql(options: MigrationOptions = {}): string {
+export function migrationSql(given: MigrationOptions = {}): string {
+  const options = checkedOptions(given, migrationOptions);
   const changes = keyChangesOf(options.keys, options.forgetKeys);
   const tableLocks = tableLocksSql(options.tables, changes);
   const statements = [

@@ -14,7 +14,7 @@ async function usedBytes() {
 
 async function ratioOf(table, rows) {
   const description = { log: { secret: 'secret', tables: [[16_384, table]] } };
-  const epoch = new Epoch('0123456789abcdef', description, parseSnapshot('100:100:'));
+  const epoch = new Epoch('0123456789abcdef', description, parseSnapshot('100:100:'), 'session');
   const cluster = new TestCluster();
   const cashe = cluster.connect({ nearMaxBytes: LIMIT_BYTES, timeoutMs: 120_000 });
   const changeLog = { position: () => epoch.position, isCurrent: epoch.judge.bind(epoch) };

@@ -101,7 +101,7 @@ async function shop({
   };
   const read = (request) => send(parts.log, () => database.connection.read(request));
   const cashe = cluster.connect({ failOpen: true });
-  const settings = { maxLagMs: 1_000, waitMs, onError() {} };
+  const settings = { sessionId: 's', maxLagMs: 1_000, waitMs, onError() {} };
   const log = new LogReader(cashe, { ...database.connection, read }, settings);
   await log.start(true);
   watchForStalls(pool, () => [log.source.currentLoad() ?? []].flat());

@@ -31,7 +31,7 @@ afterEach(async () => {
 /** Each function returns the versions of the rows that it has read. */
 async function instance(options = {}, tagsMax = undefined) {
   const cashe = cluster.connect({ timeoutMs: NEVER_MS });
-  const settings = { maxLagMs: NEVER_MS, waitMs: NEVER_MS, onError() {}, tagsMax };
+  const settings = { sessionId: 's', maxLagMs: NEVER_MS, waitMs: NEVER_MS, onError() {}, tagsMax };
   const log = new LogReader(cashe, database.connection, settings);
   await log.start(true);
   const counts = { queries: 0 };

@@ -27,7 +27,7 @@ function databasesFor(random: SeededRandom): ModelDatabase[] {
 
 async function instance(databases: ModelDatabase[], options: object) {
   const cashe = cluster.connect({ timeoutMs: NEVER_MS });
-  const settings = { maxLagMs: NEVER_MS, waitMs: NEVER_MS, onError() {} };
+  const settings = { sessionId: 's', maxLagMs: NEVER_MS, waitMs: NEVER_MS, onError() {} };
   const logs = databases.map(({ connection }) => new LogReader(cashe, connection, settings));
   for (const log of logs) await log.start(true);
   async function select(tenant: number, id: string) {

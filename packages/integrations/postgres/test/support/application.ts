@@ -9,6 +9,7 @@ import {
   type TrackClientsOptions,
   type TrackPoolOptions,
   trackClients,
+  trackKnex,
   trackPool,
 } from '../../src/index.js';
 
@@ -64,8 +65,8 @@ export class Application {
     return { cashe, pool, errors, cached, price, rows, withClient };
   }
 
-  /** An instance whose pool is not a `pg.Pool`. */
-  hook(options: TrackClientsOptions = {}) {
+  /** An instance whose pool is not a `pg.Pool`. A bare hook still needs its library's call. */
+  hook(options: TrackClientsOptions = {}, isBare = false) {
     const cashe = this.cluster.connect({ timeoutMs: 120_000 });
     const errors: string[] = [];
     const onError = ({ message }) => errors.push(message);
@@ -76,6 +77,7 @@ export class Application {
       ...options,
     });
     this.onClose(track.end);
+    if (!isBare) trackKnex(track, { client: { acquireConnection() {} } });
     return { cashe, track, errors, cached: cachedIn(cashe) };
   }
 

@@ -19,7 +19,6 @@ import {
   trackKnex,
   trackSequelize,
 } from '../../src/index.js';
-import { realTimers } from '../../src/real-timers.js';
 import { Application, eventually, PRICE } from '../support/application.js';
 import { type Server, startPostgres, startProxy } from '../support/servers.js';
 
@@ -159,39 +158,25 @@ it('releases only a few calls of a slow function beside an idle transaction', as
   await Promise.all(calls);
 });
 
-it.each([false, true])(
-  'stores a run that may have waited for a full pool only if it then queries (%s)',
-  async (queries) => {
-    const { cached, connect, price } = instance();
-    const client = await connect();
-    await price.warm(2);
-    await client.query('BEGIN');
-    const ends: (() => void)[] = [];
-    const slow = cached('slow', async () => {
-      if (ends.length === 0) await new Promise<void>((resolve) => ends.push(resolve));
-      return queries ? (await client.query(PRICE, [1])).rowCount : 'fallback';
-    });
-    // The checks count their own ticks, so this waits for as many, however late they are.
-    const first = slow();
-    await eventually(async () => expect(ends).toHaveLength(1));
-    for (let tick = 0; tick < 120; tick++) await new Promise((next) => realTimers.after(10, next));
-    await client.query('COMMIT');
-    ends[0]();
-    await first;
-    expect(await slow.isHit()).toBe(queries);
-  },
-);
-
-it('leaves the client of another hook open', async () => {
-  const client = await instance().connect();
-  await expect(instance().track(client)).rejects.toThrow('another hook');
-  expect((await client.query('SELECT 1')).rowCount).toBe(1);
+it('stores no run that begins while it cannot see the requests for a connection', async () => {
+  const { cached, track } = app.hook({}, true);
+  const knex = { client: { acquireConnection() {} } };
+  const fallback = cached('fallback', (completes) => completes && Boolean(trackKnex(track, knex)));
+  expect(await fallback.whyNotCached(false)).toContain('call trackKnex or trackSequelize');
+  expect([await fallback.isHit(true), await fallback.isHit(true)]).toEqual([false, false]);
+  expect(await fallback.isHit(true)).toBe(true);
 });
 
-it('leaves a client of pg-native open, which a program may go on to use untracked', async () => {
+it('closes the client of another hook, because the pool drops it', async () => {
+  const client = await instance().connect();
+  await expect(instance().track(client)).rejects.toThrow('another hook');
+  await expect(client.query('SELECT 1')).rejects.toThrow('closed');
+});
+
+it('closes a client of pg-native', async () => {
   const native = { end: jest.fn() };
   expect(await new Promise((done) => instance().track(native, done))).toBeInstanceOf(TypeError);
-  expect(native.end).not.toHaveBeenCalled();
+  expect(native.end).toHaveBeenCalledTimes(1);
 });
 
 it('closes a client whose inspection fails, because the pool does not', async () => {

@@ -1,12 +1,12 @@
 // In doubt there is no hit: a cached call returns what the pool itself would read.
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { SeededRandom } from '@cashe/simulator';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Client, Pool } from 'pg';
-import { trackPool } from '../../src/index.js';
+import { migrationSql, trackPool } from '../../src/index.js';
 import { Application, eventually, NEVER_MS, PRICE } from '../support/application.js';
 import { type Server, startPgBouncer, startPostgres } from '../support/servers.js';
 
@@ -277,12 +277,30 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
       expect(await price(1)).toBe(11);
     });
 
-    it('a pool that was rejected for missing triggers counts as untracked', async () => {
+    it('a pool that was rejected for missing triggers stores nothing until it has them', async () => {
       const { price, track } = untracked();
       await app.sql('DROP SCHEMA cashe CASCADE');
       await expect(track()).rejects.toThrow('install');
       await price(1);
-      expect((await price.explain(1)).isCached).toBe(true);
+      await app.sql(setPrice(11));
+      expect(await price(1)).toBe(11);
+      await app.sql(migrationSql({ lockTimeoutMs: NEVER_MS }));
+      await eventually(async () => {
+        await price(1);
+        expect((await price.explain(1)).isCached).toBe(true);
+      });
+    });
+
+    it('nothing is stored beside a pool of pg-native, whose queries are invisible', async () => {
+      class Native extends EventEmitter {
+        connect = (done) => done();
+        query = (_text, _values, done) => done(null, { rows: [{ price: 10 }] });
+        end = (done) => done?.();
+      }
+      const { price, track } = untracked({ Client: Native });
+      await expect(track()).rejects.toThrow('pg-native');
+      await price(1);
+      expect((await price.explain(1)).reason).toContain('pg-native');
     });
   });
 });

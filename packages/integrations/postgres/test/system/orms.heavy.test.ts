@@ -29,7 +29,7 @@ function configOf(url: string): ClientConfig {
 }
 
 async function instance(name: OrmName, config: ClientConfig = {}, max?: number) {
-  const { track, cached, errors } = app.hook();
+  const { track, cached, errors } = app.hook({}, true);
   const orm = await openOrm(folder, name, { ...configOf(app.url), ...config }, { track, max });
   app.onClose(() => orm.end());
   return { orm, cached, errors, price: cached('price', (id) => orm.price(id)) };
@@ -79,7 +79,7 @@ describe.each(ormNames)('%s', (name) => {
   it.each(['a pool timeout', 'a refused connection', 'an ended pool'])(
     'stores no fallback after %s',
     async (failure) => {
-      const { track, cached } = app.hook();
+      const { track, cached } = app.hook({}, true);
       const config = { ...configOf(app.url), ...(failure.includes('refused') && { port: 5433 }) };
       const orm = await openOrm(folder, name, config, { track, max: 1, timeoutMs: 500 });
       app.onClose(() => orm.end());

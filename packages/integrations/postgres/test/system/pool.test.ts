@@ -164,6 +164,27 @@ describe('a commit', () => {
     expect([await b.price(1), a.errors]).toEqual([11, []]);
   });
 
+  it('from outside counts at once by default, even if it fires no trigger', async () => {
+    await app.sql(`CREATE TABLE events (id int PRIMARY KEY) PARTITION BY RANGE (id);
+      CREATE TABLE early PARTITION OF events FOR VALUES FROM (0) TO (9);
+      CREATE TABLE late (id int PRIMARY KEY); INSERT INTO late VALUES (10);
+      CREATE VIEW total AS SELECT count(*)::int AS n FROM events;
+      INSERT INTO events VALUES (1); ${migrationSql({ lockTimeoutMs: NEVER_MS })}`);
+    const { rows } = await app.instance({ maxLagMs: undefined });
+    for (const text of [
+      'ALTER TABLE events ATTACH PARTITION late FOR VALUES FROM (9) TO (99)',
+      'TRUNCATE early',
+      'CREATE OR REPLACE VIEW total AS SELECT max(id) AS n FROM events',
+      'ALTER VIEW total RENAME n TO m',
+    ]) {
+      const before = await rows.warm('TABLE total');
+      await app.sql(text);
+      const after = await rows('TABLE total');
+      expect(after).toEqual(await app.sql('TABLE total'));
+      expect(after).not.toEqual(before);
+    }
+  });
+
   it('from outside counts at once, and its DDL after maxLagMs', async () => {
     const { price } = await app.instance({ maxLagMs: 60_000 });
     await price.warm(1);
@@ -387,7 +408,9 @@ it('can be called again for a pool, and explains wrong calls', async () => {
   await expect(trackPool(a.pool, a.cashe)).rejects.toThrow('must be a Cashe client');
   await expect(trackPool(a.cashe, await app.outsider())).rejects.toThrow('must be a Pool');
   await expect(trackPool(a.cashe, a.pool, { maxLag: 1 })).rejects.toThrow('no option "maxLag"');
-  await expect(trackPool(a.cashe, a.pool, { maxLagMs: -1 })).rejects.toThrow('maxLagMs must be');
+  await expect(trackPool(a.cashe, a.pool, { maxLagMs: -1 })).rejects.toThrow('must be an integer');
+  expect(() => migrationSql({ table: ['products'] })).toThrow('no option "table"');
+  expect(() => migrationSql({ roles: 'shop' })).toThrow('must be an array');
   const bare = new Pool({ connectionString: server.url });
   await expect(trackPool(a.cashe, bare)).rejects.toThrow('npx cashe-postgres install');
 });
@@ -401,6 +424,39 @@ it('starts without triggers if it may, and caches once they are there', async ()
   expect(await price.warm(1)).toBe(10);
   await app.sql(UPDATE);
   expect(await price(1)).toBe(11);
+});
+
+it("gives each instance what its own pool would read, whatever another's session", async () => {
+  const name = new URL(app.url).pathname.slice(1);
+  await server.query(`CREATE ROLE kiosk_${name}; GRANT kiosk_${name} TO ${name}`);
+  const tenant = (schema: string) => `CREATE SCHEMA ${schema};
+    CREATE TABLE ${schema}.orders (item text, at timestamptz);
+    INSERT INTO ${schema}.orders VALUES ('${schema}', '2020-01-02 23:00Z');`;
+  await app.sql(`${tenant('acme')} ${tenant('globex')} GRANT USAGE ON SCHEMA acme TO kiosk_${name};
+    ${migrationSql({ roles: [`kiosk_${name}`], lockTimeoutMs: NEVER_MS })}`);
+  async function instance(setting: string) {
+    const options = `-c search_path=acme -c TimeZone=UTC -c ${setting}`;
+    const { cashe, pool } = await app.instance({}, { options });
+    const select = async () => (await pool.query('SELECT item, at::text FROM orders')).rows;
+    const limits = { ttlMs: NEVER_MS, staleIfErrorMs: NEVER_MS, storeInBackground: false };
+    return { select, order: cashe.cached('order', select, limits) };
+  }
+  const outcome = (read) => read().catch(({ message }) => message);
+  const first = await instance('application_name=first');
+  for (const setting of [
+    'search_path=globex',
+    'TimeZone=Asia/Tokyo',
+    'DateStyle=German',
+    `role=kiosk_${name}`,
+  ]) {
+    const { order, select } = await instance(setting);
+    const own = await first.order();
+    expect(await outcome(select)).not.toEqual(own);
+    expect(await outcome(order)).toEqual(await outcome(select));
+  }
+  await first.order();
+  const { order } = await instance('application_name=second');
+  expect([await order(), order.stats().loads]).toEqual([await first.select(), 0]);
 });
 
 describe('a client with two pools of one database', () => {

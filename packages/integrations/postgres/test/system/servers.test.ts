@@ -52,7 +52,7 @@ it('keeps a database and its copy apart, in two clients and in one', async () =>
 
 it('lets several clusters follow one database', async () => {
   const other = new TestCluster();
-  const instances = [await app.instance(), await app.instance({ takeOver: true }, {}, other)];
+  const instances = [await app.instance(), await app.instance({}, {}, other)];
   for (const price of [11, 12]) {
     for (const one of instances) await one.price.warm(1);
     await app.sql(update());

@@ -22,7 +22,7 @@ import { PrismaClient } from './generated/index.js';
 
 const NEVER_MS = 3_600_000;
 const connectionString = process.env.DATABASE_URL;
-const trackOptions = { maxLagMs: NEVER_MS, waitMs: NEVER_MS, takeOver: true };
+const trackOptions = { maxLagMs: NEVER_MS, waitMs: NEVER_MS };
 const ids = [1, 2, 3, 4, 5, 6];
 let [cluster, cashe, pool, loads] = [];
 
