@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { createFile, moveFile, replaceFile } from '../src/files.js';
 import { type OpenedStorage, openStorage } from '../src/storage.js';
-import { unsyncedAfter } from './support/sync-record.js';
+import { unsyncedAfter } from './support/sync-record.cjs';
 import { BLOCK_BYTES_MAX, SEGMENT_BYTES, testEnvironment } from './support/wal.js';
 
 let root = '';

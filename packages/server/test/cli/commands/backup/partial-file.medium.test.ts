@@ -13,7 +13,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { unsyncedAfter } from '../../../../../core/wal/test/support/sync-record.js';
+import { unsyncedAfter } from '../../../../../core/wal/test/support/sync-record.cjs';
 import { PartialFile } from '../../../../src/system/partial-file.js';
 
 let directory: string;
