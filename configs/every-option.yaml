@@ -80,6 +80,9 @@ cluster:
   # --wait-for-join, CASHE_CLUSTER_WAIT_FOR_JOIN: wait until a member adds this node, instead of
   # bootstrapping or joining.
   wait_for_join: false
+  # CASHE_CLUSTER_PEER_WAIT_MS: how long an empty node listens for the peers of a cluster that it
+  # may have belonged to, before it bootstraps alone. Running peers call at least once a second.
+  peer_wait_ms: 2000
   # --keep-cluster, CASHE_CLUSTER_KEEP_CLUSTER: serve the data directory's cluster although the
   # node has met another one, and forget the stored conflicts. No effect on a directory of any
   # other cluster. Default: none.

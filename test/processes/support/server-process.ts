@@ -41,7 +41,10 @@ export class ServerProcess {
   /** `command` is a file that Node runs. */
   constructor(args: readonly string[], command: string = casheCommand) {
     this.args = args;
-    this.#process = Subprocess.node([command, ...args], { output: 'pipe', hasChannel: false });
+    // Each first node would otherwise wait two seconds. Earlier releases lack the option.
+    const own = command === casheCommand ? { CASHE_CLUSTER_PEER_WAIT_MS: '0' } : {};
+    const options = { output: 'pipe', hasChannel: false, env: { ...own, ...process.env } } as const;
+    this.#process = Subprocess.node([command, ...args], options);
     this.#process.child.stdout?.setEncoding('utf8').on('data', (text: string) => {
       this.stdout += text;
     });

@@ -16,6 +16,7 @@ import {
   AdmissionError,
   clusterIdentity,
   type Pausing,
+  pause,
 } from './bootstrap/admission.js';
 import { admit } from './bootstrap/admit.js';
 import { BootstrapResponder } from './bootstrap/bootstrap.js';
@@ -31,6 +32,8 @@ import type { NodeState } from './node-state.js';
 import type { NodeServices } from './services.js';
 import { drainBeforeRemoval } from './shutdown.js';
 import { warnOfSmallHeap } from './start-warnings.js';
+
+const PEER_WAIT_STEP_MS = 100;
 
 interface Lifecycle {
   readonly ready: Promise<void>;
@@ -102,8 +105,27 @@ export class Startup {
         : undefined,
       queryInitialMember: (address, request, ms) =>
         transport.queryInitialMember(addresses.routeTo(address), request, ms),
+      listenForPeers: () => this.#listenForPeers(),
       dial: (address) => memberAt(address, this.#node.material),
     });
+  }
+
+  /**
+   * A first start looks like a restart after the loss of the disk. Only the former peers can tell
+   * the two apart, and they keep dialling this node's address.
+   */
+  async #listenForPeers(): Promise<void> {
+    const { options, transport } = this.#node;
+    // No peer knows a port that the system has just chosen.
+    if (options.raftListen.port === 0 && options.advertiseRaft === undefined) return;
+    const { signal } = this.#pausing;
+    const steady = { scheduler: realScheduler, random: () => 0.5 };
+    // Short steps, so that a stall of this process does not count as time spent listening.
+    for (let ms = 0; ms < options.peerWaitMs; ms += PEER_WAIT_STEP_MS) {
+      if (signal.aborted || transport.hasEarlyCaller) return;
+      this.#waitFor('any former peers to call, before it bootstraps a new cluster');
+      await pause(steady, PEER_WAIT_STEP_MS, signal);
+    }
   }
 
   #waitFor(what: string): void {
@@ -198,6 +220,9 @@ export class Startup {
     checkSettings(calls, options, this.#pausing, log, this.#node.suggestion());
     if (options.rejoin) this.#watchStaying();
     cluster.start();
+    transport.reportEarlyCaller();
+    // That report stops a node that has bootstrapped alone. It must not elect itself meanwhile.
+    if (this.#state.stopping.signal.aborted) return cluster.host.stop();
     activity.start();
     keepRecordCurrent(calls, addresses, log, this.#pausing, cluster);
     const { clusterId } = genesis;

@@ -51,6 +51,8 @@ export class HelloExchange {
   readonly #logged = new Set<string>();
   #windowStartMs = performance.now();
   #attachment: Attachment | undefined;
+  /** The last hello that expected a member with this node's id before it had a cluster. */
+  #early: PeerHello | undefined;
 
   constructor(
     { identity, logger, tls }: Pick<TransportOptions, 'identity' | 'logger' | 'tls'>,
@@ -70,6 +72,15 @@ export class HelloExchange {
 
   attach(attachment: Attachment): void {
     this.#attachment = attachment;
+  }
+
+  get hasEarlyCaller(): boolean {
+    return this.#early !== undefined;
+  }
+
+  reportEarlyCaller(): void {
+    this.#reportIfForeign(this.#early);
+    this.#early = undefined;
   }
 
   /** Builds this node's hello. `clusterId` is empty until the node belongs to a cluster. */
@@ -108,6 +119,7 @@ export class HelloExchange {
     }
     const attached = this.#attachment;
     if (attached === undefined) {
+      if (hello?.clusterId && hello.toNodeId === this.#identity.nodeId) this.#early = hello;
       const details = `node ${this.#identity.nodeId} belongs to no cluster yet`;
       return { code: status.UNAVAILABLE, details };
     }
@@ -126,16 +138,16 @@ export class HelloExchange {
     }
     if (rejection.code === status.UNAVAILABLE) return rejection;
     this.logOnce(`peer refused: ${rejection.details}`);
-    if (hello?.clusterId && hello.toNodeId !== '' && hello.clusterId !== attached.clusterId) {
-      const clientAddress = hello.clientAddress.slice(0, ADDRESS_CHARS_MAX);
-      const peer = { ...introduction(hello), nodeId: shownName(hello.nodeId), clientAddress };
-      attached.handler.onForeignCluster?.(
-        shownName(hello.clusterId),
-        peer,
-        shownName(hello.toNodeId),
-      );
-    }
+    this.#reportIfForeign(hello);
     return rejection;
+  }
+
+  #reportIfForeign(hello: PeerHello | undefined): void {
+    const { clusterId, handler } = this.#attachment ?? {};
+    if (!hello?.clusterId || hello.toNodeId === '' || hello.clusterId === clusterId) return;
+    const clientAddress = hello.clientAddress.slice(0, ADDRESS_CHARS_MAX);
+    const peer = { ...introduction(hello), nodeId: shownName(hello.nodeId), clientAddress };
+    handler?.onForeignCluster?.(shownName(hello.clusterId), peer, shownName(hello.toNodeId));
   }
 
   /**

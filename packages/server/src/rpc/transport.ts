@@ -147,6 +147,16 @@ export class PeerTransport implements Transport {
     this.#hellos.attach(attachment);
   }
 
+  /** Whether some cluster expected its member with this node's id here before `attach`. */
+  get hasEarlyCaller(): boolean {
+    return this.#hellos.hasEarlyCaller;
+  }
+
+  /** Passes that caller to `onForeignCluster`, unless it is of the attached cluster. */
+  reportEarlyCaller(): void {
+    this.#hellos.reportEarlyCaller();
+  }
+
   /** Sets the handler for bootstrap requests. Until then, they fail with UNAVAILABLE. */
   serveBootstrapRequests(handler: BootstrapHandler): void {
     this.#foundHandler = handler;

@@ -16,6 +16,7 @@ describe('without any flag', () => {
       join: undefined,
       founders: undefined,
       peerRoutes: new Map(),
+      peerWaitMs: 2000,
       dataDir: './data/raft0',
       keyGroups: 1,
       settings: {},

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { notifyFormerMembers } from '../../src/node/history/former-members.js';
 
-it('contacts a lost member often at first, then every two seconds, for a day', async () => {
+it('contacts a lost member often at first, then every second, for a day', async () => {
   const [own, lost] = [{ nodeId: 'a' }, { nodeId: 'b' }];
   const pausesMs: number[] = [];
   const after = (ms, done) => {
@@ -20,6 +20,6 @@ it('contacts a lost member often at first, then every two seconds, for a day', a
   );
   // All of its steps are microtasks.
   await new Promise(setImmediate);
-  expect([pausesMs[0], pausesMs[50], pausesMs.at(-1)]).toEqual([250, 2_000, 2_000]);
+  expect([pausesMs[0], pausesMs[50], pausesMs.at(-1)]).toEqual([250, 1_000, 1_000]);
   expect(pausesMs.reduce((sum, ms) => sum + ms) / 3_600_000).toBeCloseTo(24, 1);
 });

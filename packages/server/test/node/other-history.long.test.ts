@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { memberAt } from '../../src/node/bootstrap/member-client.js';
 import { openRecovery } from '../../src/node/offline/recover.js';
 import { startNode } from '../../src/node/start-node.js';
+import { defaultTransportLimits } from '../../src/rpc/options.js';
 import { resolve } from '../support/config.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { until } from '../support/until.js';
@@ -40,6 +41,7 @@ async function start(id, place, more = {}, directory = id) {
   const { options } = resolve({
     'node.id': id,
     'node.data_dir': join(home, directory),
+    'cluster.peer_wait_ms': 0,
     ...listen,
     ...more,
   });
@@ -128,6 +130,41 @@ describe('a copy of a data directory', () => {
   );
 });
 
+describe('a first node that has lost its disk', () => {
+  it('listens for longer than its peers pause between two calls', () => {
+    const { peerWaitMs } = resolve({}).options;
+    expect(peerWaitMs).toBeGreaterThanOrEqual(2 * defaultTransportLimits.reconnectDelayMsMax);
+  });
+
+  it(
+    'never serves while a peer runs, whether it lists no initial member or only itself',
+    async () => {
+      const first = await start('n0', 0);
+      await (await start('n1', 1, through(0))).ready;
+      await first.stop();
+      const itself = { 'cluster.genesis': genesis()['cluster.genesis'].slice(0, 1) };
+      for (const [directory, more] of Object.entries({ unlisted: {}, itself })) {
+        const patient = { ...more, 'cluster.peer_wait_ms': 10 * WAIT_MS };
+        const emptied = await start('n0', 0, patient, directory);
+        expect((await emptied.closed).message).toContain(`--leaderaddr=${client(1)}`);
+        expect(emptied.lines.filter((line) => /^info (serving|leadership)/.test(line))).toEqual([]);
+        await expect(start('n0', 0, {}, directory)).rejects.toThrow('CLUSTER_MISMATCH');
+      }
+    },
+    WAIT_MS,
+  );
+
+  it(
+    'bootstraps if no peer calls, and admits the nodes that were waiting for it',
+    async () => {
+      const joiner = await start('n1', 1, through(0));
+      await start('n0', 0, { 'cluster.peer_wait_ms': 300 });
+      await joiner.ready;
+    },
+    WAIT_MS,
+  );
+});
+
 describe('the former members of a recovered cluster', () => {
   it(
     'form no second cluster when they start empty with their usual commands',
@@ -164,8 +201,7 @@ describe('the former members of a recovered cluster', () => {
       expect(await Promise.race([restarted.closed, read])).toBe('own');
       await restarted.stop();
 
-      // Without a genesis file, an empty node bootstraps a second cluster at once and is then shut
-      // down.
+      // An empty node that bootstraps a second cluster before the notice arrives is shut down.
       const alone = await start('n0', 0, {}, 'alone');
       expect((await alone.closed).message).toContain(
         `empty data directory with --leaderaddr=${client(3)}`,

@@ -100,6 +100,14 @@ export class ClusterSection {
     fallback: false,
     embedded: 'waitForJoin',
   };
+  readonly 'cluster.peer_wait_ms': Defaulted<number> & Field<'peerWaitMs'> = {
+    schema: integer(0, 3_600_000),
+    help:
+      'how long an empty node listens for the peers of a cluster that it may have belonged to, ' +
+      'before it bootstraps alone. Running peers call at least once a second',
+    fallback: 2_000,
+    field: 'peerWaitMs',
+  };
   readonly 'cluster.keep_cluster': OptionSpec<string> = {
     schema: text(clusterIdAllowed).refine((id) => /^[0-9a-f]{32}$/.test(id), {
       error: `must be ${clusterIdAllowed}`,

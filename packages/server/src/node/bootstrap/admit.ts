@@ -27,6 +27,8 @@ export interface AdmissionPorts {
   ): Promise<BootstrapResponse>;
   /** Set with `--wait-for-join`. Registers the handler through which a member adds this node. */
   readonly serveWaiting?: ((waiting: WaitingForJoin) => void) | undefined;
+  /** Gives a former cluster time to reach this node, before it bootstraps alone. */
+  readonly listenForPeers?: () => Promise<void>;
   /** Connects to a member's client port. */
   dial(address: string): MemberClient;
 }
@@ -95,14 +97,16 @@ export async function admit(
     client: context.clientAddress,
     raft: context.raftAddress,
   };
+  const founders = options.founders ?? [own];
   const bootstrap = new Bootstrap(context, {
-    founders: options.founders ?? [own],
+    founders,
     terms: ports.terms,
     randomBytes: ports.randomBytes,
     persist: (admission) => storage.admit(admission),
     send: (address, request, timeoutMs) => ports.queryInitialMember(address, request, timeoutMs),
   });
   ports.serveBootstrapRequests(bootstrap);
+  if (founders.length === 1) await ports.listenForPeers?.();
   const result = await bootstrap.run();
   if (result.kind === 'bootstrapped') return result.admission;
   if (result.kind === 'stopped') return undefined;

@@ -13,11 +13,11 @@ import { type Admission, type Pausing, pause } from '../bootstrap/admission.js';
 import { recoveriesAt } from './history.js';
 
 /**
- * The pause between two notices grows by a twentieth each time. Its limit is short, because a
- * former member that has bootstrapped by mistake accepts writes until the next notice.
+ * The pause between two notices grows by a twentieth each time. Its limit is below
+ * `cluster.peer_wait_ms`, so that an empty former member gets a notice before it bootstraps.
  */
 const INTERVAL_MS_MIN = 250;
-const INTERVAL_MS_MAX = 2_000;
+const INTERVAL_MS_MAX = 1_000;
 const INTERVAL_GROWTH = 1.05;
 /** Stop contacting a former member after about a day. It may have been left out on purpose. */
 const ROUNDS_MAX = (24 * 3_600_000) / INTERVAL_MS_MAX;
