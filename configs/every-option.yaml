@@ -233,9 +233,9 @@ redis:
   # CASHE_REDIS_CLUSTER_ADVERTISE: the address of that port in MOVED and in the replies to
   # CLUSTER. Default: the host of the advertised Redis or client address, with that port.
   # cluster_advertise: "127.0.0.1:7379"
-  # --redis-pubsub-counts, CASHE_REDIS_PUBSUB_COUNTS: whose subscribers PUBSUB reports: cluster,
-  # or node for Redis Cluster clients, which add up the counts of all nodes; with
-  # --redis-cluster-addr it applies only to that port. Default: cluster.
+  # --redis-pubsub-counts, CASHE_REDIS_PUBSUB_COUNTS: whose subscribers PUBSUB reports, cluster or
+  # node; with --redis-cluster-addr it applies only to that port. Default: node for Redis Cluster
+  # clients, which add up all nodes, and cluster for others.
   # pubsub_counts: cluster
   # CASHE_REDIS_CLIENT_AUTH: client certificates on the Redis port: none, request or require.
   # Default: as --client-auth.

@@ -43,8 +43,7 @@ redis:
   # Serve the Redis protocol on port 6379.
   enabled: false
   # Serve Redis Cluster clients on port 7379, with every shard leader as a primary. They must reach
-  # the pods. Also set config.cluster.slot_hash to redis when you install, and
-  # config.redis.pubsub_counts to node.
+  # the pods. Also set config.cluster.slot_hash to redis when you install.
   clusterPort: false
 
 tls:

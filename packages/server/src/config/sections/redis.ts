@@ -48,9 +48,9 @@ export class RedisSection {
     schema: oneOf(['cluster', 'node']),
     flag: { name: '--redis-pubsub-counts', argument: 'SCOPE' },
     help:
-      'whose subscribers PUBSUB reports: cluster, or node for Redis Cluster clients, which add ' +
-      'up the counts of all nodes; with --redis-cluster-addr it applies only to that port',
-    defaultText: 'cluster',
+      'whose subscribers PUBSUB reports, cluster or node; with --redis-cluster-addr it applies ' +
+      'only to that port',
+    defaultText: 'node for Redis Cluster clients, which add up all nodes, and cluster for others',
     example: 'cluster',
   };
   readonly 'redis.client_auth': OptionSpec<ClientAuth> = {

@@ -101,9 +101,10 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     members,
     commands: [
       ...pubsubCommands(pubsub, {
-        // Beside a cluster port, the ordinary one has standalone clients. They need the total.
-        scopeFor: ({ clusterMap }) =>
-          clusterMap === cluster ? (options.redis.pubsubCounts ?? 'cluster') : 'cluster',
+        // A cluster client adds up the counts of all nodes, and any other needs the total.
+        scopeFor: (client) =>
+          (client.clusterMap === cluster ? options.redis.pubsubCounts : undefined) ??
+          (client.isClusterClient ? 'node' : 'cluster'),
         onSubscribed: (client, channels, deliver) => events.onSubscribed(client, channels, deliver),
       }),
       ...blockingCommands(dispatcher.blocking),

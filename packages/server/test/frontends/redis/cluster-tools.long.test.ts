@@ -18,7 +18,7 @@ beforeAll(async () => {
   cluster = await startRedisNodes(
     3,
     { redisCluster: '127.0.0.1:0', tuning: { api: { callDeadlineMs: 60_000 } } },
-    { cluster: { groups: 3, slot_hash: 'redis' }, redis: { pubsub_counts: 'node' } },
+    { cluster: { groups: 3, slot_hash: 'redis' } },
   );
   clients = cluster.nodes.map((node) => new RespClient(node.redisClusterAddress));
 });
@@ -45,17 +45,20 @@ it.each([
   expect(await send('FUNCTION', 'DELETE', 'lib')).toEqual(all('-ERR Library not found'));
 });
 
-it('counts subscribers per node, but on the ordinary port for the cluster', async () => {
+it('counts subscribers per node for cluster clients, and in total for others', async () => {
   await cluster.connect().pipeline('SUBSCRIBE a', 'SSUBSCRIBE a', 'PSUBSCRIBE b*');
   const queries = ['NUMSUB a', 'SHARDNUMSUB a', 'NUMPAT', 'CHANNELS'].map((one) => `PUBSUB ${one}`);
   const one = [['a', 1], ['a', 1], 1, ['a']];
+  const none = [['a', 0], ['a', 0], 0, []];
   const plain = cluster.connect(cluster.nodes[1]);
   await waitUntil('the totals', 60_000, async () => {
     expect(await plain.pipeline(...queries)).toEqual(one);
     return true;
   });
   expect(await clients[0].pipeline(...queries)).toEqual(one);
-  expect(await clients[1].pipeline(...queries)).toEqual([['a', 0], ['a', 0], 0, []]);
+  expect(await clients[1].pipeline(...queries)).toEqual(none);
+  await plain.call('CLUSTER', 'INFO');
+  expect(await plain.pipeline(...queries)).toEqual(none);
 });
 
 it('counts and lists the keys of a slot', async () => {
