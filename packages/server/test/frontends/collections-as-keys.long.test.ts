@@ -1,17 +1,20 @@
 // How the calls that predate collections treat one, through a real node.
 import { once } from 'node:events';
 import { type Cashe, connect } from '@cashe/client';
+import { connectGrpc } from '@cashe/client/grpc';
 import { ChangeKind, KVClient, type ScanResponse, type WatchResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { RestNodes } from './rest/support/rest-nodes.js';
 
 const nodes = new RestNodes();
+let address: string;
 let cashe: Cashe;
 let generated: KVClient;
 
 beforeAll(async () => {
   const { clientAddress } = await nodes.one({ id: 'one' });
+  address = clientAddress;
   cashe = await connect({ endpoints: [clientAddress], timeoutMs: 60_000 });
   generated = new KVClient(clientAddress, credentials.createInsecure());
 });
@@ -36,6 +39,26 @@ it('rejects every call that needs a value, and changes nothing', async () => {
   expect(errors).toEqual(calls.map(() => expect.stringMatching(/^INVALID_ARGUMENT .*WRONGTYPE/)));
   expect(await cashe.commands.execute(['PTTL', 'hash'])).toBe(-1);
   expect(await cashe.delete('hash')).toBe(true);
+});
+
+it('gives each such gRPC call the reason WRONGTYPE', async () => {
+  const key = 'profile';
+  await cashe.commands.hset(key, { field: 'value' });
+  const { kv, locks, close } = await connectGrpc(address, { timeoutMs: 60_000 });
+  const outcomes = await Promise.allSettled([
+    kv.get({ key }),
+    kv.getAndTouch({ key, ttlMs: 60_000 }),
+    kv.increment({ key }),
+    kv.set({ key, returnPrevious: true }),
+    kv.delete({ key, returnPrevious: true }),
+    kv.transaction({ ops: [{ kind: { $case: 'get', value: { key } } }] }),
+    locks.acquire({ claim: { key, owner: 'me', ttlMs: 60_000 } }),
+  ]);
+  await close();
+  await cashe.delete(key);
+  expect(outcomes.map(({ reason }) => reason?.reason ?? reason)).toEqual(
+    outcomes.map(() => 'WRONGTYPE'),
+  );
 });
 
 it('shows a collection in scans and watches, but no key of another database', async () => {

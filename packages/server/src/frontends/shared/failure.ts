@@ -64,7 +64,14 @@ export function failureOf(error: unknown): CallFailure | undefined {
 export function failureOfOp({ code, outcome, message }: CasheError): CallFailure {
   // Strip the "CODE: " prefix, since the failure has a separate field for the code.
   const text = message.replace(`${code}: `, '');
-  return { code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code, outcome, message: text };
+  const failure: CallFailure = {
+    code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code,
+    outcome,
+    message: text,
+  };
+  // An op's result has no field for this cause. In a transaction, the step's name comes first.
+  const isWrongType = /(^|: )WRONGTYPE /.test(text);
+  return isWrongType ? { ...failure, details: { reply_code: 'WRONGTYPE' } } : failure;
 }
 
 /** Converts a rejection from the host layer (protobuf code and outcome) to a call failure. */
