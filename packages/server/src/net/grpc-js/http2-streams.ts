@@ -59,8 +59,12 @@ export function serveLiveStreams(
       return;
     }
     const encoding = headers['grpc-encoding'];
-    if (encoding === 'gzip' && inflate !== undefined) inflate(stream, headers);
-    else if (encoding !== undefined && encoding !== 'identity') {
+    const isCompressed = encoding === 'gzip' && inflate !== undefined;
+    if (isCompressed) {
+      // The compression spec requires this header in the response to a compressed request.
+      advertiseEncodings(stream, accepted);
+      inflate(stream, headers);
+    } else if (encoding !== undefined && encoding !== 'identity') {
       rejectEncoding(stream, String(encoding), accepted);
       return;
     }
@@ -68,7 +72,7 @@ export function serveLiveStreams(
     separateRepeatedKeys(headers, rest[1]);
     copySmallChunks(stream);
     if (!serve(stream, headers)) {
-      advertiseEncodings(stream, accepted);
+      if (!isCompressed) advertiseEncodings(stream, accepted);
       capTimeout(headers);
       for (const listener of listeners) Reflect.apply(listener, server, [stream, headers, ...rest]);
     }

@@ -1,5 +1,8 @@
 // A grpc-js client that compresses with gzip, against a real node with an access policy.
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
+import { gzipSync } from 'node:zlib';
 import { Code, decodeSessionResponse, encodeSessionRequest } from '@cashe/codec';
 import { HealthClient, KVClient, KVService, WatchRequest } from '@cashe/proto';
 import { compressionAlgorithms, credentials, status } from '@grpc/grpc-js';
@@ -49,6 +52,24 @@ it('stores values of all sizes, also at the same time', async () => {
   );
   expect(values.filter((value, at) => !value.equals(stored[at]))).toEqual([]);
 });
+
+it.each([KVService.get.path, KVService.session.path, KVService.watch.path])(
+  'lists gzip in the response to a compressed call of %s',
+  async (path) => {
+    const session = connect(`http://${node.clientAddress}`);
+    const message = gzipSync(Buffer.from('\n\x01k'));
+    const call = session.request({
+      ...root.getMap(),
+      ':method': 'POST',
+      ':path': path,
+      'content-type': 'application/grpc',
+      'grpc-encoding': 'gzip',
+    });
+    call.end(Buffer.of(1, 0, 0, 0, message.length, ...message));
+    const [headers] = await once(call, 'response').finally(() => session.destroy());
+    expect(headers['grpc-accept-encoding']).toBe('identity,gzip');
+  },
+);
 
 it('serves a watch, and health checks without a token', async () => {
   const call = kv.watch(WatchRequest.fromPartial({ key: 'watched' }), root);
