@@ -129,18 +129,31 @@ function descriptorSource() {
 export const descriptorSetBase64: string = ${base64Source(FileDescriptorSetSchema, set)};\n`;
 }
 
+/** What a file, service or message declares, at any depth. An enum's values are its siblings. */
+function symbolsIn(parent, scope) {
+  const { service = [], method = [], field = [], oneofDecl = [], enumType = [] } = parent;
+  const messages = parent.messageType ?? parent.nestedType ?? [];
+  const values = enumType.flatMap(({ value }) => value);
+  return [service, method, messages, field, oneofDecl, enumType, values].flat().flatMap((one) => {
+    const name = `${scope}.${one.name}`;
+    return [{ name, isMessage: messages.includes(one) }, ...symbolsIn(one, name)];
+  });
+}
+
 function reflectionSource() {
   const files = readDescriptors('cashe/raft/').file;
   for (const { sourceCodeInfo: info } of files) {
     info.location = info.location.filter(({ leadingComments }) => leadingComments !== '');
   }
   const sources = files.map((file) => {
-    const names = (list) => JSON.stringify(list.map(({ name }) => `${file.package}.${name}`));
+    const symbols = symbolsIn(file, file.package);
+    const names = (list) => JSON.stringify(list.map(({ name }) => name));
     return `{
   name: '${file.name}',
   imports: ${JSON.stringify(file.dependency)},
-  services: ${names(file.service)},
-  types: ${names([...file.messageType, ...file.enumType])},
+  services: ${JSON.stringify(file.service.map(({ name }) => `${file.package}.${name}`))},
+  messages: ${names(symbols.filter(({ isMessage }) => isMessage))},
+  otherSymbols: ${names(symbols.filter(({ isMessage }) => !isMessage))},
   base64: ${base64Source(FileDescriptorProtoSchema, file)},
 }`;
   });
@@ -148,8 +161,8 @@ function reflectionSource() {
   readonly name: string;
   readonly imports: readonly string[];
   readonly services: readonly string[];
-  /** The top-level messages and enums. */
-  readonly types: readonly string[];
+  readonly messages: readonly string[];
+  readonly otherSymbols: readonly string[];
   /** The FileDescriptorProto, with its comments. */
   readonly base64: string;
 }

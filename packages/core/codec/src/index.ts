@@ -538,6 +538,7 @@ export {
   type ChangePosition,
   type ChangesQuery,
   changeBytes,
+  clusterMarker,
   decodeChangesQuery,
   decodeWatchQuery,
   encodeWatchPart,

@@ -112,13 +112,31 @@ describe('a watch by the SDK', () => {
 });
 
 describe('a watch over gRPC', () => {
+  it('rejects the positions of another cluster, although no cluster_id is set', async () => {
+    const other = await places.one({ id: 'other' });
+    const [there, here] = [other, nodes[0]].map(
+      ({ clientAddress }) => new KVClient(clientAddress, credentials.createInsecure()),
+    );
+    const firstOf = async (kv: KVClient, positions = []) => {
+      const stream = kv.watch(WatchRequest.fromPartial({ positions }));
+      for await (const response of stream.on('error', () => 0)) {
+        stream.cancel();
+        return response;
+      }
+    };
+    const { positions } = await firstOf(there);
+    expect(await firstOf(there, positions)).toMatchObject({ gap: undefined });
+    await expect(firstOf(here, positions)).rejects.toThrow('CLUSTER_MISMATCH');
+    for (const kv of [there, here]) kv.close();
+  });
+
   it('works through every node and sends its position first', async () => {
     for (const [at, { clientAddress }] of nodes.entries()) {
       const kv = new KVClient(clientAddress, credentials.createInsecure());
       const stream = kv.watch(WatchRequest.fromPartial({ prefix: 'grpc/' }));
       const messages = new Messages<WatchResponse>(stream);
       const first = await messages.next();
-      expect(first.positions.map(({ group }) => group).sort()).toEqual([1, 2, 3]);
+      expect(first.positions.map(({ group }) => group).sort()).toEqual([1, 2, 3, 2 ** 32 - 1]);
       await cashe.set(`grpc/${at}`, 'v');
       const { changes } = await messages.next();
       expect(changes.map(({ key }) => key)).toEqual([`grpc/${at}`]);

@@ -154,7 +154,7 @@ const CLUSTER_MARKER_GROUP = 0xffff_ffff;
  * Encodes the cluster id as a position. Its revision is the id's first 48 bits plus 1, because 0 is
  * not a valid revision.
  */
-function clusterMarker(clusterId: string): GroupPosition {
+export function clusterMarker(clusterId: string): GroupPosition {
   const revision = (Number.parseInt(clusterId.slice(0, 12), 16) || 0) + 1;
   return { group: CLUSTER_MARKER_GROUP, revision, ordinal: 0 };
 }

@@ -18,10 +18,12 @@ export const reflectionPaths: readonly string[] = ['v1', 'v1alpha'].map(
   (version) => `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
 );
 
-/** Field numbers of ServerReflectionRequest. 5 and 6 ask for extensions, which no file has. */
-const [HOST, BY_FILENAME, BY_SYMBOL, BY_EXTENSION, LIST_SERVICES] = [1, 3, 4, 5, 7];
+/** Field numbers of ServerReflectionRequest. No file has extensions. */
+const [HOST, BY_FILENAME, BY_SYMBOL, BY_EXTENSION, LIST_EXTENSIONS, LIST_SERVICES] = [
+  1, 3, 4, 5, 6, 7,
+];
 /** Field numbers of ServerReflectionResponse. */
-const [ORIGINAL_REQUEST, FILES, SERVICES, ERROR] = [2, 4, 6, 7];
+const [ORIGINAL_REQUEST, FILES, EXTENSIONS, SERVICES, ERROR] = [2, 4, 5, 6, 7];
 
 interface Query {
   readonly bytes: Uint8Array;
@@ -72,7 +74,8 @@ function encodeResponse(query: Query): Buffer {
   writer.string(HOST, query.host);
   writer.bytesAlways(ORIGINAL_REQUEST, query.bytes);
   const file = publicFiles.find((one) => matches(one, query));
-  if (file !== undefined) writeFiles(writer, file);
+  if (file !== undefined && query.field === LIST_EXTENSIONS) writeExtensions(writer, query.name);
+  else if (file !== undefined) writeFiles(writer, file);
   else if (query.field === LIST_SERVICES) writeServices(writer);
   else if (query.field === undefined) writeError(writer, status.UNIMPLEMENTED, 'unknown request');
   else writeError(writer, status.NOT_FOUND, `nothing was found for ${shown(query.name)}`);
@@ -82,8 +85,8 @@ function encodeResponse(query: Query): Buffer {
 
 function matches(file: PublicFile, { field, name }: Query): boolean {
   if (field === BY_FILENAME) return name === file.name;
-  const contains = (symbol: string): boolean => name === symbol || name.startsWith(`${symbol}.`);
-  return field === BY_SYMBOL && (file.services.some(contains) || file.types.some(contains));
+  if (field === LIST_EXTENSIONS) return file.messages.includes(name);
+  return field === BY_SYMBOL && (file.messages.includes(name) || file.otherSymbols.includes(name));
 }
 
 /** Writes the file and all that it imports, directly or not. */
@@ -94,6 +97,12 @@ function writeFiles(writer: WireWriter, first: PublicFile): void {
     writer.bytes(1, Buffer.from(base64, 'base64'));
     for (const file of publicFiles) if (imports.includes(file.name)) files.add(file);
   }
+  writer.end();
+}
+
+function writeExtensions(writer: WireWriter, message: string): void {
+  writer.begin(EXTENSIONS);
+  writer.string(1, message);
   writer.end();
 }
 

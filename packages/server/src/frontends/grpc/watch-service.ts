@@ -1,5 +1,11 @@
 /** KV.Watch: serves a key watch as a gRPC stream. */
-import { decodeWatchPart, decodeWatchQuery, encodeWatchPart, type WatchQuery } from '@cashe/codec';
+import {
+  clusterMarker,
+  decodeWatchPart,
+  decodeWatchQuery,
+  encodeWatchPart,
+  type WatchQuery,
+} from '@cashe/codec';
 import { KVService } from '@cashe/proto';
 import type { MethodDefinition, ServerWritableStream } from '@grpc/grpc-js';
 import type { Dispatcher } from '../shared/dispatcher.js';
@@ -31,18 +37,28 @@ export function serveWatch(
     if (!caller.ok) end(caller.failure);
     else if (!call.request.ok) end(call.request.failure);
     else if (watches.take(call)) {
-      const { keysOnly } = call.request.value;
+      const { clusterId, keysOnly } = call.request.value;
+      const marker = clusterId ? undefined : markerOf(dispatcher.calls.hello()?.clusterId ?? '');
       const stop = watchKeys(dispatcher, caller, call.request.value, {
         send: (part, taken) => {
+          const shown = keysOnly ? withoutValues(part) : part;
           // The callback runs once the message is flushed to the connection.
           if (call.writableEnded) taken();
-          else call.write(keysOnly ? withoutValues(part) : part, taken);
+          else call.write(marker ? Buffer.concat([shown, marker]) : shown, taken);
         },
         end,
       });
       call.once('cancelled', stop);
     }
   };
+}
+
+/**
+ * Appended to a response, these bytes add a position that names the cluster. A client passes it back
+ * with the others, so another cluster rejects them although the client has set no `cluster_id`.
+ */
+function markerOf(clusterId: string): Uint8Array {
+  return encodeWatchPart({ changes: [], positions: [clusterMarker(clusterId)], gap: undefined });
 }
 
 function withoutValues(encoded: Uint8Array): Uint8Array {

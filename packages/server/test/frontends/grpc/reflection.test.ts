@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { createReader } from '@cashe/codec';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import fc from 'fast-check';
 import { reflectionPaths } from '../../../src/frontends/grpc/reflection.js';
@@ -28,4 +29,39 @@ it('responds to every well-formed reflection request, and rejects the others', a
     );
   });
   await fc.assert(property, { numRuns: 60 }).finally(() => fixture.close());
+});
+
+it('finds exactly the declared symbols, and lists no extensions for a message', async () => {
+  const fixture = await ApiFixture.start();
+  const client = fixture.track(new Client(fixture.address, credentials.createInsecure()));
+  /** The number of the response's field that follows the echo of the request. */
+  const kindOf = async (field: number, name: string): Promise<number> => {
+    const request = Buffer.of(field * 8 + 2, name.length, ...Buffer.from(name));
+    const response = await responseOf<Buffer>((done) =>
+      client.makeUnaryRequest(reflectionPaths[0], Buffer.from, Buffer.from, request, done),
+    );
+    const reader = createReader(response);
+    reader.skip(reader.next());
+    return reader.next() >> 3;
+  };
+  const [file, extensions, error] = [4, 5, 7];
+  const expected = [
+    ['KV', file, error],
+    ['KV.Get', file, error],
+    ['KV.Gone', error, error],
+    ['GetRequest', file, extensions],
+    ['GetRequest.key', file, error],
+    ['GetRequest.key.', error, error],
+    ['GetRequest.gone', error, error],
+    ['Op.kind', file, error],
+    ['ChangeKind', file, error],
+    ['CHANGE_KIND_SET', file, error],
+    ['Gone', error, error],
+  ];
+  const found = expected.map(async ([name]) => [
+    name,
+    await kindOf(4, `cashe.v1.${name}`),
+    await kindOf(6, `cashe.v1.${name}`),
+  ]);
+  expect(await Promise.all(found).finally(() => fixture.close())).toEqual(expected);
 });

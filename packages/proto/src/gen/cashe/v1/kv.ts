@@ -1161,7 +1161,11 @@ export interface WatchPosition {
 export interface WatchResponse {
   /** In order, all of one group. */
   changes: Change[];
-  /** Positions after these changes. The positions of groups that are not listed are unchanged. */
+  /**
+   * Positions after these changes. The positions of groups that are not listed are unchanged.
+   * Unless the request has a cluster_id, the last position has the group 4294967295 and identifies
+   * the cluster. Pass it back like the others.
+   */
   positions: WatchPosition[];
   /** Set if changes were missed before the ones in this response. */
   gap: WatchGap | undefined;
