@@ -116,7 +116,7 @@ it('a restore brings the groups to a cluster that has several shards', async () 
   const file = join(clusters[0].dir, 'saved');
   await run(['backup', file]);
   expect(await run(['restore', file], clusters[1])).toMatch(/added the key groups.*job:\*/);
-  expect(await run(['restore', file], clusters[1])).toBe(
+  expect(await run(['restore', file, '--replace'], clusters[1])).toBe(
     '399 entries restored\n399 existing keys replaced\n',
   );
   await using cashe = await open(clusters[1]);

@@ -23,7 +23,7 @@ it('keeps the writes of a first node that bootstrapped while its peers were down
   const flags = ['--id=n0', `--data-dir=${aside}`];
   await site.start('spare', [...flags, flagIn(advice, 'keep-cluster')]).serves();
   await site.succeed('spare', 'backup', site.path('stray.backup'));
-  await site.succeed('n1', 'restore', site.path('stray.backup'), '--if-absent');
+  await site.succeed('n1', 'restore', site.path('stray.backup'));
   await site.findsEveryWrite();
 });
 

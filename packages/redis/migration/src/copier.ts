@@ -1,6 +1,7 @@
 /** Writes the keys and function libraries of a source to the cluster, and reports each outcome. */
 import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX } from '@cashe/codec';
 import type { Destination } from './destination/destination.js';
+import { EvictionGuard, exceededLimit, wouldEvict } from './destination/eviction-guard.js';
 import { KeyWriter } from './destination/key-writer.js';
 import { rejectionOf } from './destination/page-writer.js';
 import type { Staging } from './destination/staging.js';
@@ -23,12 +24,19 @@ export interface ImportSource {
 export const BATCH_BYTES_MAX: number = 4 * 1024 * 1024;
 export const NO_SUCH_DATABASE: string = `Cashe has databases 0 to ${DATABASE_COUNT - 1}`;
 const LONG_KEY = `the key has over ${KEY_BYTES_MAX} bytes`;
+const EXISTS = 'it exists in the cluster; --replace overwrites it';
 /** How many of the first keys with a TTL, and of the first without one, are checked at the end. */
 const WITNESSES_MAX = 500;
 /** A key that expires this soon may be missing for that reason. */
 const EXPIRY_MARGIN_MS = 60_000;
 /** How far the expiry of a copy can be from that of its original. */
 export const TTL_ERROR_MS = 2000;
+
+/** What the user allows an import to do to the cluster's keys. */
+export interface Consent {
+  readonly replace?: boolean;
+  readonly evict?: boolean;
+}
 
 interface Witness {
   readonly database: number;
@@ -41,27 +49,40 @@ export class Copier {
   /** Set by an import that follows its source. */
   imported: ImportedKeys | undefined;
   readonly #staging: Staging | undefined;
+  readonly #ifAbsent: boolean;
+  readonly #guard: EvictionGuard | undefined;
   #expectedBytes = 0;
   #hasWarned = false;
   #lasting: Witness[] = [];
   #expiring: Witness[] = [];
 
-  constructor(destination: Destination, report: ImportReport, staging?: Staging) {
+  constructor(
+    destination: Destination,
+    report: ImportReport,
+    staging?: Staging,
+    consent: Consent = {},
+  ) {
     this.#staging = staging;
+    this.#ifAbsent = staging?.hadKeys === true && !consent.replace;
+    if (staging?.mayEvictLiveKeys && !consent.evict) {
+      const free = staging.before?.free ?? { bytes: 0, entries: 0 };
+      this.#guard = new EvictionGuard(staging.usage, free);
+    }
     this.destination = destination;
     this.report = report;
   }
 
-  /** Takes the rough size of keys that will follow, and warns once if they may displace others. */
+  /** Takes the rough size of keys that will follow, and throws or warns if they will not fit. */
   expect(bytes: number, entries: number): void {
     this.report.expected += entries;
     this.#expectedBytes += bytes;
     const before = this.#staging?.before;
     if (before === undefined || before.isEmpty || this.#hasWarned) return;
-    const lacksBytes = this.#expectedBytes > before.free.bytes;
-    if (!lacksBytes && this.report.expected <= before.free.entries) return;
+    const added = { bytes: this.#expectedBytes, entries: this.report.expected };
+    const limit = exceededLimit(added, before.free);
+    if (limit === undefined) return;
+    if (this.#guard !== undefined) throw wouldEvict('the source seems larger than', limit);
     this.#hasWarned = true;
-    const limit = lacksBytes ? 'cache.max_bytes' : 'cache.capacity';
     const result = this.#staging?.evicts ? 'evictions of live keys' : 'rejected keys';
     this.#staging?.io.printError(
       `cashe: warning: the source seems larger than what ${limit} leaves free; ` +
@@ -79,16 +100,21 @@ export class Copier {
     pages: (onLoss: (reason: string) => void) => AsyncIterable<Page> | Iterable<Page>,
   ): Promise<boolean> {
     const { report } = this;
-    const writer = new KeyWriter(this.destination, database, source, { staging: this.#staging });
+    const options = { staging: this.#staging, ifAbsent: this.#ifAbsent };
+    const writer = new KeyWriter(this.destination, database, source, options);
+    const charge = { bytes: 0, entries: 0 };
     const losses = new Set<string>();
     try {
       if (database >= DATABASE_COUNT) throw new Skip(NO_SUCH_DATABASE);
       if (source.key.length > KEY_BYTES_MAX) throw new Skip(LONG_KEY);
       for await (const page of pages((reason) => losses.add(reason))) {
+        if (this.#guard) await this.#guard.admit(charge, source.key.length, page);
         await writer.write(page);
         report.progressed();
       }
-      if ((await writer.finish()) === 'expired') {
+      const outcome = await writer.finish();
+      if (outcome === 'kept') throw new Skip(EXISTS);
+      if (outcome === 'expired') {
         report.vanished += 1;
         return false;
       }
@@ -99,6 +125,7 @@ export class Copier {
       else report.skipped(database, source.key, reason);
       return false;
     } finally {
+      this.#guard?.end(charge);
       if (database < DATABASE_COUNT) this.destination.finish(database, source.key);
     }
     report.imported += 1;
@@ -142,9 +169,9 @@ export class Copier {
     return count;
   }
 
-  /** Replaces a library of the same name. */
   async copyLibrary(code: Bytes): Promise<void> {
-    const rejection = rejectionOf((await this.destination.loadLibrary(code)) ?? null);
+    const reply = await this.destination.loadLibrary(code, !this.#ifAbsent);
+    const rejection = rejectionOf(reply ?? null)?.replace(/.*Library .* already exists.*/s, EXISTS);
     if (rejection === undefined) this.report.libraries += 1;
     else this.report.leftOut(`the function library ${libraryNameOf(code)}: ${rejection}`);
   }

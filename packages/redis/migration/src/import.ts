@@ -2,7 +2,7 @@
 
 import { quantity } from '@cashe/codec';
 import { CommandError, exitCodes } from '@cashe/codec/failures';
-import { Copier, type ImportSource } from './copier.js';
+import { type Consent, Copier, type ImportSource } from './copier.js';
 import { clusterDestination, type Destination } from './destination/destination.js';
 import { openDryRun } from './destination/open-dry-run.js';
 import { Staging } from './destination/staging.js';
@@ -13,12 +13,12 @@ import { FollowImport } from './follow/follow.js';
 import { ImportReport } from './import-report.js';
 import type { ClusterClient, ImportPorts } from './ports.js';
 import { RedisImport } from './redis-import.js';
-import { rejectSelfImport, SelfImport } from './self-import.js';
+import { rejectSelfImport } from './self-import.js';
 import { RedisError } from './source/redis-source.js';
 import { parseRedisUrl, type RedisUrl } from './source/redis-url.js';
 import { VerifiedImport } from './verify/verified-import.js';
 
-export interface ImportFlags {
+export interface ImportFlags extends Consent {
   readonly redisCa?: string;
   readonly report?: string;
   readonly follow?: boolean;
@@ -50,6 +50,10 @@ export async function runImport(
   if (options.prune && !options.follow)
     throw new CommandError(exitCodes.usage, '--prune needs --follow');
   const report = new ImportReport(ports.io, options.report, options.dryRun === true);
+  const consent = {
+    replace: options.replace || options.prune === true,
+    evict: options.evict === true,
+  };
   let opened: ImportSource | undefined;
   try {
     const source: ImportSource =
@@ -60,7 +64,8 @@ export async function runImport(
       try {
         if (cluster) await source.inspect?.((redis) => rejectSelfImport(redis, cluster, clusterId));
         const staging = cluster && (await Staging.open(cluster, ports.io));
-        const copier = new Copier(destination, report, staging);
+        if (options.follow && staging?.hadKeys && !consent.replace) throw needsReplace();
+        const copier = new Copier(destination, report, staging, consent);
         const copy = (): Promise<void> => source.copyTo(copier, clusterId);
         await (staging
           ? staging.run(copy, () => staging.reportEvictions('import', 'source'))
@@ -98,13 +103,18 @@ async function openServer(
   return verify ? new VerifiedImport(scan, source) : scan;
 }
 
+function needsReplace(): CommandError {
+  const message = 'the cluster has keys, and --follow overwrites those of the same names';
+  return new CommandError(exitCodes.usage, `${message}; add --replace to allow that`);
+}
+
 function stopped(error: unknown, { imported }: ImportReport, follows: boolean): unknown {
   const state = follows
-    ? 'the cluster is out of sync until the import has run again'
-    : `the import stopped after ${quantity(imported, 'key')}; it is safe to run it again`;
+    ? 'the cluster is out of sync until the import has run again with --replace'
+    : `the import stopped after ${quantity(imported, 'key')}; --replace lets a second run overwrite what it has copied`;
   if (error instanceof RedisError) {
     return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);
   }
-  if (!(error instanceof CommandError) || error instanceof SelfImport) return error;
+  if (!(error instanceof CommandError) || error.exitCode === exitCodes.usage) return error;
   return new CommandError(error.exitCode, `${error.message}; ${state}`);
 }

@@ -10,15 +10,9 @@ import { listOf, type Readable, RedisError } from './source/redis-source.js';
 /** The marker key expires if the import is killed before it can delete it. */
 const MARKER_TTL_SECONDS = '600';
 
-export class SelfImport extends CommandError {
-  constructor() {
-    super(
-      exitCodes.usage,
-      'the source is a Redis port of the destination cluster, and importing a cluster into ' +
-        'itself would destroy data; check the URL and --endpoint',
-    );
-  }
-}
+const SELF_IMPORT =
+  'the source is a Redis port of the destination cluster, and importing a cluster into ' +
+  'itself would destroy data; check the URL and --endpoint';
 
 export async function rejectSelfImport(
   source: Readable,
@@ -30,8 +24,9 @@ export async function rejectSelfImport(
   if (!fieldIn(info, 'master_replid')?.startsWith(clusterId)) return;
   // Cluster ids are random, but a cluster that started from copied data directories keeps its id.
   const name = `cashe:import:${randomUUID()}`;
-  if (await seesSubscriber(source, cluster, name)) throw new SelfImport();
-  if (await seesMarker(source, cluster, name)) throw new SelfImport();
+  if (await seesSubscriber(source, cluster, name))
+    throw new CommandError(exitCodes.usage, SELF_IMPORT);
+  if (await seesMarker(source, cluster, name)) throw new CommandError(exitCodes.usage, SELF_IMPORT);
 }
 
 /** Writes nothing, but can miss: nodes may be disconnected, or the client may lack permission. */

@@ -52,7 +52,15 @@ async function measure(
   const endpoint = 'leader' in cluster.servers && (await cluster.servers.leader()).clientAddress;
   const importer = new Subprocess(
     process.execPath,
-    [command, 'import', '--follow', '--verify', `redis://${from}`, `--endpoint=${endpoint}`],
+    [
+      command,
+      'import',
+      '--follow',
+      '--replace',
+      '--verify',
+      `redis://${from}`,
+      `--endpoint=${endpoint}`,
+    ],
     { output: { file }, env: { ...process.env, XDG_STATE_HOME: directory } },
   );
   const secondsUntil = async (isDone: () => Promise<boolean>): Promise<number> => {

@@ -64,10 +64,13 @@ export class ClusterUsage {
     const shards = Math.max(1, all.length - 1);
     // The cache limits are those of one node.
     const scale = slotsPerNode ? SLOT_COUNT / slotsPerNode : shards / (groupsPerNode || shards);
+    const usable = shards > 1 ? 1 - NEARLY_FULL_PART : 1;
     return {
       isEmpty: used(all, 'entries') === 0,
-      free: left(scale, (unit) => used(all, unit)),
-      freeForKey: left(shards > 1 ? 1 - NEARLY_FULL_PART : 1, fullest),
+      free: left(scale * (own.cache.evictionName === 'noeviction' ? 1 : usable), (unit) =>
+        used(all, unit),
+      ),
+      freeForKey: left(usable, fullest),
       evictionsByShard: new Map(all.map(({ evictions, group }) => [group, evictions])),
     };
   }

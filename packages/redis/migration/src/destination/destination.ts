@@ -18,8 +18,8 @@ export interface Destination {
   write(unit: CommandUnit, database: number, key: Bytes): Promise<Reply | undefined>;
   /** Called after the last write of a key. */
   finish(database: number, key: Bytes): void;
-  /** Replaces a function library of the same name. Resolves to the reply, if there is one. */
-  loadLibrary(code: Bytes): Promise<Reply | undefined>;
+  /** Resolves to the reply, if there is one. */
+  loadLibrary(code: Bytes, replaces: boolean): Promise<Reply | undefined>;
   /** Whether a key that was written has been evicted or deleted. */
   isMissing(database: number, key: Bytes): Promise<boolean>;
 }
@@ -41,7 +41,8 @@ export function clusterDestination(cluster: ClusterClient): Destination {
         }
       }),
     finish: () => undefined,
-    loadLibrary: (code) => run(unitOf(['FUNCTION', 'LOAD', 'REPLACE', code]), 0),
+    loadLibrary: (code, replaces) =>
+      run(unitOf(['FUNCTION', 'LOAD', ...(replaces ? ['REPLACE'] : []), code]), 0),
     isMissing: async (database, key) => (await run(unitOf(['EXISTS', key]), database)) === 0,
   };
 }

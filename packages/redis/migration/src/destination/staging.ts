@@ -77,13 +77,21 @@ export class Staging {
     return this.#isStopping;
   }
 
+  /** Whether the cluster had keys before the first write, as far as is known. */
+  get hadKeys(): boolean {
+    return this.before?.isEmpty !== true;
+  }
+
+  get mayEvictLiveKeys(): boolean {
+    return this.evicts && this.hadKeys;
+  }
+
   async reportEvictions(command: string, source: string): Promise<void> {
     const evicted = await this.usage.evictionsSince(this.before);
     if (evicted === 0) return;
     this.io.printError(
       `cashe: warning: the cluster evicted ${quantity(evicted, 'key')} during the ${command}, ` +
-        `so writes that are newer than the ${source} may be lost; to prevent that, ` +
-        'first run: cashe config set cache.eviction noeviction',
+        `so writes that are newer than the ${source} may be lost`,
     );
   }
 

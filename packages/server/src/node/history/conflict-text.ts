@@ -108,7 +108,7 @@ export function savedShardText(own: Caller, group: number, file: string): string
   const [saved, endpoint] = [shellWord(file), shellWord(`--endpoint=${own.clientAddress}`)];
   return (
     `${shardCause(own, group)} The node has saved its keys. On its host, ` +
-    `\`cashe restore ${saved} --if-absent ${endpoint}\` adds those that the shard lacks, ` +
+    `\`cashe restore ${saved} ${endpoint}\` adds those that the shard lacks, ` +
     'including those that it has deleted. For keys that both have, see "A recovered shard" in ' +
     `docs/operating/two-clusters.md. \`mv ${saved} ${shellWord(`${file}.seen`)}\` ends this report.`
   );
@@ -127,7 +127,7 @@ export function splitText(one: History, other: History): string {
     `and choose one. To keep that of ${kept.nodeId}, ` +
     `run \`cashe backup ${file} ${at(dropped)}\`. Then stop ${ids}, move each data directory ` +
     `aside, and start each with --leaderaddr=${kept.clientAddress}. ` +
-    `\`cashe restore ${file} --if-absent ${at(kept)}\` adds the keys that ${kept.nodeId} lacks, ` +
+    `\`cashe restore ${file} ${at(kept)}\` adds the keys that ${kept.nodeId} lacks, ` +
     `including those that it has deleted. To keep that of ${dropped.nodeId}, swap the two.`
   );
 }

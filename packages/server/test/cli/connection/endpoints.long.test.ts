@@ -80,7 +80,7 @@ describe('through a follower, with unreachable advertised addresses', () => {
   });
 
   it('restore writes every entry', async () => {
-    expect(await via(follower, 'restore', file)).toEqual({
+    expect(await via(follower, 'restore', file, '--replace')).toEqual({
       code: 0,
       text: `${keyCount} entries restored\n${keyCount} existing keys replaced\n`,
     });

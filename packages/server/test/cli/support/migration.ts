@@ -59,7 +59,9 @@ export function migration() {
   function follow(url, ...flags) {
     const args = [join(__dirname, '../../../bin/cashe.mjs'), 'import', '--follow', url, ...flags];
     const env = { ...process.env, XDG_STATE_HOME: directory };
-    const child = spawn(process.execPath, [...args, `--endpoint=${endpoint}`], { env });
+    const child = spawn(process.execPath, [...args, '--replace', `--endpoint=${endpoint}`], {
+      env,
+    });
     let text = '';
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (chunk) => {

@@ -101,7 +101,7 @@ describe.each(['Redis', 'Valkey'])('%s', (server) => {
       await call('HSETEX', key, 'EX', '5000', 'FIELDS', '1', 'field', 'value');
       await until(`${key} is copied`, () => inCashe('EXISTS', key));
     };
-    const args = ['import', '--follow', url, `--endpoint=${endpoint}`];
+    const args = ['import', '--follow', '--replace', url, `--endpoint=${endpoint}`];
     const child = spawn(process.execPath, [join(__dirname, '../../../bin/cashe.mjs'), ...args]);
     cleanups.push(() => child.kill('SIGKILL') && once(child, 'close'));
     await copied('first');

@@ -21,7 +21,7 @@ let [stopRedis, redis, cashe, endpoint, port, tlsPort] = [];
 
 const urlOf = (scheme, at, password = PASSWORD) =>
   `${scheme}://:${encodeURIComponent(password)}@127.0.0.1:${at}`;
-const importFrom = (...args) => run(['import', `--endpoint=${endpoint}`, ...args]);
+const importFrom = (...args) => run(['import', '--replace', `--endpoint=${endpoint}`, ...args]);
 const inCashe = (args, database = 0) => cashe.commands.runUnit(unitOf(args), { database });
 
 const dumpFile = join(directory, 'dump.rdb');
@@ -55,6 +55,7 @@ beforeAll(async () => {
   redis = await RedisSource.open(parseRedisUrl(urlOf('redis', port)), 60_000);
   endpoint = (await nodes.one()).clientAddress;
   cashe = await connect({ endpoints: [endpoint], timeoutMs: 60_000 });
+  await run(['config', 'set', 'cache.eviction', 'lru', `--endpoint=${endpoint}`]);
   await run(['config', 'set', 'cache.max_value_bytes', '16MiB', `--endpoint=${endpoint}`]);
   // On a loaded machine, a DUMP of such a value can exceed the default limit.
   await run(['config', 'set', 'cache.max_command_ms', '30000', `--endpoint=${endpoint}`]);
@@ -322,7 +323,7 @@ it('reports that a cluster that is too small has evicted imported keys', async (
     run(['config', 'set', 'cache.capacity', keys, `--endpoint=${endpoint}`]);
   await redis.call('MSET', ...Array.from({ length: 60 }, (_, at) => String(at)));
   await capacity('20');
-  const done = await importFrom(urlOf('redis', port));
+  const done = await importFrom(urlOf('redis', port), '--evict');
   await capacity('1000000');
   expect(done).toEqual({ code: 1, text: expect.stringContaining('10 or more are gone: evicted') });
 });

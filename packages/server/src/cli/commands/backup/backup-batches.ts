@@ -28,15 +28,22 @@ export function selectionOf(
   const [wanted, unwanted] = [prefixes.map(binaryOfText), excluded.map(binaryOfText)];
   const includes = (saved: Saved): boolean => {
     if ('type' in saved && saved.type === 'function') return wanted.length === 0;
-    // Its database may have changed since the backup, and will not say so again.
-    const tags = Array.isArray(saved.tags) ? saved.tags : saved.tags?.names;
-    if (tags?.some((tag) => sourceIn(tag) !== undefined)) return false;
+    if (isCachedResult(saved)) return false;
     const name = nameOf(saved);
     const matches = (prefix: Bytes): boolean => name.startsWith(prefix);
     if (unwanted.some(matches) || isStagingName(name)) return false;
     return wanted.length === 0 || wanted.some(matches);
   };
   return { file, includes };
+}
+
+/**
+ * A cached function's result has the tag `NAME:<all>`, and a tracked query's has that of its data
+ * source. Either may have been invalidated since the backup, and can be loaded again.
+ */
+export function isCachedResult(saved: Saved): boolean {
+  const tags = Array.isArray(saved.tags) ? saved.tags : (saved.tags?.names ?? []);
+  return tags.some((tag) => tag.endsWith(':<all>') || sourceIn(tag) !== undefined);
 }
 
 export function nameOf({ key }: Saved): Bytes {

@@ -22,7 +22,8 @@ export interface AccessFlag {
 export interface RestoreFlags extends AccessFlag {
   /** Restores each TTL as it was at backup time, instead of subtracting the age of the backup. */
   readonly keepTtl: boolean;
-  readonly ifAbsent?: boolean;
+  readonly replace?: boolean;
+  readonly evict?: boolean;
   readonly prefix?: readonly string[];
   readonly exclude?: readonly string[];
   readonly mixQueues?: boolean;
@@ -44,11 +45,13 @@ export function addBackupCommands(
       finish(actions.backup(file, callOptions(options))),
     );
   withCallOptions(program.command('restore'), silenceMs)
-    .description('write the entries of a backup to the cluster, replacing keys of the same names')
+    .description('write the entries of a backup to the cluster, keeping the keys that exist')
     .argument('<file>')
     .option('--keep-ttl', 'do not subtract the age of the backup from TTLs', false)
-    .option('--if-absent', 'keep every key that exists, and skip job queues that are in use')
-    .option('--mix-queues', 'with --if-absent, also restore into those queues; jobs may run twice')
+    .option('--replace', 'overwrite keys and function libraries that exist')
+    .addOption(new Option('--if-absent', 'keep them, which is the default').conflicts('replace'))
+    .option('--evict', 'go on if the cluster has to evict its keys to make room')
+    .option('--mix-queues', 'also restore into job queues that are in use; jobs may run twice')
     .option('--prefix <PREFIX>', 'restore only keys with this prefix; may be repeated', addPrefix)
     .option('--exclude <PREFIX>', 'leave out keys with this prefix; may be repeated', addPrefix)
     .option('--dry-run', 'count what would be restored, replaced or kept, and change nothing')

@@ -1,7 +1,14 @@
 /** Estimates whether a backup fits beside a cluster's present data. */
 import { quantity, unitOf } from '@cashe/codec';
-import { type Destination, openDryRun, type Room } from '@cashe/migration/writing';
-import { type BackupPart, type CacheSettings, Eviction } from '@cashe/proto';
+import {
+  abandonedCopies,
+  type Destination,
+  openDryRun,
+  type Room,
+  type Usage,
+  unlessFailed,
+} from '@cashe/migration/writing';
+import type { BackupPart, CacheSettings } from '@cashe/proto';
 import { sizeText } from '../../io/size-text.js';
 import {
   batchesOf,
@@ -23,7 +30,9 @@ const SAMPLE_EVERY = 17;
 const RESERVE_PART = 1 / 32;
 const RESERVE_BYTES_MIN = 256 * 1024;
 
-interface Forecast extends Room {
+interface Forecast {
+  /** Says by how much the backup does not fit, if it does not. */
+  readonly shortage: string | undefined;
   /** The positions of the keys that exceed a node's whole cache, and would empty it in vain. */
   readonly oversized: ReadonlySet<number>;
 }
@@ -34,13 +43,15 @@ export function bytesAtMost(saved: Saved): number {
   return 3 * partBytes(saved) + 64 * saved.items.length + 160;
 }
 
-/** Returns what the restore adds to the cluster. An empty `cluster` need not be given. */
+/** Compares what the restore adds to the cluster with its free memory. */
 export async function forecast(
   selection: Selection,
-  cluster: Destination | undefined,
+  destination: Destination,
+  { free, isEmpty }: Usage,
   { bytesMax, entryBytes }: CacheSettings,
   { ifAbsent, keepsTtl }: { readonly ifAbsent: boolean; readonly keepsTtl: boolean },
 ): Promise<Forecast> {
+  const cluster = isEmpty ? undefined : destination;
   const added = { bytes: 0, entries: 0, oversized: new Set<number>() };
   const keyBytesMax = bytesMax + Math.max(RESERVE_BYTES_MIN, RESERVE_PART * bytesMax);
   const measure = await collectionMeter();
@@ -66,7 +77,11 @@ export async function forecast(
     });
     await Promise.all(counts);
   }
-  return added;
+  // A restore begins by deleting these.
+  const copies = (await abandonedCopies(destination).catch(unlessFailed)) ?? [];
+  const bytes = copies.reduce((sum, copy) => sum + copy.bytes, free.bytes);
+  const shortage = shortageOf(added, { bytes, entries: free.entries + copies.length });
+  return { shortage, oversized: added.oversized };
 }
 
 /** Returns a function that takes all parts in order, and returns a key's size at its last one. */
@@ -98,16 +113,11 @@ async function collectionMeter(): Promise<(part: BackupPart, ageMs: number) => P
   };
 }
 
-/** Returns the warning about a backup that does not fit, if any. */
-export function shortage(added: Room, free: Room, { eviction }: CacheSettings): string | undefined {
+function shortageOf(added: Room, free: Room): string | undefined {
   if (added.bytes <= free.bytes && added.entries <= free.entries) return undefined;
   const need =
     added.bytes > free.bytes
       ? `about ${sizeText(added.bytes)}, and cache.max_bytes leaves ${sizeText(free.bytes)}`
       : `${quantity(added.entries, 'key')}, and cache.capacity leaves ${free.entries}`;
-  const result = eviction === Eviction.NOEVICTION ? 'rejected entries' : 'evictions of live keys';
-  return (
-    `the backup will not fit: it adds ${need}; expect ${result}, ` +
-    'unless you raise that limit or use --prefix or --exclude'
-  );
+  return `the backup will not fit: it adds ${need}`;
 }

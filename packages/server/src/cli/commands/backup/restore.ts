@@ -2,7 +2,6 @@
 import type { Cashe, CasheError, CallOptions as SdkCallOptions } from '@cashe/client';
 import { binaryOfText, quantity, quoted } from '@cashe/codec';
 import {
-  abandonedCopies,
   ClusterUsage,
   clusterDestination,
   type Destination,
@@ -11,7 +10,7 @@ import {
   unlessFailed,
   withReserve,
 } from '@cashe/migration/writing';
-import type { BackupEntry, BackupPart, CacheSettings } from '@cashe/proto';
+import { type BackupEntry, type BackupPart, type CacheSettings, Eviction } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
 import { withNode } from '../../connection/with-node.js';
@@ -23,6 +22,7 @@ import {
   type Batch,
   forEachBatch,
   inspect,
+  isCachedResult,
   nameOf,
   type Selection,
   selectionOf,
@@ -30,7 +30,7 @@ import {
 import type { RestoreFlags } from './backup-command.js';
 import { Progress } from './backup-progress.js';
 import { writeEntry } from './entry-writer.js';
-import { bytesAtMost, forecast, shortage } from './forecast.js';
+import { bytesAtMost, forecast } from './forecast.js';
 import { addKeyGroups, isAsLarge, settingDifferences } from './kept-settings.js';
 import { asPart, itemsTtlMs, type KeyOutcome, PartWriter, writeLibrary } from './part-writer.js';
 import { Queues } from './queues.js';
@@ -47,14 +47,16 @@ export async function restore(
   options: CallOptions & RestoreFlags,
   openCluster: OpenCluster,
 ): Promise<number> {
-  const { dryRun = false, ifAbsent = false, keepTtl: keepsTtl, prefix = [] } = options;
+  const { dryRun = false, evict = false, keepTtl: keepsTtl, prefix = [] } = options;
   const { exclude = [], mixQueues = false } = options;
+  const ifAbsent = !options.replace;
   const chosen = selectionOf(file, prefix, exclude);
   const queues = new Queues();
   const unmatched = new Map(exclude.map((text) => [binaryOfText(text), text]));
-  let bytesBound = 0;
+  let [bytesBound, cachedResults] = [0, 0];
   const { total, head } = await inspect(chosen, (saved) => {
     if (!mixQueues) queues.notice(saved);
+    if (isCachedResult(saved) && asPart(saved).isLast) cachedResults += 1;
     if (chosen.includes(saved)) bytesBound += bytesAtMost(saved);
     else
       for (const one of unmatched.keys()) if (nameOf(saved).startsWith(one)) unmatched.delete(one);
@@ -77,6 +79,16 @@ export async function restore(
   }
   const exitCode = await withKv(open, caller, async (kv) => {
     const current = await readSettings();
+    const usage = new ClusterUsage(kv);
+    const before = await usage.read();
+    const isTight = before && (bytesBound > before.free.bytes || total > before.free.entries);
+    const evicts = current?.eviction !== Eviction.NOEVICTION;
+    if (current && isTight && evicts && !before.isEmpty && !evict) {
+      const policy = { ifAbsent, keepsTtl };
+      const { shortage } = await forecast(chosen, clusterDestination(kv), before, current, policy);
+      if (shortage !== undefined && !dryRun) throw wouldEvict(shortage);
+      if (shortage !== undefined) io.printError('cashe: warning: this restore needs --evict');
+    }
     if (settings && current && !dryRun) {
       const notes = await addKeyGroups(settings, current, setKeyGroups);
       for (const note of notes) io.printError(`cashe: ${note}`);
@@ -85,8 +97,6 @@ export async function restore(
     const usesReserve =
       settings === undefined || (current !== undefined && isAsLarge(settings, current));
     const staging = dryRun ? undefined : await Staging.open(kv, io);
-    const usage = staging?.usage ?? new ClusterUsage(kv);
-    const before = staging?.before ?? (await usage.read());
     const run = new Restore(kv, io, total, queues, {
       dryRun,
       ifAbsent,
@@ -96,7 +106,7 @@ export async function restore(
     });
     const work = async (): Promise<void> => {
       const selection = await run.planQueues(chosen, `${head?.clusterId} ${head?.timeMs}`);
-      if (before && current && (bytesBound > before.free.bytes || total > before.free.entries)) {
+      if (current && isTight) {
         await run.checkRoom(selection, (await usage.read()) ?? before, current).catch(unlessFailed);
       }
       if (dryRun) await forEachBatch(selection, (batch) => run.preview(batch));
@@ -106,6 +116,10 @@ export async function restore(
       ? staging.run(work, () => staging.reportEvictions('restore', 'backup'))
       : work());
     const exitCode = await run.report();
+    if (cachedResults > 0) {
+      const results = quantity(cachedResults, 'cached result');
+      io.printError(`cashe: left out ${results}, which may have been invalidated since`);
+    }
     for (const difference of settings && current ? settingDifferences(settings, current) : []) {
       io.printError(`cashe: warning: ${difference}`);
     }
@@ -128,6 +142,14 @@ export async function restore(
     );
   }
   return exitCode;
+}
+
+function wouldEvict(shortage: string): CommandError {
+  return new CommandError(
+    exitCodes.refused,
+    `${shortage}; nothing was restored. Raise that limit, restore less with --prefix or ` +
+      '--exclude, or add --evict to let the cluster evict its keys',
+  );
 }
 
 interface Policy {
@@ -186,18 +208,15 @@ class Restore {
 
   /** Warns if the selected keys will not fit. */
   async checkRoom(selection: Selection, usage: Usage, settings: CacheSettings): Promise<void> {
-    const cluster = usage.isEmpty ? undefined : this.#destination;
-    const added = await forecast(selection, cluster, settings, this.#policy);
-    this.#oversized = added.oversized;
-    // A real run has deleted these by now.
-    const copies = this.#policy.dryRun ? await abandonedCopies(this.#destination) : [];
-    const bytes = copies.reduce((sum, copy) => sum + copy.bytes, usage.free.bytes);
-    const warning = shortage(
-      added,
-      { bytes, entries: usage.free.entries + copies.length },
-      settings,
+    const found = await forecast(selection, this.#destination, usage, settings, this.#policy);
+    this.#oversized = found.oversized;
+    if (found.shortage === undefined) return;
+    const evicts = settings.eviction !== Eviction.NOEVICTION;
+    const result = evicts ? 'evictions or rejected entries' : 'rejected entries';
+    this.#io.printError(
+      `cashe: warning: ${found.shortage}; expect ${result}, ` +
+        'unless you raise that limit or use --prefix or --exclude',
     );
-    if (warning !== undefined) this.#io.printError(`cashe: warning: ${warning}`);
   }
 
   async writeAndVerify(

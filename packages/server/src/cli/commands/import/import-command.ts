@@ -17,8 +17,8 @@ export function addImportCommand(
 ): void {
   withCallOptions(program.command('import'), silenceMs)
     .description(
-      'copy the keys of a running Redis, a Redis Cluster, an RDB file or an AOF with their TTLs, ' +
-        'replacing keys of the same name; exit code 1 if something was left out',
+      'copy the keys of a running Redis, a Redis Cluster, an RDB file or an AOF with their TTLs; ' +
+        'exit code 1 if something was left out',
     )
     .argument(
       '<source>',
@@ -27,11 +27,13 @@ export function addImportCommand(
         'or rediss:// for TLS; ' +
         'the password can also be in REDISCLI_AUTH',
     )
+    .option('--replace', 'overwrite keys and function libraries that exist')
+    .option('--evict', 'go on if the cluster has to evict its keys to make room')
     .option('--redis-ca <FILE>', 'trust this CA certificate for rediss://')
     .option('--report <FILE>', 'list everything that was left out in this file')
     .option('--follow', 'keep copying what a running Redis changes, until interrupted')
     .option('--verify', 'at the end, compare every key with the running Redis')
-    .option('--prune', 'with --follow, delete all keys that the source does not have')
+    .option('--prune', 'with --follow, delete all keys that the source lacks; implies --replace')
     .option('--dry-run', 'report the memory that the keys need; needs no cluster')
     .action((url: string, options: CallOptions & ImportFlags) =>
       finish(actions.importRedis(url, callOptions(options))),

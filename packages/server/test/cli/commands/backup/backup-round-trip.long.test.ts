@@ -47,6 +47,7 @@ beforeAll(async () => {
   [source, target] = await Promise.all([start('source'), start('target')]);
   // A restored entry without a TTL must not get this default.
   await command(target, 'config', 'set', 'cache.default_ttl_ms', String(100 * HOUR_MS));
+  await command(target, 'config', 'set', 'cache.eviction', 'lru');
   await command(target, 'config', 'set', 'cache.capacity', String(CAPACITY));
 });
 beforeEach(clearBoth);
@@ -142,7 +143,7 @@ it('restores a lock as a lock, but never over a current holder', async () => {
   await Promise.all(['free', 'taken'].map((name) => source.cashe.lock(name, ttl)));
   const current = await target.cashe.lock('taken', ttl);
   await command(source, 'backup', file);
-  await command(target, 'restore', file);
+  await command(target, 'restore', file, '--replace');
   await target.cashe.setMany(Array.from({ length: 2 * CAPACITY }, (_, n) => [`page:${n}`, 'x']));
   expect(await target.cashe.get('free')).toEqual(await source.cashe.get('free'));
   expect(await current.release()).toBe(true);
@@ -204,7 +205,7 @@ it('restores collections, other databases and binary keys, but no flushed key', 
   await source.cashe.commands.execute(['FLUSHDB'], { database: 4 });
   await target.cashe.commands.execute(['RPUSH', 'list', 'replaced']);
   await command(source, 'backup', file);
-  const restored = await run(['restore', file, `--endpoint=${target.address}`]);
+  const restored = await run(['restore', file, '--replace', `--endpoint=${target.address}`]);
   expect(restored).toMatchObject({
     code: 0,
     text: expect.stringMatching(/^16 entries restored\n/),
@@ -309,7 +310,8 @@ it('keeps locks exempt from eviction after a split', async () => {
 it('names the settings that differ from the backup, with commands that set them', async () => {
   await command(source, 'config', 'set', 'cache.eviction', 'volatile-lru');
   await command(source, 'backup', file);
-  const restore = async () => (await run(['restore', file, `--endpoint=${target.address}`])).text;
+  const restore = async () =>
+    (await run(['restore', file, '--replace', '--evict', `--endpoint=${target.address}`])).text;
   const text = await restore();
   expect(text).toContain('cache.eviction is lru here, but volatile-lru in the backup');
   const commands = [...text.matchAll(/run: cashe (.*)/g)].map(([, words]) => words);

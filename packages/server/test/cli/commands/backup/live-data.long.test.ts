@@ -58,6 +58,53 @@ describe.each([
   ['restore', 'backup'],
   ['import', 'export'],
 ])('%s', (load, save) => {
+  const force = () => run(load, file, '--replace', '--evict');
+
+  it.each(['lru', 'volatile-lru', 'noeviction'])(
+    'under %s, changes no live key unless a flag says so',
+    async (eviction) => {
+      const library = (reply: number) =>
+        `#!lua name=lib\nredis.register_function('f', function() return ${reply} end)`;
+      const write = async (mark: string, reply: number) => {
+        await exec('SET', 'string', mark, 'EX', 9999);
+        await exec('HSET', 'hash', 'field', mark);
+        await fill('list', mark, 0.6);
+        await exec('FUNCTION', 'LOAD', 'REPLACE', library(reply));
+      };
+      const contested = async () => [
+        await exec('GET', 'string'),
+        await exec('HGET', 'hash', 'field'),
+        (await list())[0],
+        await exec('FCALL', 'f', 0),
+      ];
+      await write('old', 1);
+      await fill('lost', 'old', 1);
+      await run(save, file);
+      await exec('FLUSHALL');
+      await exec('SET', 'session', 'x'.repeat(MB / 2), 'EX', 9999);
+      await write('new', 2);
+
+      await configure({ eviction, bytesMax: 2 * MB });
+      for (const flags of [[], ['--replace']].slice(0, eviction === 'noeviction' ? 1 : 2)) {
+        const { code, text } = await run(load, file, ...flags);
+        expect([code > 0, text.includes('add --evict')]).toEqual([true, eviction !== 'noeviction']);
+        expect(await keys()).toEqual(['hash', 'list', 'session', 'string']);
+        expect(await contested()).toEqual(['new', 'new', 'new', 2]);
+      }
+
+      await configure({ bytesMax: 64 * MB });
+      const { code, text } = await run(load, file);
+      expect([code, /--replace/.test(text)]).toEqual(load === 'import' ? [1, true] : [0, false]);
+      expect([await contested(), await list('lost')]).toEqual([
+        ['new', 'new', 'new', 2],
+        ['old', 1],
+      ]);
+      expect((await run(load, file, '--replace')).code).toBe(0);
+      expect(await contested()).toEqual(['old', 'old', 'old', 1]);
+      await exec('FUNCTION', 'FLUSH');
+    },
+  );
+
   it.each([
     ['noeviction', 0.1, 3, 4, 'old'],
     ['noeviction', 2, 3, 4, 'old'],
@@ -77,7 +124,7 @@ describe.each([
       await fill('live', 'live', limit < 4 ? 0.5 : 1);
       await fill('list', 'old', old);
       await configure({ eviction, bytesMax: Math.round(limit * MB) });
-      const { code, text } = await run(load, file);
+      const { code, text } = await force();
       expect(await list()).toEqual([mark, mark === 'old' ? old : next]);
       expect(await keys()).toEqual(['list', 'live']);
       expect(await exec('TTL', 'list')).toBe(-1);
@@ -107,11 +154,11 @@ describe.each([
       await exec('SET', 'session', 'x'.repeat(MB / 2), 'EX', 9999);
       const before = [await keys(), await list()];
       await configure({ eviction, bytesMax: bytes - 1 });
-      const { text } = await run(load, file);
+      const { text } = await force();
       for (const part of ['expect evictions', 'would not fit']) expect(text).toContain(part);
       expect([await keys(), await list()]).toEqual(before);
       await configure({ bytesMax: bytes + spare });
-      expect((await run(load, file)).text).toMatch(/expect evictions.*the cluster evicted/s);
+      expect((await force()).text).toMatch(/expect evictions.*the cluster evicted/s);
       expect(await list()).toEqual(['new', next]);
     },
   );
@@ -122,7 +169,7 @@ describe.each([
     await fill('list', 'old', 0.1);
     await exec('SET', 'live', 1);
     await configure({ entriesMax: 2, eviction: 'lru' });
-    expect(await run(load, file)).toMatchObject({ code: 0 });
+    expect(await force()).toMatchObject({ code: 0 });
     expect([await list(), await keys()]).toEqual([
       ['new', 2],
       ['list', 'live'],
@@ -142,7 +189,7 @@ describe.each([
     await run(save, file);
     for (const [name] of writes) await exec('SET', name, 'old');
     await configure({ valueBytesMax: 2048 });
-    expect((await run(load, file)).code).not.toBe(0);
+    expect((await force()).code).not.toBe(0);
     expect(await exec('MGET', ...(await keys()))).toEqual(writes.map(() => 'old'));
   });
 
@@ -152,7 +199,7 @@ describe.each([
       await fill('list', 'new', 20);
       await run(save, file);
       await fill('list', 'old', 0.1);
-      const child = spawn(process.execPath, [program, load, file, endpoint], {
+      const child = spawn(process.execPath, [program, load, file, '--replace', endpoint], {
         stdio: 'ignore',
       });
       const ended = once(child, 'exit');
@@ -161,8 +208,7 @@ describe.each([
       child.kill(signal);
       expect(await ended).toEqual([null, signal]);
       expect(await list()).toEqual(['old', 0.1]);
-      if (signal === 'SIGKILL')
-        expect((await run(load, file)).text).toContain('deleted 1 temporary');
+      if (signal === 'SIGKILL') expect((await force()).text).toContain('deleted 1 temporary');
       expect(await keys()).toEqual(['list']);
     },
   );
@@ -208,16 +254,34 @@ it('predicts and reports evictions, and empties no cache for a key that cannot f
   await exec('DEL', 'huge', 'list');
   await fill('live', 'live', 1);
   await configure({ eviction: 'lru', bytesMax: 3 * MB });
-  expect((await run('restore', file, '--exclude=l')).text).toContain('"huge" was rejected');
+  expect((await run('restore', file, '--exclude=l', '--evict')).text).toContain(
+    '"huge" was rejected',
+  );
   const { text } = await run('restore', file, '--exclude=h', '--exclude=l*', '--dry-run');
-  expect(text).toMatch(/matches --exclude "l\*".*will not fit: it adds about 2.2 MiB/s);
+  expect(text).toMatch(/matches --exclude "l\*".*needs --evict.*not fit: it adds about 2.2 MiB/s);
   expect(await keys()).toEqual(['live']);
-  expect((await run('restore', file, '--exclude=h')).text).toMatch(/will not fit.*evicted 1 key/s);
+  expect((await run('restore', file, '--exclude=h', '--evict')).text).toMatch(
+    /will not fit.*evicted 1 key/s,
+  );
+});
+
+it('restores no cached result, because it may have been invalidated since', async () => {
+  let price = 12;
+  const getPrice = cashe.cached('price', async (_id: number) => price, {
+    storeInBackground: false,
+  });
+  await getPrice(9);
+  await cashe.set('tagged', 'value', { tags: ['price'] });
+  await run('backup', file);
+  price = 15;
+  await getPrice.invalidate(9);
+  await cashe.delete('tagged');
+  expect((await run('restore', file, '--replace')).text).toContain('left out 1 cached result');
+  expect([await getPrice(9), await cashe.get('tagged')]).toEqual([15, 'value']);
 });
 
 describe.each(['bull:mail:', '{shop}:mail:'])('the queue %s', (queue) => {
-  const restore = async (...flags: string[]) =>
-    (await run('restore', file, '--if-absent', ...flags)).text;
+  const restore = async (...flags: string[]) => (await run('restore', file, ...flags)).text;
   const add = async (prefix: string, state: string) => {
     const id = Number(await exec('INCR', `${prefix}id`));
     await exec('HSET', `${prefix}${id}`, 'data', 'x'.repeat(3000), 'opts', '{}', 'timestamp', 1);

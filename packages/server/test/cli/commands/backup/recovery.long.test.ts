@@ -66,12 +66,12 @@ describe('a restore into a sharded cluster that is in use', () => {
   ];
 
   it('says how many keys it replaced', async () => {
-    expect(await restore()).toBe('7 entries restored\n4 existing keys replaced\n');
+    expect(await restore('--replace')).toBe('7 entries restored\n4 existing keys replaced\n');
     expect(await contested()).toEqual(['old', ['old'], 'string', 1]);
   });
 
-  it('keeps existing keys with --if-absent, and restores the others whole', async () => {
-    expect(await restore('--if-absent')).toBe('3 entries restored\n4 existing keys kept\n');
+  it('keeps existing keys, and restores the others whole', async () => {
+    expect(await restore()).toBe('3 entries restored\n4 existing keys kept\n');
     expect(await contested()).toEqual(['new', ['new'], 'set', 2]);
     expect(await exec('TTL', 'a:}hash')).toBe(-1);
     expect(Math.ceil(Number(await exec('TTL', 'c:stream')) / 3600)).toBe(2);
@@ -81,7 +81,7 @@ describe('a restore into a sharded cluster that is in use', () => {
   });
 
   it('gives the same counts in a dry run, and changes nothing', async () => {
-    const text = await restore('--dry-run');
+    const text = await restore('--dry-run', '--replace');
     expect(text).toMatch(/^7 entries would be restored\n4 existing keys would be replaced\n/);
     expect(text).toContain('key "b:jobs" exists, and would be replaced');
     expect(await restore('--dry-run', '--if-absent')).toMatch(/^3 .*\n4 .* would be kept\n/);
@@ -92,7 +92,9 @@ describe('a restore into a sharded cluster that is in use', () => {
   it('touches only keys with the given prefixes', async () => {
     expect(await restore('--prefix=a:*', '--prefix=lib')).toMatch(/^0 entries.*not a pattern/s);
     expect(await restore('--prefix=')).toContain('must not be empty');
-    expect(await restore('--prefix=a:', '--prefix=c')).toMatch(/^4 entries restored\n1 existing/);
+    expect(await restore('--replace', '--prefix=a:', '--prefix=c')).toMatch(
+      /^4 entries restored\n1 existing/,
+    );
     expect(await contested()).toEqual(['old', ['new'], 'set', 2]);
   });
 
@@ -103,7 +105,7 @@ describe('a restore into a sharded cluster that is in use', () => {
     for (const writes of [true, false]) {
       await exec('FLUSHALL');
       let isOver = false;
-      const restoring = restore('--if-absent', '--prefix=large').finally(() => {
+      const restoring = restore('--prefix=large').finally(() => {
         isOver = true;
       });
       while (!isOver && (await keys()).length === 0);
@@ -117,10 +119,10 @@ describe('a restore into a sharded cluster that is in use', () => {
   });
 });
 
-it('warns if a restore with --if-absent evicts newer keys', async () => {
+it('warns if a restore with --evict evicts newer keys', async () => {
   const config = configOf('small.json', { cache: { capacity: 2 } });
   const node = await nodes.one({ id: 'small', config });
-  const restore = async () => (await runAt(node, 'restore', file, '--if-absent')).text;
+  const restore = async () => (await runAt(node, 'restore', file, '--evict')).text;
   await runAt(node, 'set', 'old', 'value');
   await runAt(node, 'backup', file);
   for (const key of ['new', 'newer']) await runAt(node, 'set', key, 'value');

@@ -34,11 +34,16 @@ it('imports from another cluster, and reports each evicted key in a line', async
   const [source, destination] = [await start(1), await start(1)];
   await source.connect().call('MSET', ...elements.slice(0, 60));
   const [from, to] = [source.nodes[0], destination.nodes[0]];
-  expect(await importing(from, to)).toMatchObject({ code: 0 });
+  expect(await importing(from, to, '--follow')).toEqual({
+    code: 2,
+    text: expect.stringContaining('add --replace'),
+  });
+  expect(await importing(from, to, '--replace')).toMatchObject({ code: 0 });
   await destination.connect().call('FLUSHALL');
+  await destination.connect().call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru');
   await cashe(['config', 'set', 'cache.capacity', '20', `--endpoint=${to.clientAddress}`]);
   const report = join(destination.home, 'report');
-  await importing(from, to, `--report=${report}`);
+  await importing(from, to, '--evict', `--report=${report}`);
   expect(readFileSync(report, 'utf8')).toMatch(/^database 0, key "\w+"\tgone: evicted/);
 }, 120_000);
 
@@ -60,7 +65,7 @@ it('imports from a cluster that has the same id, because its directory was copie
   try {
     await copy.ready;
     await connect(original).call('SET', 'new', 'value');
-    expect(await importing(original, copy)).toMatchObject({ code: 0 });
+    expect(await importing(original, copy, '--replace')).toMatchObject({ code: 0 });
     expect((await connect(copy).call('KEYS', '*')).sort()).toEqual(['list', 'new']);
   } finally {
     await copy.stop();
