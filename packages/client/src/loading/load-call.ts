@@ -49,7 +49,7 @@ export class LoadCall<T> implements Reading {
     this.options = options;
     this.graceMs = graceMsOf(options);
     if (this.graceMs > 0 && !hasTtl(options)) {
-      throw invalid('getOrSet needs ttlMs to know when a value is stale');
+      throw invalid('a stale period needs a TTL, but ttlMs is null');
     }
     const { deadlineMs, failsOpen } = caching.calls.policy(options, key, optionTables.getOrSet);
     this.tick = caching.loads.tick();

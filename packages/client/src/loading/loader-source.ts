@@ -3,7 +3,7 @@ import { checkedTags } from '../api/set-entries.js';
 import type { LoadedMany, LoadedTtl } from '../options/caching-options.js';
 import { invalid } from '../options/known-options.js';
 import type { GetOrSetOptions } from '../options/options.js';
-import { graceMsOf, noTags, type Result, type Source, type Verification } from './source.js';
+import { graceMsOf, noTags, type Result, type Source, TTL_MS_DEFAULT, type Verification } from './source.js';
 
 /** Keys and tags are relative to the prefix, except in `encode` and `decode`. */
 export type Loader<V, T> = {
@@ -60,7 +60,7 @@ export class LoaderSource<V, T> implements Source<T> {
   }
 
   verification(): Verification {
-    const { ttlMs, ttlMsOf } = this.options;
+    const { ttlMs = TTL_MS_DEFAULT, ttlMsOf } = this.options;
     return {
       query: (keys) => this.query(keys),
       decode: (key, result) => this.decode(key, result),
@@ -92,7 +92,7 @@ export function fullTags(prefix: string, tags: readonly string[] | undefined): s
 /** A TTL that was computed from a date may be a fraction, or have passed. */
 export function freshMsOf<V>(options: LoaderOptions<V>, value: V, key: string): Result['ttlMs'] {
   const ttlMs: unknown = options.ttlMsOf?.(value, key);
-  if (ttlMs === undefined) return options.ttlMs;
+  if (ttlMs === undefined) return options.ttlMs === undefined ? TTL_MS_DEFAULT : options.ttlMs;
   if (ttlMs === null) return null;
   if (typeof ttlMs === 'number' && Number.isFinite(ttlMs)) return Math.max(0, Math.floor(ttlMs));
   throw invalid('ttlMsOf must return a finite number of milliseconds, null or undefined', key);

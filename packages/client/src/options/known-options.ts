@@ -344,5 +344,5 @@ export function touchTtlMs(method: string, { ttlMs }: TouchOptions): number {
 }
 
 export function hasTtl({ ttlMs, ttlMsOf }: { ttlMs?: unknown; ttlMsOf?: unknown }): boolean {
-  return typeof ttlMs === 'number' || ttlMsOf !== undefined;
+  return ttlMs !== null || ttlMsOf !== undefined;
 }

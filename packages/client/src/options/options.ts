@@ -346,7 +346,7 @@ export type Loaded = string | Uint8Array | undefined;
 export type Load = (key: string) => Loaded | Promise<Loaded>;
 
 export interface GetOrSetOptions extends CallOptions, Tagged, LoadOptions {
-  /** The TTL of the loaded value in ms, as for `set`. */
+  /** The TTL of the loaded value in ms, or null for no expiry. Default: one hour. */
   readonly ttlMs?: number | null | undefined;
 }
 

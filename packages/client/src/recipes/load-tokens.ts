@@ -3,6 +3,7 @@ import type { Calls } from '../api/calls.js';
 import { type Convert, converts } from '../api/conversions.js';
 import { checkedTags } from '../api/set-entries.js';
 import { bytesOf, type ValueFormat, type ValueOf } from '../api/values.js';
+import { TTL_MS_DEFAULT } from '../loading/source.js';
 import { checkedOptions, invalid, optionTables, requireKey } from '../options/known-options.js';
 import type { CallOptions, Entry, Expiry, GetOptions, Tagged } from '../options/options.js';
 import type { CacheOps } from './cache-ops.js';
@@ -70,6 +71,7 @@ export class LoadTokens {
     if (typeof token !== 'string' || token === '') {
       throw invalid('the third argument of setLoaded must be the loadToken from getForLoad', key);
     }
-    return (await this.#ops.store(key, bytes, options, token)).applied;
+    const { ttlMs = TTL_MS_DEFAULT } = options;
+    return (await this.#ops.store(key, bytes, { ...options, ttlMs }, token)).applied;
   }
 }

@@ -126,7 +126,7 @@ describe('getOrSet', () => {
   it('rejects invalid options', async () => {
     const rejected = (options: object): Promise<unknown> =>
       cashe.getOrSet('k', brings('v'), options).catch((error: Error) => error.message);
-    expect(await rejected({ staleIfErrorMs: 5 })).toContain('needs ttlMs');
+    expect(await rejected({ staleIfErrorMs: 5, ttlMs: null })).toContain('needs a TTL');
     expect(await rejected({ ttlMs: 5, staleIfErrorMs: -1 })).toContain('an integer');
     expect(await rejected({ ttl: 5 })).toContain('did you mean ttlMs');
     expect(await rejected({ ttlMs: 0.5 })).toContain('ttl');

@@ -24,12 +24,15 @@ const UNSENT_TAGS_MAX = 10_000;
 const RESEND_MS = 1000;
 /** A revalidation outlives the entries by this much, because the instances' clocks may differ. */
 const SKEW_MS = 3_600_000;
+/** The hash has a TTL only so that it can be evicted. Each revalidation renews it. */
+const HASH_TTL_MS = 365 * 86_400_000;
 
 /** ARGV: TTL, end of the stale period, fields. With TIME, the clock also rises after a restore. */
 const RECORD = `
   local last = tonumber(redis.call('HGET', KEYS[1], 'clock')) or 0
   local clock = string.format('%.0f', math.max(last + 1, redis.call('TIME')[1] * 1000))
   redis.call('HSET', KEYS[1], 'clock', clock)
+  redis.call('PEXPIRE', KEYS[1], ${HASH_TTL_MS})
   for at = 3, #ARGV do
     redis.call('HSET', KEYS[1], ARGV[at], clock .. ' ' .. ARGV[2])
     redis.call('HPEXPIRE', KEYS[1], ARGV[1], 'FIELDS', 1, ARGV[at])
@@ -82,7 +85,10 @@ export class Revalidations {
       values = await read();
     }
     if (values[0] === null) {
-      await commands.hsetnx(this.#key, 'epoch', randomUUID());
+      await Promise.all([
+        commands.hsetnx(this.#key, 'epoch', randomUUID()),
+        commands.pexpire(this.#key, HASH_TTL_MS),
+      ]);
       values = await read();
     }
     const [epoch, clock, ...marks] = values;
