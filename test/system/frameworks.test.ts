@@ -337,16 +337,11 @@ describe('Next.js', () => {
     expect(errorOutput).not.toContain('CASHE_');
   });
 
-  it('warns of the cached functions whose results it keeps, and of no other', async () => {
-    expect(await (await fetch(`${a}/functions`)).json()).toBe(1);
-    await waitUntil(
-      'the last warning',
-      timeoutMs,
-      async () => errorOutput.match(/"unstable"/)?.[0],
-    );
-    expect(errorOutput.match(/(?<=CASHE_CACHED_BY_NEXT.* function )[^,]*/g)).toEqual([
-      `"used" was called in 'use cache'`,
-      '"unstable" was called in unstable_cache',
+  it('rejects the cached functions whose results it would keep, and no other', async () => {
+    expect(await (await fetch(`${a}/functions`)).json()).toEqual([
+      1,
+      expect.stringContaining(`"used" was called in 'use cache'`),
+      expect.stringContaining('"unstable" was called in unstable_cache'),
     ]);
   });
 });

@@ -76,7 +76,7 @@ import type {
   Subscription,
 } from '../subscribe/types.js';
 import { Watches, type WatchPorts } from '../watch/watch.js';
-import { clearPages, invalidateInBatches } from './bulk-removal.js';
+import { clearPages } from './bulk-removal.js';
 import type { Conversion } from './callers.js';
 import { type CallSettings, Calls, lockTtlOf, noOptions } from './calls.js';
 import {
@@ -91,6 +91,7 @@ import {
 } from './conversions.js';
 import { addingTags, getWithTags } from './entry-tags.js';
 import { incrementOp } from './increment.js';
+import { distinctTags, Invalidations } from './invalidations.js';
 import { Namespace } from './namespace.js';
 import { entriesOf, type Page, rangeOf } from './scan.js';
 import {
@@ -125,6 +126,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #values: F;
   readonly #calls: Calls;
   readonly #ownWrites: OwnWrites;
+  readonly #invalidations: Invalidations;
   readonly #waitQueues: LockWaitQueues;
   readonly #lockClient: LockClient;
   readonly #native: NativeSource<unknown> | undefined;
@@ -164,6 +166,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
       this.#native?.caching.functions.rebuilt();
     });
     this.#calls = new Calls(core, { ...settings, ownWrites });
+    this.#invalidations = new Invalidations(this.#calls, settings.time, (prefix) =>
+      this.count({ prefix }),
+    );
     this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
     // The lock monitor's background reads are not application calls, so they create no trace spans.
     const untraced = new Calls(core, { ...settings, startSpan: undefined });
@@ -190,6 +195,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const parts = {
       calls: this.#calls,
       ownWrites,
+      unsent: this.#invalidations.unsent,
       locks: this,
       waitQueues: this.#waitQueues,
       client: {
@@ -300,17 +306,16 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Makes the result of the running cached function depend on tags, so that `invalidateTag` removes
-   * it. It may be called before or after the query.
+   * Makes the result of the running cached function or loader depend on tags, so that
+   * `invalidateTag` removes it. It may be called before or after the query.
    */
   dependOn(...tags: readonly (string | readonly string[])[]): void {
     this.#caching.functions.dependOn(tags.flat());
   }
 
   /**
-   * Makes the result or error of the running cached function private: it is not stored, and no
-   * other call gets it. That includes its outer functions. `explain` shows the reason. It has no
-   * effect outside a cached function.
+   * Makes the result or error of the running cached function or loader private: it is not stored,
+   * and no other call gets it. That includes its outer functions. `explain` shows the reason.
    */
   doNotCache(reason = 'it called doNotCache'): void {
     if (typeof reason !== 'string') throw invalid('the reason of doNotCache must be a string');
@@ -647,11 +652,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
 
   /**
    * Invalidates all keys that currently have the tag. It costs one write, regardless of the number
-   * of keys.
+   * of keys. In an outage it rejects, and the client retries it in the background.
    */
   async invalidateTag(tag: string, options: CallOptions = noOptions): Promise<void> {
-    const makeOp = (): Op => opFor.invalidateTag(checkedTags([tag])[0] ?? '');
-    await this.#calls.single(optionTables.invalidateTag, tag, makeOp, existence, options);
+    await this.#invalidations.invalidate(optionTables.invalidateTag, checkedTags([tag]), options);
   }
 
   /**
@@ -659,7 +663,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * and has its own timeout.
    */
   async invalidateTags(tags: Iterable<string>, options: CallOptions = noOptions): Promise<void> {
-    await invalidateInBatches(this.#calls, tags, options);
+    await this.#invalidations.invalidate(optionTables.invalidateTags, distinctTags(tags), options);
   }
 
   /**
@@ -752,6 +756,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   async close(): Promise<void> {
     const stored = this.#native?.caching.finish(this.#closeTimeoutMs);
     if (stored !== undefined) await stored;
+    if (!this.#isClosed) this.#invalidations.close();
     this.#isClosed = true;
     this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);
     this.#watches.end();

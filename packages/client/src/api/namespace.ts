@@ -5,7 +5,7 @@ import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
-import type { LoaderOptions } from '../loading/loader-source.js';
+import type { LoaderOptions } from '../loading/loaded-values.js';
 import type { Result } from '../loading/source.js';
 import { defineNativeSource, type NativeSource, nativeSourceOf } from '../near/native-source.js';
 import type { CacheStats, LoadedMany, LoadedTtl } from '../options/caching-options.js';
@@ -40,10 +40,10 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import { warnerOf } from '../platform/warnings.js';
-import { distinctTags } from './bulk-removal.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
 import { tagsWithin } from './entry-tags.js';
+import { distinctTags } from './invalidations.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import { checkedTags, ofPair, requireEntries, requireIterable } from './set-entries.js';
 import {

@@ -15,12 +15,31 @@ const KEY_BYTES_MAX = 200;
  * and lone surrogates. Unicode has fixed these two categories, so all Node.js versions agree.
  */
 const ESCAPED = /['%{}<>:\p{Cc}\p{Cs}]/gu;
+/** It also matches all other strings, so that their contents are skipped. */
+const NUMERIC = /'(-?\d+(?:\.\d+)?)'|'[^']*'|\b(\d+)n\b/g;
 
 /** Different arguments get different texts. By default, an object's properties are sorted. */
 export function argumentKey(args: readonly unknown[], keepsOrder = false): string {
+  return shortened(argumentText(args, keepsOrder));
+}
+
+/** Like `argumentKey`, but `9`, `'9'` and `9n` get the same text. */
+export function numericKey(args: readonly unknown[]): string {
+  return shortened(withPlainNumbers(argumentText(args, false)));
+}
+
+/** Rewrites the decimal strings and BigInts in a text from `argumentKey` as numbers. */
+export function withPlainNumbers(text: string): string {
+  if (text.startsWith('#')) return text;
+  return text.replace(NUMERIC, (token, decimal, bigint) => decimal ?? bigint ?? token);
+}
+
+function argumentText(args: readonly unknown[], keepsOrder: boolean): string {
   if (args.length === 0) return '-';
-  const text =
-    (args.length === 1 ? primitiveText(args[0]) : undefined) ?? listText(args, keepsOrder);
+  return (args.length === 1 ? primitiveText(args[0]) : undefined) ?? listText(args, keepsOrder);
+}
+
+function shortened(text: string): string {
   if (Buffer.byteLength(text) <= KEY_BYTES_MAX) return text;
   return `#${createHash('sha256').update(text).digest('base64url')}`;
 }

@@ -1,16 +1,16 @@
 /** What a client's cached functions share: their runs in flight, and their data sources. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { printable, quoted } from '@cashe/codec/api';
-import { fullTags } from '../loading/loader-source.js';
+import { fullTags } from '../loading/loaded-values.js';
 import type { LoadPorts } from '../loading/ports.js';
 import type { DataSource, DataSourceOptions, TrackedLoad } from '../options/cached-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
-import { nextCacheFinder } from '../platform/next-render.js';
+import { type LeaveNextCache, nextCacheGuard } from '../platform/next-render.js';
 import { warnerOf } from '../platform/warnings.js';
 import { busyClients, type ExcludeCaller } from './busy-clients.js';
 import { CatchUps } from './catch-ups.js';
 import { ChangeLogs, type FollowedLog } from './change-logs.js';
-import type { Dependencies } from './dependencies.js';
+import { type Dependencies, LOADER } from './dependencies.js';
 import { FunctionNames } from './function-names.js';
 import { withNarrowerTags } from './function-tags.js';
 import { Originals } from './shard-copies.js';
@@ -27,6 +27,7 @@ export class CachedFunctions {
   expectsStrayTags = false;
   readonly onLateWrite: Set<() => void> = new Set();
   readonly originals: Originals;
+  readonly leaveNextCache: LeaveNextCache | undefined = nextCacheGuard();
   readonly #caching: LoadPorts;
   readonly #context = new AsyncLocalStorage<Dependencies | undefined>();
   readonly #running = new Set<Dependencies>();
@@ -35,7 +36,6 @@ export class CachedFunctions {
   readonly #warnings = new Set<string>();
   readonly #lengths = new Map<string, number>();
   readonly #warnOfStrayTag = warnerOf('CASHE_TAG_IGNORED');
-  readonly #nextCache = nextCacheFinder();
   readonly #busyClients = busyClients();
   readonly #excludeCaller: ExcludeCaller = (reason, sharing) => {
     const run = this.current;
@@ -57,7 +57,9 @@ export class CachedFunctions {
 
   async track<T>(dependencies: Dependencies, run: () => T | PromiseLike<T>): Promise<T> {
     this.#running.add(dependencies);
-    if (this.#obstacles.size > 0) dependencies.pending = new Set(this.#obstacles);
+    if (this.#obstacles.size > 0 && dependencies.name !== LOADER) {
+      dependencies.pending = new Set(this.#obstacles);
+    }
     this.#busyClients.add(this.#excludeCaller);
     try {
       // The query builders of ORMs start only when they are awaited, which must be in the context.
@@ -104,8 +106,7 @@ export class CachedFunctions {
     this.current?.addTags(this.tagsFor(checked));
     if (this.current !== undefined || checked.length === 0 || this.expectsStrayTags) return;
     this.#warnOfStrayTag(
-      `dependOn(${quoted(checked[0]!)}) has no effect outside a cached function; ` +
-        'in getOrSet, use the option tags or tagsOfValue',
+      `dependOn(${quoted(checked[0]!)}) has no effect outside a cached function or a loader`,
     );
   }
 
@@ -125,17 +126,10 @@ export class CachedFunctions {
     this.#warnOnce(name, `${effect}: ${advice}`, 'CASHE_STALE_PERIOD_SHORTENED');
   }
 
-  /** Next.js would keep its own copy of the result, which no invalidation reaches. */
-  warnIfCachedByNext(name: string): void {
-    const cache = this.#nextCache?.();
-    if (cache === undefined) return;
-    const effect = `was called in ${cache}, whose output Next.js keeps after an invalidation`;
-    const advice = "call it outside Next.js's caches, after `await connection()`";
-    this.#warnOnce(name, `${effect}: ${advice}`, 'CASHE_CACHED_BY_NEXT');
-  }
-
   #warnOnce(name: string, text: string, code: string): void {
-    const message = `the cached function ${quoted(name)} ${text}`;
+    const subject =
+      name === LOADER ? 'a loader of getOrSet' : `the cached function ${quoted(name)}`;
+    const message = `${subject} ${text}`;
     if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
     this.#warnings.add(message);
     process.emitWarning(message, { code });
@@ -165,10 +159,13 @@ export class CachedFunctions {
       views.get(run) ?? views.set(run, this.#viewOf(run, followed ?? name)).get(run)!;
     return {
       currentLoad: () => {
-        const run = this.current ?? this.#context.getStore();
+        const own = functionRunOf(this.#context.getStore());
+        let run = own;
+        while (run?.isRunning === false) run = functionRunOf(run.outer);
+        run ??= own;
         return run && viewOf(run);
       },
-      runningLoads: () => Array.from(this.#running, viewOf),
+      runningLoads: () => [...this.#running].filter(({ name }) => name !== LOADER).map(viewOf),
       doNotStoreAny: (reason) => {
         const obstacle = { reason };
         this.#obstacles.add(obstacle);
@@ -231,4 +228,9 @@ export class CachedFunctions {
     this.#busyClients.delete(this.#excludeCaller);
     this.#context.disable();
   }
+}
+
+/** A loader's value has no room for stamps, so data sources see only the function around it. */
+function functionRunOf(run: Dependencies | undefined): Dependencies | undefined {
+  return run?.name === LOADER ? functionRunOf(run.outer) : run;
 }

@@ -1,5 +1,4 @@
 /** Builds the function that `cashe.cached` returns. */
-import { SilentShards } from '../loading/silent-shards.js';
 import type { CachedFunction, CachedOptions } from '../options/cached-options.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import { Definition, type FunctionPorts } from './definition.js';
@@ -24,27 +23,27 @@ export function define<Args extends unknown[], Value>(
   }
   const { failOpen = true, invalidateTags } = caching.client;
   const options = checkedOptions(given, optionTables.cached);
-  const definition = new Definition(caching, name, run, {
-    ...options,
-    failOpen: options.failOpen ?? failOpen,
-  });
+  const definition = new Definition(
+    caching,
+    name,
+    run,
+    {
+      ...options,
+      failOpen: options.failOpen ?? failOpen,
+    },
+    method,
+  );
   if (HANDLES_REQUESTS in run) {
     caching.functions.expectsStrayTags = true;
     caching.functions.onLateWrite.add(run[HANDLES_REQUESTS] as () => void);
-    definition.silentShards = new SilentShards(caching.client.groupOf);
   }
-  let onFirstCall = caching.functions.names.claim(name + definition.version, run, method);
   const tagsOf = (args: Args): ReturnType<typeof definition.tagsOf> =>
     definition.tagsOf(definition.identify(args));
   const taking = <T>(use: (args: Args) => T): ((...given: Args) => T) => {
     const callee = (...given: Args): T => use(definition.argsOf(given, callee));
     return callee;
   };
-  const call = taking((args) => {
-    onFirstCall?.();
-    onFirstCall = undefined;
-    return invoke(caching, definition, args);
-  });
+  const call = taking((args) => invoke(caching, definition, args));
   return Object.assign(call, {
     invalidate: taking(async (args) => invalidateTags(tagsOf(args).ofInvalidation)),
     invalidateAll: () => invalidateTags([definition.allTag]),

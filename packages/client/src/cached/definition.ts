@@ -3,7 +3,7 @@ import { coarsenTags, nearRead, sourceIn, TAGS_MAX } from '@cashe/codec/api';
 import { checkedTags } from '../api/set-entries.js';
 import { exactJsonCodec } from '../codecs/exact-json.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
-import type { LoaderOptions } from '../loading/loader-source.js';
+import type { LoaderOptions } from '../loading/loaded-values.js';
 import type { LoadPorts } from '../loading/ports.js';
 import type { SilentShards } from '../loading/silent-shards.js';
 import { usable } from '../loading/source.js';
@@ -14,6 +14,7 @@ import type { ValueCodec } from '../options/options.js';
 import { argumentKey, copyOfArgument } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
 import { type FollowedLog, wildcardFor } from './change-logs.js';
+import { type Claim, isCodeTag } from './function-names.js';
 import { allTagOf, CallTags, withWiderTags } from './function-tags.js';
 import { LogView } from './log-view.js';
 import { mapTestFor } from './mapped-calls.js';
@@ -24,10 +25,11 @@ const LOAD_TIMEOUT_MS_DEFAULT = 60_000;
 /** `explain` has the reasons for this many of a function's latest keys. */
 const REASONS_MAX = 1_024;
 /** The option `tags` leaves this much room for the tags of a call's arguments and data sources. */
-const CALL_TAGS_MAX = 16;
+const CALL_TAGS_MAX = 32;
 
 export interface FunctionPorts extends LoadPorts {
   readonly functions: CachedFunctions;
+  readonly silentShards: SilentShards;
   readonly client: {
     invalidateTags(tags: string[]): Promise<void>;
     groupOf(key: string): number;
@@ -51,8 +53,7 @@ export class Definition<Args extends unknown[], Value> {
   readonly options: LoaderOptions<Value>;
   readonly keys: CachedKeys;
   readonly allTag: string;
-  /** The suffix of its keys. */
-  readonly version: string;
+  readonly claim: Claim;
   /** Whether the application has chosen how long a call waits for a load. */
   readonly hasOwnTimeout: boolean;
   /** The data sources that its results were seen to depend on. */
@@ -68,7 +69,6 @@ export class Definition<Args extends unknown[], Value> {
   hints: ReadonlySet<string> | undefined;
   readonly payoff: Payoff = new Payoff();
   loadMs = 0;
-  silentShards: SilentShards | undefined;
   readonly #caching: FunctionPorts;
   readonly #keyOf: CachedOptions<Args, Value>['key'];
   readonly #isByMap: ReturnType<typeof mapTestFor>;
@@ -81,6 +81,8 @@ export class Definition<Args extends unknown[], Value> {
     name: string,
     run: Definition<Args, Value>['run'],
     { classes, codec, key, near = true, version, ...options }: CachedOptions<Args, Value>,
+    /** The running method that the application has called. */
+    method: CallableFunction,
   ) {
     if (codec && classes) throw invalid('the option classes applies only to the default codec');
     this.name = name;
@@ -99,7 +101,8 @@ export class Definition<Args extends unknown[], Value> {
     this.#caching = caching;
     this.#keyOf = key;
     this.#isByMap = mapTestFor(run);
-    this.version = version === undefined ? '' : `@${argumentKey([version])}`;
+    const code = `${argumentKey([version])} ${key} ${run}`;
+    this.claim = caching.functions.names.claim(name, code, run, method);
     // An application's codec may return views of the bytes, which the near cache still holds.
     this.#codec = codec
       ? {
@@ -120,7 +123,7 @@ export class Definition<Args extends unknown[], Value> {
       throw invalid('the key function must return a value');
     // The order of properties can matter, as in a sort order.
     const name = `${this.name}:(${argumentKey(parts, true)})`;
-    return { args, key: name + this.version, parts: parts.map(copyOfArgument) };
+    return { args, key: `${name}@${this.claim.codeId}`, parts: parts.map(copyOfArgument) };
   }
 
   /** All versions of a result, and its outer results, have the same tags. */
@@ -176,9 +179,14 @@ export class Definition<Args extends unknown[], Value> {
     const stamps = result === undefined ? [] : functions.logs.stampsOf(result);
     const view = new LogView(functions.logs, scopes, this, undefined);
     if (stamps.length > 0) await view.catchUpNow();
-    const isCached = result !== undefined && (await view.isCurrent(result));
+    const isCached =
+      result !== undefined &&
+      !functions.names.hasReplacedCode(result.tags) &&
+      (await view.isCurrent(result));
     const hidden = ['', ...stamps.flatMap(({ stamp }) => wildcardFor(stamp))];
-    const tags = (found.near?.tags ?? []).filter((tag) => !hidden.includes(tag) && !sourceIn(tag));
+    const tags = (found.near?.tags ?? []).filter(
+      (tag) => !hidden.includes(tag) && !sourceIn(tag) && !isCodeTag(tag),
+    );
     return {
       key,
       isCached,

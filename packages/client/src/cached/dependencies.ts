@@ -10,12 +10,20 @@ import {
   STAMPED_SOURCE,
   type Stamping,
 } from './change-logs.js';
+import { isCodeTag } from './function-names.js';
 import { withWiderTags } from './function-tags.js';
 import type { LogView } from './log-view.js';
 import { isCopyTag } from './shard-copies.js';
 
 /** `explain` has this many hints for a function. */
 const HINTS_MAX = 16;
+/** A result names the code of this many inner functions. */
+const CODE_TAGS_MAX = 32;
+
+/** The name of the runs of `getOrSet`'s loaders, which no cached function can have. */
+export const LOADER = '';
+/** No entry is on this shard, so all inner functions run again. */
+export const NO_GROUP = -1;
 
 type Lifetime = Pick<Result, 'ttlMs' | 'graceMs'>;
 
@@ -46,6 +54,8 @@ export class Dependencies {
   /** The inner result that limits the TTL. */
   firstToExpire: { readonly name: string; readonly graceMs: number } | undefined;
   #tags = new Set<string>();
+  /** The code of the inner functions. Nobody invalidates these tags, so wildcards cannot stand in. */
+  readonly #codeTags = new Set<string>();
   #staleAtMs = Number.POSITIVE_INFINITY;
   #expiryMs = Number.POSITIVE_INFINITY;
 
@@ -66,6 +76,7 @@ export class Dependencies {
       const source = sourceIn(tag);
       if (source === STAMPED_SOURCE || isCopyTag(tag)) continue;
       if (source !== undefined) this.sources.add(source);
+      else if (isCodeTag(tag)) this.#codeTags.add(tag);
       else for (const one of withWiderTags(tag)) this.#tags.add(one);
       if (this.#tags.size > COLLECTED_TAGS_MAX) {
         this.#tags = new Set(coarsenTags(this.#tags, TAGS_MAX));
@@ -75,7 +86,12 @@ export class Dependencies {
 
   addLoggedTags(followed: FollowedLog, tags: Iterable<string>): void {
     if (this.logs?.stamping.add(followed, tags)) return;
-    this.doNotCache(`it began before the changes of ${quoted(followed.name)} were read`, 'earlier');
+    if (this.name === LOADER) this.sources.add(followed.name);
+    else
+      this.doNotCache(
+        `it began before the changes of ${quoted(followed.name)} were read`,
+        'earlier',
+      );
   }
 
   hint(text: string): void {
@@ -90,6 +106,18 @@ export class Dependencies {
     if (expiryMs < this.#expiryMs) this.firstToExpire = { name, graceMs };
     this.#expiryMs = Math.min(this.#expiryMs, expiryMs);
     this.#staleAtMs = Math.min(this.#staleAtMs, expiryMs - graceMs);
+  }
+
+  /** Takes on what a loader inside this run has used, even if that has failed. */
+  addRun(inner: Dependencies): void {
+    this.addTags([...inner.#tags, ...inner.#codeTags]);
+    this.#expiryMs = Math.min(this.#expiryMs, inner.#expiryMs);
+    this.#staleAtMs = Math.min(this.#staleAtMs, inner.#staleAtMs);
+    if (inner.obstacle) this.doNotCache(inner.obstacle.reason, inner.obstacle.sharing);
+  }
+
+  get foundTags(): Iterable<string> {
+    return this.#tags;
   }
 
   doNotCache(reason: string, sharing: 'earlier' | 'none'): void {
@@ -116,7 +144,7 @@ export class Dependencies {
   /** The names of the sources must survive, so the load must not have to coarsen these again. */
   tags(named: readonly string[]): string[] {
     const sources = Array.from(this.sources, (source) => sourceTag(this.name, source));
-    const kept = [...named, ...sources];
+    const kept = [...named, ...sources, ...[...this.#codeTags].slice(0, CODE_TAGS_MAX)];
     for (let countMax = TAGS_MAX - kept.length; ; countMax = Math.floor(countMax / 2)) {
       const all = [...new Set([...kept, ...coarsenTags(this.#tags, countMax)])];
       if (tagsError(all) === undefined) return all;

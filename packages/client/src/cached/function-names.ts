@@ -1,71 +1,102 @@
 /**
- * Warns if a client gets two functions for one name and version, because they share their results.
- * It cannot reject the second, which may come from a module that a development server has reloaded.
+ * Decides which functions share results: those with the same name, version and source text.
+ *
+ * The text does not show what a closure has captured, such as a tenant. So a client lets only one
+ * function object use those results. It rejects the calls of a second, unless that may be the same
+ * code from a reloaded module or another bundle, which gets results of its own.
  */
+import { createHash } from 'node:crypto';
 import { quoted } from '@cashe/codec/api';
+import { invalid } from '../core/option-check.js';
 import { callSiteOf } from '../platform/call-site.js';
+import { randomFraction } from '../platform/unpatched.js';
 
-/** Only this many names are checked. */
-const NAMES_MAX = 4_096;
-/** A program that defines functions in each request may have a name for each user. */
-const WARNINGS_MAX = 32;
+/** Further functions of a client are not checked. */
+const FUNCTIONS_MAX = 65_536;
+const CODE_MARK = ':<cashe-code>';
 
-/** The functions that have had one name since its last reload. */
-interface Claims {
+/** The function objects that would share the results with one code id. */
+export class Claim {
+  /** Ends the keys of the results. */
+  readonly codeId: string;
+  /** The tag by which an outer result names the code that it was built with. */
+  readonly tag: string;
+  readonly #name: string;
   /** Weak, because a function may hold a request's objects. */
-  latest: WeakRef<object>;
-  firstCalled?: WeakRef<object>;
-  readonly text: string;
-  readonly file: string | null | undefined;
-  /** Whether the code that has made the first claim is still running. A reload comes later. */
+  #owner: WeakRef<object> | undefined;
+
+  constructor(name: string, codeId: string) {
+    this.codeId = codeId;
+    this.tag = name + CODE_MARK + codeId;
+    this.#name = name;
+  }
+
+  /** The first function to be called is the owner. One that only invalidates shares nothing. */
+  requireOwner(run: object): void {
+    this.#owner ??= new WeakRef(run);
+    if (this.#owner.deref() === run) return;
+    throw invalid(
+      `two cached functions have the name ${quoted(this.#name)} and the same source text, so ` +
+        "they would get each other's results: define the function once and pass what differs, " +
+        'such as the tenant, as an argument, or give each its own name',
+    );
+  }
+}
+
+/** The latest definition of one code in one file. */
+interface Latest {
+  readonly claim: Claim;
+  readonly run: WeakRef<object>;
+  /** Whether the code that has made the definition is still running. A reload comes later. */
   isNew: boolean;
 }
 
+export function isCodeTag(tag: string): boolean {
+  return tag.includes(CODE_MARK);
+}
+
 export class FunctionNames {
-  readonly #claims = new Map<string, Claims>();
-  readonly #warnings = new Set<string>();
+  /** By code id, and then by file. */
+  readonly #latest = new Map<string, Map<string, Latest>>();
+  readonly #names = new Set<string>();
+  readonly #tags = new Set<string>();
 
-  /**
-   * `method` is the running method that the application has called. Returns what to do at the
-   * function's first call, because one that is never called shares nothing.
-   */
-  claim(name: string, run: object, method: CallableFunction): (() => void) | undefined {
-    if (this.#claims.size >= NAMES_MAX && !this.#claims.has(name)) return undefined;
-    const claims = this.#claimsWith(name, run, method);
-    return () => {
-      claims.firstCalled ??= new WeakRef(run);
-      if (claims.firstCalled.deref() === run) return;
-      this.#warn(name, 'define it once, and make what differs, such as the tenant, an argument');
-    };
-  }
-
-  #claimsWith(name: string, run: object, method: CallableFunction): Claims {
-    const earlier = this.#claims.get(name);
-    if (earlier?.latest.deref() === run) return earlier;
-    const [latest, text, site] = [new WeakRef(run), String(run), callSiteOf(method)];
-    // Bundlers put copies of one module into several files.
-    const file = site?.getScriptNameOrSourceURL?.();
-    if (earlier !== undefined && earlier.text !== text) {
-      this.#warn(name, 'rename one, or give an edited function a new version');
-    } else if (earlier && earlier.file === file && (earlier.isNew || !mayBeReload(site))) {
-      earlier.latest = latest;
-      return earlier;
-    }
-    const claims: Claims = { latest, text, file, isNew: true };
-    this.#claims.set(name, claims);
+  /** `method` is the running method that the application has called. */
+  claim(name: string, code: string, run: object, method: CallableFunction): Claim {
+    const codeId = digestOf(name, code);
+    const files = this.#latest.get(codeId) ?? new Map<string, Latest>();
+    for (const latest of files.values()) if (latest.run.deref() === run) return latest.claim;
+    const site = callSiteOf(method);
+    const file = site?.getScriptNameOrSourceURL?.() ?? '';
+    const earlier = files.get(file);
+    if (earlier && (earlier.isNew || !mayBeReload(site))) return earlier.claim;
+    // Other instances have the same bundles, but their reloads are unrelated.
+    const copy = earlier ? String(randomFraction()) : file;
+    const claim = new Claim(name, files.size === 0 ? codeId : digestOf(codeId, copy));
+    if (this.#tags.size >= FUNCTIONS_MAX) return claim;
+    const latest: Latest = { claim, run: new WeakRef(run), isNew: true };
+    this.#latest.set(codeId, files.set(file, latest));
+    this.#names.add(name);
+    this.#tags.add(claim.tag);
     void Promise.resolve().then(() => {
-      claims.isNew = false;
+      latest.isNew = false;
     });
-    return claims;
+    return claim;
   }
 
-  #warn(name: string, advice: string): void {
-    const cause = `two cached functions have the name ${quoted(name)}`;
-    const message = `${cause}, so they share results: ${advice}`;
-    if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
-    this.#warnings.add(message);
-    process.emitWarning(message, { code: 'CASHE_NAME_REUSED' });
+  /** Whether a result was built from an inner function for which this client has other code. */
+  hasReplacedCode(tags: readonly string[]): boolean {
+    for (const tag of tags) {
+      const end = tag.lastIndexOf(CODE_MARK);
+      if (end < 0 || this.#tags.has(tag) || this.#tags.size >= FUNCTIONS_MAX) continue;
+      if (this.#names.has(tag.slice(0, end))) return true;
+    }
+    return false;
   }
+}
+
+function digestOf(...texts: string[]): string {
+  return createHash('sha256').update(JSON.stringify(texts)).digest('base64url').slice(0, 10);
 }
 
 /** A development server wraps each module in a function, which hides the module's top level. */

@@ -5,17 +5,28 @@
  * - `NAME:<all>`: all results.
  * - `NAME:(A,B)`: the results whose arguments begin with A and B.
  * - `NAME:[A,B]`: those that leave the next argument to a default. `NAME:(-)` if that is the first.
+ *
+ * Ids arrive as numbers, strings or BigInts. So a result or an invalidation whose tag has `'9'` or
+ * `9n` also gets that tag with `9`, and all three forms meet there.
  */
 import { wildcardsOf } from '@cashe/codec/api';
-import { argumentKey, withoutUndefined } from './argument-key.js';
+import { argumentKey, numericKey, withoutUndefined, withPlainNumbers } from './argument-key.js';
 import { isMapped } from './mapped-calls.js';
 
 /** Calls that agree in this many leading arguments are invalidated together. */
 const LEADING_MAX = 8;
+const CALL_TAG = /^(.+:[([])([^:]*)([)\]])$/s;
 const SYNTAX = /'[^']*'|[()[\],]/g;
 
 export function allTagOf(name: string): string {
   return `${name}:<all>`;
+}
+
+/** Adds the tag's form with plain numbers, if it is a call's tag and that form differs. */
+export function withNumericTag(tag: string): string[] {
+  const [, head, text, end] = CALL_TAG.exec(tag) ?? [];
+  const numeric = text === undefined ? tag : head + withPlainNumbers(text) + end;
+  return numeric === tag ? [tag] : [tag, numeric];
 }
 
 /** Returns the function's name, and the texts of the first argument, the first two, and so on. */
@@ -39,9 +50,9 @@ function parsed(tag: string): { name: string; leading: string[] } | undefined {
 /** Adds the tags of the wider invalidations that remove a result, so that they reach its users. */
 export function withWiderTags(tag: string): string[] {
   const call = parsed(tag);
-  if (call === undefined) return [tag];
+  if (call === undefined) return withNumericTag(tag);
   const wider = call.leading.map((text) => `${call.name}:(${text})`).filter((one) => one !== tag);
-  return [tag, allTagOf(call.name), ...wider];
+  return [tag, allTagOf(call.name), ...wider].flatMap(withNumericTag);
 }
 
 /**
@@ -52,8 +63,8 @@ export function withNarrowerTags(tag: string, lengthOf: (name: string) => number
   const call = parsed(tag);
   if (call === undefined) return [tag];
   const [length, given] = [lengthOf(call.name), call.leading.at(-1)];
-  // A hash does not show how many arguments it stands for, or which come first.
-  if (given?.startsWith('#')) return length === 1 ? [tag] : [tag, wildcardsOf(tag).at(-1)!];
+  // A hash does not show how many arguments it stands for, which come first, or their types.
+  if (given?.startsWith('#')) return [tag, wildcardsOf(tag).at(-1)!];
   if (length > 0 && call.leading.length >= length) return [tag];
   return [tag, given === undefined ? `${call.name}:(-)` : `${call.name}:[${given}]`];
 }
@@ -77,37 +88,41 @@ export class CallTags {
     this.#givenCount = Math.min([...parts, undefined].indexOf(undefined), LEADING_MAX);
   }
 
-  /** The tag of the required arguments, and that of all if it differs. */
+  /** The tags of the required arguments, and those of all if they differ. */
   get own(): string[] {
     const parts = this.#parts;
     // A wrapper with a rest parameter does not show how many arguments the function takes.
     const required = this.#length || (isMapped(parts) ? 1 : parts.length);
-    return [...new Set([this.#leading(required), this.#leading(parts.length)])];
+    return [...new Set([...this.#leading(required), ...this.#leading(parts.length)])];
   }
 
   get ofResult(): string[] {
-    const [given, tags] = [this.#givenCount, new Set(this.own)];
-    for (let count = 1; count <= given; count++) tags.add(this.#leading(count));
+    const [given, tags] = [this.#givenCount, this.own];
+    for (let count = 1; count <= given; count++) tags.push(...this.#leading(count));
     // Otherwise an invalidation with more arguments has the tag of the required ones.
-    if (this.#length === 0 || given < this.#length) tags.add(this.#ending(given));
-    return [...tags];
+    if (this.#length === 0 || given < this.#length) tags.push(...this.#ending(given));
+    return [...new Set(tags)];
   }
 
   get ofInvalidation(): string[] {
-    const [given, tags] = [this.#givenCount, new Set(this.own)];
-    tags.add(given === 0 ? allTagOf(this.#name) : this.#leading(given));
-    for (let count = 0; count < given; count++) tags.add(this.#ending(count));
-    return [...tags];
+    const [given, tags] = [this.#givenCount, this.own];
+    tags.push(...(given === 0 ? [allTagOf(this.#name)] : this.#leading(given)));
+    for (let count = 0; count < given; count++) tags.push(...this.#ending(count));
+    return [...new Set(tags)];
   }
 
-  #leading(countMax: number): string {
+  #leading(countMax: number): string[] {
     const some = this.#parts.slice(0, countMax);
     const count = some.findLastIndex((part) => part !== undefined) + 1;
-    return `${this.#name}:(${argumentKey(some.slice(0, count))})`;
+    return textsOf(some.slice(0, count)).map((text) => `${this.#name}:(${text})`);
   }
 
-  #ending(count: number): string {
+  #ending(count: number): string[] {
     if (count === 0) return this.#leading(0);
-    return `${this.#name}:[${argumentKey(this.#parts.slice(0, count))}]`;
+    return textsOf(this.#parts.slice(0, count)).map((text) => `${this.#name}:[${text}]`);
   }
+}
+
+function textsOf(parts: readonly unknown[]): string[] {
+  return [argumentKey(parts), numericKey(parts)];
 }

@@ -3,7 +3,7 @@
  * on to the outer function. See docs/internals/caching.md#cached-functions.
  */
 import { HIDDEN_TAG, quoted, sourceIn, sourceTag } from '@cashe/codec/api';
-import { freshMsOf, fullTags } from '../loading/loader-source.js';
+import { freshMsOf, fullTags } from '../loading/loaded-values.js';
 import {
   type Found,
   graceMsOf,
@@ -17,7 +17,7 @@ import { releaseBeforeTimeout } from './blocked-runs.js';
 import { messageOf, SourceOutage } from './catch-ups.js';
 import { type OwnedStamp, STAMPED_SOURCE, Stamping, wildcardFor } from './change-logs.js';
 import type { Definition, FunctionPorts, Identity } from './definition.js';
-import { Dependencies } from './dependencies.js';
+import { Dependencies, NO_GROUP } from './dependencies.js';
 import { LogView } from './log-view.js';
 import { keyOnShard, Original } from './shard-copies.js';
 import { firstTtlMsIn } from './stored-form.js';
@@ -25,8 +25,6 @@ import { firstTtlMsIn } from './stored-form.js';
 const OLD_CLUSTER =
   'cached functions run uncached, because the cluster cannot track their dependencies; ' +
   'upgrade all nodes to 0.10.0 or later, and remove any --max-log-format';
-/** No entry is on this shard, so all inner functions run again. */
-const NO_GROUP = -1;
 /** A load shares this many of the inner results that it has computed itself. */
 const RERUNS_MAX = 16_384;
 /** Once this many shards have failed a call and its inner calls, it asks no others. */
@@ -56,7 +54,9 @@ export async function invoke<Args extends unknown[], Value>(
 ): Promise<Value> {
   const beganMs = caching.time.nowMs();
   const outer = caching.functions.current;
-  if (outer === undefined) caching.functions.warnIfCachedByNext(definition.name);
+  definition.claim.requireOwner(definition.run);
+  const leavingNextCache = caching.functions.leaveNextCache?.(definition.name);
+  if (leavingNextCache !== undefined) await leavingNextCache;
   const invocation = new Invocation(caching, definition, definition.identify(args), outer);
   try {
     const { result, value } = await invocation.answer();
@@ -66,7 +66,7 @@ export async function invoke<Args extends unknown[], Value>(
     if (outer === undefined) return value;
     if (result.tags.includes(HIDDEN_TAG)) {
       outer.doNotCache(`the client may not read all tags of ${quoted(definition.name)}`, 'earlier');
-    } else outer.addTags(result.tags);
+    } else outer.addTags([definition.claim.tag, ...result.tags]);
     for (const { owner, stamp } of caching.functions.logs.stampsOf(result)) {
       outer.addLoggedTags(owner!, stamp.tags);
     }
@@ -88,6 +88,7 @@ export async function invoke<Args extends unknown[], Value>(
 
 class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>> {
   readonly findsTags = true;
+  readonly needsTags = true;
   readonly servesUnstored = true;
   readonly inheritsStamps = true;
   options: GetOrSetOptions;
@@ -137,7 +138,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   }
 
   get silentShards(): Source<unknown>['silentShards'] {
-    return this.#definition.silentShards;
+    return this.options.failOpen ? this.#caching.silentShards : undefined;
   }
 
   get obstacle(): Dependencies['obstacle'] {
@@ -259,6 +260,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   isCurrent(result: Result): boolean | Promise<boolean> {
     if (this.#outage !== undefined) return true;
     if (this.#original?.confirms(result) === false) return false;
+    if (this.#caching.functions.names.hasReplacedCode(result.tags)) return false;
     if (this.#caching.functions.logs.stampsOf(result).length > 0) {
       return this.#logView.isCurrent(result);
     }

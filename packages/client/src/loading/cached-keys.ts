@@ -10,7 +10,7 @@ import { Caller } from './caller.js';
 import { KeyReader } from './key-reader.js';
 import type { ClientLoads } from './load.js';
 import { LoadCall } from './load-call.js';
-import { type Loader, LoaderSource } from './loader-source.js';
+import { type Loader, type LoaderPorts, LoaderSource } from './loader-source.js';
 import type { LoadPorts } from './ports.js';
 import { type Found, type Source, usable } from './source.js';
 import type { Verifier } from './verifier.js';
@@ -21,7 +21,7 @@ export function zeroCounts(): Counts {
   return { localHits: 0, hits: 0, misses: 0, loads: 0, loadErrors: 0 };
 }
 
-interface SharedCaching extends LoadPorts {
+interface SharedCaching extends LoadPorts, LoaderPorts {
   readonly loads: ClientLoads;
   readonly verifier: Verifier;
   readonly counts: Counts;
@@ -59,7 +59,10 @@ export class CachedKeys {
   }
 
   getOrSet<V, T>(keys: readonly string[], loader: Loader<V, T>): T[] | Promise<T[]> {
-    return this.getOrLoad(keys, new LoaderSource(this.prefix, loader));
+    return this.getOrLoad(
+      keys,
+      new LoaderSource(this.#caching, this.prefix, loader, this.#caching.functions.current),
+    );
   }
 
   /** Returns at once if all the values are in memory. See `KeyReader.find` for the times. */

@@ -39,6 +39,8 @@ export class LoadCall<T> implements Reading {
   readonly failsOpen: boolean;
   readonly #caching: LoadPorts;
   readonly #keys: Keys;
+  /** The tags whose invalidation the client had yet to deliver when the call began. */
+  readonly #unsent: ReadonlySet<string> | undefined;
   #tags: Map<string, readonly string[]> | undefined;
   /** Set once the source has rejected an entry. Reads then ask for a token in any case. */
   #hasRejected = false;
@@ -61,6 +63,7 @@ export class LoadCall<T> implements Reading {
     this.failsOpen = failsOpen;
     this.#caching = caching;
     this.#keys = keys;
+    this.#unsent = caching.unsent.reached;
   }
 
   /** The tags that the key's first read has named. */
@@ -72,16 +75,22 @@ export class LoadCall<T> implements Reading {
   }
 
   queryOf(key: string): CacheRead {
-    // Only the response to a near read has the shard and the tags, which a check needs.
-    const near = this.#keys.reader.isNear || this.source.check !== undefined;
+    // Only the response to a near read has the shard and the tags.
+    const near = this.#keys.reader.isNear || this.source.needsTags || this.#unsent !== undefined;
     const staleWithinMs = this.#hasRejected ? ALWAYS_STALE_MS : this.graceMs;
     return { load: true, tags: this.tagsOf(key), staleWithinMs, near };
   }
 
   isCurrent(found: Found): boolean | Promise<boolean> {
-    if (this.source.isCurrent === undefined) return true;
+    if (this.source.isCurrent === undefined && this.#unsent === undefined) return true;
     const result = usable(found, 0, Number.POSITIVE_INFINITY);
-    return result === undefined || this.source.isCurrent(result);
+    return result === undefined || this.#accepts(result);
+  }
+
+  #accepts(result: Result): boolean | Promise<boolean> {
+    const unsent = this.#unsent;
+    if (unsent !== undefined && result.tags.some((tag) => unsent.has(tag))) return false;
+    return this.source.isCurrent?.(result) ?? true;
   }
 
   /**
@@ -146,7 +155,7 @@ export class LoadCall<T> implements Reading {
     this.source.check?.(found);
     const result = usable(found, 0, Number.POSITIVE_INFINITY);
     if (result === undefined) return found;
-    if (this.source.isCurrent === undefined || (await this.source.isCurrent(result))) {
+    if (await this.#accepts(result)) {
       if (this.decoded(key, result).status === 'fulfilled') return found;
     } else {
       this.#hasRejected = true;

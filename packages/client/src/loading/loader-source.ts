@@ -1,9 +1,24 @@
-/** Turns the loader and the options of `getOrSet` or `getOrSetMany` into a source. */
+/**
+ * Turns the loader and the options of `getOrSet` or `getOrSetMany` into a source. The loader runs
+ * like a cached function, so it collects dependencies, and passes them on to an outer run.
+ */
+import { HIDDEN_TAG, quoted } from '@cashe/codec/api';
 import { checkedTags } from '../api/set-entries.js';
-import type { LoadedMany, LoadedTtl } from '../options/caching-options.js';
+import type { CachedFunctions } from '../cached/cached-functions.js';
+import { Dependencies, LOADER, NO_GROUP } from '../cached/dependencies.js';
+import { withWiderTags } from '../cached/function-tags.js';
+import type { LoadedMany } from '../options/caching-options.js';
 import { invalid } from '../options/known-options.js';
-import type { GetOrSetOptions } from '../options/options.js';
-import { graceMsOf, noTags, type Result, type Source, TTL_MS_DEFAULT, type Verification } from './source.js';
+import type { Time } from '../platform/time.js';
+import { freshMsOf, fullTags, type LoaderOptions } from './loaded-values.js';
+import {
+  graceMsOf,
+  noTags,
+  type Result,
+  type Source,
+  TTL_MS_DEFAULT,
+  type Verification,
+} from './source.js';
 
 /** Keys and tags are relative to the prefix, except in `encode` and `decode`. */
 export type Loader<V, T> = {
@@ -16,22 +31,45 @@ export type Loader<V, T> = {
   | { readonly loadMany: (keys: string[]) => LoadedMany<V> | Promise<LoadedMany<V>> }
 );
 
-export type LoaderOptions<V> = GetOrSetOptions & LoadedTtl<V>;
+export interface LoaderPorts {
+  readonly time: Time;
+  readonly functions: CachedFunctions;
+  readonly client: { groupOf(key: string): number };
+}
 
 export class LoaderSource<V, T> implements Source<T> {
   readonly options: LoaderOptions<V>;
+  readonly #caching: LoaderPorts;
   readonly #prefix: string;
   readonly #loader: Loader<V, T>;
+  readonly #outer: Dependencies | undefined;
+  /** Set once this call runs its loader. */
+  #run: Dependencies | undefined;
 
-  constructor(prefix: string, loader: Loader<V, T>) {
+  constructor(
+    caching: LoaderPorts,
+    prefix: string,
+    loader: Loader<V, T>,
+    outer: Dependencies | undefined,
+  ) {
     this.options = loader.options;
+    this.#caching = caching;
     this.#prefix = prefix;
     this.#loader = loader;
+    this.#outer = outer;
   }
 
   /** A loader may add to the array of `tags`. */
   get findsTags(): boolean {
     return this.options.tagsOfValue !== undefined || this.options.tags !== undefined;
+  }
+
+  get needsTags(): boolean {
+    return this.#outer !== undefined;
+  }
+
+  get sharing(): Source<T>['sharing'] {
+    return this.#run?.obstacle?.sharing;
   }
 
   tagsOf(key: string): readonly string[] {
@@ -46,56 +84,86 @@ export class LoaderSource<V, T> implements Source<T> {
   }
 
   decode(key: string, result: Result): T {
-    return this.#loader.decode(key, result);
+    const value = this.#loader.decode(key, result);
+    const outer = this.#outer;
+    if (!outer?.isRunning) return value;
+    outer.addTags(result.tags.filter((tag) => tag !== HIDDEN_TAG));
+    if (result.untrackedReason !== undefined) outer.doNotCache(result.untrackedReason, 'earlier');
+    return value;
   }
 
-  async query(fullKeys: readonly string[]): Promise<(key: string) => Result> {
+  async query(
+    fullKeys: readonly string[],
+    group: number | undefined,
+  ): Promise<(key: string) => Result> {
+    const { client, functions } = this.#caching;
+    // An inner result must be on the shard of each value that is built from it.
+    const isSpread = fullKeys.length > 1 && fullKeys.some((key) => client.groupOf(key) !== group);
+    const downGroups = this.#outer?.downGroups ?? new Set();
+    const run = new Dependencies(LOADER, isSpread ? NO_GROUP : group, this.#outer, downGroups);
+    this.#run = run;
+    try {
+      const loadedOf = await functions.track(run, () => this.#load(fullKeys));
+      this.#excludeSources(run);
+      return (key) => this.#resultOf(run, key, loadedOf(key.slice(this.#prefix.length)));
+    } finally {
+      this.#outer?.addRun(run);
+    }
+  }
+
+  async #load(fullKeys: readonly string[]): Promise<(key: string) => V | undefined> {
     const keys = fullKeys.map((key) => key.slice(this.#prefix.length));
     if ('load' in this.#loader) {
       const value = await this.#loader.load.call(undefined, keys[0]!);
-      return (key) => this.#resultOf(key, value);
+      return () => value;
     }
     const values = byKey(await this.#loader.loadMany.call(undefined, keys));
-    return (key) => this.#resultOf(key, values.get(key.slice(this.#prefix.length)));
+    return (key) => values.get(key);
+  }
+
+  /** Only a cached function checks the changes of a data source before it serves a hit. */
+  #excludeSources(run: Dependencies): void {
+    const [source] = run.sources;
+    if (source === undefined) return;
+    const reason = `it calls a cached function that reads ${quoted(source)}; make the loader a cached function too`;
+    run.doNotCache(reason, 'earlier');
+    this.#caching.functions.warn(LOADER, reason);
   }
 
   verification(): Verification {
     const { ttlMs = TTL_MS_DEFAULT, ttlMsOf } = this.options;
+    const copy = new LoaderSource(this.#caching, this.#prefix, this.#loader, undefined);
     return {
-      query: (keys) => this.query(keys),
-      decode: (key, result) => this.decode(key, result),
+      query: (keys) => copy.query(keys, NO_GROUP),
+      decode: (key, result) => copy.decode(key, result),
       firstTtlMsOf: ({ graceMs }) => (ttlMs && !ttlMsOf ? ttlMs + graceMs : undefined),
     };
   }
 
-  #resultOf(fullKey: string, value: V | undefined): Result {
+  #resultOf(run: Dependencies, fullKey: string, value: V | undefined): Result {
     const { options } = this;
+    const { functions, time } = this.#caching;
     const key = fullKey.slice(this.#prefix.length);
     const found = value === undefined ? undefined : options.tagsOfValue?.(value, key);
-    const tags = [...this.#namedTags(key), ...fullTags(this.#prefix, found)];
-    const nothing = { bytes: undefined, ttlMs: 0, graceMs: 0, tags, group: undefined };
+    const own = [...this.#namedTags(key), ...fullTags(this.#prefix, found)];
+    const tags = [...functions.tagsFor(own).flatMap(withWiderTags), ...run.foundTags];
+    const untrackedReason = run.obstacle?.reason;
+    const nothing = {
+      bytes: undefined,
+      ttlMs: 0,
+      graceMs: 0,
+      tags,
+      group: undefined,
+      untrackedReason,
+    };
     if (value === undefined) return nothing;
-    const freshMs = freshMsOf(options, value, key);
+    const freshMs = run.obstacle ? 0 : freshMsOf(options, value, key);
     const graceMs = freshMs ? graceMsOf(options) : 0;
     const bytes = this.#loader.encode(fullKey, value);
     if (bytes === undefined) return { ...nothing, unencoded: { value } };
-    return { ...nothing, bytes, ttlMs: freshMs && freshMs + graceMs, graceMs };
+    const lifetime = run.lifetime({ ttlMs: freshMs && freshMs + graceMs, graceMs }, time.nowMs());
+    return { ...nothing, bytes, ...lifetime };
   }
-}
-
-/** Checks each tag alone, because a load replaces too many tags with coarser ones. */
-export function fullTags(prefix: string, tags: readonly string[] | undefined): string[] {
-  const list = Array.isArray(tags) ? tags : checkedTags(tags ?? []);
-  return list.map((tag) => prefix + checkedTags([tag])[0]);
-}
-
-/** A TTL that was computed from a date may be a fraction, or have passed. */
-export function freshMsOf<V>(options: LoaderOptions<V>, value: V, key: string): Result['ttlMs'] {
-  const ttlMs: unknown = options.ttlMsOf?.(value, key);
-  if (ttlMs === undefined) return options.ttlMs === undefined ? TTL_MS_DEFAULT : options.ttlMs;
-  if (ttlMs === null) return null;
-  if (typeof ttlMs === 'number' && Number.isFinite(ttlMs)) return Math.max(0, Math.floor(ttlMs));
-  throw invalid('ttlMsOf must return a finite number of milliseconds, null or undefined', key);
 }
 
 /**

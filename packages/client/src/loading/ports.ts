@@ -6,6 +6,7 @@ import type { Time } from '../platform/time.js';
 import type { CacheOps } from '../recipes/cache-ops.js';
 import type { LockClient } from '../recipes/lock.js';
 import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
+import type { UnsentInvalidations } from '../recipes/unsent-invalidations.js';
 import type { StorePacer } from './store-pacer.js';
 
 export interface LoadPorts {
@@ -13,6 +14,7 @@ export interface LoadPorts {
   readonly time: Time;
   readonly ops: CacheOps;
   readonly scopes: Scopes;
+  readonly unsent: Pick<UnsentInvalidations, 'reached'>;
   /** See `Loads`. */
   readonly loads: {
     readonly time: Time;

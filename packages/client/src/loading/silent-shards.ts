@@ -1,5 +1,5 @@
 /**
- * Lets the reads of one cached function skip the shards that do not respond, whether or not the
+ * Lets the reads of cached functions skip the shards that do not respond, whether or not the
  * client has a circuit breaker. Unlike that breaker, it probes in the background, so no call waits
  * for a probe.
  *

@@ -18,7 +18,7 @@ export interface Result {
   readonly tags: readonly string[];
   /** The shard of the key, if it is known. */
   readonly group: number | undefined;
-  /** Why a data source could not report what the query has read. */
+  /** Why the tags may not cover all that the query has read. */
   readonly untrackedReason?: string | undefined;
 }
 
@@ -34,6 +34,8 @@ export interface Source<T> {
   readonly options: GetOrSetOptions;
   /** Whether a result may have tags in addition to those of `tagsOf`. */
   readonly findsTags: boolean;
+  /** Whether the reads must return the tags of a cached value. */
+  readonly needsTags: boolean;
   /**
    * Set by a query whose outcome is not stored, and suits only the callers that began before it,
    * or only the one that ran it.

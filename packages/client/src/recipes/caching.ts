@@ -8,6 +8,7 @@ import { TypeChanges } from '../codecs/type-changes.js';
 import { CachedKeys, type Counts, zeroCounts } from '../loading/cached-keys.js';
 import type { ClientLoads } from '../loading/load.js';
 import { Loads } from '../loading/loads.js';
+import { SilentShards } from '../loading/silent-shards.js';
 import { Verifier } from '../loading/verifier.js';
 import { NEAR_BYTES_MAX_DEFAULT, NearStore } from '../near/near-store.js';
 import { type Grow, ParsedValues } from '../near/parsed-values.js';
@@ -20,8 +21,9 @@ import { LoadTokens } from './load-tokens.js';
 import type { LockClient } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { OwnWrites } from './own-writes.js';
+import type { UnsentInvalidations } from './unsent-invalidations.js';
 
-interface CachingParts extends Pick<Caching, 'calls' | 'client' | 'ownWrites'> {
+interface CachingParts extends Pick<Caching, 'calls' | 'client' | 'ownWrites' | 'unsent'> {
   readonly locks: LockClient;
   readonly waitQueues: LockWaitQueues;
 }
@@ -40,6 +42,8 @@ export class Caching {
   readonly client: FunctionPorts['client'];
   readonly define: typeof define = define;
   readonly functions: CachedFunctions;
+  readonly silentShards: SilentShards;
+  readonly unsent: UnsentInvalidations;
   readonly verifier: Verifier = new Verifier(this);
   readonly ownWrites: OwnWrites;
   readonly ops: CacheOps;
@@ -67,6 +71,8 @@ export class Caching {
     this.loads = new Loads(locks, waitQueues, this.scopes);
     this.functions = new CachedFunctions(this);
     this.client = parts.client;
+    this.silentShards = new SilentShards(parts.client.groupOf);
+    this.unsent = parts.unsent;
     const sizeOf = (bytes: Uint8Array, grow: Grow, tags: readonly string[]): number =>
       this.parsed.sizeOf(bytes, grow) + stampMemoryOf(bytes, tags);
     const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf };

@@ -223,8 +223,8 @@ describe('the Next.js cache handler', () => {
     expect(visits.map(({ cached }) => cached.lastModified)).toEqual([-1, -1, -1]);
   });
 
-  it('rejects revalidations in an outage with failRevalidations', async () => {
-    const { revalidate, visit } = instance('one', { failRevalidations: true });
+  it('rejects revalidations in an outage', async () => {
+    const { revalidate, visit } = instance();
     const results = await inOutage(() =>
       Promise.allSettled([revalidate('x'), visit('/page', 'secret'), visit()]),
     );
@@ -261,6 +261,7 @@ describe('the Next.js cache handler', () => {
   it('does not revive a page when the record of revalidations is evicted', async () => {
     const { has, render, revalidate } = instance();
     await render('/', pageWith('x'));
+    expect(await cashe.commands.ttl('next:tags')).toBeGreaterThan(7 * 86_400);
     await revalidate('x');
     expect((await cashe.commands.httl('next:tags', ['expired:x']))[0]).toBeGreaterThan(7 * 86_400);
     await cashe.delete('next:tags');
@@ -276,7 +277,7 @@ describe('the Next.js cache handler', () => {
   });
 
   it('misses during an outage, and delivers its revalidations afterwards', async () => {
-    const [a, b] = [instance(), instance()];
+    const [a, b] = [instance('one', { failRevalidations: false }), instance()];
     for (const tag of 'xy') await a.render(tag, pageWith(tag));
     expect(await inOutage(() => a.has('x'))).toBe(false);
     await inOutage(() => a.revalidate('x'));

@@ -23,52 +23,49 @@ afterEach(async () => {
 });
 
 describe('a name that is defined again with the same text', () => {
-  const define = "cashe.cached('invoice', (id) => id)(1)";
-  const inConstructor = `new (class { constructor() { ${define} } })()`;
+  const define = "cashe.cached('invoice', () => tenant)()";
+  const inConstructor = `new (class { constructor() { this.result = ${define} } })().result`;
   /** Runs the code as a CommonJS module, and lets the event loop go on. */
-  async function load(code, filename = 'invoices.js') {
-    compileFunction(code, ['cashe'], { filename })(cashe);
-    await cluster.advance(0);
+  async function load(code, tenant, filename = 'invoices.js') {
+    const result = compileFunction(`return ${code}`, ['cashe', 'tenant'], { filename })(cashe, tenant);
+    return result.catch((error) => error.message).finally(() => cluster.advance(0));
   }
   async function inDevelopment(run) {
     const env = jest.replaceProperty(process, 'env', { ...process.env, NODE_ENV: 'development' });
-    await run().finally(() => env.restore());
+    return run().finally(() => env.restore());
   }
-  const once = [expect.stringMatching(/"invoice".*tenant/)];
+  const rejection = expect.stringMatching(/^INVALID_ARGUMENT.*"invoice".*tenant/);
 
-  it('warns once if each object defines it', async () => {
-    for (const _ of ['north', 'south', 'east']) await load(inConstructor);
-    expect(warnings).toEqual(once);
+  it('rejects the calls of all but the first object that defines it', async () => {
+    const results = [];
+    for (const tenant of ['north', 'south', 'east']) results.push(await load(inConstructor, tenant));
+    expect(results).toEqual(['north', rejection, rejection]);
   });
 
-  it('warns of a loop in a module, also on a development server', async () => {
-    await inDevelopment(() => load(`for (const tenant of [1, 2]) ${define}`));
-    expect(warnings).toEqual(once);
-  });
-
-  it('still warns of another text and another name afterwards', async () => {
-    await load(`${define}; ${define}; cashe.cached('invoice', () => 1)`);
-    await load(`${define}; ${define}`.replaceAll('invoice', 'order'));
-    const later = [/"invoice".*new version/, /"order".*tenant/].map(expect.stringMatching);
-    expect(warnings).toEqual([...once, ...later]);
+  it('rejects a loop in a module, also on a development server', async () => {
+    const loop = `Promise.all([1, 2].map((tenant) => ${define}))`;
+    expect(await inDevelopment(() => load(loop))).toEqual(rejection);
   });
 
   it.each([
-    ['a module that is loaded again', (_file) => load(define)],
-    ['a development server', (_file) => inDevelopment(() => load(inConstructor))],
-    ['copies of a module in two bundles', (file) => load(inConstructor, file)],
-  ])('stays quiet for %s', async (_, run) => {
-    for (const file of ['page.js', 'route.js']) await run(file);
-    expect(warnings).toEqual([]);
+    ['a module that is loaded again', (file) => load(define, file)],
+    ['a development server', (file) => inDevelopment(() => load(inConstructor, file))],
+    ['copies of a module in several bundles', (file) => load(inConstructor, file, file)],
+  ])('has separate results for %s', async (_, run) => {
+    for (const file of ['page.js', 'route.js', 'job.js']) expect(await run(file)).toBe(file);
   });
 
-  it('stays quiet for the same function, and for another version', async () => {
-    const select = (id) => id;
+  it('accepts the same function, another version, and one that only invalidates', async () => {
+    let runs = 0;
+    const selectOf = () => () => ++runs;
+    const select = selectOf();
+    await cashe.cached('invoice', selectOf()).invalidate();
+    const results = [];
     for (const version of [1, 2]) {
-      await cashe.cached('invoice', select)(1);
-      await cashe.cached('invoice', (id) => id, { version })(1);
+      results.push(await cashe.cached('invoice', select)());
+      results.push(await cashe.cached('invoice', selectOf(), { version })());
     }
-    expect(warnings).toEqual([]);
+    expect(results).toEqual([1, 2, 1, 3]);
   });
 });
 

@@ -201,14 +201,6 @@ it('invalidates a property that is undefined together with a missing one', async
   }
 });
 
-it('warns if two functions have one name and version', () => {
-  for (const run of [() => 1, () => 1]) cashe.cached('name', run);
-  cashe.cached('name', () => 2, { version: 2 });
-  expect(warnings).toEqual([]);
-  cashe.cached('name', () => 2);
-  expect(warnings).toEqual([expect.stringContaining('"name"')]);
-});
-
 it('runs equal inner calls once when it bypasses their cache, as verify does', async () => {
   const inner = cashe.cached('inner', () => 1);
   const middle = cashe.cached('middle', (_id) => inner());
@@ -321,7 +313,7 @@ describe.each(['function', 'namespace'])('verify of a %s', (kind) => {
     await afterUpdate({ onMismatch });
     await cluster.advance(1_000);
     expect(onMismatch.mock.calls).toEqual([
-      [{ name: 'rows', key: 'rows:(9)', ageMs: expect.closeTo(2_000, -1), field: 'price' }],
+      [{ name: 'rows', key: expect.stringMatching(/^rows:\(9\)@/), ageMs: expect.closeTo(2_000, -1), field: 'price' }],
     ]);
   });
 

@@ -65,7 +65,7 @@ it('releases equal inner calls that share a run without the cache', async () => 
   const page = cashe.cached('page', () => (both = Promise.all([price(), holding(price)])), {
     verify: 1,
   });
-  await cluster.connect().cached('page', () => [10, 10])();
+  await cashe.set((await page.explain()).key, '0 [10,10]');
   await cluster.advance(0);
   await page();
   await cluster.advance(0);

@@ -138,6 +138,7 @@ it.each([0, 2_500])("uses a copy every %i ms while its original's shard is silen
     const { groupOf } = caching.client;
     const ids = Array.from({ length: pauseMs === 0 ? 120 : 75 }, (_, id) => id);
     const silent = groupOf((await rate.explain()).key);
+    const pageKey = (await page.explain(0)).key;
     const read = caching.ops.read.bind(caching.ops);
     caching.ops.read = async (key, query, policy) => {
       if (groupOf(key) !== silent) return read(key, query, policy);
@@ -145,7 +146,8 @@ it.each([0, 2_500])("uses a copy every %i ms while its original's shard is silen
       throw new Error('the shard is silent');
     };
     let waits = 0;
-    for (const id of ids.filter((one) => groupOf(`page:(${one})`) === (silent % 3) + 1)) {
+    const keyOf = (id) => pageKey.replace('(0)', `(${id})`);
+    for (const id of ids.filter((one) => groupOf(keyOf(one)) === (silent % 3) + 1)) {
       const { nowMs } = deployment.simulation.time;
       await page(id);
       if (deployment.simulation.time.nowMs - nowMs > 500) waits++;

@@ -3,7 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { createHash } from 'node:crypto';
 import { deserialize, serialize } from 'node:v8';
 import type { Cashe } from '../../api/cashe.js';
-import { hasCode, nowMs, Revalidations, type Version } from './revalidations.js';
+import { hasCode, isOutage } from '../../recipes/unsent-invalidations.js';
+import { nowMs, Revalidations, type Version } from './revalidations.js';
 import { SharedCalls } from './shared-calls.js';
 
 /** Orders the renders of one key by their start: first by revalidations, and then by the time. */
@@ -33,7 +34,7 @@ export interface Durations {
   readonly expire?: number | undefined;
 }
 
-/** By default no method rejects, because a page must render while its cache is down. */
+/** Only revalidations reject, because a page must render while its cache is down. */
 export interface Entries {
   /** `tags` apply in addition to those that the entry was stored with. */
   get(key: string, tags: readonly string[]): Promise<FoundEntry | undefined>;
@@ -205,10 +206,6 @@ function orderOf({ order, startedMs, version }: StoredEntry): Order {
 
 function isLater([clock, startedMs]: Order, [otherClock, otherMs]: Order): boolean {
   return clock === otherClock ? startedMs > otherMs : clock > otherClock;
-}
-
-function isOutage(error: unknown): boolean {
-  return hasCode(error, 'UNAVAILABLE', 'DEADLINE_EXCEEDED', 'UNKNOWN_OUTCOME');
 }
 
 /** Lets the pages of `next build` share their fetches without a cluster. */

@@ -28,7 +28,7 @@ export interface CacheHandlerOptions {
   readonly onError?: ((error: unknown) => void) | undefined;
   /**
    * Rejects a revalidation that cannot be stored at once, so that its caller can repeat it. The
-   * handler retries it in any case, but only while the process runs. Default: false.
+   * handler retries it in any case, but only while the process runs. Default: true.
    */
   readonly failRevalidations?: boolean | undefined;
 }
@@ -51,7 +51,7 @@ export function createCacheHandler(options: CacheHandlerOptions = {}): PageCache
     keyPrefix = 'next:',
     ttlMs = 7 * 86_400_000,
     onError = throttledWarner(),
-    failRevalidations = false,
+    failRevalidations = true,
   } = checkedOptions(options, { name: 'createCacheHandler', rules, example: '{ connection }' });
   let opened: Promise<Cashe> | undefined;
   const client = (): Promise<Cashe> => {

@@ -8,7 +8,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { Cashe } from '../../api/cashe.js';
-import { CasheError } from '../../core/error.js';
+import { realTimers } from '../../core/real-timers.js';
+import { hasCode, UnsentInvalidations } from '../../recipes/unsent-invalidations.js';
 
 export interface Version {
   readonly epoch: string;
@@ -21,7 +22,6 @@ type Freshness = 'fresh' | 'stale' | 'expired';
 const VERSIONS_KEPT_MAX = 4096;
 /** If more tags wait for an outage to end, the whole cache is outdated instead. */
 const UNSENT_TAGS_MAX = 10_000;
-const RESEND_MS = 1000;
 /** A revalidation outlives the entries by this much, because the instances' clocks may differ. */
 const SKEW_MS = 3_600_000;
 /** The hash has a TTL only so that it can be evicted. Each revalidation renews it. */
@@ -57,9 +57,10 @@ export class Revalidations {
   readonly #ttlMs: number;
   /** The versions that this process has read, oldest first. */
   readonly #seen: { readonly atMs: number; readonly version: Version }[] = [];
-  readonly #unsent = new Set<string>();
-  #resendTimer: NodeJS.Timeout | undefined;
-  #resending: Promise<void> | undefined;
+  /** One tag beyond the limit makes the resend outdate the whole cache. */
+  readonly #unsent = new UnsentInvalidations(realTimers, UNSENT_TAGS_MAX + 1, (tags) =>
+    this.#write(tags, 0),
+  );
 
   constructor(client: () => Promise<Cashe>, key: string, entryTtlMs: number) {
     this.#client = client;
@@ -77,11 +78,11 @@ export class Revalidations {
     const commands = (await this.#client()).commands.with({ as: 'string' });
     const fields = [...new Set(tags)].flatMap((tag) => [`expired:${tag}`, `stale:${tag}`]);
     const read = () => commands.hmget(this.#key, ['epoch', 'clock', ...fields]);
-    const isBehind = this.#unsent.size > 0 || this.#resending !== undefined;
+    const isBehind = this.#unsent.reached !== undefined;
     let values = await read();
     // Only now is the cluster known to respond. In an outage, requests must not wait for a resend.
     if (isBehind) {
-      await this.#resend();
+      await this.#unsent.flush();
       values = await read();
     }
     if (values[0] === null) {
@@ -155,25 +156,7 @@ export class Revalidations {
 
   /** Expires the tags' entries once the cluster can be reached. */
   recordLater(tags: readonly string[]): void {
-    for (const tag of tags) if (this.#unsent.size <= UNSENT_TAGS_MAX) this.#unsent.add(tag);
-    // The first failure was reported, and a further one sets this timer again.
-    this.#resendTimer ??= setTimeout(() => {
-      this.#resendTimer = undefined;
-      this.#resend().catch(() => {});
-    }, RESEND_MS).unref();
-  }
-
-  /** Waits for the resend in flight, and sends what has been added since or has failed. */
-  async #resend(): Promise<void> {
-    await this.#resending?.catch(() => {});
-    if (this.#resending === undefined && this.#unsent.size > 0) {
-      const tags = [...this.#unsent];
-      this.#unsent.clear();
-      this.#resending = this.record(tags, 0).finally(() => {
-        this.#resending = undefined;
-      });
-    }
-    await this.#resending;
+    this.#unsent.add(tags);
   }
 
   #note(version: Version): void {
@@ -181,8 +164,4 @@ export class Revalidations {
     if (last?.epoch === version.epoch && last.clock === version.clock) return;
     if (this.#seen.push({ atMs: nowMs(), version }) > VERSIONS_KEPT_MAX) this.#seen.shift();
   }
-}
-
-export function hasCode(error: unknown, ...codes: CasheError['code'][]): boolean {
-  return error instanceof CasheError && codes.includes(error.code);
 }

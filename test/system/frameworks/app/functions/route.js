@@ -2,10 +2,12 @@ import { connect } from '@cashe/client';
 import { unstable_cache } from 'next/cache';
 
 let connecting;
+const one = async () => 1;
 
 async function call(name) {
   connecting ??= connect(process.env.CASHE_URL, { lazy: true });
-  return (await connecting).cached(name, async () => 1, { ttlMs: 60_000 })();
+  const run = (await connecting).cached(name, one);
+  return run().catch((error) => error.message);
 }
 
 async function inUseCache() {
@@ -14,7 +16,6 @@ async function inUseCache() {
 }
 
 export async function GET() {
-  await call('direct');
-  await inUseCache();
-  return Response.json(await unstable_cache(() => call('unstable'))());
+  const calls = [call('direct'), inUseCache(), unstable_cache(() => call('unstable'))()];
+  return Response.json(await Promise.all(calls));
 }

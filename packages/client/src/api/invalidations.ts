@@ -1,0 +1,105 @@
+/** `invalidateTag` and `invalidateTags`: their batches, and their retries after an outage. */
+import { opFor, tagsError } from '@cashe/codec/api';
+import { withNumericTag } from '../cached/function-tags.js';
+import type { SubmittedOp } from '../core/calls/op-call.js';
+import { CasheError } from '../core/error.js';
+import type { OptionTable } from '../core/option-check.js';
+import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import type { CallOptions } from '../options/options.js';
+import type { Time } from '../platform/time.js';
+import { hasCode, isOutage, UnsentInvalidations } from '../recipes/unsent-invalidations.js';
+import type { Calls } from './calls.js';
+import { existence } from './conversions.js';
+
+/** With this many tags waiting for an outage to end, a further failed invalidation is final. */
+const UNSENT_TAGS_MAX = 100_000;
+/** So many tags, with so many characters in all, fit one write batch. */
+const BATCH_TAGS_MAX = 1_000;
+const BATCH_LENGTH_MAX = 300_000;
+
+/** Returns the distinct tags. Throws if any is invalid. */
+export function distinctTags(tags: Iterable<string>): string[] {
+  if (typeof tags !== 'object' || tags === null || !(Symbol.iterator in tags)) {
+    throw invalid("the tags must be an array or another iterable, such as ['a', 'b']");
+  }
+  const distinct = [...new Set(tags)];
+  for (const tag of distinct) {
+    const error = typeof tag === 'string' ? tagsError([tag]) : 'a tag must be a string';
+    if (error !== undefined) throw invalid(error);
+  }
+  return distinct;
+}
+
+export class Invalidations {
+  readonly unsent: UnsentInvalidations;
+  readonly #calls: Calls;
+
+  /** `count` reads a prefix on every shard. */
+  constructor(calls: Calls, time: Time, count: (prefix: string) => Promise<unknown>) {
+    this.#calls = calls;
+    this.unsent = new UnsentInvalidations(time, UNSENT_TAGS_MAX, async (tags) => {
+      // All later calls wait for an invalidation, so it must not be resent while a shard is down.
+      await count(`${tags[0]} `).catch((error: unknown) => {
+        if (isOutage(error)) throw error;
+      });
+      await this.#send(optionTables.invalidateTags, tags, {});
+    });
+  }
+
+  async invalidate(
+    table: OptionTable,
+    given: readonly string[],
+    options: CallOptions,
+  ): Promise<void> {
+    checkedOptions(options, table);
+    const tags = [...new Set(given.flatMap(withNumericTag))];
+    try {
+      await this.#send(table, tags, options);
+    } catch (cause) {
+      if (!isOutage(cause) && !hasCode(cause, 'RESOURCE_EXHAUSTED')) throw cause;
+      const { code, key, message } = cause as CasheError;
+      const retry = this.unsent.add(tags)
+        ? 'the client retries the invalidation until it is closed'
+        : 'the client has no room to retry the invalidation, so repeat it';
+      throw new CasheError(code, `${message}; ${retry}`, { outcome: 'unknown', key, cause });
+    }
+  }
+
+  /** Sends one batch at a time, so that no number of tags fills the client's queue. */
+  async #send(table: OptionTable, tags: readonly string[], options: CallOptions): Promise<void> {
+    let hasSucceeded = false;
+    try {
+      for (const invalidated of batchesOf(tags)) {
+        const single = opFor.invalidateTag(invalidated[0]!);
+        const op: SubmittedOp = tags.length === 1 ? single : { ...single, invalidated };
+        await this.#calls.single(table, op.key, () => op, existence, options);
+        hasSucceeded = true;
+      }
+    } catch (cause) {
+      if (!hasSucceeded || !(cause instanceof CasheError) || cause.outcome === 'unknown')
+        throw cause;
+      const message = `${cause.message}; it took effect for some tags`;
+      throw new CasheError(cause.code, message, { outcome: 'unknown', cause });
+    }
+  }
+
+  /** Makes a last attempt, which is in flight when the client begins to close. */
+  close(): void {
+    this.unsent.close();
+    this.#send(optionTables.invalidateTags, this.unsent.tags, {}).catch(() => {});
+  }
+}
+
+function* batchesOf(tags: readonly string[]): Iterable<readonly string[]> {
+  let batch: string[] = [];
+  let length = 0;
+  for (const tag of tags) {
+    batch.push(tag);
+    length += tag.length;
+    if (batch.length < BATCH_TAGS_MAX && length < BATCH_LENGTH_MAX) continue;
+    yield batch;
+    batch = [];
+    length = 0;
+  }
+  if (batch.length > 0) yield batch;
+}
