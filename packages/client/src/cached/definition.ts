@@ -37,7 +37,6 @@ export interface FunctionPorts extends LoadPorts {
     readonly failOpen: boolean | undefined;
   };
   keysWith(prefix: string, near: NearOptions | undefined): CachedKeys;
-  warnOfUncached(message: string): void;
 }
 
 export interface Identity<Args> {

@@ -7,6 +7,7 @@ import { freshMsOf, fullTags } from '../loading/loaded-values.js';
 import {
   type Found,
   graceMsOf,
+  OLD_CLUSTER,
   type Result,
   type SharedLoad,
   type Source,
@@ -22,9 +23,6 @@ import { LogView } from './log-view.js';
 import { keyOnShard, Original } from './shard-copies.js';
 import { firstTtlMsIn } from './stored-form.js';
 
-const OLD_CLUSTER =
-  'cached functions run uncached, because the cluster cannot track their dependencies; ' +
-  'upgrade all nodes to 0.10.0 or later, and remove any --max-log-format';
 /** A load shares this many of the inner results that it has computed itself. */
 const RERUNS_MAX = 16_384;
 /** Once this many shards have failed a call and its inner calls, it asks no others. */

@@ -14,7 +14,15 @@ import { hasTtl, invalid, optionTables } from '../options/known-options.js';
 import type { GetOrSetOptions, SetResult } from '../options/options.js';
 import { type KeyReader, type Reading, readAll } from './key-reader.js';
 import type { LoadPorts } from './ports.js';
-import { type Found, graceMsOf, type Read, type Result, type Source, usable } from './source.js';
+import {
+  type Found,
+  graceMsOf,
+  OLD_CLUSTER,
+  type Read,
+  type Result,
+  type Source,
+  usable,
+} from './source.js';
 import { UnstoredResult } from './unstored-result.js';
 
 const NOT_STORED: SetResult = { applied: false, revision: 0 };
@@ -183,7 +191,7 @@ export class LoadCall<T> implements Reading {
       tags: coarsenTags(result.tags, TAGS_MAX),
       timeoutMs: this.#requestMs,
     };
-    const graceMs = found.coversLateTags && this.graceMs > 0 ? result.graceMs : undefined;
+    const graceMs = this.graceMs > 0 ? result.graceMs : undefined;
     const submit = (): Promise<SetResult> =>
       loads.quietly(() => ops.store(key, result.bytes!, options, found.token, graceMs));
     if (!reader.isNear || found.token === undefined) return submit();
@@ -214,18 +222,13 @@ export class LoadCall<T> implements Reading {
     return this.#caching.ops.confirm(key, token, tags, policy).catch(() => false);
   }
 
-  async tokenFor(key: string, tags: readonly string[]): Promise<string | undefined> {
-    const query = { ...this.queryOf(key), tags };
-    return (await this.#caching.ops.read(key, query, this.#requestPolicy)).token;
-  }
-
   remove(key: string, ifRevision: number): Promise<boolean> {
     const { loads } = this.#caching;
     return loads.quietly(() => loads.locks.delete(key, { ifRevision, timeoutMs: this.#requestMs }));
   }
 
-  warnOfOldCluster(message: string): void {
-    this.#caching.warnOfOldCluster(message);
+  warnOfOldCluster(): void {
+    this.#caching.warnOfUncached(OLD_CLUSTER);
   }
 
   /** Reports a failure that no caller sees. */

@@ -5,7 +5,6 @@ import { RetryDelays, type Time } from '../platform/time.js';
 import { randomId } from '../platform/unpatched.js';
 import {
   isLockQuotaError,
-  LOCK_TTL_MS_DEFAULT,
   type LockClient,
   tryToAcquire,
   type WaitLimits,
@@ -43,7 +42,6 @@ export class LoadLock {
   /** It has the slot of the key, so that a tag's invalidation removes both atomically. */
   readonly #lockKey: string;
   readonly #claim: Parameters<typeof tryToAcquire>[2];
-  readonly #hasToken: boolean;
   readonly #beganMs: number;
   readonly #timeoutMs: number;
   readonly #waiter: LockWaiter;
@@ -68,12 +66,10 @@ export class LoadLock {
     this.#call = call;
     this.#signal = signal;
     this.#lockKey = `loading:${hashTag(key) === key ? `{${key}}` : key}`;
-    this.#hasToken = found.token !== undefined;
     this.#beganMs = time.nowMs();
     this.#timeoutMs = deadlineMs - this.#beganMs;
     const shortMs = Math.min(Math.max(Math.round(this.#timeoutMs / 3), TTL_MS_MIN), TTL_MS_MAX);
-    // Without a token, a value with tags is kept only if its lock outlasts the load.
-    const ttlMs = lockTtlMs ?? (this.#hasToken ? shortMs : LOCK_TTL_MS_DEFAULT);
+    const ttlMs = lockTtlMs ?? shortMs;
     this.#claim = { owner: randomId(), ttlMs, time, tags: call.tagsOf(key) };
     this.#waiter = waitQueues.createWaiter(this.#lockKey, signal);
     this.#delays = new RetryDelays(time, signal);
@@ -190,14 +186,14 @@ export class LoadLock {
 
   #mark(mark: (typeof MARKS)[number], text: string): void {
     const isBrief = this.#time.nowMs() - this.#beganMs < CONTENDED_MS_MIN;
-    if (this.#lock === undefined || !this.#hasToken || (isBrief && !this.#hasWaited)) return;
+    if (this.#lock === undefined || (isBrief && !this.#hasWaited)) return;
     // Without the mark, the next holder loads and tries to write it.
     this.#client.set(`${this.#lockKey}:${mark}`, text, { ttlMs: MARK_TTL_MS }).catch(() => false);
   }
 
-  /** Returns whether the lock was held until now. If the release fails, the lock expires. */
-  async release(): Promise<boolean> {
+  /** If the release fails, the lock expires. */
+  async release(): Promise<void> {
     this.#waiter.end();
-    return (await this.#lock?.release().catch(() => false)) === true;
+    await this.#lock?.release().catch(() => false);
   }
 }

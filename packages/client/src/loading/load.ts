@@ -10,7 +10,6 @@ import type { LoadCall } from './load-call.js';
 import { LoadLock } from './load-lock.js';
 import type { Loads } from './loads.js';
 import { type Found, type Read, type Result, usable } from './source.js';
-import { storeInOldCluster } from './without-tokens.js';
 
 /** A query counts as hung after this long, unless `loadTimeoutMs` allows more. */
 export const SHARED_MS_MAX = 60_000;
@@ -174,7 +173,7 @@ export class Load {
   /** Calls the loader synchronously, unless there is something to wait for. It never rejects. */
   async run(how: { readonly readsAgain: boolean; readonly locks: boolean }): Promise<void> {
     const [key, found] = this.#keys.entries().next().value!;
-    if (how.locks && this.#owner.options.lock && found !== undefined) {
+    if (how.locks && this.#owner.options.lock && found?.coversLateTags) {
       // An earlier query is outdated or hung, or else the owner would have shared it.
       for (const earlier of this.#loads.of(key)?.loads ?? []) {
         if (earlier.isQuerying) void earlier.#lock?.release();
@@ -357,7 +356,8 @@ export class Load {
     const ends: Outcome[] = [];
     try {
       const isStorable = result.bytes !== undefined && result.ttlMs !== 0;
-      if (isStorable && this.#owner.source.sharing === undefined)
+      if (!found.coversLateTags) this.#owner.warnOfOldCluster();
+      else if (isStorable && this.#owner.source.sharing === undefined)
         return await this.#set(key, found, result);
       // The source has no such row any more, so its stale value must go.
       const isGone = result.bytes === undefined && result.unencoded === undefined;
@@ -407,12 +407,15 @@ export class Load {
           if (isCurrent) this.#offerEarly(key, { tick, result });
         });
       }
-      const { applied } = found.coversLateTags
-        ? await owner.store(key, found, { ...result, tags }, this.#currentMsOf(tags))
-        : await storeInOldCluster(owner, { key, found, result }, this.#lock);
+      const { applied } = await owner.store(
+        key,
+        found,
+        { ...result, tags },
+        this.#currentMsOf(tags),
+      );
       if (applied) this.#loads.backoff.succeeded(key);
       // The store has confirmed the result for all calls that began before it was sent.
-      if (applied) return found.coversLateTags ? [{ tick, result }] : [];
+      if (applied) return [{ tick, result }];
     }
     this.#lock?.markRejected(this.#progressMs - this.#began.ms);
     if (this.#waitersFor(key).length === 0) return [];

@@ -4,9 +4,9 @@ import { sleep, type Time } from '../platform/time.js';
 import type { LockClient } from '../recipes/lock.js';
 import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import type { WriteScope } from '../recipes/own-writes.js';
+import { OwnTags } from './own-tags.js';
 import { RefreshBackoff } from './refresh-backoff.js';
 import { StorePacer } from './store-pacer.js';
-import { OwnTags } from './without-tokens.js';
 
 /** With more loads of a key, the oldest is forgotten, and its result is not stored. */
 const LOADS_PER_KEY_MAX = 16;

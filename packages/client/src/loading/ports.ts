@@ -28,5 +28,5 @@ export interface LoadPorts {
   };
   nearStoreFor(prefix: string): NearStore<Uint8Array>;
   warnOfRefresh(message: string): void;
-  warnOfOldCluster(message: string): void;
+  warnOfUncached(message: string): void;
 }

@@ -53,7 +53,6 @@ export class Caching {
   readonly typeChanges: TypeChanges = new TypeChanges();
   readonly counts: Counts = zeroCounts();
   readonly warnOfRefresh: (message: string) => void = warnerOf('CASHE_REFRESH_FAILED');
-  readonly warnOfOldCluster: (message: string) => void = warnerOf('CASHE_INVALIDATION_NOT_FINAL');
   readonly warnOfUncached: (message: string) => void = warnerOf('CASHE_NOT_CACHED');
   /** One for all near namespaces, so that they share their syncs and one memory limit. */
   readonly #near: NearStore<Uint8Array>;

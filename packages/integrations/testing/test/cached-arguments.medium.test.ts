@@ -132,7 +132,10 @@ it('drops the arguments of map for a bound function, and for its methods', async
   const { prepareStackTrace, stackTraceLimit } = Error;
   const row = cashe.cached('row', ((id, lang = 'en') => `${id} ${lang}`).bind(null));
   expect(await Promise.all([7, 8].map(row))).toEqual(['7 en', '8 en']);
-  expect(await [8].map(row.explain)[0]).toMatchObject({ key: expect.stringMatching(/^row:\(8\)@/), isCached: true });
+  expect(await [8].map(row.explain)[0]).toMatchObject({
+    key: expect.stringMatching(/^row:\(8\)@/),
+    isCached: true,
+  });
   expect(Error.prepareStackTrace).toBe(prepareStackTrace);
   expect(Error.stackTraceLimit).toBe(stackTraceLimit);
 });

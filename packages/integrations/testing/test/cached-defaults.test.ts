@@ -84,7 +84,8 @@ it('invalidates an id as a number, a string and a BigInt alike, and no other id'
       await readAll();
       version = 2;
       // The tag of long arguments is a hash, which hides their types.
-      if (byTag && !row.tagOf(...args).includes('#')) await cashe.invalidateTag(row.tagOf(...changed));
+      if (byTag && !row.tagOf(...args).includes('#'))
+        await cashe.invalidateTag(row.tagOf(...changed));
       else await row.invalidate(...changed);
       expect(await readAll()).toEqual([2, 2, 2, 1]);
     },

@@ -27,7 +27,10 @@ describe('a name that is defined again with the same text', () => {
   const inConstructor = `new (class { constructor() { this.result = ${define} } })().result`;
   /** Runs the code as a CommonJS module, and lets the event loop go on. */
   async function load(code, tenant, filename = 'invoices.js') {
-    const result = compileFunction(`return ${code}`, ['cashe', 'tenant'], { filename })(cashe, tenant);
+    const result = compileFunction(`return ${code}`, ['cashe', 'tenant'], { filename })(
+      cashe,
+      tenant,
+    );
     return result.catch((error) => error.message).finally(() => cluster.advance(0));
   }
   async function inDevelopment(run) {
@@ -38,7 +41,8 @@ describe('a name that is defined again with the same text', () => {
 
   it('rejects the calls of all but the first object that defines it', async () => {
     const results = [];
-    for (const tenant of ['north', 'south', 'east']) results.push(await load(inConstructor, tenant));
+    for (const tenant of ['north', 'south', 'east'])
+      results.push(await load(inConstructor, tenant));
     expect(results).toEqual(['north', rejection, rejection]);
   });
 

@@ -313,7 +313,14 @@ describe.each(['function', 'namespace'])('verify of a %s', (kind) => {
     await afterUpdate({ onMismatch });
     await cluster.advance(1_000);
     expect(onMismatch.mock.calls).toEqual([
-      [{ name: 'rows', key: expect.stringMatching(/^rows:\(9\)@/), ageMs: expect.closeTo(2_000, -1), field: 'price' }],
+      [
+        {
+          name: 'rows',
+          key: expect.stringMatching(/^rows:\(9\)@/),
+          ageMs: expect.closeTo(2_000, -1),
+          field: 'price',
+        },
+      ],
     ]);
   });
 

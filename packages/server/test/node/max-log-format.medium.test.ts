@@ -17,11 +17,11 @@ it('keeps the older format until the option is lifted, and never returns to it',
   };
   try {
     expect(await status()).toContain('can be undone: log format 20 is kept by n0');
-    expect(await status()).toContain('log format 22, invalidations are not final');
+    expect(await status()).toContain('log format 23, cached functions and getOrSet run uncached');
     await restartWith(undefined);
     await until(() => messages.includes('membership record of this node updated'), 'the update');
     await restartWith(20);
-    expect(await status()).not.toMatch(/undone|final/);
+    expect(await status()).not.toMatch(/undone|uncached/);
     expect(JSON.parse(await status('--json'))[0].formatVersionMax).toBe(FORMAT_VERSION);
   } finally {
     await cluster.stop();

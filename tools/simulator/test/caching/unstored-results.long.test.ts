@@ -50,7 +50,10 @@ describe('before its store is committed, a result', () => {
       'from its own scope, during its run or after it',
       scripted({}, async (reader) => {
         const invalidate = async () => void reader.cashe.invalidateTag(tag);
-        const [during, after] = [counterOf(reader, {}, invalidate), counterOf(reader)];
+        const [during, after] = [
+          counterOf(reader, {}, invalidate),
+          counterOf(reader, { version: 2 }),
+        ];
         await reader.cashe.scope(async () => {
           expect([await during(1), await during(1)]).toEqual([1, 2]);
           expect([await after(2), await invalidate(), await after(2)]).toEqual([1, undefined, 2]);

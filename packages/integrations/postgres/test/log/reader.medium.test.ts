@@ -246,8 +246,9 @@ describe("another process's commit", () => {
         database.isDown = isDown;
         await pages.getOrSet('1', whose === 'its own' ? read : AsyncResource.bind(read));
       });
-      const isInDoubt = isDown && options === TOLERANT && whose !== 'its own';
-      expect(await pages.get('1')).toEqual(isInDoubt ? undefined : NEW);
+      // A loader that is seen to use a tracked result is not stored at all.
+      const isStored = whose !== 'its own' && !(isDown && options === TOLERANT);
+      expect(await pages.get('1')).toEqual(isStored ? NEW : undefined);
     });
   });
 });

@@ -1,14 +1,6 @@
-/** Says in `cashe status` which promises of caching an unfinished upgrade does not keep yet. */
+/** Says in `cashe status` that an unfinished upgrade keeps the SDK from caching. */
 import { FeatureFormat } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
-
-const limitations: readonly (readonly [format: number, text: string])[] = [
-  [FeatureFormat.loadTokens, 'invalidations are not final: getOrSet can store an outdated value'],
-  [
-    FeatureFormat.lateTags,
-    'an invalidation is final only for the tags that are named before a load',
-  ],
-];
 
 export function cachingLines(responses: readonly StatusResponse[]): string[] {
   const serving = responses.filter(({ waitingFor }) => waitingFor === '');
@@ -16,6 +8,7 @@ export function cachingLines(responses: readonly StatusResponse[]): string[] {
   const newest = Math.max(
     ...serving.map((one) => one.releaseFormatVersion || one.formatVersionMax),
   );
-  const found = limitations.find(([format]) => oldest < format && format <= newest);
-  return found ? [`until every node has log format ${found[0]}, ${found[1]}`] : [];
+  const format = FeatureFormat.lateTags;
+  if (oldest >= format || newest < format) return [];
+  return [`until every node has log format ${format}, cached functions and getOrSet run uncached`];
 }

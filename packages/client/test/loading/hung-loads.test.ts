@@ -10,13 +10,16 @@ import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { globalTime } from '../support/global-time.js';
 import { SmallCache, type SmallCaller } from '../support/small-cache.js';
 
-/** Returns a getOrSet for the key `k` of a cache that has no load tokens. */
+/** Returns a getOrSet for the key `k` of a cache whose load tokens stay valid. */
 function getOrSetOf(cache, time) {
   const calls = new Calls(undefined, { time, timeoutMs: 5_000 });
-  const caching = createCaching({ calls, locks: cache, waitQueues: new LockWaitQueues(time) });
-  caching.warnOfOldCluster = jest.fn();
+  const waitQueues = new LockWaitQueues(time);
+  const caching = createCaching({ calls, locks: cache, waitQueues, client: {}, unsent: {} });
   caching.ops = {
-    read: async () => ({ entry: await cache.getEntry('k', { as: 'bytes' }) }),
+    read: async () => {
+      const entry = await cache.getEntry('k', { as: 'bytes' });
+      return entry ? { entry } : { token: 't', generation: 't', coversLateTags: true };
+    },
     store: (key, value, how) => cache.set(key, value, how),
   };
   const codec = { encode: (_key, value) => Buffer.from(value), decode: (_key, { bytes }) => bytes };
@@ -116,7 +119,7 @@ describe('a load under the cluster-wide lock', () => {
     await jest.advanceTimersByTimeAsync(100);
     dies.isGone = true;
     const next = getOrLoad('b', slow('b', 10));
-    await jest.advanceTimersByTimeAsync(9_000);
+    await jest.advanceTimersByTimeAsync(100);
     expect(loads).toEqual(['a']);
     await jest.advanceTimersByTimeAsync(5_000);
     expect(await next).toBe('b');
