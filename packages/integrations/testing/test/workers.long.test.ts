@@ -2,7 +2,16 @@
 import type { Cashe, Commands } from '@cashe/client';
 import { describe, expect, it } from '@jest/globals';
 import type { TestCluster } from '../src/index.js';
-import { add, errors, member, pendingCount, take, until, withCluster } from './support/workers.js';
+import {
+  add,
+  errors,
+  GROUP,
+  member,
+  pendingCount,
+  take,
+  until,
+  withCluster,
+} from './support/workers.js';
 
 let cluster: TestCluster;
 let cashe: Cashe;
@@ -28,6 +37,17 @@ describe('consume', () => {
     await slow.return();
     await cluster.advance(5000);
     expect(await stolen).toMatchObject({ id: '2-0', deliveries: 2 });
+  });
+
+  it('takes over the entries of a crashed consumer by default', async () => {
+    await add('a');
+    await commands.execute(['XGROUP', 'CREATE', 'jobs', GROUP, '0']);
+    await commands.execute(['XREADGROUP', 'GROUP', GROUP, 'crashed', 'STREAMS', 'jobs', '>']);
+    const taken = [];
+    void take(commands.consume('jobs', member('next'))).then((job) => taken.push(job));
+    await cluster.advance(29_000);
+    await until(() => taken.length > 0);
+    expect(taken).toMatchObject([{ id: '1-0', deliveries: 2 }]);
   });
 
   it('dead-letters an entry that crashes every run, and none behind it', async () => {

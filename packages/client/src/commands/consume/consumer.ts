@@ -23,6 +23,7 @@ export interface ConsumerPorts extends GroupPorts, UpkeepPorts {
   readonly signal: AbortSignal | undefined;
 }
 
+const CLAIM_AFTER_MS = 30_000;
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED|UNKNOWN_OUTCOME|RESOURCE_EXHAUSTED)$/;
 
 export class Consumer implements JobOwner {
@@ -49,7 +50,7 @@ export class Consumer implements JobOwner {
   #hasStarted = false;
 
   constructor(ports: ConsumerPorts, key: Text, options: ConsumeOptions, isUnattended: boolean) {
-    const { group, consumer, claimAfterMs = Infinity, maxDeliveries } = options;
+    const { group, consumer, claimAfterMs = CLAIM_AFTER_MS, maxDeliveries } = options;
     const signal = options.signal ?? ports.signal;
     if (group === undefined || consumer === undefined) {
       throw invalid("consume needs a group and a consumer, as in { group: 'mail', consumer: 'a' }");

@@ -4,7 +4,7 @@ import type { Text } from '../typed/types.js';
 export interface ConsumeOptions {
   /** The consumer group, which is created if it does not exist. */
   readonly group: Text;
-  /** This consumer's name. Keep it across restarts, to get its unacknowledged entries again. */
+  /** This consumer's name. If a restart keeps it, its unacknowledged entries come at once. */
   readonly consumer: Text;
   /** The ID after which a new group starts: `$` for new entries only. Default: `0`. */
   readonly startAt?: string | undefined;
@@ -12,7 +12,7 @@ export interface ConsumeOptions {
   readonly count?: number | undefined;
   /**
    * Also takes over entries that no consumer has held for this long. Use the same value in the
-   * whole group. Default: never for `consume`, and 30,000 for `work`.
+   * whole group. With `Infinity`, it takes over none. Default: 30,000.
    */
   readonly claimAfterMs?: number | undefined;
   /** An entry that is not acknowledged in this many deliveries moves to `deadLetter`. */

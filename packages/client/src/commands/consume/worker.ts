@@ -10,7 +10,6 @@ import type { Lease } from './leases.js';
 import { consumerTables } from './options.js';
 import type { StreamWorker, WorkOptions } from './types.js';
 
-const CLAIM_AFTER_MS = 30_000;
 const RETRY_MS_MIN = 1000;
 const RETRY_MS_MAX = 300_000;
 
@@ -25,10 +24,10 @@ export function work(
   handler: (job: Job) => unknown,
 ): StreamWorker {
   const options = checkedOptions(given, consumerTables.work);
-  const { concurrency = 1, claimAfterMs = CLAIM_AFTER_MS, retryDelayMs = backoffMs } = options;
+  const { concurrency = 1, retryDelayMs = backoffMs } = options;
   if (typeof handler !== 'function') throw invalid('work takes a key, options and a handler');
   if (ports.closing.aborted) throw closedError();
-  const consumer = new Consumer(ports, key, { ...options, claimAfterMs }, true);
+  const consumer = new Consumer(ports, key, options, true);
   let running = 0;
   let wake = (): void => undefined;
 
