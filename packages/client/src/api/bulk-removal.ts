@@ -9,7 +9,6 @@ import { clearPage } from './conversions.js';
 /**
  * Clears a prefix page by page. The clear keeps its place in the call order until the last page,
  * because it would spare a key that a later call has edited, and so that key's old contents.
- * It leaves the place earlier rather than let later calls time out.
  */
 export async function clearPages(
   core: Core,
@@ -17,13 +16,11 @@ export async function clearPages(
   prefix: string,
   options: ClearOptions,
 ): Promise<number> {
-  const exceedsQueue = calls.submitWritesUnder(prefix);
   let call: OpCall;
   let place: OpCall | undefined;
-  let keepsPlace = true;
   const inPlace: Pick<Core, 'submit'> = {
     submit: (caller, op, index) => {
-      call = core.submit(Object.assign(caller, { exceedsQueue, place }), op, index);
+      call = core.submit(Object.assign(caller, { place }), op, index);
       return call;
     },
   };
@@ -31,7 +28,7 @@ export async function clearPages(
     ...clearPage,
     read: (key, result) => {
       const page = clearPage.read(key, result);
-      if (keepsPlace && page.next !== undefined) place ??= core.keepPlace(call);
+      if (page.next !== undefined) place ??= core.keepPlace(call);
       return page;
     },
   };
@@ -45,11 +42,6 @@ export async function clearPages(
       total += page.removed;
       next = page.next;
       onProgress?.(total);
-      if (place !== undefined && core.isPlaceOverdue(place)) {
-        core.leavePlace(place);
-        place = undefined;
-        keepsPlace = false;
-      }
     } while (next !== undefined);
     return total;
   } finally {

@@ -40,8 +40,6 @@ interface Settle<T> {
 export class Calls {
   readonly #core: Core;
   readonly #settings: CallSettings;
-  /** The writes of many keys that have yet to submit some of their ops. */
-  readonly #large = new Set<ManyCaller<unknown>>();
 
   constructor(core: Core, settings: CallSettings) {
     this.#core = core;
@@ -131,20 +129,7 @@ export class Calls {
       const { signal } = options;
       if (signal !== undefined) caller.unwatch = watchSignal(signal, () => caller.abort());
       caller.start();
-      if (caller.isSubmitted || opRule(ops[0]!.kind).does !== 'write') return;
-      this.#large.add(caller);
-      caller.onSubmitted = () => this.#large.delete(caller);
     });
-  }
-
-  /** Puts the rest of each large write under the prefix ahead of the next call, if there is one. */
-  submitWritesUnder(prefix: string): boolean {
-    const callers = [...this.#large].filter((caller) => caller.hasUnsubmitted(prefix));
-    for (const caller of callers) {
-      caller.exceedsQueue = true;
-      caller.start();
-    }
-    return callers.length > 0;
   }
 
   /**

@@ -1,6 +1,8 @@
-import { missedRead, type Op, type ReadResult } from '@cashe/codec/api';
+import { missedRead, type Op, opRule, type ReadResult } from '@cashe/codec/api';
+import type { Footprint } from '../core/calls/footprint.js';
 import { CasheError, type CasheOutcome } from '../core/error.js';
 import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
+import type { Backlog } from '../core/ordering/backlogs.js';
 import { realTimers } from '../core/real-timers.js';
 import { type CallPolicy, type CallSpan, type Conversion, isUnavailable } from './callers.js';
 
@@ -15,7 +17,7 @@ const submittedPerTurnMax = 8_192;
  * as many ops as the core's queue accepts and continues when there is capacity again, so only the
  * application's memory limits the number of keys.
  */
-export class ManyCaller<T> implements Caller {
+export class ManyCaller<T> implements Caller, Backlog {
   readonly #deadlineMs: number;
   readonly #pauses: AnnouncedPauses | undefined;
   readonly isStale: boolean;
@@ -33,9 +35,11 @@ export class ManyCaller<T> implements Caller {
   #isTimedOut = false;
   #settledCount = 0;
   unwatch: (() => void) | undefined;
-  onSubmitted: (() => void) | undefined;
-  /** Makes `start` submit all remaining ops at once. */
+  /** Set while a write has ops left to submit after its first turn. */
+  backlog: Backlog | undefined;
   exceedsQueue = false;
+  /** The index of each key's last op, once a later call has asked for it. */
+  #lastIndexes: Map<string, number> | undefined;
 
   constructor(
     core: Core,
@@ -62,37 +66,50 @@ export class ManyCaller<T> implements Caller {
    * so that every remaining op is submitted and gets its own error.
    */
   start(): void {
-    let submitted = 0;
-    while (!this.isSubmitted) {
-      const index = this.#calls.length;
-      const op = this.#ops[index];
-      if (op === undefined) return;
+    const turnEnd = this.#calls.length + submittedPerTurnMax;
+    for (let op = this.#next; op !== undefined; op = this.#next) {
       const isOver = this.#isAborted || this.#isTimedOut;
-      if (!isOver && !this.exceedsQueue && !this.#core.hasRoom(op.value.length)) {
+      if (!isOver && !this.#core.hasRoom(op.value.length)) {
         this.#core.onceRoom(this.deadlineMs, (hasRoom) => {
           this.#isTimedOut = !hasRoom;
           this.start();
         });
-        return;
+      } else if (this.#calls.length >= turnEnd) realTimers.defer(() => this.start());
+      else {
+        this.#submit(op);
+        continue;
       }
-      if (submitted === submittedPerTurnMax && !this.exceedsQueue) {
-        realTimers.defer(() => this.start());
-        return;
-      }
-      submitted += 1;
-      const call = this.#core.submit(this, op, index);
-      this.#calls.push(call);
-      if (this.#isAborted) this.#core.abort(call, 'the call was aborted');
+      // The token of a loaded value protects it against later calls.
+      if (opRule(op.kind).does !== 'write' || op.loadToken !== undefined) return;
+      this.backlog = this;
+      this.#core.backlogs.add(this);
+      return;
     }
-    this.onSubmitted?.();
   }
 
-  get isSubmitted(): boolean {
-    return this.#calls.length === this.#ops.length;
+  submitBefore({ keys, scope }: Pick<Footprint, 'scope' | 'keys'>): boolean {
+    const submitted = this.#calls.length;
+    let last = this.#ops.length - 1;
+    if (scope === 'prefix') last = this.#ops.findLastIndex(({ key }) => key.startsWith(keys[0]!));
+    else if (scope === 'keys') {
+      this.#lastIndexes ??= new Map(this.#ops.map(({ key }, index) => [key, index]));
+      last = keys.reduce((max, key) => Math.max(max, this.#lastIndexes!.get(key) ?? -1), -1);
+    }
+    this.exceedsQueue = true;
+    while (this.#calls.length <= last) this.#submit(this.#next!);
+    this.exceedsQueue = false;
+    return submitted <= last;
   }
 
-  hasUnsubmitted(prefix: string): boolean {
-    return this.#ops.slice(this.#calls.length).some(({ key }) => key.startsWith(prefix));
+  get #next(): Op | undefined {
+    return this.#ops[this.#calls.length];
+  }
+
+  #submit(op: Op): void {
+    const call = this.#core.submit(this, op, this.#calls.length);
+    this.#calls.push(call);
+    if (this.#isAborted) this.#core.abort(call, 'the call was aborted');
+    if (this.backlog !== undefined && this.#next === undefined) this.#core.backlogs.delete(this);
   }
 
   /** Aborts the submitted ops and those that are not submitted yet. */

@@ -64,10 +64,6 @@ export function createCommands<F extends ValueFormat>(ports: CommandPorts, as: F
   return new CommandClient(runner, new Waits(ports, runner), { as }) as CommandClient & Commands<F>;
 }
 
-const REORDERED =
-  "a transaction's callback returned all of its commands in another order than it queued them, " +
-  'so they run in the order of that array';
-
 class CommandClient {
   readonly #runner: UnitRunner;
   readonly #waits: Waits;
@@ -104,8 +100,7 @@ class CommandClient {
 
   async transaction(commands: unknown, options?: CommandTransactionOptions): Promise<Value> {
     const settings = this.#settings(options, transactionOptions);
-    const { calls, wanted, isReordered } = planOf(commands);
-    if (isReordered) this.#runner.warnOfOrder(REORDERED);
+    const { calls, wanted } = planOf(commands);
     const watches = (settings.watched ?? []).map((token) => binaryOf(token));
     const unit = { commands: calls.map(({ args }) => args), isTransaction: true, watches };
     const replies = await this.#call(unit, settings, (reply, as, outcome) =>

@@ -9,8 +9,6 @@ interface TransactionPlan {
   readonly calls: readonly MethodCall[];
   /** The positions in `calls` of the replies that the caller gets. */
   readonly wanted: readonly number[];
-  /** Whether the callback's array has put its commands in another order than its calls. */
-  readonly isReordered: boolean;
 }
 
 const methods: Readonly<Record<string, (given: unknown[]) => MethodCall>> = Object.fromEntries(
@@ -19,8 +17,8 @@ const methods: Readonly<Record<string, (given: unknown[]) => MethodCall>> = Obje
 
 /**
  * A transaction is an array of commands, or a function that queues commands and returns those whose
- * replies it wants. Queued commands run in the order of the calls. But an array with all of them
- * is the transaction, because programs of 0.4.0 rely on its order: `[tx.del(key), ...pushes]`.
+ * replies it wants. Queued commands run in the order of the calls. An array with all of them in
+ * another order is rejected, because it reads like the order to run: `[tx.del(key), ...pushes]`.
  */
 export function planOf(commands: unknown): TransactionPlan {
   const queued: MethodCall[] = [];
@@ -39,10 +37,16 @@ export function planOf(commands: unknown): TransactionPlan {
   });
   if (positions.size > 0) {
     const all = wanted.map((at, index) => at ?? queued.push(listed[index]!) - 1);
-    return { calls: queued, wanted: all, isReordered: false };
+    return { calls: queued, wanted: all };
   }
   const isReordered = wanted.filter((at) => at !== undefined).some((at, index) => at !== index);
-  return { calls: listed, wanted: [...listed.keys()], isReordered };
+  if (isReordered) {
+    throw invalid(
+      "a transaction's callback returned its commands in another order than it called them; " +
+        'call and return them in the order in which they should run',
+    );
+  }
+  return { calls: listed, wanted: [...listed.keys()] };
 }
 
 function runCallback(callback: CallableFunction, queued: MethodCall[]): unknown {

@@ -104,7 +104,6 @@ interface Run {
 }
 
 export class UnitRunner {
-  readonly warnOfOrder: (message: string) => void = warnerOf('CASHE_TRANSACTION_ORDER');
   readonly warnOfEviction: (message: string) => void = warnerOf('CASHE_STREAM_EVICTABLE');
   readonly #ports: CommandPorts;
   readonly #routingKeys = new RoutingKeys();
@@ -229,7 +228,10 @@ export class UnitRunner {
     const mayJoin = isWrite && shards.isSharded && !isGlobal && attempt === undefined;
     const start = () => (mayJoin ? this.#joined.run(unit, shards) : runUnit(unit, shards));
     try {
-      const reply = await (core.keyGroups.mustHold
+      const { mustHold } = core.keyGroups;
+      // Ops that are submitted during the hold would start after this command.
+      if (mustHold) core.backlogs.submitAll();
+      const reply = await (mustHold
         ? new Promise<Reply>((resolve) => core.keyGroups.hold(() => resolve(start()), deadlineMs))
         : start());
       trace?.ended(undefined);

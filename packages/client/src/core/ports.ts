@@ -40,6 +40,8 @@ export interface LinkFailure {
    * no node has rejected the client, so it retries as in any outage.
    */
   readonly httpCode?: CasheErrorCode | undefined;
+  /** The mismatch is no rebuild: the node has this cluster's data, but not its latest recovery. */
+  readonly hasMissedRecovery?: boolean;
 }
 
 export interface Topology extends Omit<ClusterTopology, 'slots'> {

@@ -79,16 +79,35 @@ it.each([
   }
 });
 
-it('with followRebuilds, treats earlier data as a rebuild until the recovery returns', () => {
+it('with followRebuilds, treats earlier data as an outage and not as a rebuild', () => {
   const { core, restart, usable } = stoppedNodes({ followRebuilds: true });
   let rebuilds = 0;
   core.onRebuilt(() => rebuilds++);
   restart(0, histories.recovered);
   restart(1, histories.original);
-  expect([rebuilds, ...usable()]).toEqual([0, true, false, false]);
   restart(0, undefined);
-  expect([rebuilds, ...usable()]).toEqual([1, false, true, false]);
-  expect(core.status().mismatches).toMatchObject([{ address: 'n2:1', resolved: true }]);
+  expect([rebuilds, ...usable()]).toEqual([0, false, false, false]);
   restart(0, histories.recovered);
+  expect([rebuilds, ...usable()]).toEqual([0, true, false, false]);
+  restart(0, histories.foreign);
   expect([rebuilds, ...usable()]).toEqual([1, true, false, false]);
+});
+
+it('with followRebuilds, never goes back on a recovery, whatever it has followed since', () => {
+  const step = fc.tuple(fc.nat(1), fc.constantFrom(undefined, ...Object.keys(histories)));
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 3, maxLength: 10 }), (steps) => {
+      const { restart, usable } = stoppedNodes({ followRebuilds: true });
+      const running = [];
+      let latest: string | undefined;
+      for (const [at, name] of steps) {
+        restart(at, histories[name]);
+        running[at] = name;
+        for (const used of running.filter((one, n) => usable()[n] && one !== 'foreign')) {
+          if (latest !== undefined) expect([latest, ...(successors[latest] ?? [])]).toContain(used);
+          latest = used;
+        }
+      }
+    }),
+  );
 });

@@ -262,17 +262,6 @@ describe('a call on all shards after a write whose slot moves', () => {
     expect([call.summary, later.summary]).toEqual(['written 1', 'pending']);
   });
 
-  it('repeats an invalidation even if a write with its tag has gone ahead', () => {
-    harness.start([node.address]);
-    const call = harness.submit(opFor.invalidateTag('tag'));
-    harness.time.settle();
-    harness.submit(tagged(opFor.set('b', new Uint8Array(0)), ['tag']), { waitMs: 1_000 });
-    harness.time.advance(200);
-    succeed(1);
-    invalidate(0, 1);
-    expect([call.summary, written(2).length]).toEqual(['pending', 1]);
-  });
-
   it('does not repeat an invalidation that was still held when the write came back', () => {
     harness.start([node.address]);
     harness.set('a', '1');
@@ -346,20 +335,12 @@ describe('a write with the tag of an unfinished invalidation', () => {
     harness.time.settle();
   });
 
-  it('waits for at most a tenth of its time', () => {
-    harness.time.advance(150);
-    expect(sent()).toBe('B');
-    harness.time.advance(100);
-    expect(sent()).toBe('AB');
-  });
-
-  it('does not count the time for which other calls have held it', () => {
-    harness.submit(opFor.invalidateTag('green'));
-    harness.submit(tagged(opFor.set('C', new Uint8Array(0)), ['green']), { waitMs: 2_000 });
-    harness.time.advance(350);
-    expect(sent()).toBe('AB');
-    harness.time.advance(200);
-    expect(sent()).toBe('ABC');
+  it('fails at its deadline rather than go ahead', () => {
+    const late = harness.submit(tagged(opFor.set('C', new Uint8Array(0)), ['red']), {
+      waitMs: 200,
+    });
+    harness.time.advance(300);
+    expect([sent(), late.summary]).toEqual(['B', 'DEADLINE_EXCEEDED notCommitted']);
   });
 
   it('stops waiting once four newer invalidations are awaited', () => {

@@ -1,4 +1,4 @@
-// A clear of several pages keeps its place among the calls of its client.
+// A clear of several pages, and a write of many keys, keeps its place among the calls of its client.
 import type { Cashe } from '@cashe/client';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
@@ -101,16 +101,40 @@ it('a clear that is aborted lets the later calls run', async () => {
   expect(results).toEqual(['ABORTED', '50']);
 });
 
-it('a slow clear lets the later calls run before they time out', async () => {
-  await cashe.setMany([...Array(40_000).keys()].map((name) => [prefix + name, '50']));
+it('the calls behind a slow clear fail rather than overtake it', async () => {
+  await cashe.setMany([...Array(20_000).keys()].map((name) => [prefix + name, '50']));
   jest.useFakeTimers();
+  const reason = ({ message, outcome }) => `${outcome}: ${message}`;
   const results = await Promise.all([
     cashe.clear({ prefix, onProgress: () => jest.advanceTimersByTime(20_000) }),
-    cashe.set('k:new', '1'),
-    cashe.get('k:new'),
-    cashe.publish('news', 'text'),
-    cashe.commands.eval('return 7', 0),
+    cashe.increment('k:9999').catch(reason),
+    cashe.get('k:9998').catch(reason),
+    cashe.increment('k:9997', 1, { timeoutMs: 600_000 }),
   ]);
-  expect(results).toEqual([40_000, expect.anything(), '1', 0, 7]);
-  expect(await cashe.count()).toBe(1);
+  const failure = expect.stringMatching(/^notCommitted: .* waited for an earlier clear/);
+  expect(results).toMatchObject([20_000, failure, failure, { count: 1 }]);
+});
+
+it.each([
+  ['delete', () => cashe.delete('k:z'), true],
+  ['get', () => cashe.get('k:z'), '50'],
+  ['getMany', () => cashe.getMany(['other', 'k:z']), [undefined, '50']],
+  ['count', () => cashe.count({ prefix: 'k:z' }), 1],
+  ['a command', () => cashe.commands.incr('k:z'), 51],
+  ['a script', () => cashe.commands.eval("return redis.call('GET', 'k:z')", 0), '50'],
+  [
+    'transaction',
+    async () => (await cashe.transaction({ then: [{ get: 'k:z' }] })).results,
+    ['50'],
+  ],
+])('%s follows all keys of a setMany that exceeds the queue', async (_, later, expected) => {
+  const [, result] = await Promise.all([cashe.setMany(entries.slice(-1_500)), later()]);
+  expect(result).toEqual(expected);
+});
+
+it('large writes keep their order, although the queue has room for the later one first', async () => {
+  const keys = entries.map(([key]) => key);
+  const roomy = cluster.connect({ timeoutMs: 60_000 });
+  await Promise.all([roomy.setMany(entries), roomy.deleteMany(keys.toReversed())]);
+  expect(await cashe.count()).toBe(0);
 });

@@ -12,6 +12,7 @@ import {
   type ReadResult,
 } from '@cashe/codec';
 import type { CasheError, CasheOutcome } from '../error.js';
+import type { Backlog } from '../ordering/backlogs.js';
 import type { CircuitBreaker } from './circuit-breaker.js';
 import type { Access, Footprint, Scope } from './footprint.js';
 
@@ -61,6 +62,8 @@ export interface Caller {
   readonly isInSequence?: boolean | undefined;
   /** The op is accepted even if the queue is full, as is one that has a `place`. */
   readonly exceedsQueue?: boolean | undefined;
+  /** The op comes from this backlog, so it follows only the earlier ones. */
+  readonly backlog?: Backlog | undefined;
   /** The parts of a call that fans out count against `waitingBytesMax`, not `waitingOpsMax`. */
   readonly countsOnlyBytes?: boolean | undefined;
   /** The deletes of a clear may become plain ones, so that they can join a mixed batch. */

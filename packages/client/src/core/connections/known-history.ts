@@ -4,23 +4,29 @@ type History = Pick<ServerHello, 'clusterId' | 'groupCount' | 'recoveries'> & {
   readonly survivorUid?: string | undefined;
 };
 
+type Recovery = Pick<History, 'survivorUid'> & { readonly recoveries: number };
+
+/** Beyond this, a client that follows rebuilds forgets the recoveries of its oldest clusters. */
+const CLUSTERS_MAX = 64;
+
 /**
- * The cluster that a client uses, and its latest recovery. `cashe recover` keeps the cluster id, so
- * that clients follow it, but the lost nodes may return with their earlier data.
+ * The cluster that a client uses, and the latest recovery of each cluster that it has used. `cashe
+ * recover` keeps the cluster id, so that clients follow it, but the lost nodes may return with
+ * their earlier data.
  */
 export class KnownHistory {
   /** Empty until it is configured or learned from a node. */
   clusterId: string;
   #groupCount = 0;
-  #recoveries = 0;
-  #survivorUid: string | undefined;
+  readonly #recoveries = new Map<string, Recovery>();
 
   constructor(clusterId: string) {
     this.clusterId = clusterId;
   }
 
   /** Returns how the node's history differs, unless it is the known one or a later recovery. */
-  difference({ clusterId, groupCount, recoveries, survivorUid }: History): string | undefined {
+  difference(history: History): string | undefined {
+    const { clusterId, groupCount } = history;
     if (this.clusterId !== '' && clusterId !== this.clusterId) {
       return `belongs to cluster ${clusterId}, this client to ${this.clusterId}`;
     }
@@ -28,15 +34,22 @@ export class KnownHistory {
     if (this.#groupCount !== 0 && groupCount !== this.#groupCount) {
       return `has ${groupCount} groups, not ${this.#groupCount}`;
     }
-    // Releases before 0.12.0 report no count, and must stay usable during an upgrade.
-    if (recoveries === undefined || recoveries > this.#recoveries) return undefined;
-    if (recoveries < this.#recoveries) {
+    return this.missedRecovery(history);
+  }
+
+  /** Returns how the node was left behind by a recovery that this client has seen, if it was. */
+  missedRecovery({ clusterId, recoveries, survivorUid }: History): string | undefined {
+    const known = this.#recoveries.get(clusterId);
+    // Releases before 0.12.0 report no count.
+    if (known === undefined || recoveries === undefined) return undefined;
+    if (recoveries > known.recoveries) return undefined;
+    if (recoveries < known.recoveries) {
       return `has data of cluster ${clusterId} from before a recovery that this client has seen`;
     }
-    if (!survivorUid || !this.#survivorUid || survivorUid === this.#survivorUid) return undefined;
+    if (!survivorUid || !known.survivorUid || survivorUid === known.survivorUid) return undefined;
     return (
       `belongs to cluster ${clusterId} as recovered on the node with uid ${survivorUid}, ` +
-      `this client to its recovery on ${this.#survivorUid}`
+      `this client to its recovery on ${known.survivorUid}`
     );
   }
 
@@ -44,7 +57,16 @@ export class KnownHistory {
   adopt({ clusterId, groupCount, recoveries = 0, survivorUid }: History): void {
     this.clusterId = clusterId;
     this.#groupCount = groupCount;
-    if (recoveries > this.#recoveries || survivorUid) this.#survivorUid = survivorUid;
-    this.#recoveries = Math.max(this.#recoveries, recoveries);
+    const known = this.#recoveries.get(clusterId)?.recoveries ?? 0;
+    if (recoveries <= known && !survivorUid) return;
+    this.#recoveries.set(clusterId, { recoveries: Math.max(known, recoveries), survivorUid });
+    if (this.#recoveries.size <= CLUSTERS_MAX) return;
+    this.#recoveries.delete(this.#recoveries.keys().next().value!);
+  }
+
+  /** Accepts any cluster again, except for the nodes that have missed a known recovery. */
+  leaveCluster(): void {
+    this.clusterId = '';
+    this.#groupCount = 0;
   }
 }

@@ -2,7 +2,7 @@ import { Consistency, type GroupLeader, type ServerHello } from '@cashe/codec';
 import { ReadBatchCalls } from '../batching/batch.js';
 import type { LinkFailure, Topology } from '../ports.js';
 import type { LeaderTable } from '../routing/leader-table.js';
-import { KnownHistory } from './known-history.js';
+import type { KnownHistory } from './known-history.js';
 import type { Mismatches } from './mismatches.js';
 import { NodeLink, type NodeLinkContext } from './node-link.js';
 import { ReadReplicas } from './read-replicas.js';
@@ -20,6 +20,7 @@ type LinkBase = Pick<
   'ports' | 'options' | 'reentrancyGuard' | 'onRoom' | 'onServed' | 'onPause'
 > & {
   readonly mismatches: Mismatches;
+  readonly history: KnownHistory;
   onPush(push: GroupLeader): void;
 };
 
@@ -59,7 +60,7 @@ export class NodeLinks {
     this.#staleReader = Math.floor(base.ports.random.fraction() * this.#linksMax);
     const { readFrom = 'leader' } = base.options;
     this.#readReplicas = new ReadReplicas(readFrom, base.ports.clock, this.#staleReader);
-    this.#history = new KnownHistory(base.options.clusterId ?? '');
+    this.#history = base.history;
     this.#mismatches = base.mismatches;
     this.#context = {
       ports: base.ports,
@@ -124,7 +125,10 @@ export class NodeLinks {
     return (
       this.#ready.length === 0 &&
       links.every(({ failure }) => failure !== undefined) &&
-      links.some(({ failure, isSeed }) => isSeed && failure?.code === 'CLUSTER_MISMATCH')
+      links.some(
+        ({ failure, isSeed }) =>
+          isSeed && failure?.code === 'CLUSTER_MISMATCH' && !failure.hasMissedRecovery,
+      )
     );
   }
 
@@ -243,7 +247,8 @@ export class NodeLinks {
   #mismatchOf({ address }: NodeLink, hello: ServerHello): LinkFailure | undefined {
     const difference = this.#history.difference(hello);
     if (difference === undefined) return undefined;
-    return { code: 'CLUSTER_MISMATCH', message: `${address} ${difference}` };
+    const hasMissedRecovery = this.#history.missedRecovery(hello) !== undefined;
+    return { code: 'CLUSTER_MISMATCH', message: `${address} ${difference}`, hasMissedRecovery };
   }
 
   #onReady(node: NodeLink): void {

@@ -19,6 +19,7 @@ import { CallLedger, chargeOf } from '../calls/call-ledger.js';
 import { CircuitBreakers } from '../calls/circuit-breaker.js';
 import { type Caller, OpCall } from '../calls/op-call.js';
 import { AnnouncedPauses } from '../connections/announced-pauses.js';
+import { KnownHistory } from '../connections/known-history.js';
 import { type PollResponse, pollOwner } from '../connections/long-poll.js';
 import { Mismatches } from '../connections/mismatches.js';
 import type { NodeLink } from '../connections/node-link.js';
@@ -30,6 +31,7 @@ import type { GroupLane } from '../lanes/group-lane.js';
 import type { LaneContext } from '../lanes/lane-context.js';
 import { errorCodeOf } from '../lanes/retry.js';
 import type { CoreOptions } from '../options.js';
+import { Backlogs } from '../ordering/backlogs.js';
 import type { LinkFailure, Ports, Scheduler, TimerHandle, Topology } from '../ports.js';
 import { KnownKeyGroups } from '../routing/known-key-groups.js';
 import { LeaderTable } from '../routing/leader-table.js';
@@ -46,6 +48,7 @@ import { Sweeper } from './sweeper.js';
 export interface Core {
   readonly pauses: AnnouncedPauses;
   readonly keyGroups: KnownKeyGroups;
+  readonly backlogs: Backlogs;
   /**
    * Submits one op. The caller is notified exactly once, with `index`. This happens synchronously
    * only if the op is rejected.
@@ -57,8 +60,6 @@ export interface Core {
    */
   keepPlace(call: OpCall): OpCall;
   leavePlace(place: OpCall): void;
-  /** Whether later calls are in danger of timing out behind this place. */
-  isPlaceOverdue(place: OpCall): boolean;
   /**
    * Starts a call that may need several ops in a row, such as a command across shards. `close`
    * waits for its `endSequence`, and accepts its ops (`Caller.isInSequence`) meanwhile. Returns
@@ -120,6 +121,7 @@ export function createCore(ports: Ports, options: CoreOptions): Core {
 
 class ClientCore implements Core {
   readonly pauses = new AnnouncedPauses();
+  readonly backlogs = new Backlogs();
   readonly keyGroups: KnownKeyGroups;
   readonly #ports: Ports;
   readonly #options: CoreOptions;
@@ -127,6 +129,7 @@ class ClientCore implements Core {
   #leaders = new LeaderTable();
   #links: NodeLinks;
   readonly #mismatches = new Mismatches();
+  readonly #history: KnownHistory;
   readonly #ledger: CallLedger;
   readonly #context: LaneContext;
   #lanes: Lanes;
@@ -162,6 +165,7 @@ class ClientCore implements Core {
   constructor(ports: Ports, options: CoreOptions) {
     this.#ports = ports;
     this.#options = options;
+    this.#history = new KnownHistory(options.clusterId ?? '');
     this.#roomWaiters = new CapacityWaiters(ports.scheduler);
     this.#circuits = new CircuitBreakers(options.breakAfterMs);
     const outage = () => (this.#links.ready.length > 0 ? undefined : this.#lastFailure);
@@ -182,6 +186,7 @@ class ClientCore implements Core {
       options: this.#options,
       reentrancyGuard: this.#reentrancyGuard,
       mismatches: this.#mismatches,
+      history: this.#history,
       onPush: (push: GroupLeader) => this.#onPush(push),
       onRoom: () => this.#wakeBlocked(),
       onPause: () => this.pauses.set(Math.max(...this.#links.all.map((one) => one.pausedUntilMs))),
@@ -201,7 +206,9 @@ class ClientCore implements Core {
   submit(caller: Caller, op: Op, index: number): OpCall {
     if (this.#ledger.openOps === 0) this.#sweeper.forgetDeadlines();
     const call = this.#accept(caller, op, index);
-    const failure = this.#reject(call);
+    const followsBacklog = !caller.place && this.backlogs.makeWayFor(call, caller.backlog);
+    if (followsBacklog) call.position = ++this.#lastPosition;
+    const failure = this.#reject(call, followsBacklog);
     if (failure !== undefined) {
       this.#ledger.failed(call, failure);
       return call;
@@ -240,10 +247,6 @@ class ClientCore implements Core {
 
   leavePlace(place: OpCall): void {
     this.#ledger.written(place, 0, false);
-  }
-
-  isPlaceOverdue(place: OpCall): boolean {
-    return this.#lanes.order.isOverdue(place);
   }
 
   beginSequence(): boolean {
@@ -428,7 +431,7 @@ class ClientCore implements Core {
   }
 
   /** Returns the reason to reject an op at submission, if there is one. */
-  #reject(call: OpCall): Failure | undefined {
+  #reject(call: OpCall, followsBacklog: boolean): Failure | undefined {
     const outcome = 'notCommitted' as const;
     if (this.#state === 'closed' || (this.#state === 'closing' && !call.caller.isInSequence))
       return { code: 'CLOSED', message: 'the client is closed', outcome };
@@ -440,7 +443,7 @@ class ClientCore implements Core {
     const { waitingOpsMax, waitingBytesMax } = this.#options;
     const isFull = limitedOps > waitingOpsMax || waitingBytes > waitingBytesMax;
     // The calls that fill the queue may be waiting for the place.
-    if (isFull && call.caller.place === undefined && call.caller.exceedsQueue !== true) {
+    if (isFull && !followsBacklog && !call.caller.place && !call.caller.exceedsQueue) {
       const message = `more than ${waitingOpsMax} ops or ${waitingBytesMax} bytes are queued`;
       return { code: 'RESOURCE_EXHAUSTED', message, outcome };
     }
@@ -579,6 +582,7 @@ class ClientCore implements Core {
     this.#lanes = new Lanes(this.#context);
     this.#leaders = new LeaderTable();
     this.#circuits = new CircuitBreakers(this.#options.breakAfterMs);
+    this.#history.leaveCluster();
     this.#links = this.#newLinks();
     this.#woken = [];
     this.#blocked = [];

@@ -126,7 +126,8 @@ export class Lanes {
   #expireBehind(call: OpCall, blocker: OpCall): void {
     const rejection = this.at(this.groupFor(blocker))?.writes.rejection;
     const kind = call.access === 'read' ? 'read' : 'call';
-    const reason = rejection || `the ${kind} waited for an earlier write of this client`;
+    const earlier = blocker.scope === 'prefix' ? 'clear' : 'write';
+    const reason = rejection || `the ${kind} waited for an earlier ${earlier} of this client`;
     this.#context.ledger.failed(call, {
       code: 'DEADLINE_EXCEEDED',
       message: `no response before the deadline (${reason})`,

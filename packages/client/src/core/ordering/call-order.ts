@@ -113,17 +113,6 @@ export class CallOrder {
     this.returned([place]);
   }
 
-  /**
-   * Whether a call that was made after this place has waited for half of its time. A `clear` has no
-   * limit on its duration, so it then gives up its place.
-   */
-  isOverdue({ position }: OpCall): boolean {
-    const nowMs = this.#ports.nowMs();
-    const isLate = (wait: Wait): boolean =>
-      wait.call.position > position && wait.atShareMs(1 / 2) < nowMs;
-    return this.#waiting.filter(isLate).length > 0;
-  }
-
   /** The clears that have not begun, in call order. */
   waitingClears(): Wait[] {
     return this.#waiting.filter(({ call }) => call.beginsClear);
@@ -238,10 +227,6 @@ export class CallOrder {
       const { blocker, call } = wait;
       if (call.caller.deadlineMs <= nowMs) expire(call, blocker);
       isTooSlow ||= blocker?.isInvalidation === true;
-      if (nowMs < wait.tagsEndMs) continue;
-      wait.tagsEndMs = Infinity;
-      wait.ignoresTags = true;
-      this.#woken.push(call);
     }
     // Invalidations are rarely repeated, so it is better to follow them than to time out.
     if (isTooSlow) this.expectMoves(false);
@@ -256,8 +241,7 @@ export class CallOrder {
     const { expectsMoves } = this.sessions;
     return this.#waiting.filter((wait) => {
       const takesTurns = expectsMoves && wait.blocker?.isInvalidation;
-      const endMs = takesTurns ? wait.atShareMs(TURNS_SHARE_MAX) : wait.call.caller.deadlineMs;
-      const atMs = Math.min(endMs, wait.tagsEndMs);
+      const atMs = takesTurns ? wait.atShareMs(TURNS_SHARE_MAX) : wait.call.caller.deadlineMs;
       this.#sweepAtMs = Math.min(this.#sweepAtMs, atMs);
       return atMs <= nowMs;
     });
@@ -291,14 +275,10 @@ export class CallOrder {
     return true;
   }
 
-  /** The time is limited, because the invalidation may be waiting for a shard that is down. */
   #holdsForTags(call: OpCall): boolean {
     const invalidation = this.#invalidations.blockerOf(call);
-    if (invalidation === undefined || this.#waiting.get(call)?.ignoresTags) return false;
-    const wait = this.#hold(call, invalidation);
-    const limitMs = wait.atShareMs(TURNS_SHARE_MAX) - wait.sinceMs;
-    wait.tagsEndMs = Math.min(wait.tagsEndMs, this.#ports.nowMs() + limitMs, wait.atShareMs(1 / 2));
-    return true;
+    if (invalidation !== undefined) this.#hold(call, invalidation);
+    return invalidation !== undefined;
   }
 
   #hold(call: OpCall, blocker?: OpCall): Wait {

@@ -15,9 +15,8 @@ const ONE_SHARD_AWAITED_MAX = 4;
  * given its tag, so such a write waits for it. If the write was sent nevertheless, the repeat still
  * runs, because a miss does less harm than a stale value.
  *
- * The wait lasts at most about a tenth of the write's timeout, and ends once half of the timeout
- * has passed. The write waits only for the client's 64 newest such invalidations, or for the newest
- * four if the cluster has one shard.
+ * The write waits only for the client's 64 newest such invalidations, or for the newest four if the
+ * cluster has one shard.
  */
 export class OpenInvalidations {
   /** Only a tagged write sorts these into `#byTag`, so many tags otherwise cost nothing here. */

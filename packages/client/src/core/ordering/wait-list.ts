@@ -8,9 +8,6 @@ export class Wait {
   notBeforeMs = 0;
   returned: ReturnedWrites | undefined = undefined;
   blocker: OpCall | undefined = undefined;
-  /** When a write stops waiting for the invalidations of its tags, once only those hold it. */
-  tagsEndMs: number = Infinity;
-  ignoresTags = false;
   /** Whether the keys of this clear are being listed ahead of its turn. */
   isListing = false;
 

@@ -1,6 +1,5 @@
 // The behaviour of `cashe.commands` that the in-memory cluster and a real one share.
 import { nearCache } from '@cashe/client';
-import { jest } from '@jest/globals';
 
 export function commandContract(client) {
   const failure = (call) =>
@@ -135,17 +134,14 @@ export function commandContract(client) {
     expect(() => kept[0].del('queued')).toThrow("after the transaction's callback returned");
   });
 
-  it('keeps the order of an array that has all queued commands, and warns once', async () => {
+  it('rejects an array that has all queued commands in another order', async () => {
     const { commands } = client();
-    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-    const replace = (tx) => {
+    const replace = commands.transaction((tx) => {
       const pushes = ['a', 'b'].map((item) => tx.rpush('replaced', item));
       return [tx.del('replaced'), ...pushes];
-    };
-    expect(await commands.transaction(replace)).toEqual([0, 1, 2]);
-    expect(await commands.transaction(replace)).toEqual([1, 1, 2]);
-    expect(warn.mock.calls).toEqual([[expect.any(String), { code: 'CASHE_TRANSACTION_ORDER' }]]);
-    warn.mockRestore();
+    });
+    await expect(replace).rejects.toThrow('in another order than it called them');
+    expect(await commands.exists('replaced')).toBe(0);
   });
 
   it('runs scripts and functions', async () => {
