@@ -22,7 +22,7 @@ let cashe: Cashe<'bytes'>;
 let restUrl: string;
 
 const open = (...ids) =>
-  connect({ endpoints: hand.endpoints(...ids), codec: 'bytes', timeoutMs: 60_000 });
+  connect({ endpoints: hand.endpoints(...ids), values: 'bytes', timeoutMs: 60_000 });
 const run = (id, ...args) => command([...args, `--endpoint=${hand.place(id).client}`]);
 
 async function expectLargeKeys(client) {

@@ -64,7 +64,7 @@ import type {
   GetForLoadResult,
   SetLoadedOptions,
 } from '../recipes/load-tokens.js';
-import { acquire, type LockClient } from '../recipes/lock.js';
+import { acquire, type LockClient, runHolding } from '../recipes/lock.js';
 import { LockMonitor } from '../recipes/lock-monitor.js';
 import { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import { OwnWrites } from '../recipes/own-writes.js';
@@ -389,14 +389,14 @@ export class Cashe<F extends ValueFormat = 'string'> {
 
   /**
    * Returns a typed view of the keys that start with `NAME:`. Values are encoded as JSON by
-   * default, which reads a Date back as a string: if `T` has one, pass `codec: richJsonCodec()`.
+   * default, which rejects a Date: if `T` has one, pass `codec: richJsonCodec()`. Throws if the
+   * namespace overlaps another of this client, as `users` and `users:sessions` do.
    */
   namespace<T, Given = T>(
     name: string,
     options: NamespaceOptions<T, Given> = noOptions,
   ): Namespace<T, Given> {
-    const checked = checkedOptions(options, optionTables.namespace);
-    return new Namespace(this, name, checked, this.#native);
+    return new Namespace(this, name, options, this.#native);
   }
 
   /**
@@ -683,7 +683,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
 
   /**
    * Acquires the lock, calls `run`, and releases the lock. `run` must stop when `lock.signal` is
-   * aborted, which means that the lock was lost.
+   * aborted, which means that the lock was lost. The call then rejects with ABORTED, even if `run`
+   * returns.
    */
   async withLock<T>(
     key: string,
@@ -691,13 +692,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: LockOptions = noOptions,
   ): Promise<T> {
     if (typeof run !== 'function') throw invalid('withLock needs a function to run');
-    const lock = await this.lock(key, options);
-    try {
-      return await run(lock);
-    } finally {
-      // Ignore a failed release, which must not hide the result of `run`. The lock then expires.
-      await lock.release().catch(() => false);
-    }
+    return runHolding(await this.lock(key, options), run);
   }
 
   /**

@@ -1,6 +1,8 @@
 import { quoted } from '@cashe/codec/api';
 import { checked, checkedCodec, jsonCodec } from '../codecs/codecs.js';
 import { LossError, strictJson } from '../codecs/json-values.js';
+import { encodeRichJson } from '../codecs/rich-json.js';
+import { keepingTypes } from '../codecs/type-changes.js';
 import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
@@ -139,6 +141,8 @@ export class Namespace<T, Given = T> {
   /** The prefix of all keys in the namespace, `NAME:`. */
   readonly prefix: string;
   readonly #cashe: BytesClient;
+  /** The full names of the namespaces from which this one was made, and then its own. */
+  readonly #lineage: readonly string[];
   readonly #codec: ValueCodec<T, Given>;
   readonly #ttlMs: number | null | undefined;
   readonly #schema: NamespaceOptions<T, Given>['schema'];
@@ -151,21 +155,26 @@ export class Namespace<T, Given = T> {
   constructor(
     cashe: BytesClient,
     name: string,
-    options: NamespaceOptions<T, Given>,
+    given: NamespaceOptions<T, Given>,
     client: NativeSource<unknown> = nativeSourceOf(cashe)!,
+    parents: readonly string[] = [],
   ) {
+    const options = checkedOptions(given, optionTables.namespace);
     if (typeof name !== 'string' || name === '')
       throw invalid('a namespace needs a non-empty name');
-    this.prefix = `${name}:`;
+    const fullName = [...parents.slice(-1), name].join(':');
+    client.caching.namespaceNames.add(fullName, parents);
+    this.#lineage = [...parents, fullName];
+    this.prefix = `${fullName}:`;
     this.#cashe = cashe;
     const { schema } = options;
     const { decode: parse } = options.near ? client.caching.parsed : jsonCodec();
     const { codec = defaultCodec<T & Given>(parse) } = options;
-    // A schema decides for itself what a stored field becomes.
-    this.#codec =
-      schema === undefined
-        ? client.caching.typeChanges.watched(name, codec, options.codec === undefined)
-        : checkedCodec(schema, codec);
+    const isRich = codec.encode === encodeRichJson;
+    // Any other codec converts values because the application has asked for that.
+    const keepsTypes = isRich || options.codec === undefined;
+    if (schema !== undefined) this.#codec = checkedCodec(schema, codec, keepsTypes);
+    else this.#codec = keepsTypes ? keepingTypes(codec, isRich) : codec;
     this.#ttlMs = options.ttlMs;
     this.#schema = schema;
     this.#onNotCached = options.onNotCached ?? warnOnce();
@@ -177,6 +186,17 @@ export class Namespace<T, Given = T> {
     this.#cached = client.caching.keysWith(this.prefix, near);
     const decode = (key: string, bytes: Uint8Array): T => this.#decode(key, bytes);
     defineNativeSource(this, { ...client, prefix: this.prefix, decode });
+  }
+
+  /**
+   * Returns a namespace within this one, whose keys this one also lists and clears. It inherits no
+   * options.
+   */
+  namespace<U, GivenU = U>(
+    name: string,
+    options: NamespaceOptions<U, GivenU> = noOptions,
+  ): Namespace<U, GivenU> {
+    return new Namespace(this.#cashe, name, options, nativeSourceOf(this), this.#lineage);
   }
 
   async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {

@@ -2,8 +2,12 @@ import { bytesOf, textOf } from '../api/values.js';
 import type { ValueCodec } from '../options/options.js';
 import { LossError, strictJson } from './json-values.js';
 import type { StandardIssue, StandardSchema } from './standard-schema.js';
+import { requireRestored } from './type-changes.js';
 
-/** Values as JSON, the default. Rejects values that JSON would lose, such as a Map or NaN. */
+/**
+ * Values as JSON, with the conversions of `JSON.stringify`: a Date becomes a string, and an instance
+ * a plain object. Rejects values that JSON would lose, such as a Map or NaN.
+ */
 export function jsonCodec<T>(): ValueCodec<T> {
   return {
     encode: (value) => strictJson(value),
@@ -56,12 +60,14 @@ const NAMED_MAX = 3;
 export function checkedCodec<T, Given>(
   schema: StandardSchema<Given, T>,
   codec: ValueCodec<unknown>,
+  keepsTypes: boolean,
 ): ValueCodec<T, Given> {
   return {
     encode: (value) => {
-      checked(schema, value);
+      const output = checked(schema, value);
       const encoded = codec.encode(value);
-      requireReadable(schema, codec, encoded);
+      const readBack = readBackOf(schema, codec, encoded);
+      if (keepsTypes) requireRestored(output, readBack);
       return encoded;
     },
     decode: (bytes) => checked(schema, codec.decode(bytes)),
@@ -72,13 +78,16 @@ export function checkedCodec<T, Given>(
  * Throws unless the encoded value still passes the schema when decoded. Encoding can change a
  * value, as JSON turns a Date into a string, and then every read would fail.
  */
-function requireReadable(
+function readBackOf(
   schema: StandardSchema<unknown, unknown>,
   codec: ValueCodec<unknown>,
   encoded: string | Uint8Array,
-): void {
+): unknown {
   try {
-    checked(schema, codec.decode(typeof encoded === 'string' ? Buffer.from(encoded) : encoded));
+    return checked(
+      schema,
+      codec.decode(typeof encoded === 'string' ? Buffer.from(encoded) : encoded),
+    );
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     const advice = 'use a codec that keeps its types, such as richJsonCodec()';

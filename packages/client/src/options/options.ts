@@ -59,7 +59,8 @@ export interface ConnectOptions<
   /**
    * If true, the client moves to a cluster that has replaced its own at the same addresses, as
    * after the loss of all data directories. Its locks are then lost, and revisions and fencing
-   * tokens start again. It has no effect together with `clusterId`. Default: false.
+   * tokens start again. It never returns to the data from before a recovery that it has seen. It has
+   * no effect together with `clusterId`. Default: false.
    */
   readonly followRebuilds?: boolean | undefined;
   /** A name that identifies this client in the nodes' logs, at most 64 bytes. */
@@ -413,7 +414,7 @@ export interface NamespaceOptions<T, Given = T> extends LoadOptions, LoadedTtl<S
    * process. They stay linearizable, unless they run inside `scope` or `maxStaleMs` is set.
    */
   readonly near?: boolean | NearOptions | undefined;
-  /** How values are encoded. Default: `jsonCodec()`. */
+  /** How values are encoded. Default: as JSON, and rejected if they would not be read back. */
   readonly codec?: ValueCodec<T, Given> | undefined;
   /**
    * Validates every value on write and on read. Any synchronous Standard Schema validator works,

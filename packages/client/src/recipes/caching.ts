@@ -1,10 +1,10 @@
 /** What a client's cached functions, `getOrSet` calls and near caches share. */
 import type { Calls } from '../api/calls.js';
+import { NamespaceNames } from '../api/namespace-names.js';
 import { CachedFunctions } from '../cached/cached-functions.js';
 import { stampMemoryOf } from '../cached/change-logs.js';
 import { define } from '../cached/define.js';
 import type { FunctionPorts } from '../cached/definition.js';
-import { TypeChanges } from '../codecs/type-changes.js';
 import { CachedKeys, type Counts, zeroCounts } from '../loading/cached-keys.js';
 import type { ClientLoads } from '../loading/load.js';
 import { Loads } from '../loading/loads.js';
@@ -50,7 +50,7 @@ export class Caching {
   readonly loadTokens: LoadTokens;
   readonly scopes: Scopes;
   readonly parsed: ParsedValues = new ParsedValues();
-  readonly typeChanges: TypeChanges = new TypeChanges();
+  readonly namespaceNames: NamespaceNames = new NamespaceNames();
   readonly counts: Counts = zeroCounts();
   readonly warnOfRefresh: (message: string) => void = warnerOf('CASHE_REFRESH_FAILED');
   readonly warnOfUncached: (message: string) => void = warnerOf('CASHE_NOT_CACHED');

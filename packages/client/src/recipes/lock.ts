@@ -92,6 +92,16 @@ export async function acquire(
   throw new CasheError('DEADLINE_EXCEEDED', 'another owner holds the lock', details);
 }
 
+/** Releases the lock after `run`. If `run` throws, its error takes precedence over a lost lock. */
+export async function runHolding<T>(lock: Lock, run: (lock: Lock) => T | Promise<T>): Promise<T> {
+  const [outcome] = await Promise.allSettled([(async () => run(lock))()]);
+  const wasKept = await HeldLock.wasKept(lock as HeldLock);
+  if (outcome.status === 'rejected') throw outcome.reason;
+  if (wasKept) return outcome.value;
+  const message = 'the lock was lost while the function ran, so another holder may have run too';
+  throw new CasheError('ABORTED', message, { outcome: 'unknown', key: lock.key });
+}
+
 /** Makes one attempt. Returns undefined if another owner holds the lock. */
 export async function tryToAcquire(
   client: LockClient,
@@ -195,6 +205,8 @@ class HeldLock implements Lock {
   #isRenewing = false;
   /** The holder's time has run out, but the cluster's, which began later, may not have. */
   #hasLapsed = false;
+  #validUntilMs = 0;
+  #wasKept: Promise<boolean> | undefined;
 
   constructor(
     client: LockClient,
@@ -217,7 +229,21 @@ class HeldLock implements Lock {
     return this.#lost.signal;
   }
 
-  async release(): Promise<boolean> {
+  release(): Promise<boolean> {
+    const isValid = this.#claim.time.nowMs() < this.#validUntilMs;
+    const released = this.#release();
+    // If the cluster does not respond, only the holder's clock can tell.
+    this.#wasKept ??= released.catch(() => isValid);
+    return released;
+  }
+
+  /** Releases the lock, and returns whether it was held until its first release. */
+  static async wasKept(lock: HeldLock): Promise<boolean> {
+    if (lock.#wasKept === undefined) void lock.release();
+    return lock.#wasKept!;
+  }
+
+  async #release(): Promise<boolean> {
     const wasHeld = !this.signal.aborted;
     this.#end('the lock was released');
     await this.#renewal;
@@ -246,7 +272,8 @@ class HeldLock implements Lock {
     const { time, ttlMs } = this.#claim;
     this.#revision = revision;
     this.#cancelExpiry?.();
-    const leftMs = sentMs + ttlMs * VALIDITY_FRACTION - time.nowMs();
+    this.#validUntilMs = sentMs + ttlMs * VALIDITY_FRACTION;
+    const leftMs = this.#validUntilMs - time.nowMs();
     const late = (): void => {
       this.#hasLapsed = true;
       this.#end('the lock could not be renewed in time');

@@ -1,5 +1,5 @@
 // A value is either read back as it was written, or rejected when it is written.
-import { richJsonCodec } from '@cashe/client';
+import { jsonCodec, richJsonCodec } from '@cashe/client';
 import { afterAll, describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { TestCluster } from '../src/index.js';
@@ -62,7 +62,7 @@ describe('the default JSON codec', () => {
     warn.mockRestore();
   });
 
-  it('still stores what JSON represents in its usual way', async () => {
+  it('converts as JSON.stringify does if the application names it', async () => {
     class Row {
       id = 1;
       get [Symbol.toStringTag]() {
@@ -85,7 +85,7 @@ describe('the default JSON codec', () => {
       empty: {},
       nothing: null,
     };
-    await values.set('usual', value);
+    await cashe.namespace('json', { codec: jsonCodec() }).set('usual', value);
     expect(await cashe.get('json:usual')).toBe(JSON.stringify(value));
   });
 });

@@ -164,11 +164,6 @@ it('takes a TTL from the loaded value', async () => {
   await expect(ttlAfter('soon')).rejects.toThrow('ttlMsOf must return');
 });
 
-it('accepts the options that a namespace ignored before it had defaults for loads', async () => {
-  const rows = cashe.namespace('rows', { staleIfErrorMs: 5, loadTimeout: 1, locks: 2 });
-  expect(await rows.getOrSet('k', () => 1, { loadTimeout: 1 })).toBe(1);
-});
-
 describe('getOrSetMany', () => {
   it('loads the missing keys once, and stores those that were not invalidated', async () => {
     const rows = cashe.namespace('rows', { lock: 'cluster' });

@@ -153,7 +153,7 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
       keys: [0, () => drain(space.keys())],
       entries: [0, () => drain(space.entries())],
     };
-    expect(uncounted(space, calls, 'stats')).toEqual([]);
+    expect(uncounted(space, calls, 'namespace stats')).toEqual([]);
     await expectEntries(calls, fill(space));
   });
 
