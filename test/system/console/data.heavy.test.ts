@@ -118,11 +118,11 @@ it('lists keys by pattern, prefix, type and database, with their TTLs and sizes'
   await open('keys?db=4');
   await button('Scan more').click();
   await sees('22,000 keys · page 1 of 220');
-  await enter('Prefix or pattern', 'k2?999');
-  await expectRows('Keys', ['string k20999 5 B', 'string k21999 5 B']);
+  await enter('Prefix or pattern', 'k2*999');
+  await expectRows('Keys', ['string k20999 5 B', 'string k21999 5 B', 'string k2999 4 B']);
   await button('Delete matching').click();
-  await tab.confirm('Delete 2 keys');
-  expect(await inDatabase(4, 'DBSIZE')).toBe(21_998);
+  await tab.confirm('Delete 3 keys');
+  expect(await inDatabase(4, 'DBSIZE')).toBe(21_997);
   await open('keys?db=5');
   await sees('Database 5 is empty.');
 });

@@ -1,6 +1,6 @@
 /** Reads a collection page by page. */
 import type { Bytes } from '../ui/bytes.js';
-import { patternsOf } from '../ui/patterns.js';
+import { globOf } from '../ui/patterns.js';
 import { bytesOf, type Database, itemsOf, type Reply } from './execute.js';
 import type { CollectionType } from './keys.js';
 
@@ -58,11 +58,7 @@ export async function readPage(
 async function withTtls(read: Read, page: Page): Promise<Page> {
   const names = page.elements.map(({ name }) => name);
   if (names.length === 0) return page;
-  const ttls = await read('HPTTL', 'FIELDS', names.length, ...names).catch((error: unknown) => {
-    // During an upgrade, the leader may not have the command yet.
-    if (/unknown command/.test(String(error))) return [];
-    throw error;
-  });
+  const ttls = await read('HPTTL', 'FIELDS', names.length, ...names);
   const elements = page.elements.map((element, at) =>
     Number(ttls[at]) > 0 ? { ...element, ttlMs: Number(ttls[at]) } : element,
   );
@@ -74,29 +70,29 @@ function elementOf(name: Reply | undefined, value?: Reply): Element {
 }
 
 /**
- * A search takes long steps, which can find more than a page. So a cursor consists of the index of
- * the pattern, the cursor of the step, and the number of its elements on earlier pages.
+ * A search takes long steps, which can find more than a page. So a cursor consists of the cursor of
+ * the step and the number of its elements on earlier pages.
  */
 async function scannedPage(read: Read, { type, find, cursor }: PageQuery): Promise<Page> {
   const command = `${type === 'zset' ? 'Z' : type[0]!.toUpperCase()}SCAN`;
   const width = type === 'set' ? 1 : 2;
-  const patterns = patternsOf(find);
+  const glob = globOf(find);
   const count = find === '' ? PAGE_SIZE : SEARCH_STEP;
   const elements = new Map<Bytes, Element>();
-  let [pass = 0, from = 0, skipped = 0] = cursor?.split(' ').map(Number) ?? [];
+  let [from = 0, skipped = 0] = cursor?.split(' ').map(Number) ?? [];
   const pageUpTo = (next: string | undefined): Page => ({ elements: [...elements.values()], next });
   for (let steps = 0; steps < SEARCH_STEPS_MAX && elements.size < PAGE_SIZE; steps++) {
-    const [next, found] = await read(command, from, 'MATCH', patterns[pass]!, 'COUNT', count);
+    const [next, found] = await read(command, from, 'MATCH', glob, 'COUNT', count);
     const items = itemsOf(found);
     for (let at = skipped * width; at < items.length; at += width) {
-      if (elements.size === PAGE_SIZE) return pageUpTo(`${pass} ${from} ${at / width}`);
+      if (elements.size === PAGE_SIZE) return pageUpTo(`${from} ${at / width}`);
       const element = elementOf(items[at], width === 2 ? items[at + 1] : null);
       elements.set(element.name, element);
     }
     [from, skipped] = [Number(next), 0];
-    if (from === 0 && ++pass === patterns.length) return pageUpTo(undefined);
+    if (from === 0) return pageUpTo(undefined);
   }
-  return pageUpTo(`${pass} ${from} 0`);
+  return pageUpTo(`${from} 0`);
 }
 
 async function rankedPage(read: Read, { isReversed, cursor }: PageQuery): Promise<Page> {

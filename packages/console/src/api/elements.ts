@@ -5,7 +5,8 @@
 import type { Bytes } from '../ui/bytes.js';
 import { ApiError } from './client.js';
 import type { Element } from './collections.js';
-import { type Command, type Database, itemsOf } from './execute.js';
+import { bytesOf, type Command, type Database, itemsOf, type Reply } from './execute.js';
+import { staleError, writeGuarded } from './guarded.js';
 import type { CollectionType, KeyType } from './keys.js';
 
 export interface CollectionKey {
@@ -13,42 +14,18 @@ export interface CollectionKey {
   readonly type: CollectionType;
 }
 
-/** A read, and what it must return: `-` for nil, `+` for anything else, or `=` and a string. */
-type Condition = readonly [expected: Bytes, ...read: Command];
-
-/** Only the start of a value is compared, so that a large one still fits into a request. */
-const COMPARED_BYTES_MAX = 256 * 1024;
-
-/**
- * ARGV holds groups, each after its length: conditions, and then writes, which start with `!`.
- * Returns the number of the condition that failed, or 0.
- */
-const SCRIPT = `local at, number = 1, 0
-while at <= #ARGV do
-  local last, expected = at + ARGV[at], ARGV[at + 1]
-  local reply = redis.pcall(unpack(ARGV, at + 2, last))
-  if type(reply) == 'table' and reply.err then return reply end
-  at, number = last + 1, number + 1
-  local found = (not reply or reply == 0) and '-' or '+'
-  local start = type(reply) == 'string' and '=' .. reply:sub(1, ${COMPARED_BYTES_MAX})
-  if expected ~= '!' and expected ~= found and expected ~= start then
-    return number
-  end
-end
-return 0`;
-
-const lookups = { hash: 'HEXISTS', set: 'SISMEMBER', zset: 'ZSCORE' };
-const STALE =
-  'Nothing was changed, because this element has been modified, moved or removed since you ' +
-  'loaded it. Reload the key to see its current state.';
+export const elementNouns: Readonly<Record<CollectionType, string>> = {
+  hash: 'field',
+  list: 'element',
+  set: 'member',
+  zset: 'member',
+  stream: 'entry',
+};
 
 /** The command that adds an element. For a list, its name is LPUSH or RPUSH. */
 export function addCommand(key: Bytes, type: KeyType, element: Element): Command {
   const { name, value, fields, ttlMs } = element;
-  if (ttlMs !== undefined) {
-    const expiry = ttlMs === 'keep' ? ['KEEPTTL'] : ['PX', ttlMs];
-    return ['HSETEX', key, ...expiry, 'FIELDS', 1, name, value];
-  }
+  if (typeof ttlMs === 'number') return ['HSETEX', key, 'PX', ttlMs, 'FIELDS', 1, name, value];
   const commands = {
     string: ['SET', key, value],
     hash: ['HSET', key, name, value],
@@ -72,11 +49,21 @@ function removeCommands({ key, type }: CollectionKey, { name }: Element): Comman
   ];
 }
 
-function unchanged({ key, type }: CollectionKey, { name, value }: Element): Condition[] {
-  const expected = `=${value.slice(0, COMPARED_BYTES_MAX)}`;
-  if (type === 'hash') return [[expected, 'HGET', key, name]];
-  if (type === 'list') return [[expected, 'LINDEX', key, name]];
-  return type === 'stream' ? [] : [['+', lookups[type], key, name]];
+function readCommand({ key, type }: CollectionKey, name: Bytes): Command {
+  if (type === 'stream') return ['XRANGE', key, name, name];
+  return [{ hash: 'HGET', list: 'LINDEX', set: 'SISMEMBER', zset: 'ZSCORE' }[type], key, name];
+}
+
+/** `reply` is that of `readCommand`. */
+function isAsShown(type: CollectionType, { value, fields }: Element, reply: Reply): boolean {
+  if (type === 'set') return reply === 1;
+  if (reply === null) return false;
+  if (type === 'stream') {
+    const found = itemsOf(itemsOf(itemsOf(reply)[0])[1]).map((item) => bytesOf(item));
+    return found.length === fields.length && found.every((item, at) => item === fields[at]);
+  }
+  // A score has several spellings, such as 1e-7 and 1e-07.
+  return bytesOf(reply) === value || (type === 'zset' && Number(reply) === Number(value));
 }
 
 /** Adds `next`, removes `shown`, or replaces `shown` with `next`. */
@@ -86,30 +73,32 @@ export async function changeElement(
   { shown, next }: { shown: Element | undefined; next: Element | undefined },
 ): Promise<void> {
   const { key, type } = collection;
-  const conditions = shown ? unchanged(collection, shown) : [];
-  const staleCount = conditions.length;
-  const writes: Command[] = [];
+  const noun = elementNouns[type];
   const isRenamed = shown?.name !== next?.name;
-  if (next && isRenamed && type !== 'list' && type !== 'stream') {
-    conditions.push(['-', lookups[type], key, next.name]);
-  }
-  if (shown && isRenamed && next?.ttlMs === 'keep') {
-    const [leftMs] = itemsOf(await db.read(['HPTTL', key, 'FIELDS', 1, shown.name])).map(Number);
-    const ttlMs = leftMs! > 0 ? leftMs : undefined;
-    return changeElement(db, collection, { shown, next: { ...next, ttlMs } });
-  }
-  // Add before removing, because a collection that becomes empty loses its TTL.
-  if (next && shown && type === 'list') writes.push(['LSET', key, shown.name, next.value]);
-  else if (next) writes.push(addCommand(key, type, next));
-  if (shown && isRenamed) writes.push(...removeCommands(collection, shown));
-  if (conditions.length === 0 && writes.length === 1) {
-    await db.run(writes[0]!);
-    return;
-  }
-  const groups = [...conditions, ...writes.map((write) => ['!', ...write])];
-  const args = groups.flatMap((group) => [group.length, ...group]);
-  const failed = Number(await db.run(['EVAL', SCRIPT, 1, key, ...args]));
-  if (failed === 0) return;
-  const taken = `Nothing was changed, because this ${type === 'hash' ? 'field' : 'member'} exists.`;
-  throw new ApiError('CONFLICT', failed <= staleCount ? STALE : taken);
+  const needsFreeName = next && isRenamed && type !== 'list' && type !== 'stream';
+  const unused = ['ECHO', ''];
+  // Adding to a key that has expired would create it again, without its TTL and its tags.
+  const reads = [
+    ['EXISTS', key],
+    shown ? readCommand(collection, shown.name) : unused,
+    needsFreeName ? readCommand(collection, next.name) : unused,
+    shown && next?.ttlMs === 'keep' ? ['HPEXPIRETIME', key, 'FIELDS', 1, shown.name] : unused,
+  ];
+  const writesFor = ([count, current = null, namesake, expiry]: readonly Reply[]): Command[] => {
+    if (count === 0) {
+      throw new ApiError('NOT_FOUND', 'Nothing was changed, because the key no longer exists.');
+    }
+    if (shown && !isAsShown(type, shown, current)) throw staleError(noun);
+    if (needsFreeName && namesake !== null && namesake !== 0) {
+      throw new ApiError('CONFLICT', `Nothing was changed, because this ${noun} exists.`);
+    }
+    const removal = shown && isRenamed ? removeCommands(collection, shown) : [];
+    if (next === undefined) return removal;
+    if (shown && type === 'list') return [['LSET', key, shown.name, next.value]];
+    const atMs = Number(bytesOf(itemsOf(expiry)[0]));
+    const keepingTtl = ['HSETEX', key, 'PXAT', atMs, 'FIELDS', 1, next.name, next.value];
+    // Add before removing, because a collection that becomes empty loses its TTL.
+    return [atMs > 0 ? keepingTtl : addCommand(key, type, next), ...removal];
+  };
+  await writeGuarded(db, { key, noun, reads, writesFor });
 }

@@ -1,6 +1,7 @@
 /** Reads and changes the consumer groups of a stream. */
 import type { Bytes } from '../ui/bytes.js';
-import { bytesOf, type Database, itemsOf, type Reply } from './execute.js';
+import { bytesOf, type Command, type Database, itemsOf, type Reply } from './execute.js';
+import { staleError, writeGuarded } from './guarded.js';
 
 export interface GroupName {
   readonly key: Bytes;
@@ -84,17 +85,40 @@ export async function readPending(
   return { entries: entries.slice(0, PENDING_PER_PAGE), next: entries[PENDING_PER_PAGE]?.id };
 }
 
-export async function acknowledge(db: Database, group: GroupName, id: string): Promise<void> {
-  const count = await db.run(['XACK', group.key, group.name, id]);
-  if (count === 0) throw new Error('The entry is no longer pending.');
+/** Runs the command unless the entry has been acknowledged or delivered again since it was shown. */
+async function changeEntry(
+  db: Database,
+  { key, name }: GroupName,
+  shown: PendingEntry,
+  command: Command,
+): Promise<Reply | undefined> {
+  const noun = 'pending entry';
+  const reads = [['XPENDING', key, name, shown.id, shown.id, 1]];
+  const writesFor = ([rows]: readonly Reply[]): Command[] => {
+    const [id, consumer, , deliveries] = itemsOf(itemsOf(rows)[0]);
+    if (id === undefined) throw new Error('The entry is no longer pending.');
+    if (bytesOf(consumer) === shown.consumer && deliveries === shown.deliveries) return [command];
+    throw staleError(noun);
+  };
+  return (await writeGuarded(db, { key, noun, reads, writesFor }))[0];
+}
+
+export async function acknowledge(
+  db: Database,
+  group: GroupName,
+  entry: PendingEntry,
+): Promise<void> {
+  await changeEntry(db, group, entry, ['XACK', group.key, group.name, entry.id]);
 }
 
 export async function claim(
   db: Database,
   group: GroupName,
-  id: string,
+  entry: PendingEntry,
   consumer: Bytes,
 ): Promise<void> {
-  const ids = await db.run(['XCLAIM', group.key, group.name, consumer, 0, id, 'JUSTID']);
-  if (itemsOf(ids).length === 0) throw new Error('The entry is no longer pending, or was deleted.');
+  const command = ['XCLAIM', group.key, group.name, consumer, 0, entry.id, 'JUSTID'];
+  const ids = await changeEntry(db, group, entry, command);
+  if (itemsOf(ids).length === 0)
+    throw new Error('The entry was deleted, and is no longer pending.');
 }

@@ -72,17 +72,8 @@ export async function describeAll(
   keys: readonly Bytes[],
   signal: AbortSignal,
 ): Promise<Map<Bytes, Description | undefined>> {
-  const groups = inRequests(keys).map((group) =>
-    db.read(['cashe.mdescribe', ...group], signal).then(
-      (reply) => itemsOf(reply).map(descriptionOf),
-      (error: unknown) => {
-        // During an upgrade, a node of an older release may evaluate the command.
-        if (!String(error).includes('unknown command')) throw error;
-        return Promise.all(group.map((key) => describe(db, key, signal)));
-      },
-    ),
-  );
-  const described = (await Promise.all(groups)).flat();
+  const groups = inRequests(keys).map((group) => db.read(['cashe.mdescribe', ...group], signal));
+  const described = (await Promise.all(groups)).flatMap((all) => itemsOf(all).map(descriptionOf));
   return new Map(keys.map((key, at) => [key, described[at]]));
 }
 
@@ -138,8 +129,8 @@ export function expiryCommand(key: Bytes, ttlMs: number | undefined): Command {
   return ttlMs === undefined ? ['PERSIST', key] : ['PEXPIRE', key, String(ttlMs)];
 }
 
-export async function setTtl(db: Database, key: Bytes, ttlMs: number | undefined): Promise<void> {
-  const commands = [['EXISTS', key], expiryCommand(key, ttlMs)];
-  const [exists] = itemsOf(await db.transaction(commands, [])).map(checked);
+/** Runs the command whatever the key holds, unless it does not exist. */
+export async function writeIfPresent(db: Database, key: Bytes, command: Command): Promise<void> {
+  const [exists] = itemsOf(await db.transaction([['EXISTS', key], command], [])).map(checked);
   if (exists === 0) throw new ApiError('NOT_FOUND', MISSING);
 }

@@ -1,6 +1,6 @@
 /** Finds keys with SCAN, in bounded steps, so that the size of the cache does not matter. */
-import { type Bytes, readable, unescaped } from '../ui/bytes.js';
-import { patternsOf, prefixOf } from '../ui/patterns.js';
+import type { Bytes } from '../ui/bytes.js';
+import { containing, globOf, prefixOf } from '../ui/patterns.js';
 import { bytesOf, type Database, itemsOf } from './execute.js';
 
 export interface KeyFilter {
@@ -13,11 +13,9 @@ export interface KeyFilter {
 }
 
 export interface ScanPosition {
-  /** The index of the filter's pattern. Each takes a pass over the keys. */
-  readonly pass: number;
   readonly cursor: string;
   readonly stepKeys: number;
-  /** About how many keys have been examined, on average over the passes. */
+  /** About how many keys have been examined. */
   readonly examined: number;
 }
 
@@ -34,7 +32,6 @@ const STEP_KEYS_MAX = 8_192;
 const STEP_BYTES = 512 * 1024;
 
 export const SCAN_START: ScanPosition = {
-  pass: 0,
   cursor: '0',
   stepKeys: STEP_KEYS_MIN,
   examined: 0,
@@ -47,28 +44,20 @@ export async function scanStep(
   from: ScanPosition,
   signal: AbortSignal,
 ): Promise<Step> {
-  const patterns = patternsOf(prefix);
-  const command = ['SCAN', from.cursor, 'MATCH', patterns[from.pass]!, 'COUNT', from.stepKeys];
+  const command = ['SCAN', from.cursor, 'MATCH', globOf(prefix), 'COUNT', from.stepKeys];
   if (type !== '') command.push('TYPE', type);
   const [cursor, items] = itemsOf(await db.read(command, signal));
   const found = itemsOf(items).map((item) => bytesOf(item));
   const bytes = found.reduce((sum, key) => sum + key.length, 0);
   const next = {
-    pass: cursor === '0' ? from.pass + 1 : from.pass,
     cursor: bytesOf(cursor),
     stepKeys: bytes > STEP_BYTES ? STEP_KEYS_MIN : STEP_KEYS_MAX,
-    examined: from.examined + from.stepKeys / patterns.length,
+    examined: from.examined + from.stepKeys,
   };
   const start = prefixOf(prefix)?.length ?? 0;
-  const wanted = search.toLowerCase();
-  // The first pass has already found the keys that start with the text.
-  const earlier = from.pass > 0 ? unescaped(prefix) : undefined;
-  const keys = found.filter(
-    (key) =>
-      (earlier === undefined || !key.startsWith(earlier)) &&
-      (wanted === '' || readable(key.slice(start)).toLowerCase().includes(wanted)),
-  );
-  return { keys, next: next.pass < patterns.length ? next : undefined };
+  const isWanted = containing(search);
+  const keys = found.filter((key) => isWanted(key.slice(start)));
+  return { keys, next: cursor === '0' ? undefined : next };
 }
 
 /** Yields all matching keys, a step at a time. */

@@ -1,8 +1,8 @@
 /** The input of the command line, with completion, a syntax hint and history. */
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { verbatim } from '../ui/fields.js';
-import { onFields } from '../ui/parts.js';
+import { useSingleLine, verbatim } from '../ui/fields.js';
+import { Failure, onFields } from '../ui/parts.js';
 import { commandOf, suggestionsFor, usageOf } from './completion.js';
 import { addToHistory, pastLines } from './history.js';
 import type { Shell } from './shell.js';
@@ -28,6 +28,7 @@ export function CommandInput({ shell, run }: { shell: Shell; run(line: string): 
   const [state, setState] = useState<InputState>({ line: '' });
   const input = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => input.current?.focus(), []);
+  const { error, onBeforeInput } = useSingleLine();
   const { line, chosen } = state;
   const suggestions = state.isTyping ? suggestionsFor(shell.table, line) : [];
   const command = commandOf(shell.table, suggestions[chosen ?? -1]?.line ?? line);
@@ -78,6 +79,7 @@ export function CommandInput({ shell, run }: { shell: Shell; run(line: string): 
           aria-activedescendant={chosen === undefined ? undefined : `suggestion-${chosen}`}
           enterkeyhint="send"
           onInput={(event) => setState({ line: event.currentTarget.value, isTyping: true })}
+          onBeforeInput={onBeforeInput}
           onKeyDown={onKeyDown}
           {...verbatim}
         />
@@ -114,6 +116,7 @@ export function CommandInput({ shell, run }: { shell: Shell; run(line: string): 
           </div>
         ))}
       </div>
+      <Failure error={error} />
       <p id="syntax" class="syntax">
         {command && <span class="mono">{usageOf(command)}</span>}
         <span class="muted">

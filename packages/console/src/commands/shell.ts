@@ -38,6 +38,8 @@ export class Shell {
   table: readonly CommandInfo[] = ownCommands;
   readonly #api: Api;
   #queued: Bytes[][] | undefined;
+  /** A line was rejected since MULTI, so EXEC must not run the others without it. */
+  #isAborted = false;
   #watches: Reply[] = [];
   #running: AbortController | undefined;
   #count = 0;
@@ -75,6 +77,7 @@ export class Shell {
       const cancelled = 'Cancelled. A command that writes may still have been applied.';
       exchange.output = signal.aborted ? cancelled : `(error) ${visible(messageOf(error))}`;
       exchange.isError = true;
+      this.#isAborted = true;
     }
     this.#running = undefined;
   }
@@ -105,6 +108,9 @@ export class Shell {
       const watches = this.#watches.splice(0);
       this.#queued = undefined;
       if (name === 'discard') return 'OK';
+      if (this.#isAborted) {
+        throw new Error('EXECABORT Transaction discarded because of previous errors.');
+      }
       return replyText(
         queued.length > 0 ? await db.transaction(queued, watches, options) : [],
         false,
@@ -118,7 +124,7 @@ export class Shell {
       return 'QUEUED';
     }
     if (name === 'info') return this.#info(words.slice(1), signal);
-    if (name === 'multi') this.#queued = [];
+    if (name === 'multi') [this.#queued, this.#isAborted] = [[], false];
     else if (name === 'select') this.db = databaseOf(words);
     else if (name === 'unwatch') this.#watches = [];
     else if (name === 'watch') this.#watches.push(...itemsOf(await db.run(words, options)));

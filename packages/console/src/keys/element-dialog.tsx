@@ -1,7 +1,7 @@
 /** The dialog that adds, edits or removes one element of a collection. */
 import type { VNode } from 'preact';
 import type { Element } from '../api/collections.js';
-import { type CollectionKey, changeElement } from '../api/elements.js';
+import { type CollectionKey, changeElement, elementNouns } from '../api/elements.js';
 import type { Database } from '../api/execute.js';
 import { Dialog } from '../ui/dialog.js';
 import { Clipped, type Field, Name } from '../ui/parts.js';
@@ -22,8 +22,6 @@ interface ElementDialogProps {
   onClose(): void;
 }
 
-const nouns = { hash: 'field', list: 'element', set: 'member', zset: 'member', stream: 'entry' };
-
 export function ElementDialog(props: ElementDialogProps): VNode {
   const { db, collection, onDone, onClose } = props;
   const { kind, element: shown } = props.action;
@@ -37,7 +35,7 @@ export function ElementDialog(props: ElementDialogProps): VNode {
   };
   return (
     <Dialog
-      title={`${kind} ${nouns[type]}`}
+      title={`${kind} ${elementNouns[type]}`}
       action={isRemoval ? 'Remove' : 'Save'}
       isDangerous={isRemoval}
       confirm={confirm}
@@ -45,13 +43,13 @@ export function ElementDialog(props: ElementDialogProps): VNode {
     >
       {isRemoval ? (
         <p>
-          Removes the {nouns[type]} <Clipped bytes={shown?.name ?? ''} bytesMax={200} /> from{' '}
+          Removes the {elementNouns[type]} <Clipped bytes={shown?.name ?? ''} bytesMax={200} /> from{' '}
           <Name bytes={key} />.
         </p>
       ) : (
         <ElementFields type={type} shown={shown} />
       )}
-      {type === 'hash' && !isRemoval && <ExpiryFields initial={shown?.ttlMs ? 'keep' : 'never'} />}
+      {type === 'hash' && !isRemoval && <ExpiryFields initial={shown ? 'keep' : 'never'} />}
     </Dialog>
   );
 }

@@ -2,8 +2,14 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { hasCode } from '../api/client.js';
-import type { Database } from '../api/execute.js';
-import { type KeyState, setTtl, WHOLE_BYTES_MAX, writeUnlessChanged } from '../api/keys.js';
+import type { Command, Database } from '../api/execute.js';
+import {
+  expiryCommand,
+  type KeyState,
+  WHOLE_BYTES_MAX,
+  writeIfPresent,
+  writeUnlessChanged,
+} from '../api/keys.js';
 import { Dialog } from '../ui/dialog.js';
 import { ValueField, valueIn } from '../ui/fields.js';
 import { size } from '../ui/format.js';
@@ -39,42 +45,65 @@ export function EditString({ db, shown, onDone, onClose }: KeyDialogProps): VNod
   );
 }
 
-export function EditTtl({ db, shown, onDone, onClose }: KeyDialogProps): VNode {
-  const confirm = (field: Field): Promise<void> => setTtl(db, shown.key, ttlIn(field)).then(onDone);
-  return (
-    <Dialog title="Set TTL" action="Save" confirm={confirm} onClose={onClose}>
-      <p>
-        <Name bytes={shown.key} />
-      </p>
-      <ExpiryFields ttlMs={shown.ttlMs} />
-    </Dialog>
-  );
-}
-
-export function DeleteKey({ db, shown, onDone, onClose }: KeyDialogProps): VNode {
-  // A key that is written all the time never has the revision that is shown.
+/**
+ * Writes only to the revision that is shown. A key that is written all the time never has that
+ * revision, so after a conflict the user may force the write.
+ */
+function useForcibleWrite({ db, shown, onDone }: KeyDialogProps): {
+  isForced: boolean;
+  condition: string;
+  write(command: Command): Promise<void>;
+} {
   const [isForced, setForced] = useState(false);
-  const confirm = async (): Promise<void> => {
-    const command = ['DEL', shown.key];
+  const write = async (command: Command): Promise<void> => {
     try {
-      await (isForced ? db.run(command) : writeUnlessChanged(db, shown, [command]));
+      if (isForced) await writeIfPresent(db, shown.key, command);
+      else await writeUnlessChanged(db, shown, [command]);
     } catch (error) {
       if (hasCode(error, 'CONFLICT')) setForced(true);
       throw error;
     }
     onDone();
   };
+  const condition = isForced
+    ? ', whatever it holds now.'
+    : ` if it is still at revision ${shown.revision}.`;
+  return { isForced, condition, write };
+}
+
+export function EditTtl(props: KeyDialogProps): VNode {
+  const { key, ttlMs } = props.shown;
+  const { isForced, condition, write } = useForcibleWrite(props);
+  return (
+    <Dialog
+      title="Set TTL"
+      action={isForced ? 'Save anyway' : 'Save'}
+      confirm={(field) => write(expiryCommand(key, ttlIn(field)))}
+      onClose={props.onClose}
+    >
+      <p>
+        Sets the TTL of <Name bytes={key} />
+        {condition}
+      </p>
+      <ExpiryFields ttlMs={ttlMs} />
+    </Dialog>
+  );
+}
+
+export function DeleteKey(props: KeyDialogProps): VNode {
+  const { key } = props.shown;
+  const { isForced, condition, write } = useForcibleWrite(props);
   return (
     <Dialog
       title="Delete key"
       action={isForced ? 'Delete anyway' : 'Delete'}
       isDangerous
-      confirm={confirm}
-      onClose={onClose}
+      confirm={() => write(['DEL', key])}
+      onClose={props.onClose}
     >
       <p>
-        Deletes <Name bytes={shown.key} />
-        {isForced ? ', whatever it holds now.' : ` if it is still at revision ${shown.revision}.`}
+        Deletes <Name bytes={key} />
+        {condition}
       </p>
     </Dialog>
   );

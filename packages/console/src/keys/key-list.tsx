@@ -107,10 +107,10 @@ export function KeyList({ db, route, delimiter, total, version }: KeyListProps):
 }
 
 function NoKeys({ route, total }: { route: Route; total: number | undefined }): VNode {
-  if (total === 0) return <p class="empty">Database {route.db} is empty.</p>;
   if (route.prefix + route.search + route.type !== '') {
     return <p class="empty">No key that you may read matches.</p>;
   }
+  if (total === 0) return <p class="empty">Database {route.db} is empty.</p>;
   return (
     <p class="empty">
       Database {route.db} has no key that you may read. <SignInLink />

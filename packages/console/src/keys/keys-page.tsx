@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
 import { DATABASE_COUNT, Database } from '../api/execute.js';
 import type { Bytes } from '../ui/bytes.js';
@@ -12,6 +12,8 @@ import { KeyDetail } from './key-detail.js';
 import { KeyFilterForm } from './key-filter.js';
 import { KeyList } from './key-list.js';
 import { NewKey } from './new-key.js';
+
+const EMPTY_POLL_MS = 2_000;
 
 function countKeys(api: Api, signal: AbortSignal): Promise<number[]> {
   const countOf = async (_: unknown, index: number): Promise<number> =>
@@ -29,8 +31,25 @@ export function KeysPage({ api, route }: { api: Api; route: Route }): VNode {
   const [dialog, setDialog] = useState<'new' | 'delete' | undefined>(undefined);
   const { value: counts } = useLoad(
     (signal) => countKeys(api, signal),
-    [scanCount, deletionCount, db],
+    [scanCount, deletionCount, db, prefix, search, type],
   );
+  useEffect(() => {
+    if (counts?.[db.index] !== 0) return undefined;
+    // A database is shown as empty only until its first key arrives.
+    const poll = new AbortController();
+    let timer: ReturnType<typeof setTimeout>;
+    const check = async (): Promise<void> => {
+      const size = document.hidden ? 0 : await db.read(['DBSIZE'], poll.signal).catch(() => 0);
+      if (poll.signal.aborted) return;
+      if (size === 0) timer = setTimeout(check, EMPTY_POLL_MS);
+      else setScanCount((before) => before + 1);
+    };
+    timer = setTimeout(check, EMPTY_POLL_MS);
+    return () => {
+      poll.abort();
+      clearTimeout(timer);
+    };
+  }, [counts, db]);
   const reload = (): void => setVersion((before) => before + 1);
   const rescan = (): void => {
     setScanCount((before) => before + 1);

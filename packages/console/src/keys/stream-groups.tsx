@@ -197,8 +197,8 @@ function EntryDialog({ db, group, action, reload, onClose }: EntryDialogProps): 
       action={kind}
       isDangerous={kind === 'Acknowledge'}
       confirm={async (field) => {
-        if (kind === 'Claim') await claim(db, group, entry.id, unescaped(field('consumer')));
-        else await acknowledge(db, group, entry.id);
+        if (kind === 'Claim') await claim(db, group, entry, unescaped(field('consumer')));
+        else await acknowledge(db, group, entry);
         reload();
       }}
       onClose={onClose}

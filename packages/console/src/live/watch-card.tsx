@@ -6,7 +6,7 @@ import { FeedTable, feedStatus } from '../ui/feed-table.js';
 import { DatabaseSelect, TextField } from '../ui/fields.js';
 import { size } from '../ui/format.js';
 import { Badge, Card, Clipped, Failure, KeyLink, onFields, TypeBadge } from '../ui/parts.js';
-import { patternsOf } from '../ui/patterns.js';
+import { globOf } from '../ui/patterns.js';
 import { type FeedSource, useFeed } from '../ui/use-feed.js';
 import { type Change, type LatestValue, useLatestValues } from './use-latest-values.js';
 
@@ -32,7 +32,7 @@ const tones: Readonly<Record<string, 'good' | 'info' | 'bad'>> = {
 function changesOf(api: Api, database: string, typed: string): FeedSource<Change> {
   const body = {
     database: database === '' ? undefined : Number(database),
-    match: typed === '' ? [] : patternsOf(typed),
+    match: typed === '' ? [] : [globOf(typed)],
   };
   return {
     open: (signal) => api.send('./api/changes', { method: 'POST', body, signal, isRead: true }),

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
 import { keyCountOf, type Overview } from '../api/overview.js';
 import { count, counted } from '../ui/format.js';
@@ -11,6 +11,11 @@ import { Nodes, Shards } from './tables.js';
 export function OverviewPage(props: { api: Api; overview: Overview | undefined }): VNode {
   const { api, overview } = props;
   const [action, setAction] = useState<Action | undefined>(undefined);
+  const isResharding = Boolean(overview?.progress?.slots_to_move);
+  useLayoutEffect(() => {
+    // Once the split or merge has ended, this dialog would undo the next one.
+    if (!isResharding && action?.kind === 'cancel') setAction(undefined);
+  }, [isResharding, action]);
   return (
     <>
       <div class="row title">

@@ -14,7 +14,7 @@ const NOT_ASCII = new RegExp(
 );
 const INVISIBLE = /[\p{Cc}\p{Bidi_Control}\u00ad\u200b\u2028\u2029\u2060\ufeff]/gu;
 /** What `unescaped` replaces. The group makes `split` keep the escapes. */
-export const ESCAPE: RegExp = /(\\x[0-9a-fA-F]{2}|\\u[0-9a-fA-F]{4})/;
+const ESCAPE = /(\\x[0-9a-fA-F]{2}|\\u[0-9a-fA-F]{4})/;
 
 export function arrayOf(bytes: Bytes): Uint8Array<ArrayBuffer> {
   return new Uint8Array(bytes.length).map((_, at) => bytes.charCodeAt(at));
@@ -32,6 +32,15 @@ export function textOf(bytes: Bytes): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Leaves bytes that are not UTF-8 as they are. */
+export function lowerCase(bytes: Bytes): Bytes {
+  return bytes
+    .replace(/[A-Z]+/g, (letters) => letters.toLowerCase())
+    .replace(NOT_ASCII, (byte, run?: Bytes) =>
+      run === undefined ? byte : bytesOfText(textOf(run)!.toLowerCase()),
+    );
 }
 
 export function hexOf(bytes: Bytes): string {

@@ -14,6 +14,21 @@ export const verbatim = {
   spellcheck: false,
 } as const;
 
+/**
+ * A browser joins the lines that are pasted or dropped into an input, which would turn two commands
+ * or names into one. The input's `onBeforeInput` rejects them instead, and `error` says so.
+ */
+export function useSingleLine(): { error: unknown; onBeforeInput(event: InputEvent): void } {
+  const [error, setError] = useState<unknown>(undefined);
+  const onBeforeInput = (event: InputEvent): void => {
+    if (event.inputType === 'insertLineBreak') return;
+    const hasLines = /[\r\n][^\r\n]/.test(event.data ?? '');
+    if (hasLines) event.preventDefault();
+    setError(hasLines ? 'Nothing was inserted, because the text has several lines.' : undefined);
+  };
+  return { error, onBeforeInput };
+}
+
 interface TextFieldProps {
   readonly label: string;
   readonly name: string;
@@ -25,11 +40,15 @@ interface TextFieldProps {
 }
 
 export function TextField({ label, inputRef = null, ...input }: TextFieldProps): VNode {
+  const { error, onBeforeInput } = useSingleLine();
   return (
-    <label class="grow">
-      {label}
-      <input ref={inputRef} {...input} {...verbatim} />
-    </label>
+    <>
+      <label class="grow">
+        {label}
+        <input ref={inputRef} onBeforeInput={onBeforeInput} {...input} {...verbatim} />
+      </label>
+      <Failure error={error} />
+    </>
   );
 }
 
@@ -65,10 +84,21 @@ export function DatabaseSelect(props: DatabaseSelectProps): VNode {
   );
 }
 
-/** Returns undefined for bytes that a text area would change or hide: it turns CR into LF. */
-function editableText(bytes: Bytes): string | undefined {
-  const text = textOf(bytes);
-  return text === undefined || /[^\P{Cc}\n\t]/u.test(text) ? undefined : text;
+/** A text area turns every line end into LF, so text with Windows line ends is a format of its own. */
+type Format = 'text' | 'crlf' | 'hex';
+
+/** Chooses hex for bytes that a text area would change or hide, such as mixed line ends. */
+function editable(bytes: Bytes): { content: string; format: Format } {
+  const format = bytes.includes('\r\n') ? 'crlf' : 'text';
+  const content = textOf(bytes)?.replaceAll('\r\n', '\n');
+  const isText = content !== undefined && !/[^\P{Cc}\n\t]/u.test(content);
+  if (isText && bytesIn(content, format) === bytes) return { content, format };
+  return { content: hexOf(bytes), format: 'hex' };
+}
+
+function bytesIn(content: string, format: string): Bytes {
+  if (format === 'hex') return bytesOfHex(content);
+  return bytesOfText(format === 'crlf' ? content.replaceAll('\n', '\r\n') : content);
 }
 
 interface ValueFieldProps {
@@ -81,19 +111,17 @@ interface ValueFieldProps {
 /** Edits any bytes, as text or in hex. `valueIn` reads them. */
 export function ValueField({ label, name, initial = '', isShort }: ValueFieldProps): VNode {
   const area = useRef<HTMLTextAreaElement>(null);
-  const [[content, startsInHex]] = useState(() => {
-    const text = editableText(initial);
-    return [text ?? hexOf(initial), text === undefined] as const;
-  });
-  const [isHex, setHex] = useState(startsInHex);
+  const [start] = useState(() => editable(initial));
+  const [format, setFormat] = useState(start.format);
   const [error, setError] = useState<unknown>(undefined);
+  const isHex = format === 'hex';
   const convert = (): void => {
-    const typed = area.current!.value;
     try {
-      const converted = isHex ? editableText(bytesOfHex(typed)) : hexOf(bytesOfText(typed));
-      if (converted === undefined) throw new Error('These bytes are not plain text.');
-      area.current!.value = converted;
-      setHex(!isHex);
+      const bytes = bytesIn(area.current!.value, format);
+      const next = isHex ? editable(bytes) : ({ content: hexOf(bytes), format: 'hex' } as const);
+      if (next.format === format) throw new Error('These bytes are not plain text.');
+      area.current!.value = next.content;
+      setFormat(next.format);
       setError(undefined);
     } catch (failure) {
       setError(failure);
@@ -107,11 +135,12 @@ export function ValueField({ label, name, initial = '', isShort }: ValueFieldPro
           ref={area}
           name={name}
           class={isShort ? 'short' : ''}
-          defaultValue={content}
+          defaultValue={start.content}
           {...verbatim}
         />
       </label>
-      <input type="hidden" name={`${name}-format`} value={isHex ? 'hex' : 'text'} />
+      <input type="hidden" name={`${name}-format`} value={format} />
+      {format === 'crlf' && <p class="hint">Lines are saved with Windows line ends (CR LF).</p>}
       <button type="button" class="link" onClick={convert}>
         {isHex ? 'Edit as text' : 'Edit in hex'}
       </button>
@@ -121,5 +150,5 @@ export function ValueField({ label, name, initial = '', isShort }: ValueFieldPro
 }
 
 export function valueIn(field: Field, name: string): Bytes {
-  return (field(`${name}-format`) === 'hex' ? bytesOfHex : bytesOfText)(field(name));
+  return bytesIn(field(name), field(`${name}-format`));
 }

@@ -1,32 +1,30 @@
-/** What the user types to select keys: a prefix or a glob pattern, with escapes for bytes. */
-import { type Bytes, ESCAPE, escaped, hexOf, unescaped } from './bytes.js';
+/**
+ * What the user types to select keys. Text has one meaning: with `*` it is a pattern, and otherwise
+ * a prefix. The other special characters of globs are common in keys, as in `row[1]`, `/page?id=`
+ * and `App\User`, so they stand for themselves.
+ */
+import { type Bytes, escaped, lowerCase, textOf, unescaped } from './bytes.js';
 
-const WILDCARD = /[*?[]/g;
-
-function literal(bytes: Bytes): Bytes {
-  return bytes.replace(/[*?[\]\\]/g, '\\$&');
-}
-
-/** Returns undefined if the text has a wildcard. */
+/** Returns undefined if the text is a pattern. */
 export function prefixOf(typed: string): Bytes | undefined {
-  return typed.search(WILDCARD) < 0 ? unescaped(typed) : undefined;
+  return typed.includes('*') ? undefined : unescaped(typed);
 }
 
 /** Returns the text that selects exactly the keys with this prefix. */
 export function typedPrefix(prefix: Bytes): string {
-  return escaped(prefix).replace(WILDCARD, (wildcard) => `\\x${hexOf(wildcard)}`);
+  return escaped(prefix).replaceAll('*', '\\x2a');
 }
 
-/**
- * Returns the glob patterns of which a key must match one. Text such as `/page?id=` or `row[1]`
- * could be meant either way, so it is both a prefix and a pattern.
- */
-export function patternsOf(typed: string): Bytes[] {
-  const asPrefix = `${literal(unescaped(typed))}*`;
-  if (prefixOf(typed) !== undefined) return [asPrefix];
-  const asPattern = typed
-    .split(ESCAPE)
-    .map((part, at) => (at % 2 === 0 ? unescaped(part) : literal(unescaped(part))))
-    .join('');
-  return typed.includes('*') ? [asPattern] : [asPrefix, asPattern];
+/** Returns the glob pattern for the server. */
+export function globOf(typed: string): Bytes {
+  const parts = typed.split('*').map((part) => unescaped(part).replace(/[*?[\]\\]/g, '\\$&'));
+  return parts.length === 1 ? `${parts[0]}*` : parts.join('*');
+}
+
+/** Returns a test of whether bytes contain what was typed. If that is text, case is ignored. */
+export function containing(typed: string): (bytes: Bytes) => boolean {
+  const wanted = unescaped(typed);
+  if (wanted === '' || textOf(wanted) === undefined) return (bytes) => bytes.includes(wanted);
+  const lower = lowerCase(wanted);
+  return (bytes) => lowerCase(bytes).includes(lower);
 }

@@ -10,7 +10,7 @@ import {
   visible,
 } from '../../src/ui/bytes.js';
 import { indentedJson } from '../../src/ui/json.js';
-import { patternsOf, typedPrefix } from '../../src/ui/patterns.js';
+import { containing, globOf, prefixOf, typedPrefix } from '../../src/ui/patterns.js';
 
 /** Bytes that are rich in escapes, wildcards, and valid and broken UTF-8. */
 const anyBytes = fc
@@ -61,13 +61,34 @@ it('makes control and reordering characters visible', () => {
 });
 
 it.each([
-  ['', ['*']],
-  ['user:', ['user:*']],
-  ['App\\User', ['App\\\\User*']],
-  ['user:*:é', ['user:*:\xc3\xa9']],
-  ['\\xff\\x2a*', ['\xff\\**']],
-  ['/page?id', ['/page\\?id*', '/page?id']],
-  [typedPrefix('a[*]?'), ['a\\[\\*\\]\\?*']],
-])('reads %j as the patterns %j', (typed, patterns) => {
-  expect(patternsOf(typed)).toEqual(patterns);
+  ['', '*'],
+  ['user:', 'user:*'],
+  ['App\\User', 'App\\\\User*'],
+  ['App\\User*', 'App\\\\User*'],
+  ['user:*:é', 'user:*:\xc3\xa9'],
+  ['\\xff\\x2a*', '\xff\\**'],
+  ['/page?id', '/page\\?id*'],
+  ['row[*]', 'row\\[*\\]'],
+])('reads %j as the glob %j', (typed, glob) => {
+  expect(globOf(typed)).toBe(glob);
+});
+
+it('reads any prefix, and any part of a key, as exactly its bytes', () => {
+  const property = fc.property(anyBytes, anyBytes, (bytes, rest) => {
+    expect(prefixOf(typedPrefix(bytes))).toBe(bytes);
+    const [, literal] = /^((?:\\.|[^*?[\\])*)\*$/s.exec(globOf(typedPrefix(bytes))) ?? [];
+    expect(literal?.replace(/\\(.)/gs, '$1')).toBe(bytes);
+    expect(containing(escaped(bytes))(`${rest} ${bytes} ${rest}`)).toBe(true);
+  });
+  void fc.assert(property, { seed: 1 });
+});
+
+it.each([
+  ['É', 'caf\xc3\xa9\xff', true],
+  ['\\x41', 'a', true],
+  ['\\xa9', '\xc3\xa9', true],
+  ['\\xa9', '\xc3\x89', false],
+  ['ff', '\xff', false],
+])('looks for %j in %j', (typed, key, isFound) => {
+  expect(containing(typed)(key)).toBe(isFound);
 });
