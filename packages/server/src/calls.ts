@@ -6,6 +6,7 @@
 
 export { unreadable } from '@cashe/codec/failures';
 export { createFile, moveFile, replaceFile } from '@cashe/wal/files';
+export { DURATION_EXAMPLES, durationMs } from './config/duration.js';
 export { ConfigError } from './config/errors.js';
 export { describeFailure } from './config/failure.js';
 export { redisFlagHint } from './config/redis-directives.js';

@@ -47,12 +47,37 @@ export function errorCode(error: unknown): string | undefined {
 const reasons: ReadonlyMap<string | undefined, string> = new Map([
   ['ENOENT', 'no such file'],
   ['EISDIR', 'it is a directory'],
+  ['ENOTDIR', 'a part of the path is not a directory'],
   ['EACCES', 'permission denied'],
+  ['EPERM', 'permission denied'],
+  ['ENOSPC', 'the disk is full'],
+  ['EDQUOT', 'the disk quota is used up'],
+  ['EFBIG', 'the file is too large'],
+  ['EROFS', 'the file system is read-only'],
+  ['EMFILE', 'too many open files; raise the limit (ulimit -n)'],
+  ['EADDRINUSE', 'the port is in use'],
+  ['EADDRNOTAVAIL', 'not an address of this machine'],
+  ['ENOTFOUND', 'the host name is not known'],
 ]);
+
+/** The cause of a common error of the operating system, in plain words. */
+export function systemReason(error: unknown): string | undefined {
+  return reasons.get(errorCode(error));
+}
+
+/**
+ * Describes an error of the operating system, which is a problem of the environment and not a bug.
+ * Returns undefined for any other error.
+ */
+export function systemErrorText(error: unknown): string | undefined {
+  const reason = systemReason(error);
+  if (reason !== undefined) return `${reason} (${errorText(error)})`;
+  return 'syscall' in Object(error) ? errorText(error) : undefined;
+}
 
 /** Describes a file system error without Node's message, which repeats the path. */
 export function unreadable(error: unknown): string {
-  const code = errorCode(error);
-  const reason = reasons.get(code);
-  return `cannot be read (${code ?? 'unknown error'})${reason === undefined ? '' : `: ${reason}`}`;
+  const reason = systemReason(error);
+  const code = errorCode(error) ?? 'unknown error';
+  return `cannot be read (${code})${reason === undefined ? '' : `: ${reason}`}`;
 }

@@ -29,6 +29,9 @@ const EXIT_WAIT_MS = 50;
 
 /** Runs the command and ends the process. */
 export async function main(argv: readonly string[]): Promise<void> {
+  // `Io.write` reports its own failures. Progress and error messages may be lost, but an unhandled
+  // 'error' event would end the command halfway, and replace its exit code.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   const io = escapingIo(processIo());
   if (hasGarbledArgument(argv)) {
     io.printError('cashe: an argument is not UTF-8 (probably Latin-1 or Windows-1252); convert it');
@@ -49,8 +52,6 @@ export async function main(argv: readonly string[]): Promise<void> {
  */
 function endProcess(code: number): void {
   process.exitCode = code;
-  // A closed pipe reports its error later, which must not replace the exit code.
-  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   setTimeout(() => process.exit(code), EXIT_WAIT_MS).unref();
 }
 

@@ -1,6 +1,7 @@
 /** Formats fatal errors: one line for an operational error, plus a stack trace for a bug. */
 
-import { AddressInUseError, BindError, errorCode } from '../system/errors.js';
+import { systemErrorText, systemReason } from '@cashe/codec/failures';
+import { AddressInUseError, BindError } from '../system/errors.js';
 import { ConfigError } from './errors.js';
 
 interface Failure {
@@ -16,7 +17,7 @@ export function describeFailure(error: unknown): Failure {
     return { line: bindError(error), exitCode: 1, trace: undefined };
   }
   if (!isErrorLike(error)) return { line: String(error), exitCode: 1, trace: undefined };
-  const system = systemError(error);
+  const system = systemErrorText(error);
   if (system !== undefined) return { line: system, exitCode: 1, trace: undefined };
   // Cashe's own error classes have user-facing messages. Built-in errors indicate a bug.
   const isForeseen = !unforeseenErrors.has(error.name);
@@ -41,8 +42,6 @@ interface ErrorLike {
   readonly name: string;
   readonly message: string;
   readonly stack: string | undefined;
-  readonly code?: unknown;
-  readonly path?: unknown;
 }
 
 /** Avoids `instanceof`, because errors from Node.js core may come from another realm. */
@@ -50,26 +49,8 @@ function isErrorLike(error: unknown): error is ErrorLike {
   return typeof error === 'object' && error !== null && 'message' in error && 'name' in error;
 }
 
-const systemErrors: ReadonlyMap<string, string> = new Map([
-  ['EACCES', 'permission denied'],
-  ['EPERM', 'permission denied'],
-  ['EADDRINUSE', 'the port is in use'],
-  ['EADDRNOTAVAIL', 'not an address of this machine'],
-  ['ENOSPC', 'the disk is full'],
-  ['EROFS', 'the file system is read-only'],
-  ['ENOTDIR', 'a part of the path is not a directory'],
-  ['EMFILE', 'too many open files; raise the limit (ulimit -n)'],
-  ['ENOTFOUND', 'the host name is not known'],
-]);
-
 function bindError(error: AddressInUseError | BindError): string {
-  const reason = systemErrors.get(errorCode(error.cause) ?? '');
+  const reason = systemReason(error.cause);
   if (error instanceof AddressInUseError || reason === undefined) return error.message;
   return `cannot listen on ${error.address}: ${reason}`;
-}
-
-function systemError(error: ErrorLike): string | undefined {
-  if (typeof error.code !== 'string') return undefined;
-  const reason = systemErrors.get(error.code);
-  return reason === undefined ? undefined : `${reason} (${error.message})`;
 }

@@ -15,7 +15,15 @@ import {
 } from '@cashe/codec';
 import { z } from 'zod';
 import type { OptionSpec } from './option.js';
-import { bytes, bytesText, integer, keyspaceEvents, keyspaceEventsText, oneOf } from './values.js';
+import {
+  bytes,
+  bytesText,
+  integer,
+  keyspaceEvents,
+  keyspaceEventsText,
+  milliseconds,
+  oneOf,
+} from './values.js';
 
 /** The options of the replicated settings in one config section, by option key. */
 export type SettingOptions<Section extends string> = {
@@ -82,7 +90,8 @@ function numberSyntax({ kind, none, isKeyspaceEvents, ...range }: NumberRule): S
   const { requestMin = range.min, requestMax = range.max } = range;
   if (isKeyspaceEvents) return { schema: keyspaceEvents(requestMax), format: keyspaceEventsText };
   if (kind === 'bytes') return { schema: bytes(requestMin, requestMax), format: bytesText };
-  if (none !== true) return { schema: integer(requestMin, requestMax) };
-  const schema = integer(requestMin, requestMax, new Map([['none', 0]]));
+  const number = kind === 'ms' ? milliseconds : integer;
+  if (none !== true) return { schema: number(requestMin, requestMax) };
+  const schema = number(requestMin, requestMax, new Map([['none', 0]]));
   return { schema, format: (value) => (value === 0 ? 'none' : value) };
 }

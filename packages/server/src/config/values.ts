@@ -7,6 +7,7 @@ import { didYouMean, formatKeyspaceEvents, parseKeyspaceEvents } from '@cashe/co
 import { z } from 'zod';
 import { type AddressUse, formatAddress, type HostPort, parseAddress } from '../net/address.js';
 import { isNodeId, isZone, nodeIdAllowed, zoneAllowed } from '../wire/ids.js';
+import { DURATION_EXAMPLES, durationMs } from './duration.js';
 import { show } from './errors.js';
 
 type IssueError = { error: (issue: { readonly input: unknown }) => string };
@@ -74,6 +75,20 @@ export function integer(
     .int(error)
     .refine((value) => meant.has(value) || (value >= min && value <= max), error);
   return z.union([z.number(), decimal], error).pipe(inRange);
+}
+
+/** Like `integer`, but also accepts a number with a unit of time. */
+export function milliseconds(
+  min: number,
+  max: number,
+  words: ReadonlyMap<string, number> = new Map(),
+): z.ZodType<number> {
+  const names = [...words.keys()].map((word) => ` or ${word}`).join('');
+  const error = must(`an integer from ${min} to ${max} (ms)${names}, or ${DURATION_EXAMPLES}`);
+  const withUnit = z.string().transform((word) => durationMs(word));
+  const count = integer(min, max, words);
+  const allowed = z.union([count, withUnit.pipe(count as z.ZodType<number, number>)]);
+  return z.custom((value) => allowed.safeParse(value).success, error).pipe(allowed);
 }
 
 export function integerOrAuto(min: number, max: number): z.ZodType<number | 'auto'> {

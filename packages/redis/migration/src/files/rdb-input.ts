@@ -36,9 +36,12 @@ export class RdbInput {
     const name = file === '-' ? 'standard input' : file;
     let input: RdbInput | undefined;
     try {
+      // For a directory, Node.js would provide an empty stream instead of an error.
+      const stdin = (): Readable =>
+        fstatSync(0).isDirectory() ? createReadStream('', { fd: 0 }) : process.stdin;
       input =
         file === '-'
-          ? await RdbInput.#spool(name, process.stdin)
+          ? await RdbInput.#spool(name, stdin())
           : new RdbInput(name, openSync(file, 'r'));
       if (!fstatSync(input.#descriptor).isFile()) input = await input.#spooled(false);
       if (input.chunks()().startsWith(GZIP_SIGNATURE)) input = await input.#spooled(true);
@@ -52,8 +55,12 @@ export class RdbInput {
           `${name} is damaged gzip data: ${errorText(error)}`,
         );
       }
-      const hint = code === 'ENOSPC' ? '; set TMPDIR to a directory with room for a copy' : '';
-      throw new CommandError(exitCodes.usage, `${name} ${unreadable(error)}${hint}`);
+      const { syscall }: NodeJS.ErrnoException = Object(error);
+      const problem =
+        syscall === 'mkdtemp' || syscall?.startsWith('write')
+          ? `cannot be copied: ${errorText(error)}; set TMPDIR to a directory with room for a copy`
+          : unreadable(error);
+      throw new CommandError(exitCodes.usage, `${name} ${problem}`);
     }
   }
 

@@ -5,7 +5,14 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { parseConnectionUrl } from '@cashe/client/url';
 import { decodeCaPem, decodePem, redactAddress } from '@cashe/codec';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { errorText, formatAddress, parseAddress, readTextFile } from '../../calls.js';
+import {
+  DURATION_EXAMPLES,
+  durationMs,
+  errorText,
+  formatAddress,
+  parseAddress,
+  readTextFile,
+} from '../../calls.js';
 import { reading } from '../io/text-input.js';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
 
@@ -38,8 +45,11 @@ export function withCallOptions(command: Command, timeoutMs: number): Command {
         .argParser(endpointWord),
     )
     .addOption(
-      new Option('--timeout <MS>', 'give up after this many milliseconds')
-        .argParser((word) => integerWord(word, 1, timeoutMsMax))
+      new Option(
+        '--timeout <MS>',
+        'give up after this many milliseconds, or a duration such as 30s',
+      )
+        .argParser((word) => durationWord(word, 1, timeoutMsMax))
         .default(timeoutMs),
     )
     .addOption(
@@ -167,6 +177,20 @@ export function integerWord(word: string, min: number, max: number): number {
   const value = /^-?[0-9]{1,16}$/.test(word) ? Number(word) : Number.NaN;
   if (value >= min && value <= max) return value;
   throw new InvalidArgumentError(`must be an integer from ${min} to ${max}`);
+}
+
+/** The range and the result are in `unit`, which is also that of a number without one. */
+export function durationWord(
+  word: string,
+  min: number,
+  max: number,
+  unit: 'ms' | 's' = 'ms',
+): number {
+  const value = durationMs(word, unit) / (unit === 's' ? 1000 : 1);
+  if (value >= min && value <= max) return value;
+  throw new InvalidArgumentError(
+    `must be an integer from ${min} to ${max} (${unit}), or ${DURATION_EXAMPLES}`,
+  );
 }
 
 /** PEM contents, or `true` for TLS with the default CAs of Node.js. */

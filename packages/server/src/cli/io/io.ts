@@ -1,7 +1,10 @@
 /** The standard streams of a command, behind an interface that tests can replace. */
-import { fstatSync } from 'node:fs';
+import { createReadStream, fstatSync, writeFileSync } from 'node:fs';
+import { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { printable, redactSecrets } from '@cashe/codec';
+import { errorCode, errorText, systemErrorText, unreadable } from '@cashe/codec/failures';
+import { CommandError, exitCodes } from '../program/exit-codes.js';
 
 export interface Io {
   readonly stdinIsTerminal: boolean;
@@ -43,8 +46,19 @@ export function writesToJournal(): boolean {
   return journal === `${dev}:${ino}`;
 }
 
+/**
+ * Uses the streams of Node.js only for terminals, pipes and sockets. Its other streams hide errors:
+ * they read a directory as empty, and drop the rest of a write when the disk becomes full.
+ */
 export function processIo(): Io {
   const { stdin, stdout, stderr } = process;
+  let isStdoutClosed = false;
+  const write = async (bytes: Uint8Array | string): Promise<void> => {
+    if (!(stdout instanceof Socket)) return writeFileSync(1, bytes);
+    return new Promise((resolve, reject) => {
+      stdout.write(bytes, (error) => (error ? reject(error) : resolve()));
+    });
+  };
   return {
     get stdinIsTerminal() {
       return stdin.isTTY === true;
@@ -55,22 +69,16 @@ export function processIo(): Io {
       return stdout.isTTY ? { rows: stdout.rows, columns: stdout.columns } : undefined;
     },
     get isStdoutClosed() {
-      return stdout.destroyed;
+      return isStdoutClosed;
     },
     write: (bytes) =>
-      new Promise((resolve, reject) => {
-        const onError = (error: NodeJS.ErrnoException): void => {
-          // The reader closed the pipe early, as in `cashe get k | head -c 1`. That is not an
-          // error.
-          if (error.code === 'EPIPE') resolve();
-          else reject(error);
-        };
-        stdout.once('error', onError);
-        stdout.write(bytes, (error) => {
-          if (error) return;
-          stdout.off('error', onError);
-          resolve();
-        });
+      write(bytes).catch((error: unknown) => {
+        // The reader may close the pipe early, as in `cashe get k | head -c 1`.
+        isStdoutClosed ||= errorCode(error) === 'EPIPE' || errorCode(error) === 'ECONNRESET';
+        if (isStdoutClosed) return;
+        const reason = systemErrorText(error) ?? errorText(error);
+        const message = `standard output cannot be written: ${reason}; the command may have taken effect`;
+        throw new CommandError(exitCodes.usage, message);
       }),
     printError: (line) => {
       // The prefix gives errors and warnings the journal's priority `warning`.
@@ -80,10 +88,16 @@ export function processIo(): Io {
     readAll: async (bytesMax) => {
       const chunks: Uint8Array[] = [];
       let length = 0;
-      for await (const chunk of stdin as AsyncIterable<Uint8Array>) {
-        length += chunk.length;
-        if (length > bytesMax) return undefined;
-        chunks.push(chunk);
+      const input: AsyncIterable<Uint8Array> =
+        stdin instanceof Socket ? stdin : createReadStream('', { fd: 0, autoClose: false });
+      try {
+        for await (const chunk of input) {
+          length += chunk.length;
+          if (length > bytesMax) return undefined;
+          chunks.push(chunk);
+        }
+      } catch (error) {
+        throw new CommandError(exitCodes.usage, `standard input ${unreadable(error)}`);
       }
       return Buffer.concat(chunks);
     },

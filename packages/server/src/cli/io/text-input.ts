@@ -16,11 +16,18 @@ export function reading<T>(source: string, read: () => T): T {
   }
 }
 
+/** Call it before reading standard input, because on a terminal that looks like a hang. */
+export function announceStdin(io: Io): void {
+  if (!io.stdinIsTerminal) return;
+  io.printError('cashe: reading standard input; end it with Ctrl-D, or cancel with Ctrl-C');
+}
+
 export async function readStdin(
   io: Io,
   bytesMax: number,
   tooLargeCode: CommandError['exitCode'] = exitCodes.refused,
 ): Promise<Uint8Array> {
+  announceStdin(io);
   const bytes = await io.readAll(bytesMax);
   if (bytes !== undefined) return bytes;
   throw new CommandError(tooLargeCode, `standard input is larger than ${bytesMax} bytes`);

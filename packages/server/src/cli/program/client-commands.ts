@@ -19,6 +19,7 @@ import {
   type CallOptions,
   callOptions,
   callTimeoutMs,
+  durationWord,
   integerWord,
   withCallOptions,
 } from '../connection/call-options.js';
@@ -63,7 +64,7 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
         'first wait until every member serves and the voters are ready; exit code 0 once they are',
       )
         .preset('600')
-        .argParser((word) => integerWord(word, 0, 86_400))
+        .argParser((word) => durationWord(word, 0, 86_400, 's'))
         .conflicts('watch'),
     )
     .action((options: Listing & StatusFlags) => finish(actions.status(callOptions(options))));

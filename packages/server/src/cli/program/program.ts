@@ -1,6 +1,7 @@
 /** Builds the command tree, runs a command line, and reports any error as one line. */
 
 import { didYouMean } from '@cashe/codec';
+import { systemErrorText } from '@cashe/codec/failures';
 import { Command, CommanderError } from 'commander';
 import { ConfigError, redisFlagHint } from '../../calls.js';
 import type { Io } from '../io/io.js';
@@ -53,8 +54,11 @@ export async function runProgram(
     }
     exitCode = reportError(error, called, io);
   }
-  if (out !== '') await io.write(out);
-  return exitCode;
+  if (out === '') return exitCode;
+  return io.write(out).then(
+    () => exitCode,
+    (error: unknown) => reportError(error, called, io),
+  );
 }
 
 /**
@@ -122,6 +126,11 @@ function reportError(error: unknown, called: Command, io: Io): number {
   if (error instanceof CommandError) {
     io.printError(`cashe: ${error.message}`);
     return error.exitCode;
+  }
+  const environmental = systemErrorText(error);
+  if (environmental !== undefined) {
+    io.printError(`cashe: ${environmental}`);
+    return exitCodes.usage;
   }
   io.printError(`cashe: internal error: ${error instanceof Error ? error.stack : String(error)}`);
   return exitCodes.internal;

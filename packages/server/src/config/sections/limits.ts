@@ -3,7 +3,7 @@
 import { defaultTrafficLimits } from '../../net/traffic-guard.js';
 import { defaultGrpcLimits } from '../grpc-limits.js';
 import type { Defaulted, Field } from '../option.js';
-import { bytes, bytesText, integer } from '../values.js';
+import { bytes, bytesText, integer, milliseconds } from '../values.js';
 
 const MIB = 1024 * 1024;
 const countMax = 1_000_000;
@@ -18,7 +18,7 @@ const count = (fallback: number, help: string, least = 1): Defaulted<number> => 
   fallback,
 });
 const time = (fallback: number, help: string, least: number): Defaulted<number> => ({
-  schema: integer(least, msMax),
+  schema: milliseconds(least, msMax),
   help,
   fallback,
 });

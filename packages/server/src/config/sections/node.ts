@@ -3,8 +3,8 @@ import type { Defaulted, OptionSpec } from '../option.js';
 import {
   bytes,
   bytesText,
-  integer,
   integerOrAuto,
+  milliseconds,
   nodeId,
   oneOf,
   text,
@@ -100,7 +100,7 @@ export class NodeSection {
     example: 'fail',
   };
   readonly 'node.drain_ms': Defaulted<number> = {
-    schema: integer(0, drainMsMax),
+    schema: milliseconds(0, drainMsMax),
     flag: { name: '--drain-ms', argument: 'MS' },
     help: `time limit for a graceful shutdown, 0 to ${drainMsMax}`,
     fallback: 10_000,

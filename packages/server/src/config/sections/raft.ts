@@ -1,7 +1,7 @@
 /** The `raft` section: heartbeat and election timeouts, log retention, and slow-disk detection. */
 import { hostConfig } from '@cashe/host';
 import type { Defaulted } from '../option.js';
-import { bytes, bytesText, integer } from '../values.js';
+import { bytes, bytesText, integer, milliseconds } from '../values.js';
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
@@ -12,41 +12,41 @@ const size = { format: bytesText };
 
 export class RaftSection {
   readonly 'raft.tick_ms': Defaulted<number> = {
-    schema: integer(5, 1000),
+    schema: milliseconds(5, 1000),
     help: 'Raft tick length; the other Raft times must be multiples of it and equal on all nodes',
     fallback: host.tickMs,
   };
   readonly 'raft.heartbeat_ms': Defaulted<number> = {
-    schema: integer(5, electionMsMax),
+    schema: milliseconds(5, electionMsMax),
     help: 'interval between the heartbeats of an idle leader',
     fallback: host.tickMs * host.heartbeatTicks,
   };
   readonly 'raft.stickiness_ms': Defaulted<number> = {
-    schema: integer(5, electionMsMax),
+    schema: milliseconds(5, electionMsMax),
     help:
       'a follower rejects vote requests for this long after hearing from its leader; ' +
       'at least two heartbeats',
     fallback: host.tickMs * host.stickinessTicks,
   };
   readonly 'raft.election_ms_min': Defaulted<number> = {
-    schema: integer(5, electionMsMax),
+    schema: milliseconds(5, electionMsMax),
     help: 'minimum of the randomized election timeout; at least stickiness_ms',
     fallback: host.tickMs * host.electionTicksMin,
   };
   readonly 'raft.election_ms_max': Defaulted<number> = {
-    schema: integer(5, electionMsMax),
+    schema: milliseconds(5, electionMsMax),
     help: 'maximum of the randomized election timeout; at least election_ms_min plus a heartbeat',
     fallback: host.tickMs * host.electionTicksMax,
   };
   readonly 'raft.election_ms_limit': Defaulted<number> = {
-    schema: integer(5, electionMsMax),
+    schema: milliseconds(5, electionMsMax),
     help:
       'upper limit of the election timeout, which grows while live nodes respond late; ' +
       'a value at or below election_ms_max turns adaptation off',
     fallback: host.tickMs * host.electionTicksLimit,
   };
   readonly 'raft.slow_sync_ms': Defaulted<number> = {
-    schema: integer(100, electionMsMax),
+    schema: milliseconds(100, electionMsMax),
     help: 'a node transfers its leaderships when a log sync takes this long, plus 128 ms per MiB',
     fallback: host.slowSyncMs,
   };

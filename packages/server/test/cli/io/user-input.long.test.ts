@@ -1,7 +1,10 @@
 // Input encodings and output escaping of whole commands, against one real node.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as textOf } from 'node:stream/consumers';
 import { connect } from '@cashe/client';
 import { startNode } from '@cashe/server';
 import type { RunningNode } from '@cashe/server/config';
@@ -45,6 +48,49 @@ function file(name, content) {
 }
 
 const utf16 = (text) => Buffer.from(`\ufeff${text}`, 'utf16le');
+
+describe('the standard streams', () => {
+  const bin = join(__dirname, '../../../bin/cashe.mjs');
+
+  /** Runs a shell script in which `cashe` is a process of its own. */
+  async function shell(script: string) {
+    const definition = `cashe() { "${process.execPath}" "${bin}" --timeout=1m "$@"; }`;
+    const child = spawn('sh', ['-c', `${definition}; ${script}`], {
+      cwd: directory,
+      env: { ...process.env, CASHE_ENDPOINT: node.clientAddress },
+      stdio: ['ignore', 'ignore', 'pipe'],
+    });
+    const [err, [code]] = await Promise.all([textOf(child.stderr), once(child, 'close')]);
+    return { code, err };
+  }
+
+  it.each([
+    ['cashe set kept < .', 'standard input cannot be read (EISDIR)'],
+    ['cashe import - < .', 'standard input cannot be read (EISDIR)'],
+    ['echo | TMPDIR=missing cashe import -', 'set TMPDIR'],
+    // The limit lets a part of the write succeed, as a disk does that becomes full.
+    ['ulimit -f 1; cashe get kept > cut', 'standard output cannot be written'],
+    ['cashe get --help 1< .', 'standard output cannot be written'],
+  ])('that fail in `%s` are reported in one line', async (script, message) => {
+    const value = 'v'.repeat(5_000);
+    await cashe(['set', 'kept', value]);
+    const { code, err } = await shell(script);
+    expect([code, err.split('\n')]).toEqual([2, [expect.stringContaining(message), '']]);
+    expect((await cashe(['get', 'kept'])).out).toBe(value);
+  });
+
+  it('end a command quietly when their reader has gone', async () => {
+    expect(await shell('cashe top --json --watch | true')).toEqual({ code: 0, err: '' });
+  });
+
+  it.each(['set typed', 'set-many', 'transaction', 'exec --stdin SET typed'])(
+    'are announced by `%s` only on a terminal',
+    async (line) => {
+      expect((await cashe(line.split(' '), { terminal: true })).err).toContain('Ctrl-D');
+      expect((await cashe(line.split(' '))).err).not.toContain('Ctrl-D');
+    },
+  );
+});
 
 describe('encodings', () => {
   it('reads JSON in UTF-16 and rejects Latin-1 by name', async () => {

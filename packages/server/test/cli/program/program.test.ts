@@ -467,6 +467,19 @@ describe('options around the command', () => {
   });
 });
 
+it.each([
+  ['set k v --ttl 60s', 'set k v --ttl 60000'],
+  ['touch k --ttl 1.5h', 'touch k --ttl 5400000'],
+  ['increment k --ttl 7d', 'increment k --ttl 604800000'],
+  ['get k --timeout 2m', 'get k --timeout 120000'],
+  ['backup f --timeout 30s', 'backup f --timeout 30000'],
+  ['leave --timeout 250ms', 'leave --timeout 250'],
+  ['status --wait 5m', 'status --wait 300'],
+])('%s means %s', async (withUnit, plain) => {
+  const [given, expected] = [await run(withUnit.split(' ')), await run(plain.split(' '))];
+  expect([given.code, given.calls]).toEqual([0, expected.calls]);
+});
+
 describe('a failure', () => {
   it.each([
     [new CommandError(exitCodes.unknownOutcome, 'lost'), 'cashe: lost', 4],
@@ -475,6 +488,15 @@ describe('a failure', () => {
     const { code, io } = await run(['get', 'k'], failure);
     expect(io.errorLines).toEqual([line]);
     expect(code).toBe(exitCode);
+  });
+
+  it.each([
+    ['ENOSPC', 'cashe: the disk is full (ENOSPC: failed)'],
+    ['ELOOP', 'cashe: ELOOP: failed'],
+  ])('of the operating system, %s, is no internal error', async (name, line) => {
+    const failure = Object.assign(new Error(`${name}: failed`), { code: name, syscall: 'open' });
+    const { code, io } = await run(['get', 'k'], failure);
+    expect([code, io.errorLines]).toEqual([exitCodes.usage, [line]]);
   });
 
   it('that is unexpected is reported with its stack trace', async () => {

@@ -54,7 +54,7 @@ export function addIncrementCommand(
     )
     .addOption(countOption('--min <N>', 'do nothing if the result would be below N'))
     .addOption(countOption('--max <N>', 'do nothing if the result would be above N'))
-    .addOption(ttlOption('TTL in ms if the key is created, or "none" for no expiry'))
+    .addOption(ttlOption('TTL if the key is created, in ms or as in 60s, or "none" for no expiry'))
     .option('--renew-ttl', 'also apply the TTL to an existing key')
     .option('--json', 'print JSON, including the remaining TTL', false)
     .action((key: string, options: CallOptions & TtlFlag & IncrementFlags) =>

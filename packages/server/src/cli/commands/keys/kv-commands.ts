@@ -10,10 +10,12 @@ import {
   type CallOptions,
   callOptions,
   callTimeoutMs,
+  durationWord,
   integerWord,
   withCallOptions,
 } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
+import { announceStdin } from '../../io/text-input.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { entryJson, terminalText } from './entry-text.js';
 
@@ -155,9 +157,9 @@ export function addKeyCommands(
     .argument('<key>')
     .argument('[value]')
     .addOption(
-      ttlOption('TTL in ms, or "none" for no expiry (default: cache.default_ttl_ms)').conflicts(
-        'keepTtl',
-      ),
+      ttlOption(
+        'TTL in ms or as in 60s, or "none" for no expiry (default: cache.default_ttl_ms)',
+      ).conflicts('keepTtl'),
     )
     .option('--keep-ttl', 'keep the current TTL of the key', false)
     .addOption(
@@ -231,6 +233,7 @@ async function valueFromStdin(
   io: Io,
 ): Promise<Uint8Array | undefined> {
   if (!isValueAmbiguous || !io.stdinIsTerminal) {
+    announceStdin(io);
     const value = await io.readAll(VALUE_BYTES_MAX_LIMIT);
     if (!isValueAmbiguous || value?.length !== 0) return value;
   }
@@ -246,7 +249,7 @@ export interface TtlFlag {
 
 export function ttlOption(description: string): Option {
   return new Option('--ttl <MS>', description).argParser((word) =>
-    word.toLowerCase() === 'none' ? 'none' : integerWord(word, 1, Number.MAX_SAFE_INTEGER),
+    word.toLowerCase() === 'none' ? 'none' : durationWord(word, 1, Number.MAX_SAFE_INTEGER),
   );
 }
 

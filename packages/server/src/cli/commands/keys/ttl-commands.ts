@@ -73,14 +73,18 @@ export function addTtlCommands(
   withCallOptions(program.command('touch'), callTimeoutMs)
     .description('set or remove the TTL of a key; exit code 1 if the key does not exist')
     .argument('<key>')
-    .addOption(ttlOption('new TTL in ms, or "none" for no expiry').makeOptionMandatory())
+    .addOption(
+      ttlOption('new TTL in ms or as in 60s, or "none" for no expiry').makeOptionMandatory(),
+    )
     .action((key: string, options: Call & TtlFlag) =>
       finish(actions.touch(key, { ...callOptions(options), ttlMs: ttlMsOf(options) ?? null })),
     );
   withCallOptions(program.command('get-and-touch'), callTimeoutMs)
     .description('print the value of a key, and set or remove its TTL')
     .argument('<key>')
-    .addOption(ttlOption('new TTL in ms, or "none" for no expiry').makeOptionMandatory())
+    .addOption(
+      ttlOption('new TTL in ms or as in 60s, or "none" for no expiry').makeOptionMandatory(),
+    )
     .action((key: string, options: Call & TtlFlag) =>
       finish(
         actions.getAndTouch(key, { ...callOptions(options), ttlMs: ttlMsOf(options) ?? null }),

@@ -1,6 +1,5 @@
 /** Runs `cashe cert` and `cashe init`. */
 import { quoted } from '@cashe/codec';
-import { errorText } from '../../../calls.js';
 import type { Io } from '../../io/io.js';
 import { table } from '../../io/table.js';
 import { exitCodes } from '../../program/exit-codes.js';
@@ -46,6 +45,8 @@ const setup: Setup = {
   issue: async (principal, hosts, { days, dir }) => {
     const wanted = wantedIn(dir, principal, hosts);
     const existing = issuedIn(dir).find((one) => one.principal === principal);
+    // Without the CA's key, the renewal that is suggested here would fail too.
+    new Authority(dir).signer();
     if (existing) fail(`${existing.file} exists; to replace it, run cashe cert renew ${principal}`);
     return writeAll(dir, [wanted], days);
   },
@@ -78,12 +79,7 @@ const setup: Setup = {
 };
 
 export async function runSetup(io: Io, run: (setup: Setup) => Promise<string>): Promise<number> {
-  const output = await run(setup).catch((error: unknown) => {
-    const isSystemError = typeof error === 'object' && error !== null && 'syscall' in error;
-    if (isSystemError) fail(errorText(error));
-    throw error;
-  });
-  await io.write(output);
+  await io.write(await run(setup));
   return exitCodes.ok;
 }
 
