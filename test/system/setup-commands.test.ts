@@ -149,6 +149,21 @@ it('says how to give a shared name to certificates that have none', async () => 
   expect(await init('')).not.toContain('share no name');
 });
 
+it.each([
+  ['is missing', 'rm cluster/ca.key'],
+  [
+    'has a passphrase',
+    'openssl pkey -in cluster/ca.key -aes128 -passout pass:secret -out k; mv k cluster/ca.key',
+  ],
+])("suggests no renewal if the CA's key %s", async (_, change) => {
+  await cashe('cert create-ca');
+  for (const name of ['node/a', 'node/b', 'admin/ops']) await cashe(`cert issue ${name}`);
+  sh(change);
+  const output = await init('a b');
+  expect(output).toMatch(/share no name.*have their issuer/);
+  expect(output + (await cashe('cert issue node/a', 2))).not.toContain('cert renew');
+});
+
 it("adds no name that the constraints of the operator's CA forbid", async () => {
   sh(`mkdir cluster; openssl req -x509 -newkey ed25519 -nodes -days 999 -subj /CN=Own \
     -addext keyUsage=critical,keyCertSign -addext 'nameConstraints=permitted;DNS:.example' \

@@ -5,7 +5,8 @@ import { basename, join } from 'node:path';
 import { quoted } from '@cashe/codec';
 import { createFile, replaceFile } from '../../../calls.js';
 import { principalOf } from '../../../operator.js';
-import { isSignedBy, readCertificates } from './authority.js';
+import { CommandError } from '../../program/exit-codes.js';
+import { Authority, isSignedBy, readCertificates } from './authority.js';
 import { fail, namesIn, PUBLIC_MODE } from './setup-files.js';
 import { DAY_MS, newCertificate, type Signer, type Subject } from './x509.js';
 
@@ -63,6 +64,19 @@ export function isManaged({ certificate, file }: Issued, cas: readonly X509Certi
   if (builtInPrincipalOf(certificate) !== undefined) return true;
   const isCopyOfCa = cas.some(({ raw }) => raw.equals(certificate.raw));
   return !isCopyOfCa && readCertificates(file).some((one) => cas.some((ca) => isSignedBy(one, ca)));
+}
+
+/** Whether `cashe cert renew` would succeed, and replace the certificates of all nodes. */
+export function canRenewNodes(directory: string): boolean {
+  try {
+    const ca = new Authority(directory).signer().certificate;
+    return issuedIn(directory).every(
+      (one) => !one.principal.startsWith('node/') || isManaged(one, [ca]),
+    );
+  } catch (error) {
+    if (error instanceof CommandError) return false;
+    throw error;
+  }
 }
 
 function builtInPrincipalOf(certificate: X509Certificate | undefined): string | undefined {

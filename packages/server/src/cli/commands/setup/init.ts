@@ -9,6 +9,7 @@ import { parseConfig, readConfigText } from '../../../config/index.js';
 import { newToken } from '../../../operator.js';
 import { Authority } from './authority.js';
 import {
+  canRenewNodes,
   lifetimeWarning,
   sharedNames,
   type Wanted,
@@ -71,9 +72,12 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
     shortened = lifetimeWarning(flags.days, signer);
   }
   if (sharedNames(nodes)?.length === 0) {
+    const advice = canRenewNodes(flags.dir)
+      ? `run: cashe cert renew --add-host=${sharedName} --dir=${shellWord(flags.dir)}`
+      : 'have their issuer replace them with certificates that all list the same host name';
     warning +=
       "Note: the nodes' certificates share no name, which plain gRPC clients need to fail over. " +
-      `To add one, run: cashe cert renew --add-host=${sharedName} --dir=${shellWord(flags.dir)}\n`;
+      `To add one, ${advice}\n`;
   }
   if (backupToken && !existsSync(at('backup.token')))
     createFile(at('backup.token'), `${backupToken}\n`);
