@@ -28,7 +28,7 @@ describe('incompatible options', () => {
     [{ 'raft.segment_bytes': '4MiB' }, 'raft.segment_bytes: must be a number of bytes from'],
     [{ 'raft.wal_bytes_max': '100MiB' }, 'raft.wal_bytes_max: raft.wal_bytes_max (100MiB) must'],
     [{ 'raft.snapshot_bytes': '4GiB', 'raft.wal_bytes_max': '4GiB' }, '(4GiB) must hold raft.snap'],
-    [{ 'raft.tick_ms': 0 }, 'raft.tick_ms: must be an integer from 5 to 1000, not 0'],
+    [{ 'raft.tick_ms': 0 }, 'raft.tick_ms: must be an integer from 5 to 1000 (ms), or a duration'],
     [{ 'limits.stream_bytes_max': '2GiB', 'limits.total_bytes_max': '1GiB' }, 'must not be above'],
     [{ 'limits.total_bytes_max': '1MiB' }, 'limits.total_bytes_max: must be a number of bytes'],
     [{ 'limits.call_deadline_ms': 200, 'limits.call_deadline_ms_max': 100 }, '(200) must not be'],
