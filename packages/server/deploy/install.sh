@@ -102,8 +102,8 @@ done
 
 [ "$(id -u)" = 0 ] || fail 'run this as root'
 command -v systemctl >/dev/null || fail 'this host has no systemd'
-node -e 'const [a, b] = process.versions.node.split("."); process.exit(a * 1000 + +b < 20019 ? 1 : 0)' ||
-  fail 'Cashe needs Node.js 20.19 or newer in /usr/bin or /usr/local/bin'
+node -e 'const [a, b] = process.versions.node.split("."); process.exit(a * 1000 + +b < (a > 20 ? 22012 : 20019) ? 1 : 0)' ||
+  fail 'Cashe needs Node.js 20.19, or 22.12 or newer, in /usr/bin or /usr/local/bin'
 [ -n "$PROGRAM" ] || [ -x /opt/cashe/current/node_modules/.bin/cashe ] ||
   fail 'Cashe is not in /opt/cashe/current; run cashe init without --no-program'
 [ -f node.key ] || fail 'node.key is missing, as after --clean; copy the directory again'
