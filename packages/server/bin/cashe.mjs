@@ -3,6 +3,8 @@
 // script builds a fresh checkout first.
 import { ensureBuild } from './build.mjs';
 
+// Without a listener, this signal opens the debugger of Node.js, which has no authentication.
+process.on('SIGUSR1', () => undefined);
 ensureBuild();
 const args = process.argv.slice(2);
 // Relaunch a node before its modules are loaded, because the new process loads them all again.

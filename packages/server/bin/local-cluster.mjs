@@ -2,6 +2,8 @@
 // `npm start`: the same as `cashe dev`.
 import { ensureBuild } from './build.mjs';
 
+// As in cashe.mjs, the listener keeps the debugger closed.
+process.on('SIGUSR1', () => undefined);
 ensureBuild();
 const { main } = await import('../dist/cli/main.js');
 await main(['dev', ...process.argv.slice(2)]);
