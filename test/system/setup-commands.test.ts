@@ -196,8 +196,8 @@ it('rejects a node.env that systemd would read differently', async () => {
 
 it('prepares the data directory that the node uses, and names a misspelled option', async () => {
   await init('a');
-  sh(`printf '  \nCASHE_NODE_DATA_DIR=/mnt/a\nCASHE_NODE_ZOEN=z\n' >>cluster/hosts/a/node.env`);
-  expect(await init('')).toMatch(/a\/node.env: CASHE_NODE_ZOEN.*CASHE_NODE_ZONE/);
+  sh(`printf '  \nCASHE_NODE_DATA_DIR=/mnt/a\nNODE_ZONE=z\n' >>cluster/hosts/a/node.env`);
+  expect(await init('')).toMatch(/a\/node.env: NODE_ZONE.*CASHE_NODE_ZONE/);
   expect(read('hosts/a/install.env')).toContain('DATA_DIR=/mnt/a\n');
 });
 

@@ -4,10 +4,10 @@
  * variables empty.
  */
 
-import { didYouMean, yamlError } from '@cashe/codec';
+import { didYouMean, misspelledOption, yamlError } from '@cashe/codec';
 import { ConfigError } from './errors.js';
 import type { OptionSpec } from './option.js';
-import { type OptionKey, type OptionName, optionNames, optionSpecs } from './schema.js';
+import { type OptionKey, type OptionName, optionKeys, optionNames, optionSpecs } from './schema.js';
 import { type Given, readAs, type Source } from './source.js';
 import { parseYaml } from './yaml-text.js';
 
@@ -36,7 +36,6 @@ const otherVariables: ReadonlySet<string> = new Set([
   'CASHE_URL',
   'CASHE_CERTS',
   'CASHE_IMAGE',
-  'CASHE_URL',
 ]);
 
 /** The environment variable for the option or alias `name`. */
@@ -44,7 +43,12 @@ export function variableOf(name: string, prefix: string = prefixes[0]): string {
   return `${prefix}_${name.replaceAll('.', '_').toUpperCase()}`;
 }
 
-/** Throws ConfigError if a variable is malformed or two variables conflict. */
+export function isOptionVariable(variable: string): boolean {
+  const names = [...optionNames.keys()];
+  return prefixes.some((prefix) => names.some((name) => variableOf(name, prefix) === variable));
+}
+
+/** Throws ConfigError if a variable is malformed or misspelled, or two variables conflict. */
 export function environmentConfig(variables: Variables): EnvironmentConfig {
   const options = new Map<string, OptionName>();
   for (const prefix of prefixes) {
@@ -100,12 +104,34 @@ function isContainerLink(variable: string, text: string): boolean {
 }
 
 /**
- * Returns the warning for an unknown variable. It is not an error, because other programs may use
- * the same prefix.
+ * Throws if an unknown variable is nearly an option's. Any other gets only a warning, because other
+ * programs may use the same prefix.
  */
 function unknown(variable: string, known: readonly string[]): string[] {
   if (otherVariables.has(variable)) return [];
-  return [`${variable} in the environment is not an option${didYouMean(variable, known)}`];
+  const [prefix = '', ...words] = variable.split('_');
+  const spellings = spellingsOfOptions();
+  const meant = spellings.get(misspelledOption(words.join('_'), spellings.keys()) ?? '');
+  if (meant === undefined) {
+    return [`${variable} in the environment is not an option${didYouMean(variable, known)}`];
+  }
+  const text = `is not an option; rename it to ${variableOf(meant, prefix)}, or unset it`;
+  throw new ConfigError({ key: variable }, text);
+}
+
+/** Maps the names by which users know an option to its key: the key, its end, and the flag. */
+function spellingsOfOptions(): ReadonlyMap<string, string> {
+  const spellings = new Map([configVariable, 'config_file'].map((name) => [name, configVariable]));
+  for (const name of optionNames.keys()) spellings.set(name.replace('.', '_'), name);
+  for (const key of optionKeys) {
+    const { flag }: OptionSpec<unknown> = optionSpecs[key];
+    const [, end = ''] = key.split('.');
+    // A single word, as in CASHE_HOST, is as likely to be an application's.
+    for (const name of [flag?.name.slice(2), end.includes('_') ? end : undefined]) {
+      if (name !== undefined && !spellings.has(name)) spellings.set(name, key);
+    }
+  }
+  return spellings;
 }
 
 function givenBy(key: OptionKey, { variable, text, option }: Found): Given {

@@ -4,7 +4,7 @@
  */
 
 export { effectiveSettings, effectiveValues } from './effective.js';
-export { environmentConfig, type Variables } from './environment.js';
+export { environmentConfig, isOptionVariable, type Variables } from './environment.js';
 export { examineConfig, parseConfig, readConfigText } from './file.js';
 export { GO_CONFIG_FLAG, legacyFlags, translateLegacy } from './legacy/flags.js';
 export { type Loaded, loadConfig } from './load.js';

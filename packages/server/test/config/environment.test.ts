@@ -3,7 +3,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { environmentConfig, variableOf } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load.js';
-import { optionNames } from '../../src/config/schema.js';
+import { optionKeys, optionNames } from '../../src/config/schema.js';
 import { errorOf, flags } from '../support/config.js';
 
 type Variables = Readonly<Record<string, string>>;
@@ -92,20 +92,36 @@ describe('CASHE_CONFIG', () => {
 
 describe('an unknown variable', () => {
   it.each([
-    [
-      'CASHE_TLS_CRT',
-      'c',
-      'CASHE_TLS_CRT in the environment is not an option; did you mean CASHE_TLS_CERT?',
-    ],
-    ['CASHE_SOMETHING_ELSE', 'c', 'CASHE_SOMETHING_ELSE in the environment is not an option'],
-    [
-      'DCACHE_NODE_IDD',
-      'c',
-      'DCACHE_NODE_IDD in the environment is not an option; did you mean DCACHE_NODE_ID?',
-    ],
-  ])('%s causes a warning that suggests the closest name', (name, value, warning) => {
-    expect(load({ [name]: value }).warnings).toEqual([warning]);
+    ['CASHE_TLS_CRT', 'CASHE_TLS_CERT'],
+    ['DCACHE_NODE_IDD', 'DCACHE_NODE_ID'],
+    ['CASHE_NODE_DATADIR', 'CASHE_NODE_DATA_DIR'],
+    ['CASHE_DATA_DIR', 'CASHE_NODE_DATA_DIR'],
+    ['CASHE_CACHE_DEFAULT_TTL', 'CASHE_CACHE_DEFAULT_TTL_MS'],
+    ['CASHE_EVICTION', 'CASHE_CACHE_EVICTION'],
+    ['CASHE_LISTENADDR', 'CASHE_LISTEN_CLIENT'],
+    ['CASHE_ACCESS_TOKEN', 'CASHE_ACCESS_TOKENS'],
+    ['CASHE_CONFIG_FILE', 'CASHE_CONFIG'],
+  ])('%s is rejected in favour of %s, without showing its value', (name, meant) => {
+    expect(() => load({ [name]: 'secret' })).toThrow(
+      new RegExp(`^${name}: is not an option; rename it to ${meant}, or unset it$`),
+    );
   });
+
+  it('is rejected if it is the variable of any option with a doubled last letter', () => {
+    for (const key of optionKeys) {
+      const name = variableOf(key + key.at(-1));
+      expect(() => load({ [name]: '1' })).toThrow(`${name}: is not an option; rename it`);
+    }
+  });
+
+  it.each(['SOMETHING_ELSE', 'HOST', 'PORT', 'PORT0', 'ENDPOINTS', 'PASSWORD', 'TLS', 'VERSION'])(
+    "CASHE_%s causes only a warning, because it may be another program's",
+    (name) => {
+      expect(load({ [`CASHE_${name}`]: 'c' }).warnings).toEqual([
+        expect.stringContaining(`CASHE_${name} in the environment is not an option`),
+      ]);
+    },
+  );
 
   it.each([
     ['CASHE_NODES', 'cashe0,cashe1'],

@@ -1,6 +1,6 @@
 /** Reads a host's `node.env` by the rules of systemd's EnvironmentFile=, which are not dotenv's. */
 import { quoted } from '@cashe/codec';
-import { environmentConfig, type Source } from '../../../config/index.js';
+import { environmentConfig, isOptionVariable, type Source } from '../../../config/index.js';
 import { fail, readText } from './setup-files.js';
 
 /** Quotes count only at the start of a value, or after other quotes. They can span lines. */
@@ -42,7 +42,7 @@ export function parseEnvironment(text: string): { source: Source; warnings: stri
         warnings.push(`${name} includes the next setting; check its quotes and backslashes`);
       }
       const meant = `CASHE_${name.toUpperCase().replace(/^C[ACEHS]{3,5}_(?=.*_)/, '')}`;
-      if (!isOption(name) && isOption(meant))
+      if (!isOptionVariable(name) && isOptionVariable(meant))
         warnings.push(`${name} is not an option, but ${meant} is`);
     }
   }
@@ -57,8 +57,4 @@ function unquoted(inQuotes: string, bare: string): string {
       single ?? double.replace(/\\\n|\\(["\\`$])/g, '$1'),
   );
   return start + bare.replace(/\\\n|\\(.)|[ \t]+$/g, '$1');
-}
-
-function isOption(name: string): boolean {
-  return environmentConfig({ [name]: '1' }).source.size > 0;
 }

@@ -54,10 +54,9 @@ describe('config print', () => {
   });
 
   it('warns of suspicious variables, and rejects invalid ones', async () => {
-    const warned = await run(['print', '--json'], { CASHE_NODE_IDD: 'x' });
+    const warned = await run(['print', '--json'], { CASHE_SOMETHING_ELSE: 'x' });
     expect(warned.errorLines).toEqual([
-      'cashe: warning: CASHE_NODE_IDD in the environment is not an option; ' +
-        'did you mean CASHE_NODE_ID?',
+      'cashe: warning: CASHE_SOMETHING_ELSE in the environment is not an option',
     ]);
     expect(JSON.parse(warned.out)).toHaveProperty(['node.id', 'value'], 'raft0');
     const rejected = await run(['print'], { CASHE_NODE_ID: 'a b' });

@@ -18,8 +18,11 @@ it.each([
   expect([source.get('node.data_dir')?.value, warnings]).toEqual([value, []]);
 });
 
+it('rejects a variable that would stop the node', () => {
+  expect(() => parseEnvironment('CASHE_NODE_DATADIR=/a\n')).toThrow(NAME);
+});
+
 it.each([
-  ['CASHE_NODE_DATADIR=/a', NAME],
   ['CACHE_NODE_DATA_DIR=/a', NAME],
   ['cashe_node_data_dir=/a', NAME],
   ['NODE_DATA_DIR=/a', NAME],
