@@ -216,10 +216,6 @@ function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOpt
   };
 }
 
-/**
- * Client certificates are required by default. Until an access policy is set, every principal can
- * read and write, so encryption alone would keep no one out.
- */
 function tlsOptions(specified: SpecifiedOptions): TlsOptions | undefined {
   const id = withFallback(specified, 'node.id');
   const certFile = specified['tls.cert']?.replaceAll('<id>', id);

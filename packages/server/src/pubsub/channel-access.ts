@@ -4,7 +4,6 @@ import {
   type AccessPolicy,
   type Bytes,
   binaryOfText,
-  isOpenPolicy,
   missingPermission,
   type Origin,
   textOfBinary,
@@ -46,7 +45,6 @@ export class ChannelAccess {
   allows({ principal }: Origin, permission: Permission, name: Bytes): boolean {
     const policy = this.policy();
     if (policy === undefined) return false;
-    if (isOpenPolicy(policy)) return true;
     return this.#checks.permissionsOf(policy, principal).allows(permission, textOf(name));
   }
 

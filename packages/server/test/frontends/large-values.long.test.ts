@@ -12,6 +12,7 @@ import { framed } from '@cashe/client/core';
 import { GetManyRequest, GetRequest } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { ReplyBuffers } from '../../src/frontends/redis/reply-buffers.js';
+import { forEverybody } from '../support/access-node.js';
 import { TestCa } from '../support/certificates.js';
 import { encodeCommand, type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
 import { until } from '../support/until.js';
@@ -47,6 +48,7 @@ describe.each([
       maxBytes: 8 << 20,
       eviction: 'lru',
       tls: tls && tlsFiles(),
+      access: tls && forEverybody,
     });
   });
   afterAll(() => cluster.stop());

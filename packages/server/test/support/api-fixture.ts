@@ -29,7 +29,7 @@ export function recordingLog(lines: LogLine[]): Logger {
 
 /** An authenticator that uses the fake host's access policy. */
 function authenticatorOf(calls: FakeCalls): Authenticator {
-  return new Authenticator({ policy: () => calls.access(), audit: noAudit });
+  return new Authenticator({ policy: () => calls.access(), tlsOn: false, audit: noAudit });
 }
 
 export function grpcServerOf(

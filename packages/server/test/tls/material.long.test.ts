@@ -10,6 +10,7 @@ import { startNode } from '../../src/index.js';
 import type { TlsFiles } from '../../src/net/tls-bundle.js';
 import { TlsMaterial } from '../../src/net/tls-material.js';
 import { MemoryLogger, realScheduler, until } from '../rpc/support/nodes.js';
+import { forEverybody } from '../support/access-node.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
 const dayMs = 86_400_000;
@@ -188,7 +189,7 @@ describe('certificate files', () => {
     };
     await expect(start('require')).rejects.toThrow('but not its root CA');
     await expect(start('none', { join: '127.0.0.1:1' })).rejects.toThrow('but not its root CA');
-    const node = await start('none');
+    const node = await start('none', { access: forEverybody });
     try {
       const options = { tls: { ca: ca.cert }, connectTimeoutMs: 60_000 };
       await using cashe = await connect({ endpoints: [node.clientAddress], ...options });

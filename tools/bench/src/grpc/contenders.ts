@@ -28,7 +28,11 @@ export async function startCashe(
 ): Promise<Contender> {
   const credentials = clientCredentialsOf(certsDir, 'admin');
   // h2load cannot present a certificate. The nodes still present theirs to each other.
-  const tls = certsDir && { tls: { ...tlsFilesOf(certsDir, '<id>'), client_auth: 'request' } };
+  const grants = ['read', 'write'].map((verb) => ({ verb, prefix: '' }));
+  const tls = certsDir && {
+    tls: { ...tlsFilesOf(certsDir, '<id>'), client_auth: 'request' },
+    access: { roles: [{ name: 'all', grants }], bindings: [{ principal: '*', role: 'all' }] },
+  };
   const cluster = await ClusterProcess.start({
     ...(await serverOf(checkout)),
     credentials,

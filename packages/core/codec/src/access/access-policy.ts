@@ -34,10 +34,10 @@ export interface AccessToken {
 }
 
 /**
- * A policy without roles, bindings and tokens is open: every principal may read and write, and with
- * TLS only admin certificates (`admin/*`) have `admin`. Under any other policy a principal has the
- * permissions of the roles bound to it. Regardless of the policy, `admin/*` has every permission
- * and `node/*` has the permissions that nodes need.
+ * A policy without roles, bindings and tokens is open. Without TLS, everybody may then do
+ * everything. With TLS, every certificate may read and write, and `anonymous` may do nothing. Under
+ * any other policy a principal has the permissions of the roles bound to it. Regardless of the
+ * policy, `admin/*` has every permission and `node/*` has the permissions that nodes need.
  */
 export interface AccessPolicy {
   readonly roles: readonly AccessRole[];

@@ -36,7 +36,7 @@ export interface Authorizer {
   check(permission: 'read' | 'write', key: Bytes): Bytes | undefined;
 }
 
-/** A policy that restricts nothing. */
+/** The empty policy. It restricts no client, except that with TLS one needs a certificate. */
 export const openPolicy: AccessPolicy = Object.freeze({
   roles: Object.freeze([]),
   bindings: Object.freeze([]),
@@ -51,6 +51,7 @@ const EVERYTHING: readonly string[] = Object.freeze(['']);
 const unlimited: Permissions = limitedTo(() => true);
 /** Permissions of an ordinary client (neither admin nor node) under the open policy with TLS. */
 const dataOnly: Permissions = limitedTo((right) => right === 'read' || right === 'write');
+const nothing: Permissions = limitedTo(() => false);
 const dataAndNode: Permissions = limitedTo((right) => right !== 'admin');
 
 /** Builds permissions that are the same for every key. */
@@ -91,6 +92,8 @@ export function permissionsOf(
   const isNode = !tlsOn || principal.startsWith('node/');
   if (isOpenPolicy(policy)) {
     if (!tlsOn) return unlimited;
+    // TLS opens the ports to the network, so only a binding admits clients without credentials.
+    if (principal === 'anonymous') return nothing;
     return isNode ? dataAndNode : dataOnly;
   }
   return new GrantedPermissions(grantsOf(policy, principal), isNode);

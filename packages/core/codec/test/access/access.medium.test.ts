@@ -31,6 +31,7 @@ function expected(
   const open = roles.length === 0 && bindings.length === 0 && tokens.length === 0;
   if (kind === 'admin') return true;
   if (right === 'node' && (kind === 'node' || !tlsOn)) return true;
+  if (open && tlsOn && kind === 'anonymous') return false;
   if (open) return right === 'read' || right === 'write' || !tlsOn;
   if (kind === 'token' && !tokens.some((token) => token.name === name)) return false;
   const [verb, requested] = right === 'node' ? ['admin', ''] : [right, target];
@@ -96,9 +97,10 @@ describe('permissions', () => {
     }
   });
 
-  it('under an open policy allow data access, with TLS admin only to admins', () => {
+  it('under an open policy with TLS allow data access to certificates, and admin to admins', () => {
     for (const right of ['read', 'write'] as const) {
-      expect(allows(openPolicy, 'anonymous', right, 'k', true)).toBe(true);
+      expect(allows(openPolicy, 'client/app', right, 'k', true)).toBe(true);
+      expect(allows(openPolicy, 'anonymous', right, 'k', true)).toBe(false);
     }
     expect(allows(openPolicy, 'anonymous', 'admin', '', true)).toBe(false);
     expect(allows(openPolicy, 'client/app', 'admin', '', true)).toBe(false);

@@ -270,16 +270,15 @@ export class AccessGuard {
     this.#audit.record({ origin, action: call.kind, target, ops: 0, outcome, changes });
   }
 
-  /**
-   * The principal's permissions, or undefined if the policy lets everyone read and write every key.
-   */
+  /** The principal's permissions, or undefined if the open policy lets it use every key. */
   #dataPermissionsOf(principal: string): Permissions | undefined {
     const policy = this.policy();
     if (policy !== this.#seen) {
       this.#seen = policy;
       this.#isOpen = isOpenPolicy(policy);
     }
-    return this.#isOpen ? undefined : this.#checks.permissionsOf(policy, principal);
+    const isUnchecked = this.#isOpen && !(this.#tlsOn && principal === 'anonymous');
+    return isUnchecked ? undefined : this.#checks.permissionsOf(policy, principal);
   }
 
   #permissionsOf(principal: string): Permissions {
@@ -369,7 +368,7 @@ function missingFor(
 ): string | undefined {
   if (op.kind === 'transaction') return missingInside(op, permissions);
   const { key, returnPrevious } = op;
-  const { isEvaluated, isRange, isRemoval } = opRule(op.kind);
+  const { isCount, isEvaluated, isRange, isRemoval } = opRule(op.kind);
   // The key of a near cache's sync only routes it, and its result is filtered.
   if (isEvaluated || isNearSync(op)) {
     // The evaluator checks the keys of each Redis command. DBSIZE and scripts may name no key, so a
@@ -383,8 +382,8 @@ function missingFor(
   // A deleting op also needs write permission on its whole key or prefix. Without it, nothing is
   // deleted.
   if (isRemoval && !permissions.allows('write', key)) return missingPermission('write', kind, key);
-  // Returning the previous value needs read permission.
-  if (returnPrevious && !permissions.allows('read', key))
+  // A write that returns the previous value or the sum needs read permission.
+  if ((returnPrevious || isCount) && !permissions.allows('read', key))
     return missingPermission('read', kind, key);
   return undefined;
 }

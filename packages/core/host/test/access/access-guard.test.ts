@@ -39,7 +39,7 @@ const batch = {
 
 describe('a batch', () => {
   it('passes unchanged if the policy is open or no op is denied', () => {
-    expect(guardOf(openPolicy).guard.checkOps(originOf('anonymous'), 'write', batch)).toBe(batch);
+    expect(guardOf(openPolicy).guard.checkOps(originOf('client/app'), 'write', batch)).toBe(batch);
     const mine = { ops: [write('a'), write('aa')], rejections: [] };
     expect(guardOf(policy).guard.checkOps(originOf('client/app'), 'write', mine)).toBe(mine);
   });

@@ -78,6 +78,7 @@ export function translateLegacy(
   else if (system === 'minicache') minicache(translation, thisHost);
   else if (system === 'minicacher') minicacher(translation);
   else minicacherVariables(translation);
+  admitEverybodyIfAsked(translation);
   return translation;
 }
 
@@ -248,6 +249,17 @@ function minicache(options: Translation, thisHost: string): void {
   else if (clientAuth !== undefined) {
     options.set('tls.client_auth', clientAuth ? 'require' : 'none', '--enable_client_auth');
   }
+}
+
+/** minicache has no policy, so turning its client certificates off asks for an open cluster. */
+function admitEverybodyIfAsked(options: Translation): void {
+  const mode = options.given('tls.client_auth');
+  if (mode?.value !== 'none' || !mode.key.endsWith('enable_client_auth')) return;
+  const keys = ['access.roles', 'access.bindings', 'access.tokens'] as const;
+  if (keys.some((key) => options.given(key) !== undefined)) return;
+  const grants = ['read', 'write'].map((verb) => ({ verb, prefix: '' }));
+  options.setDefault('access.roles', [{ name: 'everybody', grants }]);
+  options.setDefault('access.bindings', [{ principal: '*', role: 'everybody' }]);
 }
 
 function addressOf(value: unknown): { readonly host: string; readonly port: number } | undefined {

@@ -21,6 +21,7 @@ export type Authentication = Authenticated | { readonly ok: false; readonly fail
 interface AuthenticatorOptions {
   /** The access policy that this node has applied; undefined until it has cluster state. */
   readonly policy: () => AccessPolicy | undefined;
+  readonly tlsOn: boolean;
   readonly audit: AccessAudit;
 }
 
@@ -56,8 +57,7 @@ export class Authenticator {
     if (!caller.ok || caller.origin.principal !== ANONYMOUS) return caller;
     const policy = this.#options.policy();
     if (policy === undefined) return notYet;
-    if (isOpenPolicy(policy)) return caller;
-    const permissions = permissionsOf(policy, ANONYMOUS, false);
+    const permissions = permissionsOf(policy, ANONYMOUS, this.#options.tlsOn);
     if (GRANTED.some((verb) => permissions.allowsSome(verb))) return caller;
     return this.#reject(connection.address, 'this cluster needs a certificate or a token');
   }

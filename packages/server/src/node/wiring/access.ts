@@ -24,9 +24,10 @@ export function createAccess(
 ): NodeAccess {
   const ports = { sink: auditSinkOf(log), clock: realClock, scheduler: realScheduler };
   const audit = new AuditLog({ level, ...ports, rejections });
+  const tlsOn = tls !== undefined;
   return {
-    authenticator: new Authenticator({ policy: () => calls.access(), audit }),
-    ports: { tlsOn: tls !== undefined, audit },
+    authenticator: new Authenticator({ policy: () => calls.access(), tlsOn, audit }),
+    ports: { tlsOn, audit },
     close: () => audit.close(),
   };
 }

@@ -26,7 +26,7 @@ interface Setup {
 function setup(): Setup {
   const events: AuditEvent[] = [];
   const audit = { withDataOps: false, record: (event: AuditEvent) => void events.push(event) };
-  const authenticator = new Authenticator({ policy: () => made.policy, audit });
+  const authenticator = new Authenticator({ policy: () => made.policy, tlsOn: false, audit });
   const made: Setup = {
     of: (authorization, certificate) =>
       authenticator.authenticate(

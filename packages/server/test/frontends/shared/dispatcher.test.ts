@@ -24,7 +24,11 @@ let leave: () => void;
 
 function start(unaryCallsMax: number): void {
   calls = new FakeCalls();
-  const authenticator = new Authenticator({ policy: () => calls.access(), audit: noAudit });
+  const authenticator = new Authenticator({
+    policy: () => calls.access(),
+    tlsOn: false,
+    audit: noAudit,
+  });
   dispatcher = createDispatcher({
     calls,
     limits: { ...defaultGrpcLimits, unaryCallsMax },

@@ -93,7 +93,7 @@ export class PubSubWorld {
           served.handler = handler;
         },
       },
-      access: new ChannelAccess(() => this.policy, { tlsOn: true, audit: noAudit }),
+      access: new ChannelAccess(() => this.policy, { tlsOn: false, audit: noAudit }),
       clock: { nowMs: () => time.nowMs, wallMs: () => time.nowMs },
       scheduler,
       log,

@@ -127,6 +127,8 @@ describe('minicache', () => {
   ])('with a TLS file and "%s" has client authentication %s', async (flags, clientAuth) => {
     const { options } = await load(`${flags} -config=${secure}`);
     expect([options.id, options.tls?.clientAuth]).toEqual(['node0', clientAuth]);
+    const admitted = options.access.bindings.map(({ principal }) => principal);
+    expect(admitted).toEqual(clientAuth === 'none' ? ['*'] : []);
   });
 
   it('joins the listed nodes if it is not one of them', async () => {
