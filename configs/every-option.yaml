@@ -1,7 +1,7 @@
 # Every node option, printed by `cashe config example`. Options with a default show that value;
 # the rest are commented out. Flags override the environment, which overrides this file.
-# Unknown keys are rejected. For a replicated option, the file gives only the initial value;
-# change it later with `cashe config set`, or `cashe access` for the access policy.
+# Unknown keys are rejected. A replicated option belongs to the whole cluster: a node applies
+# it at the bootstrap, and when it has changed since its previous start.
 
 node:
   # --id, CASHE_NODE_ID: name of this node in the cluster, 1 to 64 of A-Z a-z 0-9 . _ -.

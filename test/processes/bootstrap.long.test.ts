@@ -99,12 +99,11 @@ describe('an initial member that lost its directory', () => {
     expect(line).toContain('remove it there and start with --leaderaddr');
   });
 
-  it('serves again with the right directory, and keeps the settings of the cluster', async () => {
+  it('serves again with the right directory, and applies a changed setting', async () => {
     const node = hand.start('n1', file, '--capacity=7');
     await node.serves();
-    expect(await node.logged('configured setting overridden by the cluster')).toMatchObject({
-      level: 'warn',
-      difference: expect.stringMatching(/capacity.* is 7, but the cluster has 500/),
+    expect(await node.logged('changed settings applied to the cluster')).toMatchObject({
+      settings: 'cache.capacity',
     });
     await using cashe = await connect({ endpoints: hand.endpoints('n1'), timeoutMs: 100_000 });
     expect(await cashe.get('founded')).toBe('yes');

@@ -1,5 +1,5 @@
 {{- /*
-A node reads cluster.auto_split only at bootstrap, so a changed value is applied to the running
+A node reads cluster.auto_split only when it starts, so a changed value is applied to the running
 cluster, before new pods can trigger a split. The job exists only when the value changes, so that
 other upgrades work while the cluster is down.
 */ -}}

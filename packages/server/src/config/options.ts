@@ -18,8 +18,8 @@ export type EvictionPolicy = Settings['eviction'];
 export type LogFormat = 'json' | 'pretty';
 
 /**
- * The replicated settings that were explicitly configured. They apply only when bootstrapping a
- * cluster. An existing cluster keeps its own values, and the node logs a warning if they differ.
+ * The replicated settings that were explicitly configured. They apply when bootstrapping a cluster,
+ * and when they have changed since the node's previous start.
  */
 export type GivenSettings = Partial<Settings>;
 
@@ -75,7 +75,7 @@ export interface NodeOptions extends Fields<'node' | 'listen' | 'cluster' | 'acc
   /** The absolute path of the file that the options were read from, if any. */
   readonly configFile?: string;
   readonly settings: GivenSettings;
-  /** The initial access policy, used only when bootstrapping a cluster. */
+  /** The configured access policy, which applies as `settings` do. */
   readonly access: AccessPolicy;
   readonly tls: TlsOptions | undefined;
   readonly http: HttpOptions;

@@ -53,8 +53,8 @@ export function exampleYaml(): string {
   const intro = [
     'Every node option, printed by `cashe config example`. Options with a default show that value;',
     'the rest are commented out. Flags override the environment, which overrides this file.',
-    'Unknown keys are rejected. For a replicated option, the file gives only the initial value;',
-    'change it later with `cashe config set`, or `cashe access` for the access policy.',
+    'Unknown keys are rejected. A replicated option belongs to the whole cluster: a node applies',
+    'it at the bootstrap, and when it has changed since its previous start.',
   ];
   const sections = [...sectionTitles.keys()].map((section) => {
     const options = keysOf(section).flatMap((key) => exampleLines(key));

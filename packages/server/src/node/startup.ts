@@ -1,10 +1,11 @@
 /** Takes a node with open ports into its cluster, and stops it if that is the wrong one. */
 
 import { randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { getHeapStatistics } from 'node:v8';
-import { requestedSettingsError } from '@cashe/codec';
+import { isOpenPolicy, openPolicy, requestedSettingsError } from '@cashe/codec';
 import { redisExecutors } from '@cashe/execution';
-import { Cluster, type HostConfig, type PeerIntroduction } from '@cashe/host';
+import { byNode, Cluster, type HostConfig, type PeerIntroduction } from '@cashe/host';
 import { PageMemory } from '@cashe/store';
 import { tailError } from '../config/limit-rules.js';
 import { configurationCodec, type PeerHandler, shownName } from '../rpc/index.js';
@@ -19,12 +20,19 @@ import {
   pause,
 } from './bootstrap/admission.js';
 import { admit } from './bootstrap/admit.js';
+import { applyConfiguration } from './bootstrap/apply-configuration.js';
 import { BootstrapResponder } from './bootstrap/bootstrap.js';
 import { foundersHash } from './bootstrap/configuration-hashes.js';
+import {
+  type Configured,
+  configuredBy,
+  differingFrom,
+  firstRecord,
+  hasNewPolicy,
+} from './bootstrap/configured-changes.js';
 import { queryLeader } from './bootstrap/leader-query.js';
 import { contactAt, memberAt } from './bootstrap/member-client.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
-import { checkSettings } from './bootstrap/settings-check.js';
 import { HistoryWatch } from './history/history-watch.js';
 import { RecoveredShards } from './history/recovered-shards.js';
 import { keepRecordCurrent } from './membership.js';
@@ -151,6 +159,12 @@ export class Startup {
     storage.onProgress = (done, total) =>
       startProgress.report(0, { step: 'checking its log', done, total });
     const openLog = await storage.log(admission);
+    const initialPolicy = genesis.group(0).access ?? openPolicy;
+    const previous = identity.configured ?? firstRecord(options, initialPolicy);
+    if (identity.configured === undefined) await storage.amendIdentity({ configured: previous });
+    // Without an earlier policy to compare with, only a cluster that never had one can change.
+    const mayReplace = previous.access !== undefined || isOpenPolicy(initialPolicy);
+    calls.awaitsPolicy = mayReplace && hasNewPolicy(options.access, previous.access);
     const { nodeUid } = storage;
     const own = { ...clusterIdentity(admission, nodeUid), raftAddress: addresses.raftAddress };
     let shards: RecoveredShards | undefined;
@@ -213,12 +227,14 @@ export class Startup {
         history.onNotice(notice, shownName(nodeId)),
       ),
     );
-    this.#watchServing();
+    const applied = this.#applyConfiguration(previous).catch(fail);
+    const hasChanges =
+      calls.awaitsPolicy || differingFrom(options.settings, previous.settings).length > 0;
+    this.#watchServing(hasChanges ? applied : undefined);
     const checkHeap = (): void =>
       warnOfSmallHeap(log, cluster.settings().bytesMax, getHeapStatistics().heap_size_limit);
     void this.#life.ready.then(checkHeap, () => undefined);
-    checkSettings(calls, options, this.#pausing, log, this.#node.suggestion());
-    if (options.rejoin) this.#watchStaying();
+    if (options.rejoin) void this.#confirmStaying();
     cluster.start();
     transport.reportEarlyCaller();
     // That report stops a node that has bootstrapped alone. It must not elect itself meanwhile.
@@ -251,24 +267,42 @@ export class Startup {
     });
   }
 
-  #watchServing(): void {
+  async #applyConfiguration(previous: Configured): Promise<void> {
+    const { calls, log, options, storage } = this.#node;
+    await applyConfiguration(options, previous, {
+      calls,
+      log,
+      pausing: this.#pausing,
+      shardCount: () => calls.groupsWith(undefined).length,
+      suggest: this.#node.suggestion(),
+      onPolicySettled: () => {
+        calls.awaitsPolicy = false;
+      },
+    });
+    const configured = configuredBy(options);
+    if (!isDeepStrictEqual(configured, previous)) await storage.amendIdentity({ configured });
+  }
+
+  /** A node whose options have changed is not ready before `applied`, and never if that fails. */
+  #watchServing(applied: Promise<void> | undefined): void {
+    void applied?.then(() => this.#state.exit ?? this.#life.onServing());
     this.#waitFor('a leader');
     this.#node.calls.onServing((serving) => {
       this.#state.waitingFor = serving ? '' : 'a leader';
-      if (serving) this.#life.onServing();
+      if (serving && applied === undefined) this.#life.onServing();
       this.#node.log.info(serving ? 'serving' : 'not serving: timed out waiting for a leader');
     });
   }
 
-  #watchStaying(): void {
+  async #confirmStaying(): Promise<void> {
     const { addresses, calls, log } = this.#node;
-    queryLeader(calls, addresses.nodeId, { kind: 'listMembers' }, this.#pausing, (response) => {
-      const members = response.result === 'members' ? response.members : [];
-      const own = members.find(({ nodeUid }) => nodeUid === addresses.nodeUid);
-      if (own?.leaving !== false) return;
-      this.#life.onStaying();
-      log.info('membership confirmed by the leader');
-    });
+    const origin = byNode(addresses.nodeId);
+    const response = await queryLeader(calls, origin, { kind: 'listMembers' }, this.#pausing);
+    const members = response.result === 'members' ? response.members : [];
+    const own = members.find(({ nodeUid }) => nodeUid === addresses.nodeUid);
+    if (own?.leaving !== false) return;
+    this.#life.onStaying();
+    log.info('membership confirmed by the leader');
   }
 
   #peerHandler(cluster: Cluster, history: HistoryWatch, shards: RecoveredShards): PeerHandler {

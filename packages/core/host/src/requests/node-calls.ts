@@ -74,7 +74,7 @@ interface NodeCallsPorts {
 const NO_CLUSTER = 'this node does not belong to a cluster yet';
 const NO_POLICY = {
   code: Code.UNAVAILABLE,
-  message: 'this node has just joined and has no access policy yet: try another node',
+  message: 'this node has no access policy yet: retry, or use another node',
 };
 const NOT_SETTLED = 'the new leader is still applying entries of earlier terms';
 
@@ -84,6 +84,8 @@ export class NodeCalls implements Calls {
   readonly servingListeners: Listeners<boolean> = new Listeners();
   readonly pauseListeners: Listeners<Pause> = new Listeners();
   readonly silence: ExpectedSilence;
+  /** Set while the node's options have a policy that the cluster may lack. Clients must retry. */
+  awaitsPolicy = false;
   readonly #silenceListeners = new Listeners<number>();
   readonly #ports: NodeCallsPorts;
   readonly #quotas = new WeakMap<Replica, GroupQuotas>();
@@ -151,19 +153,27 @@ export class NodeCalls implements Calls {
     this.#cluster?.holdSplits(holds);
   }
   access(): AccessPolicy | undefined {
-    return this.#cluster?.isNew() === false ? this.#cluster.guard.policy() : undefined;
+    return this.#hasPolicy ? this.#cluster?.guard.policy() : undefined;
   }
   checkView(origin: Origin, action: string): OpRejection | undefined {
-    const isUnsure = origin.principal === 'anonymous' && this.#lacksPolicy;
-    return isUnsure ? NO_POLICY : this.#cluster?.guard.checkView(origin, action);
+    const guard = this.#cluster?.guard;
+    if (guard && origin.principal === 'anonymous' && this.#cluster?.isNew()) {
+      // Only without TLS, where anybody can list the members through the peer port anyway.
+      return isOpenPolicy(guard.policy()) && guard.mayView(origin) ? undefined : NO_POLICY;
+    }
+    return guard?.checkView(origin, action);
   }
   checkNodeAdmin(origin: Origin, action: string, changes?: Changes): OpRejection | undefined {
     const cluster = this.#cluster;
     if (cluster === undefined) return { code: Code.UNAVAILABLE, message: NO_CLUSTER };
-    return this.#lacksPolicy ? NO_POLICY : cluster.guard.checkNodeAdmin(origin, action, changes);
+    const isKnown = this.#hasPolicy || origin.principal.startsWith('admin/');
+    return isKnown ? cluster.guard.checkNodeAdmin(origin, action, changes) : NO_POLICY;
   }
-  get #lacksPolicy(): boolean {
-    return this.#cluster?.isNew() === true && !isOpenPolicy(this.#cluster.guard.policy());
+  get #hasPolicy(): boolean {
+    return this.#cluster?.isNew() === false && !this.awaitsPolicy;
+  }
+  #isHeld({ principal }: Origin): boolean {
+    return this.awaitsPolicy && !principal.startsWith('node/');
   }
   status(viewer?: Origin): NodeView {
     const node = this.#ports.status();
@@ -223,7 +233,8 @@ export class NodeCalls implements Calls {
   }
 
   write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
-    this.#write(batch, origin, 'first', pausingIfLarge(this, done));
+    if (this.#isHeld(origin)) done(rejectedWrite({ batch }, NO_POLICY.code, NO_POLICY.message));
+    else this.#write(batch, origin, 'first', pausingIfLarge(this, done));
   }
 
   #write(
@@ -250,6 +261,7 @@ export class NodeCalls implements Calls {
 
   read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void {
     if (this.#isStopped && batch.ownOps) done(rejectedRead(batch, Code.UNAVAILABLE, ''));
+    else if (this.#isHeld(origin)) done(rejectedRead(batch, NO_POLICY.code, NO_POLICY.message));
     else if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 'first', done);
   }
 
@@ -296,7 +308,8 @@ export class NodeCalls implements Calls {
    */
   #here(group: number, origin: Origin, hop: Hop): Target | undefined {
     const replica = this.#cluster?.replicas.get(group);
-    if (replica === undefined) return undefined;
+    // A joining node replays old data under the policy of that time.
+    if (replica === undefined || this.#cluster?.isNew()) return undefined;
     const hasNoState = replica.ageMs() === undefined;
     if (hasNoState && this.#route(group, origin, hop).kind === 'remote') return undefined;
     return { kind: 'local', replica };

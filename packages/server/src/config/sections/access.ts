@@ -1,4 +1,4 @@
-/** The `access` section: the cluster's initial access policy, and this node's audit log. */
+/** The `access` section: the cluster's access policy, and this node's audit log. */
 import type { AccessBinding, AccessRole, AccessToken } from '@cashe/codec';
 import { z } from 'zod';
 import type { Defaulted, Field, OptionSpec } from '../option.js';

@@ -5,22 +5,20 @@ import { randomBytes } from 'node:crypto';
 import {
   type AccessPolicy,
   bootstrapSettings,
-  changeableSettings,
   FORMAT_VERSION,
   formatOfGroups,
   openPolicy,
   type Settings,
-  settingRules,
   validateAccessPolicy,
 } from '@cashe/codec';
 import type { Room } from '@cashe/host';
 import { GenesisRecord, type LogEnd, NodeIdentity } from '@cashe/proto';
 import type { NodeRecord, StoreGenesis } from '@cashe/store';
 import { valueBytesFor } from '../../config/memory.js';
-import type { GivenSettings, NodeOptions } from '../../config/options.js';
-import { optionNames, optionSpecs } from '../../config/schema.js';
+import type { NodeOptions } from '../../config/options.js';
 import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { settingsMessage, settingsOf } from '../../wire/cluster-settings.js';
+import type { Configured } from './configured-changes.js';
 
 /** The initial configuration of a cluster that is bootstrapped with these options. */
 export function genesisTerms(
@@ -152,16 +150,19 @@ export interface Identity {
   readonly recoveredLogs?: LogEnd[] | undefined;
   /** The logs from which `cashe recover --group` continued, on any node. */
   readonly recoveredShards?: LogEnd[] | undefined;
+  readonly configured?: Configured | undefined;
 }
 
 export function encodeIdentity(identity: Identity): Uint8Array {
   const { members, recoveredLogs = [], recoveredShards = [] } = identity;
   const lists = { members: [...members], recoveredLogs, recoveredShards };
-  return NodeIdentity.encode({ ...identity, ...lists }).finish();
+  const configured = identity.configured ? JSON.stringify(identity.configured) : '';
+  return NodeIdentity.encode({ ...identity, ...lists, configured }).finish();
 }
 
 export function decodeIdentity(bytes: Uint8Array): Identity {
-  return NodeIdentity.decode(bytes);
+  const { configured, ...identity } = NodeIdentity.decode(bytes);
+  return configured === '' ? identity : { ...identity, configured: JSON.parse(configured) };
 }
 
 /** Converts the members in an AddMember response to node records. */
@@ -177,22 +178,4 @@ export function recordsOf(members: readonly Omit<NodeRecord, 'formatVersionMax'>
     cordoned: member.cordoned,
     zone: member.zone,
   }));
-}
-
-/** Returns one message for each configured setting that differs from the cluster's value. */
-export function settingDifferences(given: GivenSettings, stored: Settings): readonly string[] {
-  return changeableSettings.flatMap((name) => {
-    const configured = given[name];
-    if (configured === undefined || configured === stored[name]) return [];
-    const { key } = settingRules[name];
-    const change = `change the cluster's with 'cashe config set ${key} ${configured}'`;
-    const found = `${flagOf(key)} is ${configured}, but the cluster has ${stored[name]}`;
-    return [`${found}, which takes precedence: omit it or set the same value here, or ${change}`];
-  });
-}
-
-function flagOf(key: string): string {
-  const option = optionNames.get(key)?.key;
-  const flag = option && optionSpecs[option].flag;
-  return flag === undefined ? key : `${flag.name} (${key})`;
 }

@@ -47,12 +47,12 @@ export class RecoveredShards {
   }
 
   learn(logs: readonly LogEnd[]): void {
-    const { admission, pausing } = this.#member;
+    const { pausing } = this.#member;
     const recoveredShards = withRecoveries(this.#known, logs);
     if (isDeepStrictEqual(recoveredShards, this.#known) || pausing.signal.aborted) return;
     this.#known = recoveredShards;
     const { log, storage } = this.#node;
-    storage.updateIdentity({ ...admission.identity, recoveredShards }).catch((error: Error) => {
+    storage.amendIdentity({ recoveredShards }).catch((error: Error) => {
       log.warn('failed to record the recovery of a shard', { error: error.message });
     });
   }

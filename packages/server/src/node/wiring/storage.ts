@@ -96,11 +96,11 @@ export class Storage {
   }
 
   storeConflicts(conflicts: readonly Conflict[]): Promise<void> {
-    return this.#writeInOrder('conflicts', Buffer.from(JSON.stringify(conflicts)));
+    return this.#writeInOrder('conflicts', () => Buffer.from(JSON.stringify(conflicts)));
   }
 
-  #writeInOrder(record: DirectoryRecord, bytes: Uint8Array): Promise<void> {
-    this.#storing = Promise.allSettled([this.#storing]).then(() => this.#write(record, bytes));
+  #writeInOrder(record: DirectoryRecord, bytes: () => Uint8Array): Promise<void> {
+    this.#storing = Promise.allSettled([this.#storing]).then(() => this.#write(record, bytes()));
     return this.#storing;
   }
 
@@ -173,7 +173,12 @@ export class Storage {
 
   /** Overwrites the identity file. It also records what this node knows about recoveries. */
   updateIdentity(identity: Identity): Promise<void> {
-    return this.#writeInOrder('identity', encodeIdentity(identity));
+    return this.#writeInOrder('identity', () => encodeIdentity(identity));
+  }
+
+  /** Changes some fields of a member's identity file, and keeps what others have stored in it. */
+  amendIdentity(fields: Partial<Identity>): Promise<void> {
+    return this.#writeInOrder('identity', () => encodeIdentity({ ...this.identity()!, ...fields }));
   }
 
   /** Writes a missing identity again, if this node is still an initial member of that cluster. */

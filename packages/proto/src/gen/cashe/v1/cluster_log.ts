@@ -515,10 +515,10 @@ export interface AccessToken {
 }
 
 /**
- * AccessPolicy defines the permissions of principals. An empty policy is open: everyone can read
- * and write, and with TLS only admin certificates have the admin permission. Otherwise a principal
- * has the grants of the roles bound to it. Admin certificates always have all permissions, and
- * nodes always have those that they need.
+ * AccessPolicy defines the permissions of principals. An empty policy is open: without TLS,
+ * everyone can do everything, and with TLS, every certificate can read and write. Otherwise a
+ * principal has the grants of the roles bound to it. Admin certificates always have all
+ * permissions, and nodes always have those that they need.
  */
 export interface AccessPolicy {
   /** At most 256. */

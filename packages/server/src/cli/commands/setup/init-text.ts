@@ -12,8 +12,8 @@ export function configText(founders: readonly NamedHost[], backupToken: string):
     return `    - { id: "${id}", client: "${client}", raft: "${raft}" }`;
   });
   return `# The options of all nodes. Edit the copy beside ca.key, and run "cashe init" again.
-# The cluster reads "cache" and "access" only at its first start. Later, change them with
-# "cashe config set" and "cashe access".
+# A change of "cache" takes effect when the first node restarts with it. Once the cluster runs,
+# change "access" with the command "cashe access" instead.
 node:
   data_dir: /var/lib/cashe
 cluster:

@@ -296,7 +296,7 @@ describe('a restart with settings that differ from the stored ones', () => {
       });
     });
     expect(await warned).toEqual({
-      difference: expect.stringMatching(/--capacity .* is 100, but the cluster has 123, which/),
+      difference: expect.stringMatching(/cache.capacity is 100, but the cluster has 123: omit/),
     });
     await node.ready;
     cluster.close();

@@ -109,13 +109,10 @@ it('stores and returns 8 MiB through the CLI', async () => {
   });
 });
 
-it('keeps the limit after a restart with another one, and warns', async () => {
+it('keeps a large value after a restart with a lower limit', async () => {
   await client.set('restart', value);
   await stop();
-  const warned = new Promise((resolve) => {
-    log.warn = (_, fields) => fields?.difference && resolve(fields.difference);
-  });
   await start(1024);
-  expect(await warned).toMatch(/cache.max_value_bytes\) is 1024, but the cluster has 8388608/);
+  await expect(client.set('restart', value)).rejects.toThrow('1024');
   expect(digest((await cli(nodes[0], ['get', 'restart'])).out)).toBe(digest(value));
 });

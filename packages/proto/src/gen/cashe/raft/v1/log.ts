@@ -731,6 +731,8 @@ export interface NodeIdentity {
    * log.
    */
   members: NodeRecord[];
+  /** The replicated options of the node's previous start, as JSON. Empty if they are unknown. */
+  configured: string;
   /** The logs from which `cashe recover` continued when it removed those members. */
   recoveredLogs?: LogEnd[];
   /** The logs from which `cashe recover --group` continued, on any node of the cluster. */
@@ -6514,7 +6516,7 @@ export const GenesisRecord: MessageFns<GenesisRecord> = {
 };
 
 function createBaseNodeIdentity(): NodeIdentity {
-  return { nodeId: "", replicaId: 0, members: [], recoveredLogs: [], recoveredShards: [] };
+  return { nodeId: "", replicaId: 0, members: [], recoveredLogs: [], recoveredShards: [], configured: "" };
 }
 
 export const NodeIdentity: MessageFns<NodeIdentity> = {
@@ -6533,6 +6535,9 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     }
     for (const v of message.recoveredShards ?? []) {
       LogEnd.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.configured !== "") {
+      writer.uint32(50).string(message.configured);
     }
     return writer;
   },
@@ -6590,6 +6595,14 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
             message.recoveredShards!.push(LogEnd.decode(reader, reader.uint32()));
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.configured = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6625,6 +6638,7 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
         : globalThis.Array.isArray(object?.recovered_shards)
         ? object.recovered_shards.map((e: any) => LogEnd.fromJSON(e))
         : [],
+      configured: isSet(object.configured) ? globalThis.String(object.configured) : "",
     };
   },
 
@@ -6645,6 +6659,9 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     if (message.recoveredShards?.length) {
       obj.recoveredShards = message.recoveredShards.map((e) => LogEnd.toJSON(e));
     }
+    if (message.configured !== "") {
+      obj.configured = message.configured;
+    }
     return obj;
   },
 
@@ -6658,6 +6675,7 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     message.members = object.members?.map((e) => NodeRecord.fromPartial(e)) || [];
     message.recoveredLogs = object.recoveredLogs?.map((e) => LogEnd.fromPartial(e)) || [];
     message.recoveredShards = object.recoveredShards?.map((e) => LogEnd.fromPartial(e)) || [];
+    message.configured = object.configured ?? "";
     return message;
   },
 };
