@@ -103,7 +103,7 @@ it.each(['pages', 'sessions'])(
 );
 
 describe('the HTTP cache', () => {
-  it.each(['express', 'fastify', 'koa', 'rawKoa', 'hono', 'hono4'])(
+  it.each(['express', 'fastify', 'koa', 'rawKoa', 'hono', 'hono4', 'fetch'])(
     'gives visitors the same responses as %s does without it',
     async (name) => {
       const url = `CASHE_URL=cashe://${cluster.endpoints}`;
@@ -115,34 +115,48 @@ describe('the HTTP cache', () => {
   );
 
   it.each(['express', 'nest', 'nestOnFastify', 'fastify', 'secureSession', 'koa', 'hono', 'hono4'])(
-    'shows each visitor of a %s shop the same with every recipe of the guide as without it',
+    'shows each visitor of a %s shop the same with the defaults and the recipe as without it',
     async (name) => {
       const url = `CASHE_URL=cashe://${cluster.endpoints}`;
       const seed = process.env.TEST_SEED ?? '0';
       const hits = await project.run('env', url, 'node', 'differential/visitors.js', name, seed);
-      const anonymous = ['crawler', 'staff', 'reader'];
-      const loggedIn = ['annAtHome', 'annAtWork', 'bob'];
-      // In Koa and Hono the recipe does not find the user, who then passes through.
-      // `@fastify/session` gives the script a new session in each request.
-      const users = { koa: [], hono: [], hono4: [], fastify: loggedIn }[name] ?? [
-        'script',
-        ...loggedIn,
-      ];
-      expect(JSON.parse(hits)).toEqual([['crawler', 'staff'], anonymous, [...anonymous, ...users]]);
+      const [byDefault, withRecipe] = JSON.parse(hits);
+      expect(byDefault).toEqual(['crawler']);
+      const users = ['annAtHome', 'annAtWork', 'bob', 'guest'];
+      expect(withRecipe).toEqual(expect.arrayContaining(['crawler', 'staff', 'reader', ...users]));
     },
     SETUP_MS,
   );
+
+  it('shows visitors the same whichever input a handler, a guard or middleware uses', async () => {
+    const url = `CASHE_URL=cashe://${cluster.endpoints}`;
+    const seed = process.env.TEST_SEED ?? '0';
+    const hits = await project.run('env', url, 'node', 'differential/inputs.js', seed);
+    expect(Math.min(...Object.values<number>(JSON.parse(hits)))).toBeGreaterThan(100);
+  });
+
+  it('gives no hit that would skip a guard of NestJS or a cookie, or cross mounts', async () => {
+    const url = `CASHE_URL=cashe://${cluster.endpoints}`;
+    expect(JSON.parse(await project.run('env', url, 'node', 'differential/misuse.js'))).toEqual({
+      expressInNest: 'Cashe; fwd=miss; detail=use-nestCache',
+      fastifyInNest: expect.stringContaining('use nestCache'),
+      cookieOnOutgoing: 'Cashe; fwd=miss; detail=set-cookie',
+      cookieOfOuterMiddleware: expect.stringContaining('fwd='),
+      otherMount: 'Cashe; fwd=miss',
+      withoutNode: 'Cashe; fwd=bypass; detail=no-name',
+    });
+  });
 
   it('has the types that the frameworks expect', async () => {
     project.write(
       'http-types.ts',
       `import { connect } from '@cashe/client';
       import { expressCache, fastifyCache, fetchCache } from '@cashe/client/http';
-      import { koaCache, nestCache } from '@cashe/client/http';
+      import { honoCache, koaCache, nestCache } from '@cashe/client/http';
       import { NestFactory } from '@nestjs/core';
       import express from 'express';
       import { type FastifyRequest, fastify } from 'fastify';
-      import { Hono } from 'hono';
+      import { type Context, Hono } from 'hono';
       import { Hono as Hono4 } from 'hono4';
       import Koa from 'koa';
       const cashe = connect();
@@ -151,9 +165,9 @@ describe('the HTTP cache', () => {
       new Koa().use(koaCache<Koa.Context>(cashe, { audience: (context) => context.state.role }));
       fastifyCache<FastifyRequest>(fastify(), cashe, { audience: (request) => request.hostname });
       nestCache(await NestFactory.create(class {}), cashe, { audience: ({ user }) => user?.id });
-      const cached = fetchCache(cashe, new Hono().fetch, { ignoreCookies: ['_ga'] });
-      new Hono().all('/*', (c) => cached(c.req.raw, c.env));
-      new Hono4().mount('/', fetchCache(cashe, new Hono4().fetch));
+      new Hono().use(honoCache<Context>(cashe, { audience: (context) => context.req.path }));
+      new Hono4().use('/api/*', honoCache(cashe, { ignoreHeaders: ['x-build'] }));
+      fetchCache(cashe, (request) => new Response(request.url), { name: 'echo' });
       // @ts-expect-error It would run a handler after its request.
       koaCache(cashe, { verify: 1 });`,
     );
@@ -176,6 +190,15 @@ describe('Next.js', () => {
     expect(await read({ cookie: 'user=ann' })).not.toBe(cached);
     await cashe.invalidateTag('item:7');
     expect(await read()).not.toBe(cached);
+  });
+
+  it('notices what a route handler does with `headers` and `cookies`', async () => {
+    const visit = (id: string, address: string) =>
+      fetch(`${a}/items/${id}`, { headers: { 'x-forwarded-for': address } });
+    for (const address of ['192.0.2.1', '192.0.2.2', '192.0.2.1']) {
+      expect(await (await visit('address', address)).json()).toBe(address);
+      expect((await visit('cookie', address)).headers.has('set-cookie')).toBe(true);
+    }
   });
 
   /** A post shows three random numbers: from a fetch, a cached function and its render. */

@@ -23,11 +23,15 @@ export const numbered = <T>(count: number, item: (at: number) => T): T[] =>
 
 export type ConsoleTab = Awaited<ReturnType<typeof openConsole>>;
 
-export async function openConsole(restAddress: string | undefined) {
+export function launchChromium() {
   const folders = (process.env['PATH'] ?? '').split(delimiter);
   const executablePath = folders.map((folder) => join(folder, 'chromium')).find(existsSync);
   if (executablePath === undefined) throw new Error('chromium is not on the PATH');
-  const browser = await chromium.launch({ executablePath, args: offlineFlags });
+  return chromium.launch({ executablePath, args: offlineFlags });
+}
+
+export async function openConsole(restAddress: string | undefined) {
+  const browser = await launchChromium();
   const origin = `http://${restAddress}`;
   const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US' });
   page.setDefaultTimeout(60_000);

@@ -10,6 +10,9 @@ import { invoke } from './invocation.js';
  */
 export const HANDLES_REQUESTS: unique symbol = Symbol.for('cashe.handlesRequests');
 
+/** The HTTP cache's function has this method, which is called during its run. */
+export const HAS_DEPENDENCY: unique symbol = Symbol.for('cashe.hasDependency');
+
 export function define<Args extends unknown[], Value>(
   caching: FunctionPorts,
   name: string,
@@ -49,6 +52,7 @@ export function define<Args extends unknown[], Value>(
     invalidateAll: () => invalidateTags([definition.allTag]),
     tagOf: taking((args) => tagsOf(args).own[0]!),
     explain: taking((args) => definition.explain(args)),
+    ...(HANDLES_REQUESTS in run && { [HAS_DEPENDENCY]: () => caching.functions.current?.hasAny }),
     stats: () => ({
       ...definition.keys.counts,
       loadMs: definition.loadMs,

@@ -154,6 +154,14 @@ export class Dependencies {
     }
   }
 
+  /** Whether the run has used anything that can be invalidated. */
+  get hasAny(): boolean {
+    return (
+      this.#tags.size > 0 ||
+      !!this.logs?.stamping.stamps().some(({ stamp }) => stamp.tags.length > 0)
+    );
+  }
+
   /** Shortens the function's own lifetime to that of its inner results. */
   lifetime(own: Lifetime, nowMs: number): Lifetime {
     if (this.#expiryMs === Number.POSITIVE_INFINITY) return own;

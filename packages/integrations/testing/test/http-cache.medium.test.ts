@@ -2,21 +2,14 @@
 import { once } from 'node:events';
 import { createServer, get, type RequestListener, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
-import {
-  ANONYMOUS,
-  CREDENTIALS,
-  expressCache,
-  fastifyCache,
-  fetchCache,
-  type HttpCacheOptions,
-} from '@cashe/client/http';
+import { expressCache, fastifyCache, fetchCache, type HttpCacheOptions } from '@cashe/client/http';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { fastify } from 'fastify';
 import { TestCluster } from '../src/index.js';
 
 const URL = 'http://shop.test/';
 /** No request of these tests is released by a timeout. */
-const patient = { loadTimeoutMs: 3_600_000 };
+const patient = { loadTimeoutMs: 3_600_000, name: 'http', tags: ['site'] };
 const nextTurn = (): Promise<unknown> => new Promise((resolve) => setImmediate(resolve));
 let cluster: TestCluster;
 let cashe: ReturnType<TestCluster['connect']>;
@@ -73,7 +66,9 @@ describe('fetchCache', () => {
   });
 
   it.each([
-    ...['cookie', 'authorization', 'x-api-key', 'range', 'if-match'].map((name) => [name, 'a']),
+    ...['cookie', 'authorization', 'x-access-token', 'x-forwarded-user', 'range', 'if-match'].map(
+      (name) => [name, 'a'],
+    ),
     ['cache-control', 'no-store'],
   ])('passes a request with %s through', async (name, value) => {
     const { read } = open();
@@ -81,11 +76,14 @@ describe('fetchCache', () => {
     expect([await read(headers), await read(), await read(headers)]).toEqual(['1', '2', '3']);
   });
 
-  it.each(['host', 'origin', 'x-forwarded-host', 'forwarded'])('keys by %s', async (name) => {
-    const { read } = open();
-    const [a, b] = [{ [name]: 'host=a' }, { [name]: 'host=b' }];
-    expect([await read(a), await read(b), await read(a)]).toEqual(['1', '2', '1']);
-  });
+  it.each(['host', 'origin', 'x-forwarded-host', 'forwarded', 'accept', 'accept-language'])(
+    'keys by %s',
+    async (name) => {
+      const { read } = open();
+      const [a, b] = [{ [name]: 'host=a' }, { [name]: 'host=b' }];
+      expect([await read(a), await read(b), await read(a)]).toEqual(['1', '2', '1']);
+    },
+  );
 
   it('keeps a response no longer than it is fresh, and without its request id', async () => {
     const headers = { 'cache-control': 'max-age=900', age: '300', 'x-request-id': 'a' };
@@ -149,33 +147,94 @@ describe('fetchCache', () => {
     expect([await read(), await read()]).toEqual(['1', '1']);
   });
 
-  it('tells apart two mounted applications that get the same URL', async () => {
-    jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-    const [a, b] = [open(() => new Response('a')), open(() => new Response('b'))];
-    expect([await a.read(), await b.read(), await a.read(), runs]).toEqual(['a', 'b', 'a', 2]);
-  });
-
-  it.each([
-    ['unnamed', () => ({})],
-    ['equally named', () => ({ name: 'shop' })],
-    ['named', (name: string) => ({ name })],
-  ])('exchanges no responses of %s mounts, whichever a deployment has', async (how, optionsOf) => {
-    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-    for (const names of ['a', 'ba', 'ab', 'cab', 'bc', 'a']) {
+  it('exchanges no responses of mounts, whichever a deployment has', async () => {
+    for (const names of ['a', 'ba', 'cab']) {
       const client = cluster.connect();
-      const mounts = [...names].map((name) => {
-        const handler = () => new Response(`${name}${++runs}`);
-        return fetchCache(client, handler, { ...patient, ...optionsOf(name) });
-      });
-      for (const [at, mount] of mounts.entries()) {
-        const first = await (await mount(new Request(URL))).text();
-        expect(first[0]).toBe(names[at]);
+      for (const name of names) {
+        const mount = fetchCache(client, () => new Response(name + ++runs), { ...patient, name });
+        expect((await (await mount(new Request(URL))).text())[0]).toBe(name);
         while (!(await mount.explain(URL)).isCached) await nextTurn();
-        expect(await (await mount(new Request(URL))).text()).toBe(first);
       }
       await client.close();
     }
-    expect([runs, warn.mock.calls.length]).toEqual(how === 'named' ? [3, 0] : [10, 4]);
+    expect(runs).toBe(3);
+  });
+
+  it.each([
+    ['nothing', {}, {}, 2],
+    ['only the option ttlMs', { ttlMs: 60_000 }, {}, 2],
+    ['the option tags', { tags: ['site'] }, {}, 1],
+    ['a lifetime', {}, { 'cache-control': 's-maxage=600' }, 1],
+    ['a tag', {}, {}, 1],
+    ['a cached function', {}, {}, 1],
+  ])('decides whether to store a response that has %s', async (what, options, headers, count) => {
+    const inner = cashe.cached('inner', () => 'row');
+    const handler = async () => {
+      if (what === 'a tag') cashe.dependOn('row');
+      if (what === 'a cached function') await inner();
+      return numbered(headers);
+    };
+    const { send } = open(handler, { tags: undefined, ...options });
+    const status = (await send()).headers.get('cache-status');
+    await send();
+    expect([runs, status.includes('no-dependency')]).toEqual([count, count === 2]);
+  });
+
+  it('gives a response a TTL by default', async () => {
+    const { cache, read } = open();
+    await read();
+    while (!(await cache.explain(URL)).isCached) await nextTurn();
+    expect((await cache.explain(URL)).ttlMs).toBeLessThanOrEqual(60_000);
+  });
+
+  it.each([
+    ['get', ({ headers }: Request) => headers.get('X-Real-IP')],
+    ['iteration', ({ headers }: Request) => Object.fromEntries(headers)['x-real-ip']],
+    ['new Headers', ({ headers }: Request) => new Headers(headers).get('x-real-ip')],
+    ['new Request', (request: Request) => new Request(URL, request).headers.get('x-real-ip')],
+    ['clone', (request: Request) => request.clone().headers.get('x-real-ip')],
+  ])('varies by a known header that the handler reads with %s', async (_, addressOf) => {
+    const { read } = open((request) => new Response(`${addressOf(request) ?? 'none'} ${runs}`));
+    const seen = [await read()];
+    for (const address of 'aba') seen.push(await read({ 'x-real-ip': address }));
+    expect(seen).toEqual(['none 1', 'a 2', 'b 3', 'a 2']);
+  });
+
+  it.each([
+    [[], 'Cashe; fwd=miss; detail=x-request-id', 2],
+    [['X-Request-*'], 'Cashe; fwd=miss', 1],
+  ])('handles a read of the request id if it ignores %j', async (ignoreHeaders, status, count) => {
+    const { send } = open(({ headers }) => new Response(headers.get('x-request-id')), {
+      ignoreHeaders,
+    });
+    expect((await send({ 'x-request-id': 'a' })).headers.get('cache-status')).toBe(status);
+    await send({ 'x-request-id': 'b' });
+    expect(runs).toBe(count);
+  });
+
+  it('shares across the values of an ignored header, unless the response varies by it', async () => {
+    const handler = ({ url }: Request) => numbered(url.endsWith('v') ? { vary: 'X-Build' } : {});
+    const { read } = open(handler, { ignoreHeaders: ['x-build'] });
+    const seen = [];
+    for (const path of 'uv')
+      for (const build of 'ab') seen.push(await read({ 'x-build': build }, path));
+    expect(seen).toEqual(['1', '1', '2', '3']);
+  });
+
+  it('lets a request that passes through see the writes that it has awaited', async () => {
+    const service = cluster.connect();
+    let price = 0;
+    const [priceOf, ofService] = [cashe, service].map((one) => one.cached('price', () => price));
+    const { cache } = open(async () => {
+      await priceOf();
+      while (!(await priceOf.explain()).isCached) await nextTurn();
+      price = (await priceOf()) + 1;
+      await ofService.invalidate();
+      return Response.json(await priceOf());
+    });
+    for (const init of [{ method: 'POST' }, { headers: { cookie: 'sid=1' } }, { method: 'PUT' }])
+      expect(await (await cache(new Request(URL, init))).json()).toBe(price);
+    await service.close();
   });
 
   it.each([
@@ -198,32 +257,19 @@ describe('fetchCache', () => {
     expect(seen[0]).toBe(cookie);
   });
 
-  it.each([[['*']], ['_ga'], [[/_ga/]]])('ignores no cookie if the list is %p', async (list) => {
-    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-    const { read } = open(undefined, { ignoreCookies: list });
-    expect([await read({ cookie: '_ga=1' }), await read()]).toEqual(['1', '2']);
-    expect(warn.mock.calls[0][0]).toContain('ignoreCookies');
-  });
-
-  it('warns once if cookies make nearly all requests pass through, without values', async () => {
+  it('warns once if credentials make nearly all requests pass through, without values', async () => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const { read } = open(undefined, { ignoreCookies: ['_ga'] });
     const cookie = '_ga=secret; _fbp=secret; secret';
     for (let count = 0; count < 40; count++) await read(count % 4 === 0 ? {} : { cookie });
     for (let count = 0; count < 40; count++) await read({ cookie, authorization: 'ann' });
     expect(warn).not.toHaveBeenCalled();
-    for (let count = 0; count < 80; count++) await read({ cookie });
+    for (let count = 0; count < 80; count++) await read({ cookie, 'x-build': 'secret' });
     expect(warn.mock.calls.map(([message]) => message)).toEqual([
-      expect.stringContaining('40 of 40 requests through because of the cookies "_fbp"; list'),
+      expect.stringContaining(
+        '40 requests through because of the cookie "_fbp", the header "x-build"; list',
+      ),
     ]);
-  });
-
-  it('gives an audience that contains ANONYMOUS to no request with credentials', async () => {
-    const audience = ({ headers }: Request) => `${headers.get('tenant')} ${ANONYMOUS}`;
-    const { read } = open(undefined, { audience });
-    const [a, b, guest] = [{ tenant: 'a' }, { tenant: 'b' }, { tenant: 'a', cookie: 'sid=1' }];
-    const seen = [await read(guest), await read(a), await read(b), await read(guest)];
-    expect([...seen, await read(a)]).toEqual(['1', '2', '3', '4', '2']);
   });
 
   it.each([
@@ -234,12 +280,19 @@ describe('fetchCache', () => {
     expect((await send()).headers.get('cache-status')).toBe(`Cashe; fwd=miss; detail=${detail}`);
   });
 
-  it('keys an audience that contains CREDENTIALS by those that are not ignored', async () => {
-    const audience = () => `ann ${CREDENTIALS}`;
-    const { read } = open(undefined, { audience, ignoreCookies: ['_ga'] });
+  it('shares between sessions if an audience replaces their credentials', async () => {
+    const audience = ({ headers }: Request) => headers.get('cookie')[0];
+    const { read } = open(undefined, { audience, ignoreHeaders: ['cookie'] });
+    const seen = [];
+    for (const cookie of ['a=1', 'a=2', 'b=1']) seen.push(await read({ cookie }));
+    expect(seen).toEqual(['1', '1', '2']);
+  });
+
+  it('keys an audience by the credentials that are not ignored', async () => {
+    const { read } = open(undefined, { audience: () => 'all', ignoreCookies: ['_ga'] });
     const seen = [];
     for (const cookie of ['id=a; _ga=1', 'id=b', '_ga=2; id=a']) seen.push(await read({ cookie }));
-    for (const authorization of 'aba') seen.push(await read({ authorization }));
+    for (const token of 'aba') seen.push(await read({ 'x-token': token }));
     expect(seen).toEqual(['1', '2', '1', '3', '4', '3']);
   });
 
@@ -268,7 +321,6 @@ describe('fetchCache', () => {
   });
 
   it.each(['admin', 'an error'])('shares nothing if the audience turns into %s', async (next) => {
-    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const roles = { ann: 'editor', bob: 'editor' };
     const audience = async ({ headers }: Request) => {
       const role = roles[headers.get('user')];
@@ -278,12 +330,9 @@ describe('fetchCache', () => {
       roles.ann = next;
       return new Response(roles[headers.get('user')]);
     };
-    const { read } = open(handler, { audience });
+    const { read } = open(handler, { audience, ignoreHeaders: ['user'] });
     const seen = await Promise.all([read({ user: 'ann' }), read({ user: 'bob' })]);
     expect([...seen, await read({ user: 'bob' })]).toEqual([next, 'editor', 'editor']);
-    expect(warn.mock.calls).toEqual([
-      [expect.stringMatching('audience changed'), expect.anything()],
-    ]);
   });
 
   it('does not make a response depend on what its audience reads', async () => {
@@ -312,8 +361,8 @@ describe('fetchCache', () => {
   it('shares responses with an instance that creates its routes in another order', async () => {
     const other = cluster.connect();
     const [first, second] = [() => new Response('first'), () => new Response(`${++runs}`)];
-    fetchCache(cashe, first);
-    const caches = [cashe, other].map((client) => fetchCache(client, second));
+    fetchCache(cashe, first, patient);
+    const caches = [cashe, other].map((client) => fetchCache(client, second, patient));
     await caches[0](new Request(URL));
     while (!(await caches[0].explain(URL)).isCached) await nextTurn();
     expect(await (await caches[1](new Request(URL))).text()).toBe('1');
@@ -443,12 +492,34 @@ describe('fetchCache', () => {
     }
     expect(() => expressCache({}, { socket: 1 })).toThrow('expected a Cashe client');
     expect(() => open(undefined, { maxBodyBytes: -1 })).toThrow('maxBodyBytes');
+    for (const list of [['*'], '_ga', [/_ga/]]) {
+      for (const name of ['ignoreCookies', 'ignoreHeaders'])
+        expect(() => open(undefined, { [name]: list })).toThrow(name);
+    }
+    expect(() => open(undefined, { ignoreHeaders: ['Auth*'] })).toThrow('only with an audience');
+    expect(() => open(undefined, { name: undefined })).toThrow('a name that no other handler has');
+    expect(() => open(undefined, { rawJson: true } as object)).toThrow('no option "rawJson"');
     expect(() => open(undefined, { key: String } as object)).toThrow('no option "key"');
     await expect(open(undefined, { audience: Object }).send()).rejects.toThrow('not this object');
   });
 });
 
 describe('fastifyCache', () => {
+  it('stores the headers of a preSerialization hook', async () => {
+    const app = fastify();
+    fastifyCache(app, cashe, patient);
+    async function preSerialization(_request, reply, rows) {
+      reply.header('x-count', rows.length);
+      return rows;
+    }
+    app.get('/', { preSerialization }, async () => [++runs]);
+    await app.inject('/');
+    expect((await app.inject('/')).headers).toMatchObject({
+      'cache-status': 'Cashe; hit',
+      'x-count': '1',
+    });
+  });
+
   it.each([
     ['onSend', { a: 1 }, 1],
     ['onSend', 'text', 1],
@@ -478,12 +549,68 @@ describe('expressCache on node:http', () => {
       cache(request, response, () => handler(request, response));
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
-    const start = (headers = {}, path = '/') =>
-      get({ host: '127.0.0.1', port: server.address().port, path, headers, agent: false });
-    const send = async (headers = {}, path = '/') =>
-      (await once(start(headers, path), 'response'))[0];
+    const { port } = server.address();
+    const start = (headers = {}, path = '/', localAddress = '127.0.0.1') =>
+      get({ host: '127.0.0.1', port, path, headers, localAddress, agent: false });
+    const send = async (...args) => (await once(start(...args), 'response'))[0];
     return { start, send };
   }
+
+  it.each([
+    ['the socket', ({ socket }) => socket.remoteAddress],
+    ['a header', ({ headers }) => headers['x-forwarded-for']],
+    ['a copy of the headers', ({ headers }) => ({ ...headers })['x-forwarded-for']],
+    ['the raw headers', ({ rawHeaders }) => rawHeaders.find((one) => /^127[.\d]+$/.test(one))],
+    ['what earlier middleware has set', ({ visitor }) => visitor.address],
+  ])('varies by an address that the handler takes from %s', async (_, addressOf) => {
+    const { send } = await listen(
+      (request, response) => response.end(`${addressOf(request)} ${++runs}`),
+      (request) => Object.assign(request, { visitor: { address: request.socket.remoteAddress } }),
+    );
+    const seen = [];
+    for (const address of ['127.0.0.1', '127.0.0.2', '127.0.0.1'])
+      seen.push(await text(await send({ 'x-forwarded-for': address }, '/', address)));
+    expect(seen).toEqual(['127.0.0.1 1', '127.0.0.2 2', '127.0.0.1 1']);
+  });
+
+  it('varies by a property that earlier middleware sets only for some visitors', async () => {
+    const { send } = await listen(
+      (request, response) => response.end(request.isBot ? 'bot' : 'person'),
+      (request) => request.headers.from && Object.assign(request, { isBot: true }),
+    );
+    expect([await text(await send()), await text(await send({ from: 'a' }))]).toEqual([
+      'person',
+      'bot',
+    ]);
+  });
+
+  it('keeps a response private if its handler looks for a client certificate', async () => {
+    const { send } = await listen(({ socket }, response) =>
+      response.end(`${socket.getPeerCertificate?.()}`),
+    );
+    expect((await send()).headers['cache-status']).toBe('Cashe; fwd=miss; detail=connection');
+  });
+
+  it('follows the data of a session, and skips no change to it', async () => {
+    const session = { cart: 0, notices: 0, cookie: 0 };
+    const { send } = await listen(
+      ({ session, url }, response) =>
+        response.end(url === '/cart' ? `${session.cart} ${++runs}` : `${session.notices--}`),
+      (request) => {
+        session.cookie++;
+        request.session = session;
+      },
+      { audience: () => 'all' },
+    );
+    const read = async (path: string) => text(await send({ cookie: 'sid=1' }, path));
+    expect([await read('/cart'), await read('/cart')]).toEqual(['0 1', '0 1']);
+    session.cart++;
+    expect(await read('/cart')).toBe('1 2');
+    for (let count = 0; count < 2; count++) {
+      session.notices = 1;
+      expect([await read('/notice'), session.notices]).toEqual(['1', 0]);
+    }
+  });
 
   it.each([
     [{ Link: 'a' }, '1'],
@@ -552,10 +679,10 @@ describe('expressCache on node:http', () => {
   it("does not replay another visitor's part of a header", async () => {
     const { send } = await listen(
       (_, response) => response.appendHeader('link', 'all').end(),
-      ({ headers }, response) => response.setHeader('link', [headers.user]),
+      ({ headers }, response) => response.setHeader('link', [headers.from]),
     );
-    await send({ user: 'ann' });
-    expect((await send({ user: 'bob' })).headers.link).toBe('bob, all');
+    await send({ from: 'ann' });
+    expect((await send({ from: 'bob' })).headers.link).toBe('bob, all');
   });
 
   it("does not store what outer middleware appends to the handler's header", async () => {
@@ -564,11 +691,14 @@ describe('expressCache on node:http', () => {
       ({ headers }, response) => {
         const { writeHead } = response;
         response.writeHead = (code) =>
-          writeHead.call(response.appendHeader('link', headers.user), code);
+          writeHead.call(response.appendHeader('link', headers.from), code);
       },
     );
-    await send({ user: 'ann' });
-    expect((await send({ user: 'bob' })).headers.link).toBe('all, bob');
+    await send({ from: 'ann' });
+    expect((await send({ from: 'bob' })).headers).toMatchObject({
+      link: 'all, bob',
+      'cache-status': 'Cashe; hit',
+    });
   });
 
   it('follows the dependencies of a handler behind two caches', async () => {
@@ -584,26 +714,21 @@ describe('expressCache on node:http', () => {
     expect(await text(await send())).toBe('2');
   });
 
-  it('shares by path, but not what authentication after the cache has shaped', async () => {
-    jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  it('shares by path, but skips no authentication that comes after the cache', async () => {
     const { send } = await listen(
       (request, response) => {
         // So does a mounted router.
         request.url = '/';
         request.user = request.headers.authorization;
-        response.end(`${request.user ?? ++runs}`);
+        response.end(`${++runs}`);
       },
       undefined,
-      { audience: ({ url, user }) => url === '/api' && (user ?? 'public') },
+      { audience: ({ url }) => url === '/api' && 'all' },
     );
-    const read = async (headers = {}) => text(await send(headers, '/api'));
-    expect(await read({ authorization: 'ann' })).toBe('ann');
-    expect([await read(), await read(), await read()]).toEqual([
-      '1',
-      expect.any(String),
-      `${runs}`,
-    ]);
-    expect(runs).toBeLessThan(3);
+    const seen = [];
+    for (const headers of [{}, {}, { authorization: 'ann' }, { authorization: 'ann' }])
+      seen.push(await text(await send(headers, '/api')));
+    expect(seen).toEqual(['1', '1', '2', '3']);
   });
 
   it('caches a response although outer middleware writes after it', async () => {

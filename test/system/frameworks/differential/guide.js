@@ -10,14 +10,12 @@ function run(code, given) {
   return new Function(...Object.keys(scope), code)(...Object.values(scope));
 }
 
-/** The value of each `const options` in the guide. */
-export const recipes = guide
-  .match(/^const options = .*?};$/gms)
-  .map((code) => run(`${code} return options;`));
+/** No options, and the value of the guide's `const options`. */
+export const recipes = [{}, run(`${guide.match(/^const options = .*?};$/ms)} return options;`)];
 
-/** Runs the lines whose comment begins with the framework's name. Does nothing without `cashe`. */
+/** Runs the line whose comment begins with the framework's name, with `options`, if `cashe` is set. */
 export function addCache(framework, scope) {
-  const lines = guide.split('\n').filter((line) => line.match(`; +// ${framework}\\b`));
-  ok(lines.length > 0, `the guide has no line for ${framework}`);
-  if (scope.cashe) run(lines.join('\n'), scope);
+  const line = guide.split('\n').find((one) => one.match(`; +// ${framework}\\b`));
+  ok(line, `the guide has no line for ${framework}`);
+  if (scope.cashe) run(line.replace('cashe)', 'cashe, options)'), scope);
 }

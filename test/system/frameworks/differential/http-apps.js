@@ -2,7 +2,7 @@
 // can see it, a cookie that is added at the last moment. Without `cashe`, it has no cache.
 // `handle(url, headers)` returns `{ status, headers, body, session }`. Each returns a listener.
 import { Readable } from 'node:stream';
-import { expressCache, fastifyCache, fetchCache, koaCache } from '@cashe/client/http';
+import { expressCache, fastifyCache, fetchCache, honoCache, koaCache } from '@cashe/client/http';
 
 const load = async (name) => (await import(name)).default;
 
@@ -88,7 +88,9 @@ export const apps = {
 
   hono4: (handle, cashe, options) => apps.hono(handle, cashe, options, 'hono4'),
 
-  async hono(handle, cashe, options, hono = 'hono') {
+  fetch: (handle, cashe, options) => apps.hono(handle, cashe, options, 'hono', true),
+
+  async hono(handle, cashe, options, hono = 'hono', isMounted = false) {
     const { Hono } = await import(hono);
     const inner = new Hono().onError((error, context) => context.text(error.message, 500));
     inner.get('*', async (context) => {
@@ -97,7 +99,8 @@ export const apps = {
         pathname + search,
         context.req.header(),
       );
-      if (session) context.header('set-cookie', session);
+      if (isMounted && session) context.header('set-cookie', session);
+      else context.set('cookie', session);
       if (body?.constructor === Object) return context.json(body, status, headers);
       if (typeof body === 'string') return context.text(body, status, headers);
       return context.body(
@@ -112,12 +115,16 @@ export const apps = {
       async (context, next) => {
         await next();
         context.header('x-ticket', context.req.header('x-visit'));
+        if (context.var.cookie) context.header('set-cookie', context.var.cookie);
       },
     );
-    const { mount } = hono === 'hono' ? await import('hono/mount') : {};
-    const mounted = cashe ? fetchCache(cashe, inner.fetch, options) : inner.fetch;
-    if (mount) app.all('/*', mount(mounted));
-    else app.mount('/', mounted);
+    if (isMounted) {
+      const { mount } = await import('hono/mount');
+      app.all('/*', mount(cashe ? fetchCache(cashe, inner.fetch, options) : inner.fetch));
+    } else {
+      if (cashe) app.use(honoCache(cashe, options));
+      app.route('/', inner);
+    }
     return (await import('@hono/node-server')).getRequestListener(app.fetch);
   },
 };

@@ -81,9 +81,10 @@ async function start(cashe) {
     const made = await routes[route]({ text, own, version, language, cashe });
     return { status: 200, ...made, headers: { ...made.headers, 'x-version': `${version}` } };
   }
-  const audience = ({ headers }) =>
+  const audience = ({ req, headers = req.header() }) =>
     audienceOf(headers.authorization ?? headers.get?.('authorization'));
-  const options = { name: framework, audience, maxBodyBytes: 10_000 };
+  const ignoreHeaders = ['authorization', 'x-visit'];
+  const options = { name: framework, audience, ignoreHeaders, maxBodyBytes: 10_000 };
   const server = createServer(await apps[framework](handle, cashe, options));
   server.keepAliveTimeout = 0;
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -28,7 +28,7 @@ async function timesOut(request) {
 }
 
 /** Returns a body. `user` is what the application's authentication has found. */
-function respond({ method, url, headers }, session, user, nonce) {
+function respond({ method, url, headers }, session, user, locals) {
   const [route, value] = url.split('/').slice(2);
   if (method === 'POST') session[route] = value;
   if (route === 'notice' && method === 'GET' && session.notice) {
@@ -39,7 +39,11 @@ function respond({ method, url, headers }, session, user, nonce) {
   if (route === 'failing' && headers['x-staff']) throw new Error(EXCUSE);
   if (route === 'reports') return { key: headers['x-api-key'] };
   if (route === 'early') return { staff: headers['x-staff'] };
-  return { url, ...{ cart: { cart: session.cart }, me: { user }, page: { nonce } }[route] };
+  return {
+    url,
+    ...{ cart: { cart: session.cart }, me: { user } }[route],
+    ...(route === 'page' && { nonce: locals?.nonce }),
+  };
 }
 
 const userOf = ({ authorization }, { login }) =>
@@ -68,7 +72,7 @@ function authenticate(request, _response, next) {
 }
 
 const respondInExpress = (request) =>
-  respond(request, request.session, request.user, request.res.locals.nonce);
+  respond(request, request.session, request.user, request.res.locals);
 
 const FASTIFY_HOOKS = ['onRequest', 'preParsing', 'preValidation', 'preHandler', 'onSend'];
 /** Each of these routes has one guard, which is a kind of hook that is added in one way. */
@@ -84,16 +88,20 @@ async function hono(name, scope) {
     const { method, path: url } = context.req;
     const request = { method, url, headers: context.req.header() };
     if (lacksKey(request)) return context.text('no key', 403);
-    const id = getCookie(context, 'sid') ?? randomUUID();
-    const session = sessions.get(id) ?? {};
-    if (method === 'POST') setCookie(context, 'sid', id);
-    sessions.set(id, session);
+    const { session } = context.var;
     return context.json(respond(request, session, userOf(request.headers, session)));
   });
   const app = new Hono().use((await import(`${name}/secure-headers`)).secureHeaders());
   app.use((await import(`${name}/etag`)).etag());
-  addCache('Hono', { app, api, ...scope });
-  if (!scope.cashe) app.route('/', api);
+  app.use((context, next) => {
+    const id = getCookie(context, 'sid') ?? randomUUID();
+    if (context.req.method === 'POST') setCookie(context, 'sid', id);
+    if (!sessions.has(id)) sessions.set(id, {});
+    context.set('session', sessions.get(id));
+    return next();
+  });
+  addCache('Hono', { app, ...scope });
+  app.route('/', api).onError((error, context) => context.text(error.message));
   return (await import('@hono/node-server')).getRequestListener(app.fetch);
 }
 
@@ -111,7 +119,7 @@ async function nest(scope, { onFastify, ...order }) {
     }
     async respond(request) {
       if (await timesOut(request)) return new Promise(() => undefined);
-      return respond(request, request.session, request.user, request.res?.locals.nonce);
+      return respond(request, request.session, request.user, request.res?.locals);
     }
   }
   const decorate = (name, decorator) =>
@@ -177,11 +185,7 @@ export const shops = {
         if (lacksKey(request)) response.sendStatus(403);
         else if (!(await timesOut(request))) response.json(respondInExpress(request));
       });
-      return app.use((error, _request, response, _next) => {
-        // The guide asks for this.
-        scope.cashe?.doNotCache();
-        response.send(error.message);
-      });
+      return app.use((error, _request, response, _next) => response.send(error.message));
     },
   },
 
@@ -311,6 +315,6 @@ export const shops = {
     },
   },
 
-  hono: { orders: [], start: (scope) => hono('hono', scope) },
-  hono4: { orders: [], start: (scope) => hono('hono4', scope) },
+  hono: { orders: [], routes: ['failing'], start: (scope) => hono('hono', scope) },
+  hono4: { orders: [], routes: ['failing'], start: (scope) => hono('hono4', scope) },
 };

@@ -1,5 +1,5 @@
 // Guests, users and API clients visit a shop with and without the cache, and must see the same. It
-// tries each recipe of the guide in each order of the plugins. The arguments are the framework and
+// tries the defaults and the guide's recipe in each order of the plugins. The arguments are the framework and
 // the seed.
 import { deepStrictEqual, ok } from 'node:assert';
 import { once } from 'node:events';
@@ -95,7 +95,8 @@ async function play(options, order, host) {
 }
 
 const hits = [];
-for (const [at, options] of recipes.entries()) {
+for (const [at, recipe] of recipes.entries()) {
+  const options = { ...recipe, tags: ['shop'] };
   const withHits = new Set();
   for (let bits = 0; bits < 2 ** orders.length; bits++) {
     const order = Object.fromEntries(orders.map((name, bit) => [name, ((bits >> bit) & 1) === 1]));

@@ -3,7 +3,15 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../compat/inference.js';
 import type { ClientSource } from '../options.js';
 import { markRequests, outsideHandler } from './contexts.js';
-import { type Flow, flowOf, setHeaders, targetOf, watchHead } from './node-messages.js';
+import { onExpressError } from './express-errors.js';
+import {
+  type Flow,
+  flowOf,
+  isNestHandler,
+  setHeaders,
+  targetOf,
+  watchHead,
+} from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';
 import { ResponseCache } from './response-cache.js';
@@ -38,6 +46,8 @@ export function serveExpress<Req extends IncomingMessage>(
   const served = cache.serve<void>(request, {
     target: targetOf(request, originalUrl, isMountRoot ? originalUrl : baseUrl + url),
     unrouted: () => Object.assign(Object.create(request), { baseUrl, params, url }),
+    message: request,
+    holders: () => ({ request, locals: Reflect.get(response, 'locals') }),
     preset: () => response.getHeaders(),
     pass(status) {
       setHeaders(response, { 'cache-status': status });
@@ -63,7 +73,7 @@ function replay(request: IncomingMessage, response: ServerResponse, reply: Reply
 
 /** A body counts as complete if `end` gets all of it. Nothing is held back. */
 function record(
-  request: IncomingMessage,
+  request: IncomingMessage & { route?: { stack?: { handle: unknown }[] } },
   response: ServerResponse,
   recording: Recording,
   flow: Flow,
@@ -71,6 +81,7 @@ function record(
   let hasEnded = false;
   let awaitsInnerHooks = false;
   let early: HeaderValues | undefined;
+  onExpressError(request, () => recording.reject('error'));
   watchHead(response, recording, (_status, headers) => {
     if (awaitsInnerHooks) recording.add(headers);
     if (hasEnded) return false;
@@ -89,6 +100,9 @@ function record(
     if (hasEnded) return Reflect.apply(end, response, args);
     hasEnded = true;
     if (flow.isOuter()) recording.reject('preempted');
+    // A hit would skip the guards of NestJS.
+    if (!flow.followsGuards && request.route?.stack?.some(({ handle }) => isNestHandler(handle)))
+      recording.reject('use-nestCache');
     const { statusCode: status } = response;
     const headers = early ?? response.getHeaders();
     const etag = recording.made(status, headers, contentOf(args));
@@ -102,7 +116,8 @@ function record(
         args = args.filter((one) => typeof one === 'function');
       }
       awaitsInnerHooks = etag !== undefined && response.writeHead !== writeHead;
-      if (awaitsInnerHooks) response.writeHead(response.statusCode);
+      if (awaitsInnerHooks)
+        recording.inputs.during(true, () => response.writeHead(response.statusCode));
     }
     return outsideHandler(() => Reflect.apply(end, response, args));
   };

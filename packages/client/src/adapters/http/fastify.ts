@@ -4,7 +4,7 @@ import type { Untyped } from '../../compat/inference.js';
 import { invalid } from '../../options/known-options.js';
 import type { ClientSource } from '../options.js';
 import { markRequests, outsideHandler } from './contexts.js';
-import { type Flow, flowOf, targetOf, watchHead } from './node-messages.js';
+import { type Flow, flowOf, isNestHandler, targetOf, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';
 import { ResponseCache } from './response-cache.js';
@@ -26,6 +26,7 @@ interface FastifyReply {
 }
 
 interface Route {
+  readonly handler?: unknown;
   preHandler?: unknown;
   preSerialization?: unknown;
 }
@@ -36,6 +37,12 @@ interface Loader {
 }
 
 type Done = (error?: unknown, payload?: unknown) => void;
+
+/**
+ * The headers of a recorded reply at the end of what a hit skips. Those that `onSend` hooks add
+ * belong to one request, unless they describe the body.
+ */
+const handlerHeaders = new WeakMap<FastifyReply, HeaderValues>();
 
 /**
  * Caches the responses of the routes that are added to `app` after this call. A hit skips only the
@@ -61,11 +68,14 @@ export function fastifyCache<Req extends object = Untyped>(
     isReached = true;
   });
   app.addHook('onRoute', (route: Route) => {
+    if (isNestHandler(route.handler)) {
+      throw invalid('a hit of fastifyCache would skip the guards of NestJS; use nestCache');
+    }
     // By then every other `onRoute` hook has added its guards, so the cache comes after them all.
     inLoadOrder(app, () => {
       if (!isReached) return;
       route.preHandler = [route.preHandler ?? [], preHandler].flat();
-      route.preSerialization = [route.preSerialization ?? [], leaveHandler].flat();
+      endHandlerAfterSerializers(route);
     });
   });
   return cache.methods;
@@ -83,6 +93,8 @@ export function attachToFastify<Req extends object>(
   function serve(request: Req & FastifyRequest, reply: FastifyReply, flow: Flow): void {
     const served = cache.serve<void>(request, {
       target: targetOf(request.raw, request.originalUrl, request.raw.url!),
+      message: request.raw,
+      holders: () => ({ request, message: request.raw, locals: Reflect.get(reply, 'locals') }),
       preset: () => reply.getHeaders(),
       pass(status) {
         reply.header('cache-status', status);
@@ -91,17 +103,16 @@ export function attachToFastify<Req extends object>(
       render(recording) {
         recordings.set(reply, recording);
         watchHead(reply.raw, recording);
-        // The headers that onSend hooks add belong to this request, unless they describe the body.
-        let headers: HeaderValues | undefined;
         const { send } = reply;
         reply.send = (payload) => {
           if (flow.isOuter()) recording.reject('preempted');
-          headers = reply.getHeaders();
+          handlerHeaders.set(reply, reply.getHeaders());
           const isSerialized = typeof payload === 'string' || ArrayBuffer.isView(payload);
           if (!isSerialized && payload !== undefined) return send.call(reply, payload);
           return outsideHandler(() => send.call(reply, payload));
         };
         senders.set(reply, (payload) => {
+          const headers = handlerHeaders.get(reply);
           // A hook has responded during the lookup.
           if (headers === undefined) {
             recording.reject('preempted');
@@ -152,8 +163,13 @@ export function attachToFastify<Req extends object>(
   return serve;
 }
 
+export function endHandlerAfterSerializers(route: Route): void {
+  route.preSerialization = [route.preSerialization ?? [], leaveHandler].flat();
+}
+
 /** Ends what a hit skips. The `onSend` hooks that follow also run on a hit, so they may write. */
-function leaveHandler(_request: unknown, _reply: unknown, payload: unknown, done: Done): void {
+function leaveHandler(_request: unknown, reply: FastifyReply, payload: unknown, done: Done): void {
+  if (handlerHeaders.has(reply)) handlerHeaders.set(reply, reply.getHeaders());
   outsideHandler(() => done(null, payload));
 }
 

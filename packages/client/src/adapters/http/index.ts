@@ -4,12 +4,7 @@ export type { ClientSource } from '../options.js';
 export { expressCache } from './express.js';
 export { fastifyCache } from './fastify.js';
 export { fetchCache } from './fetch.js';
-export { type KoaContext, koaCache } from './koa.js';
+export { type HonoContext, honoCache } from './hono.js';
+export { type KoaCacheOptions, type KoaContext, koaCache } from './koa.js';
 export { nestCache } from './nest.js';
-export {
-  ANONYMOUS,
-  type Audience,
-  CREDENTIALS,
-  type HttpCache,
-  type HttpCacheOptions,
-} from './options.js';
+export type { Audience, HttpCache, HttpCacheOptions } from './options.js';

@@ -1,6 +1,7 @@
 /** The adapter for Koa, and so for Strapi. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../compat/inference.js';
+import { rule } from '../../core/option-check.js';
 import type { ClientSource } from '../options.js';
 import { isOuterMiddleware, markRequests } from './contexts.js';
 import { setHeaders, targetOf, watchHead } from './node-messages.js';
@@ -12,23 +13,33 @@ import { ResponseCache } from './response-cache.js';
 export interface KoaContext {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
+  readonly request?: object;
+  readonly state?: object;
   readonly originalUrl: string;
   readonly respond?: boolean | undefined;
   status: number;
   body: unknown;
 }
 
+export interface KoaCacheOptions<Context> extends HttpCacheOptions<Context> {
+  /** Outer middleware gets JSON bodies as bytes, so that a hit need not parse them. */
+  readonly rawJson?: boolean | undefined;
+}
+
 /** Returns middleware that caches the responses of everything after it. */
 export function koaCache<Context extends KoaContext = Untyped>(
   cashe: ClientSource,
-  options: HttpCacheOptions<NoInfer<Context>> = {},
+  options: KoaCacheOptions<NoInfer<Context>> = {},
 ): HttpCache & ((context: KoaContext, next: () => Promise<unknown>) => Promise<unknown>) {
-  const cache = new ResponseCache<Context>(cashe, options);
+  const rawJson = rule('true or false', (value) => typeof value === 'boolean');
+  const cache = new ResponseCache<Context>(cashe, options, { rules: { rawJson } });
   markRequests();
   const middleware = (context: KoaContext, next: () => Promise<unknown>): Promise<unknown> => {
     const { originalUrl, req, res } = context;
     return cache.serve<unknown>(context as Context, {
       target: targetOf(req, originalUrl, req.url!),
+      message: req,
+      holders: () => ({ context, state: context.state, request: context.request, message: req }),
       preset: () => res.getHeaders(),
       pass(status) {
         setHeaders(res, { 'cache-status': status });

@@ -4,7 +4,7 @@ import { invalid } from '../../options/known-options.js';
 import type { ClientSource } from '../options.js';
 import { isOuterMiddleware, markRequests } from './contexts.js';
 import { serveExpress } from './express.js';
-import { attachToFastify } from './fastify.js';
+import { attachToFastify, endHandlerAfterSerializers } from './fastify.js';
 import type { Flow } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import { ResponseCache } from './response-cache.js';
@@ -48,8 +48,9 @@ export function nestCache<Req extends object = Untyped>(
   const cache = new ResponseCache<Untyped>(cashe, options);
   markRequests();
   const platform = app.getHttpAdapter();
-  const serveFastify =
-    platform.getType() === 'fastify' ? attachToFastify(platform.getInstance(), cache) : undefined;
+  const fastify = platform.getType() === 'fastify' ? platform.getInstance() : undefined;
+  const serveFastify = fastify && attachToFastify(fastify, cache);
+  fastify?.addHook('onRoute', endHandlerAfterSerializers);
 
   function intercept(context: ExecutionContext, handler: { handle(): Observable }): unknown {
     if (context.getType() !== 'http') return handler.handle();
@@ -79,6 +80,7 @@ export function nestCache<Req extends object = Untyped>(
           // Earlier interceptors need a result, for example to end a transaction or a timeout.
           resolve([resultOf(reply)]);
         },
+        followsGuards: true,
         // NestJS sends the handler's result from the outer context.
         isOuter: () => !hasResult && isOuterMiddleware(serveFastify ? request.raw : request),
       };

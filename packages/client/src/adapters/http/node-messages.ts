@@ -16,6 +16,14 @@ export interface Flow {
   replay(send: () => void, reply: Reply): void;
   /** Whether a response that is sent now comes from outer middleware instead of the handler. */
   isOuter(): boolean;
+  /** Set by `nestCache`, whose hits come after the guards. */
+  readonly followsGuards?: boolean;
+}
+
+/** What `@hono/node-server` passes to a handler after the request. */
+export interface NodeBindings {
+  readonly incoming?: IncomingMessage;
+  readonly outgoing?: ServerResponse;
 }
 
 export function flowOf(request: IncomingMessage, next: (error?: unknown) => void): Flow {
@@ -30,21 +38,32 @@ export function flowOf(request: IncomingMessage, next: (error?: unknown) => void
 /** On a request, the number of HTTP caches that it has entered. */
 const DEPTH: unique symbol = Symbol.for('cashe.http.depth');
 
+/** Returns how many caches are around this one. With their key, a request would wait for itself. */
+export function enterCache(request: object & { [DEPTH]?: number }): number {
+  const depth = request[DEPTH] ?? 0;
+  request[DEPTH] = depth + 1;
+  return depth;
+}
+
+/**
+ * NestJS gives a router's handler the metadata of the controller's method. Where it wraps that
+ * handler, it keeps only the name, such as `Users.find`.
+ */
+export function isNestHandler(handler: unknown): boolean {
+  const { hasMetadata } = Reflect as { hasMetadata?(key: string, target: object): boolean };
+  if (typeof handler !== 'function' || hasMetadata === undefined) return false;
+  return hasMetadata('method', handler) || /^[\w$]+\.[\w$]+$/.test(handler.name);
+}
+
 /** `path` is what the visitor has sent, and `routed` what middleware has made of it. */
-export function targetOf(
-  request: IncomingMessage & { [DEPTH]?: number },
-  path: string,
-  routed: string,
-): Target {
+export function targetOf(request: IncomingMessage, path: string, routed: string): Target {
   const { headers, method, socket } = request;
   const host = textOf(headers[':authority'] ?? headers.host);
   // Otherwise a part of the path could be sent as the host, to store under another URL's key.
   const isValid = path.startsWith('/') && !host.includes('/') && host === (headers.host ?? host);
   const scheme = Reflect.get(Object(socket), 'encrypted') ? 'https' : 'http';
   const url = isValid ? `${scheme}://${host}${path}` : undefined;
-  // With the key of an outer cache, the request would wait for itself.
-  const depth = request[DEPTH] ?? 0;
-  request[DEPTH] = depth + 1;
+  const depth = enterCache(request);
   const alias = routed === path && depth === 0 ? undefined : `${depth} ${routed}`;
   return { method, url, alias, headers };
 }
@@ -77,7 +96,8 @@ export function watchHead(
     // Once a header is set, older versions of Node.js keep only the last of a list's equal names.
     if (Array.isArray(rest.at(-1))) rest.push(givenHeaders(rest.pop()));
     setHeaders(response, { 'cache-status': recording.statusAfter(headers) });
-    outsideHandler(() => Reflect.apply(writeHead, response, [status, ...rest]));
+    const send = (): unknown => Reflect.apply(writeHead, response, [status, ...rest]);
+    recording.inputs.during(false, () => outsideHandler(send));
     if (!isDeferred) recording.sent(response.statusCode, response.getHeaders());
     return response;
   };

@@ -7,29 +7,17 @@ import type {
   CachedStats,
 } from '../../options/cached-options.js';
 import { invalid, optionTables } from '../../options/known-options.js';
-import { isCookieList } from './cookies.js';
+
+import { isNameList, matcherOf } from './credentials.js';
 
 /** Names the visitors who get the same responses. `undefined`, `null`, `false` and '' name none. */
 export type Audience = string | number | bigint | false | null | undefined;
 
-/**
- * The audience of visitors without credentials. If a request's audience is or contains it, the
- * request passes through if it has a session's cookie or other credentials.
- */
-export const ANONYMOUS: string = '\0anonymous';
-
-/**
- * In an audience, it stands for the request's credentials, such as `Authorization` and the cookies
- * that are not ignored. Two sessions then never share a response.
- */
-export const CREDENTIALS: string = '\0credentials';
-
 export interface HttpCacheOptions<Req>
   extends Pick<CachedOptions<[], unknown>, 'near' | 'tags' | 'timeoutMs' | 'version'> {
   /**
-   * Says whose responses a request may share. One without an audience passes through. Default:
-   * `ANONYMOUS`. After a miss it is called again, and the response is shared only if it returns the
-   * same.
+   * With it, requests with credentials are cached too. They share a response only if both their
+   * audiences and their credentials are equal. A request without an audience passes through.
    */
   readonly audience?: ((request: Req) => Audience | PromiseLike<Audience>) | undefined;
   /**
@@ -37,14 +25,17 @@ export interface HttpCacheOptions<Req>
    * credentials. A name may end in `*`.
    */
   readonly ignoreCookies?: readonly string[] | undefined;
+  /**
+   * The request headers that no response depends on. Any other header that the cache does not know
+   * counts as a credential. A name may end in `*`.
+   */
+  readonly ignoreHeaders?: readonly string[] | undefined;
   /** The longest time that a response is kept, or `null` for no limit. Default: 60,000. */
   readonly ttlMs?: number | null | undefined;
   /** Larger bodies pass through. Default: 1 MiB. */
   readonly maxBodyBytes?: number | undefined;
   /** A request waits this long for another's response, then runs its handler. Default: 5,000. */
   readonly loadTimeoutMs?: number | undefined;
-  /** In Koa, outer middleware gets JSON bodies as bytes, so that a hit need not parse them. */
-  readonly rawJson?: boolean | undefined;
   /** The name of the cached function, with which its keys begin. Default: `http`. */
   readonly name?: string | undefined;
 }
@@ -52,12 +43,15 @@ export interface HttpCacheOptions<Req>
 export interface HttpCache {
   /** Removes all responses of this name, on every instance. */
   invalidateAll(): Promise<void>;
-  /** Says what the response to a plain request for an absolute URL depends on, if it is cached. */
+  /** Says what the response to a request without credentials depends on, or why there is none. */
   explain(url: string, audience?: Audience): Promise<CachedExplanation>;
   stats(): Promise<CachedStats & CachedPayoff>;
 }
 
-export function checkedHttpOptions<Req>(given: HttpCacheOptions<Req>): HttpCacheOptions<Req> {
+export function checkedHttpOptions<Req>(
+  given: HttpCacheOptions<Req>,
+  ownRules: OptionTable['rules'] = {},
+): HttpCacheOptions<Req> {
   for (const name of ['verify', 'staleWhileRevalidateMs', 'staleIfErrorMs']) {
     if (Reflect.get(Object(given), name) === undefined) continue;
     throw invalid(`the HTTP cache cannot take ${name}: a handler could run after its request ends`);
@@ -67,11 +61,20 @@ export function checkedHttpOptions<Req>(given: HttpCacheOptions<Req>): HttpCache
   const rules: OptionTable['rules'] = {
     ...Object.fromEntries(inherited.map((name) => [name, cached.rules[name]!])),
     audience: rule('a function', (value) => typeof value === 'function'),
-    ignoreCookies: rule("an array of names, such as ['_ga', '_ga_*']", isCookieList),
+    ignoreCookies: rule("an array of names, such as ['_ga', '_ga_*']", isNameList),
+    ignoreHeaders: rule("an array of names, such as ['x-client-version']", isNameList),
     maxBodyBytes: numberRule('a whole number', (size) => Number.isSafeInteger(size) && size >= 0),
-    rawJson: rule('true or false', (value) => typeof value === 'boolean'),
+    ...ownRules,
     name: rule('a non-empty string', (value) => typeof value === 'string' && value !== ''),
   };
   const table = { ...cached, name: 'the HTTP cache', rules };
-  return checkedOptions(given, table);
+  const options = checkedOptions(given, table);
+  const ignores = matcherOf((options.ignoreHeaders ?? []).map((name) => name.toLowerCase()));
+  if (options.audience === undefined && ['authorization', 'cookie'].some(ignores)) {
+    throw invalid(
+      'ignoreHeaders may name Authorization or Cookie only with an audience, which must then tell ' +
+        'the users apart; for single cookies, use ignoreCookies',
+    );
+  }
+  return options;
 }

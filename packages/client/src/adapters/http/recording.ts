@@ -3,6 +3,7 @@
  * does its own work again on a hit. Whether it is stored depends on the headers that were finally
  * sent too, because session middleware adds its cookie only then.
  */
+import type { Inputs } from './inputs.js';
 import {
   ageOf,
   copyOf,
@@ -29,24 +30,34 @@ const UNSTORED = [
   /(request|correlation|trace)-?id$|^trace(parent|state|response)$|^(x-)?rate-?limit/,
 ];
 
+interface Conditions {
+  readonly maxBodyBytes: number;
+  readonly hasCredentials: boolean;
+  /** Whether the handler has so far used anything whose change would invalidate the response. */
+  hasDependency(): boolean;
+}
+
 export class Recording {
   /** The response, or why it is private. */
   readonly outcome: Promise<StoredResponse | string>;
   readonly maxBodyBytes: number;
-  readonly #request: HeaderValues;
+  readonly inputs: Inputs;
+  readonly #conditions: Conditions;
   readonly #preset: HeaderValues = {};
   #resolve!: (outcome: StoredResponse | string) => void;
   #obstacle: string | undefined;
   #made: Reply | undefined;
 
-  constructor(request: HeaderValues, preset: HeaderValues, maxBodyBytes: number) {
-    // The handler may change the request's headers, or append to a response header's array.
-    this.#request = { ...request };
+  constructor(inputs: Inputs, preset: HeaderValues, conditions: Conditions) {
+    this.inputs = inputs;
+    this.#conditions = conditions;
+    // The handler may append to a header's array.
     for (const name in preset) this.#preset[name] = textOf(preset[name]);
-    this.maxBodyBytes = maxBodyBytes;
+    this.maxBodyBytes = conditions.maxBodyBytes;
     this.outcome = new Promise((resolve) => {
       this.#resolve = resolve;
     });
+    inputs.watch((input) => this.reject(input));
   }
 
   /** The value of `Cache-Status`, after those of any caches that the handler has used. */
@@ -58,6 +69,7 @@ export class Recording {
 
   reject(obstacle: string): void {
     this.#obstacle ??= obstacle;
+    this.inputs.stop();
     this.#resolve(obstacle);
   }
 
@@ -75,12 +87,17 @@ export class Recording {
     content: unknown,
     kind?: BodyKind,
   ): string | undefined {
+    this.inputs.stop();
     if (!this.allows(status, headers)) return undefined;
     const isText = typeof content === 'string';
     if (!isText && !ArrayBuffer.isView(content)) return void this.reject('stream');
     const size = Buffer.byteLength(content as string | Uint8Array);
     if (size > this.maxBodyBytes) return void this.reject('too-large');
     if (Number(headers['content-length']) > size) return void this.reject('partial');
+    const { hasCredentials, hasDependency } = this.#conditions;
+    if (this.inputs.hasChangedIdentity(hasCredentials)) return void this.reject('session');
+    if (freshMsOf(headers) === undefined && !hasDependency())
+      return void this.reject('no-dependency');
     const body = isText ? Buffer.from(content) : Buffer.copyBytesFrom(content as Uint8Array);
     // It is weak, because outer middleware may compress the body.
     const etag = textOf(headers['etag']) || `W/"${digestOf(body)}"`;
@@ -97,7 +114,8 @@ export class Recording {
   }
 
   get isUnmodified(): boolean {
-    return !!this.#made && isUnmodified(this.#request, this.#made.status, this.#made.headers);
+    const made = this.#made;
+    return made !== undefined && isUnmodified(this.inputs.headers, made.status, made.headers);
   }
 
   /** Takes what the visitor has got. */
@@ -130,11 +148,13 @@ export class Recording {
     // Outer compression makes each encoding from the same stored body.
     const outer = varyOf(final).filter((name) => name !== 'accept-encoding');
     const encoding = headers['content-encoding'] ? ['accept-encoding'] : [];
-    const vary = [...new Set([...varyOf(made.headers), ...outer, ...encoding])];
+    const vary = [
+      ...new Set([...varyOf(made.headers), ...outer, ...encoding, ...this.inputs.names]),
+    ];
     const by = { vary, preset: [...changed, 'cache-control'] };
     const freshMs = freshMsOf(final);
     const createdMs = Date.now() - 1_000 * ageOf(final);
     const lifetime = freshMs === undefined ? undefined : { freshMs, createdMs };
-    return { ...made, ...by, headers, variant: variantOf(by, this.#request, preset), lifetime };
+    return { ...made, ...by, headers, variant: variantOf(by, this.inputs, preset), lifetime };
   }
 }

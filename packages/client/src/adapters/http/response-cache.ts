@@ -5,33 +5,26 @@
 import { AsyncResource } from 'node:async_hooks';
 import { printable } from '@cashe/codec/api';
 import type { Cashe } from '../../api/cashe.js';
-import { HANDLES_REQUESTS } from '../../cached/define.js';
+import { HANDLES_REQUESTS, HAS_DEPENDENCY } from '../../cached/define.js';
+import type { OptionTable } from '../../core/option-check.js';
 import type { CachedFunction } from '../../options/cached-options.js';
 import { invalid } from '../../options/known-options.js';
 import { warnerOf } from '../../platform/warnings.js';
 import { type ClientSource, clientOf } from '../options.js';
 import { onLateWrite } from './contexts.js';
-import { Cookies } from './cookies.js';
-import { HandlerIdentity } from './handler-identity.js';
+import { Credentials } from './credentials.js';
+import { type InputSources, Inputs } from './inputs.js';
+import { KEY_HEADERS } from './known-headers.js';
 import { LateWrites } from './late-writes.js';
 import {
-  ANONYMOUS,
   type Audience,
-  CREDENTIALS,
   checkedHttpOptions,
   type HttpCache,
   type HttpCacheOptions,
 } from './options.js';
 import { PrivateUrls } from './private-urls.js';
 import { Recording } from './recording.js';
-import {
-  CREDENTIAL_HEADERS,
-  type HeaderValues,
-  hasCredentials,
-  isUnmodified,
-  requestObstacle,
-  textOf,
-} from './rules.js';
+import { type HeaderValues, isUnmodified, requestObstacle, textOf } from './rules.js';
 import {
   digestOf,
   type Reply,
@@ -41,18 +34,15 @@ import {
   variantOf,
 } from './stored-response.js';
 
+/** It is a part of all keys. Raise it if stored responses might not satisfy a changed rule. */
+const RULES_VERSION = 2;
 const TTL_MS_DEFAULT = 60_000;
 const LOAD_TIMEOUT_MS_DEFAULT = 5_000;
 const BODY_BYTES_DEFAULT = 1_048_576;
 /** A variant may vary by further headers. After this many lookups, a request passes through. */
-const LOOKUPS_MAX = 3;
+const LOOKUPS_MAX = 4;
 /** These outcomes of a run do not show whether its URL is private. */
 const INCONCLUSIVE: readonly unknown[] = [undefined, 'aborted', 'not-modified'];
-/** These shape responses that often do not list them in `Vary`. */
-const KEY_HEADERS = [
-  ...['origin', 'x-forwarded-host', 'x-forwarded-proto', 'x-forwarded-port'],
-  ...['x-forwarded-prefix', 'accept-version'],
-];
 
 export interface Target {
   readonly method: string | undefined;
@@ -64,7 +54,7 @@ export interface Target {
 }
 
 /** One request in a framework. Exactly one of `pass`, `render` and `replay` is called, once. */
-interface Exchange<Result> {
+interface Exchange<Result> extends InputSources {
   readonly target: Target;
   /** The request with the path that it had before the handler, if routers change that. */
   unrouted?(): object;
@@ -75,25 +65,43 @@ interface Exchange<Result> {
   replay(reply: Reply): Result;
 }
 
+interface Adapter {
+  /** A cache that is given its handler is a cached function of its own. */
+  readonly handler?: object;
+  /** For the options that only this adapter has. */
+  readonly rules?: OptionTable['rules'];
+}
+
 type Run = () => Promise<StoredResponse | undefined>;
+
+/** A request that may get a stored response. */
+interface Visit<Result> {
+  readonly exchange: Exchange<Result>;
+  readonly inputs: Inputs;
+  readonly preset: HeaderValues;
+  readonly hasCredentials: boolean;
+  keepsAudience(): boolean | Promise<boolean>;
+  respond(result: PromiseLike<Result>): void;
+}
 
 interface Connected {
   readonly cashe: Cashe;
-  readonly identity: HandlerIdentity | undefined;
   readonly load: CachedFunction<[key: string, run?: Run], StoredResponse | undefined>;
 }
 
-/** All caches have the same function, so that those of several routes may have one name. */
-const runHandler = Object.assign((_key: string, run?: Run) => run!(), {
-  [HANDLES_REQUESTS]: onLateWrite,
-});
+function handlerRunner(): (key: string, run?: Run) => ReturnType<Run> {
+  return Object.assign((_key: string, run?: Run) => run!(), { [HANDLES_REQUESTS]: onLateWrite });
+}
+
+/** All middleware has the same function, so that the caches of several routes may have one name. */
+const runMiddleware = handlerRunner();
 
 export class ResponseCache<Req extends object> {
   readonly methods: HttpCache;
   readonly #options: HttpCacheOptions<Req>;
   readonly #handler: object | undefined;
   readonly #connecting: Promise<Connected>;
-  readonly #cookies: Cookies;
+  readonly #credentials: Credentials;
   readonly #privateUrls = new PrivateUrls();
   readonly #lateWrites = new LateWrites();
   readonly #warn = warnerOf('CASHE_NOT_CACHED');
@@ -101,12 +109,15 @@ export class ResponseCache<Req extends object> {
   readonly #warnOfWrite = warnerOf('CASHE_NOT_CACHED');
   #connected: Connected | undefined;
 
-  /** A cache that is given its `handler` shares no responses with the client's other caches. */
-  constructor(source: ClientSource, options: HttpCacheOptions<Req>, handler?: object) {
+  constructor(
+    source: ClientSource,
+    options: HttpCacheOptions<Req>,
+    { handler, rules }: Adapter = {},
+  ) {
     const client = clientOf(source);
-    this.#options = checkedHttpOptions(options);
+    this.#options = checkedHttpOptions(options, rules);
     this.#handler = handler;
-    this.#cookies = new Cookies(this.#options.ignoreCookies);
+    this.#credentials = new Credentials(this.#options.ignoreCookies, this.#options.ignoreHeaders);
     if (!('then' in source)) this.#connect(source as Cashe);
     this.#connecting = client.then((cashe) => this.#connected ?? this.#connect(cashe));
     this.#connecting.catch((error: unknown) => this.#warnOf(error));
@@ -115,19 +126,16 @@ export class ResponseCache<Req extends object> {
       stats: async () => (await this.#connecting).load.stats(),
       explain: async (url, audience) => {
         const target = { method: 'GET', url, alias: undefined, headers: {} };
-        return (await this.#connecting).load.explain(
-          this.#keyOf(target, nameOf(audience) ?? ANONYMOUS),
-        );
+        return (await this.#connecting).load.explain(keyOf(target, nameOf(audience), []));
       },
     };
   }
 
   #connect(cashe: Cashe): Connected {
     const { name = 'http', near, tags, timeoutMs, version: given } = this.#options;
-    const identity = this.#handler && new HandlerIdentity(cashe, this.#handler, name, given);
-    const version = identity?.version ?? given;
+    const version = digestOf(JSON.stringify([RULES_VERSION, given, this.#handler?.toString()]));
     const { ttlMs = TTL_MS_DEFAULT, loadTimeoutMs = LOAD_TIMEOUT_MS_DEFAULT } = this.#options;
-    const load = cashe.cached(name, runHandler, {
+    const load = cashe.cached(name, this.#handler ? handlerRunner() : runMiddleware, {
       ...{ loadTimeoutMs, near, tags, timeoutMs, ttlMs, version },
       key: (key) => key,
       codec: responseCodec,
@@ -137,15 +145,14 @@ export class ResponseCache<Req extends object> {
         return freshMs && Math.min(freshMs, ttlMs ?? freshMs);
       },
     });
-    this.#connected = { cashe, identity, load };
+    this.#connected = { cashe, load };
     return this.#connected;
   }
 
   serve<Result>(request: Req, exchange: Exchange<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       if (this.#connected === undefined) return resolve(exchange.pass(bypass('not-connected')));
-      // The scope gets no promise, because a handler may go on after its middleware has returned.
-      this.#connected.cashe.scope(() => void this.#serve(request, exchange, resolve).catch(reject));
+      this.#serve(request, exchange, resolve).catch(reject);
     });
   }
 
@@ -159,44 +166,51 @@ export class ResponseCache<Req extends object> {
     if (method !== 'GET' && method !== 'HEAD') return respond(exchange.pass('Cashe; fwd=method'));
     // A response is sent before its run ends, so an outer cache would miss what it depends on.
     this.#connected!.cashe.doNotCache('an HTTP cache inside it has handled a request');
-    let audience: string | undefined = ANONYMOUS;
-    let keepsAudience: (() => Promise<boolean>) | undefined;
-    if (this.#options.audience) {
-      audience = this.#checked(await this.#options.audience(request));
-      // What `audience` reads, such as a session, must not become a dependency of the response.
-      const outsideRun = new AsyncResource('CasheAudience');
-      keepsAudience = () =>
-        outsideRun.runInAsyncScope(() => this.#stillHas(audience, request, exchange));
-    }
-    const headers = this.#cookies.withoutIgnored(target.headers);
-    const needsNoCredentials = audience?.includes(ANONYMOUS);
-    if (needsNoCredentials) this.#cookies.count(headers);
-    if (audience === undefined || (needsNoCredentials && hasCredentials(headers)))
-      return respond(exchange.pass(bypass('no-audience')));
+    const headers = this.#credentials.withoutIgnoredCookies(target.headers);
     const obstacle = url === undefined ? 'url' : requestObstacle(headers);
     if (obstacle !== undefined) return respond(exchange.pass(bypass(obstacle)));
+    const credentials = this.#credentials.namesIn(headers);
+    const hasCredentials = credentials.length > 0;
+    let audience: string | undefined;
+    let keepsAudience: Visit<Result>['keepsAudience'] = () => true;
+    if (this.#options.audience) {
+      audience = this.#checked(await this.#options.audience(request));
+      if (audience === undefined) return respond(exchange.pass(bypass('no-audience')));
+      // What `audience` reads, such as a session, must not become a dependency of the response.
+      keepsAudience = AsyncResource.bind(() => this.#stillHas(audience, request, exchange));
+    } else {
+      this.#credentials.count(headers, credentials);
+      if (hasCredentials) return respond(exchange.pass(bypass(detailOf(credentials[0]!))));
+    }
     const preset = exchange.preset();
     if (preset['set-cookie']) return respond(exchange.pass(bypass('set-cookie')));
 
-    const credentials = audience.includes(CREDENTIALS) ? valuesOf(CREDENTIAL_HEADERS, headers) : [];
-    let key = this.#keyOf(target, [audience, ...credentials].join('\n'));
-    for (let lookups = 0; lookups < LOOKUPS_MAX; lookups++) {
-      const { removals } = this.#lateWrites;
-      const found = await this.#lookUp(key, exchange, headers, preset, respond, keepsAudience);
-      if (found === undefined) return;
-      if (typeof found === 'string') return respond(exchange.pass(found));
-      if (this.#lateWrites.settled !== undefined) await this.#lateWrites.settled;
-      if (this.#lateWrites.forbidsHit(key, removals))
-        return respond(exchange.pass(bypass('late-write')));
-      const variant = variantOf(found, headers, preset);
-      if (variant === found.variant) return respond(exchange.replay(replyOf(found, headers)));
-      key = `${variant}, ${key}`;
-    }
-    respond(exchange.pass('Cashe; fwd=vary-miss'));
+    const inputs = new Inputs(exchange, headers, this.#credentials.ignoresHeader);
+    const visit = { exchange, inputs, preset, hasCredentials, keepsAudience, respond };
+    const key = keyOf(target, audience, valuesOf(credentials, headers));
+    // Only the lookups share a scope. In it, a handler could miss a write that it has awaited.
+    const found = await this.#connected!.cashe.scope(() => this.#findVariant(key, visit));
+    if (typeof found === 'string') respond(exchange.pass(found));
+    else if (found !== undefined) respond(exchange.replay(replyOf(found, headers)));
   }
 
-  #keyOf(target: Target, audience: string): string {
-    return (this.#connected!.identity?.keyPrefix ?? '') + keyOf(target, audience);
+  /** Returns what `#lookUp` returns, but only a response that suits this request. */
+  async #findVariant<Result>(
+    firstKey: string,
+    visit: Visit<Result>,
+  ): Promise<StoredResponse | string | undefined> {
+    let key = firstKey;
+    for (let lookups = 0; lookups < LOOKUPS_MAX; lookups++) {
+      const { removals } = this.#lateWrites;
+      const found = await this.#lookUp(key, visit);
+      if (typeof found !== 'object') return found;
+      if (this.#lateWrites.settled !== undefined) await this.#lateWrites.settled;
+      if (this.#lateWrites.forbidsHit(key, removals)) return bypass('late-write');
+      const variant = variantOf(found, visit.inputs, visit.preset);
+      if (variant === found.variant) return found;
+      key = `${variant}, ${key}`;
+    }
+    return 'Cashe; fwd=vary-miss';
   }
 
   #checked(audience: Audience): string | undefined {
@@ -211,15 +225,11 @@ export class ResponseCache<Req extends object> {
   async #stillHas(audience: unknown, request: Req, exchange: Exchange<unknown>): Promise<boolean> {
     try {
       const given = (exchange.unrouted?.() ?? request) as Req;
-      if (nameOf(await this.#options.audience!(given)) === audience) return true;
+      return nameOf(await this.#options.audience!(given)) === audience;
     } catch {
       // The handler has responded, so no request is left to fail.
+      return false;
     }
-    this.#warnOfAudience(
-      'the HTTP cache kept a response private, because its audience changed while the handler ' +
-        'ran; if that happens often, authenticate before the cache or in `audience`',
-    );
-    return false;
   }
 
   /**
@@ -228,11 +238,7 @@ export class ResponseCache<Req extends object> {
    */
   async #lookUp<Result>(
     key: string,
-    exchange: Exchange<Result>,
-    headers: HeaderValues,
-    preset: HeaderValues,
-    respond: (result: PromiseLike<Result>) => void,
-    keepsAudience: (() => Promise<boolean>) | undefined,
+    { exchange, hasCredentials, inputs, keepsAudience, preset, respond }: Visit<Result>,
   ): Promise<StoredResponse | string | undefined> {
     const { cashe, load } = this.#connected!;
     const { method, url } = exchange.target;
@@ -245,13 +251,17 @@ export class ResponseCache<Req extends object> {
     const run: Run = async () => {
       if (!mayRender) return void cashe.doNotCache('its request was a HEAD, or had timed out');
       mayRender = false;
-      recording = new Recording(headers, preset, this.#options.maxBodyBytes ?? BODY_BYTES_DEFAULT);
+      const { maxBodyBytes = BODY_BYTES_DEFAULT, tags } = this.#options;
+      const hasDependency = tags?.length
+        ? () => true
+        : AsyncResource.bind(Reflect.get(load, HAS_DEPENDENCY));
+      recording = new Recording(inputs, preset, { maxBodyBytes, hasCredentials, hasDependency });
       if (this.#lateWrites.isPrivate(key)) recording.reject('late-write');
       const handler = (): Promise<Result> => render(exchange, recording!);
       const retract = async (): Promise<boolean> => typeof own === 'string' || this.#retract(key);
       respond(this.#lateWrites.watch(key, recording.outcome, handler, retract));
       own = await recording.outcome;
-      if (typeof own !== 'string' && (await keepsAudience?.()) === false) own = 'audience changed';
+      if (typeof own !== 'string' && !(await keepsAudience())) own = 'audience changed';
       return typeof own === 'string' ? void cashe.doNotCache(`it was private: ${own}`) : own;
     };
     try {
@@ -302,6 +312,11 @@ function bypass(detail: string): string {
   return `Cashe; fwd=bypass; detail=${detail}`;
 }
 
+/** The visitor chooses the names of headers, and `Cache-Status` allows only some characters. */
+function detailOf(header: string): string {
+  return /^[a-z][\w.-]{0,63}$/.test(header) ? header : 'header';
+}
+
 function nameOf(audience: Audience): string | undefined {
   if (!audience && audience !== 0 && audience !== 0n) return undefined;
   if (['string', 'number', 'bigint'].includes(typeof audience)) return `${audience}`;
@@ -310,13 +325,13 @@ function nameOf(audience: Audience): string | undefined {
   );
 }
 
-function keyOf({ alias, headers, url }: Target, audience: string): string {
-  const values = valuesOf(KEY_HEADERS, headers);
+function keyOf(target: Target, audience: string | undefined, credentials: string[]): string {
+  const { alias, headers, url } = target;
+  const values = [...credentials, ...valuesOf(KEY_HEADERS, headers)];
   // The rest of this header is the visitor's address.
   values.push(...(textOf(headers['forwarded']).match(/\b(host|proto)=("[^"]*"|[^;,]*)/gi) ?? []));
-  const name = audience === ANONYMOUS ? '' : audience;
-  if (values.length === 0 && name === '' && alias === undefined) return url!;
-  return `${digestOf(JSON.stringify([name, alias, values]))} ${url}`;
+  if (values.length === 0 && audience === undefined && alias === undefined) return url!;
+  return `${digestOf(JSON.stringify([audience, alias, values]))} ${url}`;
 }
 
 /** Each request has its own copy of the stored response. */

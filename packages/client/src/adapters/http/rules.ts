@@ -3,13 +3,6 @@
 /** Names are in lower case. */
 export type HeaderValues = Record<string, string | number | readonly string[] | null | undefined>;
 
-export const CREDENTIAL_HEADERS: readonly string[] = [
-  'authorization',
-  'cookie',
-  'proxy-authorization',
-  'x-api-key',
-  'x-auth-token',
-];
 /** With one of these, a request asks for something other than its URL's whole current response. */
 const SPECIAL_REQUESTS = [
   ...['range', 'if-match', 'if-unmodified-since', 'upgrade', 'transfer-encoding'],
@@ -27,10 +20,6 @@ export function copyOf(headers: HeaderValues): HeaderValues {
   for (const [name, value] of Object.entries(copy))
     if (Array.isArray(value)) copy[name] = [...value];
   return copy;
-}
-
-export function hasCredentials(request: HeaderValues): boolean {
-  return CREDENTIAL_HEADERS.some((name) => request[name] !== undefined);
 }
 
 /** Why the request must go to its handler, if it must. */

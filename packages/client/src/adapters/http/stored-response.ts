@@ -1,6 +1,7 @@
 /** A response as the cache keeps it, and the requests that it suits. */
 import { hash } from 'node:crypto';
 import type { ValueCodec } from '../../options/options.js';
+import type { Inputs } from './inputs.js';
 import { type HeaderValues, textOf } from './rules.js';
 
 /** The form in which outer middleware gets the body, on a hit as on a miss. */
@@ -14,11 +15,11 @@ export interface Reply {
   readonly kind: BodyKind;
 }
 
-/** The headers that a response depends on. */
+/** What a response depends on, in addition to its key. */
 interface Selectors {
-  /** Of the request. */
+  /** The request headers that it lists in `Vary`, and the inputs that its handler has read. */
   readonly vary: readonly string[];
-  /** Of outer middleware. If the handler has changed one, its value may contain theirs. */
+  /** Headers of outer middleware. If the handler has changed one, its value may contain theirs. */
   readonly preset: readonly string[];
 }
 
@@ -30,9 +31,8 @@ export interface StoredResponse extends Reply, Selectors {
 }
 
 /** The values may be secrets, such as cookies, so only their hash is kept. */
-export function variantOf(by: Selectors, request: HeaderValues, preset: HeaderValues): string {
-  const values = [...valuesOf(by.vary, request), ...valuesOf(by.preset, preset).map((v) => [v])];
-  return values.length === 0 ? '' : digestOf(JSON.stringify(values));
+export function variantOf(by: Selectors, inputs: Inputs, preset: HeaderValues): string {
+  return digestOf(JSON.stringify([by.vary, inputs.valuesOf(by.vary), valuesOf(by.preset, preset)]));
 }
 
 export function valuesOf(names: readonly string[], headers: HeaderValues): string[] {

@@ -53,10 +53,14 @@ it.each([
   let begin: () => void;
   const mayBegin = new Promise<void>((resolve) => (begin = resolve));
   let late: Promise<unknown> | undefined;
-  const cache = fetchCache(a.cashe, () => {
-    late ??= mayBegin.then(() => a.pool.query(text));
-    return new Response('page');
-  });
+  const cache = fetchCache(
+    a.cashe,
+    () => {
+      late ??= mayBegin.then(() => a.pool.query(text));
+      return new Response('page');
+    },
+    { name: 'page', tags: ['pages'] },
+  );
   const url = 'http://shop.test/';
   const isCached = (expected: boolean) =>
     eventually(async () => expect((await cache.explain(url)).isCached).toBe(expected));

@@ -1,0 +1,93 @@
+/**
+ * Finds what may identify a visitor: all cookies and unknown headers, except those in the options
+ * `ignoreCookies` and `ignoreHeaders`. It also emits the warning that leads to these options.
+ */
+import { quoted } from '@cashe/codec/api';
+import { isKnown } from './known-headers.js';
+import { type HeaderValues, textOf } from './rules.js';
+
+/** A name, or the start of one and a `*`. */
+const PATTERN = /^[^\s;,=*]+\*?$/;
+/** The warning comes if this many of `WINDOW` requests pass through. */
+const BLOCKED_MIN = 36;
+const WINDOW = 40;
+const NAMES_MAX = 16;
+const NAME_LENGTH_MAX = 64;
+
+export function isNameList(value: unknown): boolean {
+  return Array.isArray(value) && value.every((one) => typeof one === 'string' && PATTERN.test(one));
+}
+
+export function matcherOf(patterns: readonly string[]): (name: string) => boolean {
+  const names = new Set(patterns);
+  const prefixes = patterns.filter((one) => one.endsWith('*')).map((one) => one.slice(0, -1));
+  return (name) => names.has(name) || prefixes.some((prefix) => name.startsWith(prefix));
+}
+
+export class Credentials {
+  readonly ignoresHeader: (name: string) => boolean;
+  readonly #ignoresCookie: (name: string) => boolean;
+  #window = { requests: 0, blocked: 0, names: new Set<string>() };
+  #hasWarned = false;
+
+  constructor(ignoredCookies: readonly string[] = [], ignoredHeaders: readonly string[] = []) {
+    this.#ignoresCookie = matcherOf(ignoredCookies);
+    this.ignoresHeader = matcherOf(ignoredHeaders.map((name) => name.toLowerCase()));
+  }
+
+  /** Returns a copy of the headers. The application still gets all cookies. */
+  withoutIgnoredCookies(headers: HeaderValues): HeaderValues {
+    if (headers['cookie'] === undefined) return { ...headers };
+    const kept = cookiesOf(headers).filter(
+      // Some parsers find a second cookie after a comma or a space.
+      (one) =>
+        !this.#ignoresCookie(nameOf(one)) || /[\s,]/.test(one.slice(0, one.lastIndexOf('='))),
+    );
+    return { ...headers, cookie: kept.length === 0 ? undefined : kept.join('; ') };
+  }
+
+  /** Takes the result of `withoutIgnoredCookies`, and returns the names of headers, sorted. */
+  namesIn(headers: HeaderValues): string[] {
+    return Object.keys(headers)
+      .filter((name) => !isKnown(name) && headers[name] !== undefined && !this.ignoresHeader(name))
+      .sort();
+  }
+
+  /** Takes a request that is cached only if it has no credentials, and the names of those. */
+  count(headers: HeaderValues, credentials: readonly string[]): void {
+    if (this.#hasWarned) return;
+    const window = this.#window;
+    // Ignoring the other credentials would not help a request with `Authorization`.
+    if (credentials.length > 0 && !credentials.includes('authorization')) {
+      window.blocked++;
+      const add = (kind: string, name: string): void => {
+        if (name === '' || window.names.size === NAMES_MAX) return;
+        window.names.add(`the ${kind} ${quoted(name.slice(0, NAME_LENGTH_MAX))}`);
+      };
+      for (const name of credentials) {
+        if (name !== 'cookie') add('header', name);
+        else for (const cookie of cookiesOf(headers)) add('cookie', nameOf(cookie));
+      }
+    }
+    if (++window.requests < WINDOW) return;
+    this.#window = { requests: 0, blocked: 0, names: new Set() };
+    if (window.blocked < BLOCKED_MIN || window.names.size === 0) return;
+    this.#hasWarned = true;
+    process.emitWarning(
+      `the HTTP cache passed ${window.blocked} of ${WINDOW} requests through because of ` +
+        `${[...window.names].join(', ')}; list those that no response depends on in ` +
+        '`ignoreCookies` or `ignoreHeaders`, but none that identifies a user or a tenant',
+      { code: 'CASHE_NOT_CACHED' },
+    );
+  }
+}
+
+function cookiesOf(headers: HeaderValues): string[] {
+  const cookies = textOf(headers['cookie']).split(';');
+  return cookies.map((cookie) => cookie.trim()).filter((cookie) => cookie !== '');
+}
+
+/** A cookie without `=` has only a value, which may be a secret. */
+function nameOf(cookie: string): string {
+  return cookie.slice(0, Math.max(0, cookie.indexOf('=')));
+}

@@ -1,0 +1,109 @@
+/** The adapter for Hono. */
+import type { Untyped } from '../../compat/inference.js';
+import type { ClientSource } from '../options.js';
+import {
+  bodyOf,
+  fetchTargetOf,
+  hasOldStatus,
+  recordResponse,
+  watchRequest,
+  withStatus,
+} from './fetch-messages.js';
+import { type Inputs, intercept } from './inputs.js';
+import { enterCache, type NodeBindings, watchHead } from './node-messages.js';
+import type { HttpCache, HttpCacheOptions } from './options.js';
+import { ResponseCache } from './response-cache.js';
+import { type HeaderValues, textOf } from './rules.js';
+
+/** The part of Hono's context that the cache uses. */
+export interface HonoContext {
+  readonly req: { readonly raw: Request };
+  readonly env: unknown;
+  readonly var: object;
+  readonly error: unknown;
+  readonly finalized: boolean;
+  res: Response | undefined;
+  header(name: string, value: string | undefined): void;
+  newResponse(body: Untyped, status?: Untyped): Response;
+}
+
+/** Returns middleware that caches the responses of everything after it. */
+export function honoCache<Context extends HonoContext = Untyped>(
+  cashe: ClientSource,
+  options: HttpCacheOptions<NoInfer<Context>> = {},
+): HttpCache & ((context: HonoContext, next: () => Promise<void>) => Promise<void>) {
+  const cache = new ResponseCache<Context>(cashe, options);
+  const middleware = (context: HonoContext, next: () => Promise<void>): Promise<void> => {
+    const request = context.req.raw;
+    const { incoming, outgoing }: NodeBindings = context.env ?? {};
+    const call = { cache, atMs: performance.now() };
+    const pass = async (status: string): Promise<void> => {
+      await next();
+      if (context.finalized) replaceResponse(context, withStatus(context.res!, status, call));
+    };
+    // A mount strips its prefix from the URL. Only Node.js's request or a name tells mounts apart.
+    if (incoming === undefined && options.name === undefined)
+      return pass('Cashe; fwd=bypass; detail=no-name');
+    const withOutgoing = ({ headers }: Response): HeaderValues => ({
+      ...outgoing?.getHeaders(),
+      ...Object.fromEntries(headers),
+    });
+    const target = fetchTargetOf(request);
+    const depth = enterCache(context);
+    const isAsSent = depth === 0 && (incoming === undefined || pathOf(request) === incoming.url);
+    return cache.serve<void>(context as Context, {
+      target: isAsSent ? target : { ...target, alias: `${depth} ${target.alias} ${incoming?.url}` },
+      message: incoming,
+      holders: () => ({ var: context.var, message: incoming }),
+      // Reading `res` would make these headers override those of the handler.
+      preset: () => withOutgoing(context.newResponse(null)),
+      pass,
+      async render(recording) {
+        watchRequest(request, recording);
+        watchVariables(context, recording.inputs);
+        if (outgoing) watchHead(outgoing, recording);
+        await next();
+        if (context.error !== undefined) recording.reject('error');
+        if (!context.finalized) return recording.reject('error');
+        const made = context.res!;
+        const headers = withOutgoing(made);
+        if (hasOldStatus(made, call)) delete headers['cache-status'];
+        const response = await recordResponse(made, headers, recording);
+        if (outgoing === undefined) recording.sent(made.status, headers);
+        replaceResponse(context, withStatus(response, recording.statusAfter({}), call));
+      },
+      replay(reply) {
+        for (const [name, value] of Object.entries(reply.headers))
+          context.header(name, value === null ? undefined : textOf(value));
+        replaceResponse(context, context.newResponse(bodyOf(reply), reply.status));
+      },
+    });
+  };
+  return Object.assign(middleware, cache.methods);
+}
+
+function pathOf({ url }: Request): string {
+  return url.slice(url.indexOf('/', url.indexOf('//') + 2));
+}
+
+/** Hono would otherwise copy the headers of the old response into the new one. */
+function replaceResponse(context: HonoContext, response: Response): void {
+  context.res = undefined;
+  context.res = response;
+}
+
+/** Hono keeps the variables in a private map, and `var` is a copy of it. */
+function watchVariables(context: HonoContext, inputs: Inputs): void {
+  const onRead = (key: unknown): void => inputs.readProperty(`var.${String(key)}`);
+  intercept(context, 'get', (get) => (key: unknown): unknown => {
+    onRead(key);
+    return Reflect.apply(get as () => unknown, context, [key]);
+  });
+  const traps: ProxyHandler<object> = {
+    get(variables, key) {
+      onRead(key);
+      return Reflect.get(variables, key);
+    },
+  };
+  intercept(context, 'var', (variables) => new Proxy(variables as object, traps));
+}

@@ -1,0 +1,59 @@
+/**
+ * The request headers whose meaning the cache knows. Any other header may identify the visitor, so
+ * it counts as a credential. A header that is missing here therefore costs hits, but leaks nothing.
+ */
+
+/** These select the application or its origin, and are a part of every key. */
+export const KEY_HEADERS: readonly string[] = [
+  ...['origin', 'accept-version', 'x-forwarded-host', 'x-forwarded-proto', 'x-forwarded-port'],
+  ...['x-forwarded-prefix', 'x-forwarded-scheme', 'x-forwarded-ssl', 'x-forwarded-server'],
+  ...['x-scheme', 'cf-visitor', 'cloudfront-forwarded-proto'],
+];
+
+/**
+ * Every response varies by these. Middleware often turns them into state whose use the cache cannot
+ * see, such as a translation function.
+ */
+export const NEGOTIATION_HEADERS: readonly string[] = [
+  ...['accept', 'accept-language', 'accept-charset', 'content-type', 'x-requested-with'],
+  ...['cf-ipcountry', 'cloudfront-viewer-country', 'x-vercel-ip-country'],
+];
+
+/** These concern the connection or the visitor's own cache, and the HTTP cache handles them. */
+const PROTOCOL_HEADERS = [
+  ...['host', ':authority', ':method', ':path', ':scheme', 'connection', 'keep-alive', 'te'],
+  ...['content-length', 'cache-control', 'pragma', 'if-none-match', 'if-modified-since'],
+];
+
+/** Tracing and proxies give each request its own value of these. */
+const UNIQUE_HEADERS = new Set([
+  ...['traceparent', 'tracestate', 'b3', 'x-b3-traceid', 'x-b3-spanid', 'x-b3-parentspanid'],
+  ...['x-request-id', 'x-correlation-id', 'x-request-start', 'x-cloud-trace-context'],
+  ...['x-datadog-trace-id', 'x-datadog-parent-id', 'x-datadog-tags', 'sentry-trace', 'newrelic'],
+  ...['x-amzn-trace-id', 'x-amz-cf-id', 'cf-ray', 'x-varnish', 'x-azure-ref', 'postman-token'],
+]);
+
+/** Clients and proxies add these on their own. A response varies by those that its handler reads. */
+const INCIDENTAL_HEADERS = new Set([
+  ...UNIQUE_HEADERS,
+  ...['user-agent', 'referer', 'accept-encoding', 'priority', 'dnt', 'sec-gpc', 'save-data'],
+  ...['upgrade-insecure-requests', 'purpose', 'sec-purpose', 'from', 'via', 'cdn-loop'],
+  ...['forwarded', 'x-forwarded-for', 'x-original-forwarded-for', 'x-real-ip', 'true-client-ip'],
+  ...['cf-connecting-ip', 'fastly-client-ip', 'x-envoy-external-address', 'x-envoy-attempt-count'],
+  ...['x-envoy-expected-rq-timeout-ms', 'x-b3-sampled', 'x-datadog-sampling-priority'],
+]);
+const INCIDENTAL_PREFIXES = /^sec-(fetch|ch)-/;
+
+const OTHER_KNOWN_HEADERS = new Set([...KEY_HEADERS, ...NEGOTIATION_HEADERS, ...PROTOCOL_HEADERS]);
+
+export function isKnown(name: string): boolean {
+  return OTHER_KNOWN_HEADERS.has(name) || isIncidental(name);
+}
+
+export function isIncidental(name: string): boolean {
+  return INCIDENTAL_HEADERS.has(name) || INCIDENTAL_PREFIXES.test(name);
+}
+
+export function isUnique(name: string): boolean {
+  return UNIQUE_HEADERS.has(name);
+}

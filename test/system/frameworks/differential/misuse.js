@@ -1,0 +1,56 @@
+// Setups in which a stored response would be wrong. It prints the `Cache-Status` of each one's last
+// response, or its error.
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { connect } from '@cashe/client';
+import { expressCache, fastifyCache, honoCache } from '@cashe/client/http';
+import { getRequestListener } from '@hono/node-server';
+import { Hono } from 'hono';
+import { mount } from 'hono/mount';
+import { nestApp } from './input-apps.js';
+
+const cashe = await connect(process.env.CASHE_URL, { timeoutMs: 100_000 });
+const options = { tags: ['shop'] };
+const logic = { sessionOf: Object, earlier: () => '', rejects: () => false, handle: () => 'page' };
+
+async function visit(listener, ...paths) {
+  const server = createServer(listener);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  let response;
+  for (const path of paths)
+    response = await fetch(`http://127.0.0.1:${server.address().port}${path}`);
+  return response.headers.get('cache-status');
+}
+
+const honoWith = (handler) => new Hono().use(honoCache(cashe, options)).get('*', handler);
+const page = (context) => context.text('page');
+const outer = new Hono().use(async (context, next) => {
+  await next();
+  context.header('set-cookie', 'a=b');
+});
+const mounts = new Hono();
+for (const name of 'ab') mounts.all(`/${name}/*`, mount(honoWith(page).fetch));
+const setsCookie = honoWith((context) => {
+  context.env.outgoing.setHeader('set-cookie', 'a=b');
+  return page(context);
+});
+const inNest = (onFastify, add) => nestApp({}, logic, { onFastify, add });
+
+const seen = {
+  expressInNest: await visit(
+    await inNest(false, (app) => app.use(expressCache(cashe, options))),
+    '/1',
+  ),
+  fastifyInNest: await inNest(true, (app) =>
+    fastifyCache(app.getHttpAdapter().getInstance(), cashe, options),
+  ).catch((error) => error.message),
+  cookieOnOutgoing: await visit(getRequestListener(setsCookie.fetch), '/'),
+  cookieOfOuterMiddleware: await visit(
+    getRequestListener(outer.route('/', honoWith(page)).fetch),
+    '/',
+    '/',
+  ),
+  otherMount: await visit(getRequestListener(mounts.fetch), '/a/1', '/b/1'),
+  withoutNode: (await honoWith(page).request('/')).headers.get('cache-status'),
+};
+process.stdout.write(JSON.stringify(seen), () => process.exit());
