@@ -247,7 +247,7 @@ async function rewriteLastBlock({ segments, lastOffset, endOffset }: InspectedLo
   const header = peekBlock(block, salt, block.length);
   if (header === undefined || !checkBlock(block, header)) {
     // The kernel has evicted those pages since the replay. The next start sees a torn write.
-    const message = `the last block of ${file.path} changed while it was read: start the node again`;
+    const message = `${file.path} changed while it was replayed: start the node again`;
     throw new StorageError('io', message, { file: file.path, offset: lastOffset });
   }
   await completed((done) => file.write(block, lastOffset, done));
