@@ -4,6 +4,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
+import type { Cashe } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/server/test/cli/support/command.js';
 import { contentsOf } from './contents.js';
@@ -93,7 +94,9 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
       const { backup } = await recordingOf(name);
       await withNode(pathOf('tagged'), async (client, endpoint) => {
         await cashe('restore', pathOf(`${name}.backup`), endpoint);
-        expect(await contentsOf(client)).toEqual(backup);
+        // A restore leaves out the results of `cachedFunctions`.
+        const restored = Object.entries(backup).filter(([key]) => !/-(price|banner):/.test(key));
+        expect(await contentsOf(client)).toEqual(Object.fromEntries(restored));
         await client.invalidateTag(ownTag('early', 0));
         expect(await client.count({ prefix: 'early:tagged:' })).toBe(TAGGED_KEYS - 1);
       });
@@ -119,6 +122,22 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
           expect(await banner()).toBe('Lamp: 15');
         }
       });
+    });
+  }
+
+  if (release === 'release-ed3e0f67') {
+    it('keeps its eviction policy, and turns the default lease reads off once', async () => {
+      await unpack(release, pathOf('upgraded'));
+      const cacheOf = async (client: Cashe) => (await client.admin.getSettings({})).settings.cache;
+      await withNode(pathOf('upgraded/dependent'), async (client) => {
+        await waitUntil('leases are off', 100_000, async () => {
+          return (await cacheOf(client)).readsName === 'quorum' || undefined;
+        });
+        await client.admin.changeSettings({ changes: { reads: 'lease' } });
+      });
+      // A node with a changed option serves only after it has applied its configuration.
+      const cache = await withNode(pathOf('upgraded/dependent'), cacheOf, '--default-ttl=9000');
+      expect(cache).toMatchObject({ readsName: 'lease', evictionName: 'lru', defaultTtlMs: 9000 });
     });
   }
 

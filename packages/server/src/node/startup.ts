@@ -160,7 +160,11 @@ export class Startup {
       startProgress.report(0, { step: 'checking its log', done, total });
     const openLog = await storage.log(admission);
     const initialPolicy = genesis.group(0).access ?? openPolicy;
-    const previous = identity.configured ?? firstRecord(options, initialPolicy);
+    const inheritsLeases = !isNewMember && genesis.settings.reads === 'lease';
+    const previous = identity.configured ?? {
+      ...firstRecord(options, initialPolicy),
+      ...(inheritsLeases && { inheritsLeases }),
+    };
     if (identity.configured === undefined) await storage.amendIdentity({ configured: previous });
     // Without an earlier policy to compare with, only a cluster that never had one can change.
     const mayReplace = previous.access !== undefined || isOpenPolicy(initialPolicy);

@@ -47,6 +47,9 @@ export async function applyConfiguration(
     await applyPolicy(options, previous, send, ports.log);
   }
   ports.onPolicySettled();
+  if (previous.inheritsLeases && options.settings.reads !== 'lease') {
+    await endInheritedLeases(send, ports.log);
+  }
   const isUnset = Object.keys(options.settings).length === 0;
   if (isUnset && options.keyGroups === previous.groups && !ports.suggest) return;
   let settings = settingsIn(await send({ kind: 'getSettings' }));
@@ -89,6 +92,16 @@ const OVERRIDDEN = 'configured setting overridden by the cluster';
 function settingsIn(response: AdminResponse): Settings {
   if (response.result !== 'settings') throw new Error(`expected settings, got ${response.result}`);
   return response.settings;
+}
+
+/** Before 0.14.0, a new cluster got lease reads although nobody had asked for them. */
+async function endInheritedLeases(
+  send: (call: AdminCall) => Promise<AdminResponse>,
+  log: Ports['log'],
+): Promise<void> {
+  if (settingsIn(await send({ kind: 'getSettings' })).reads !== 'lease') return;
+  await send({ kind: 'changeSettings', changes: { reads: 'quorum' } });
+  log.info('cache.reads changed from lease to quorum, the default of this release');
 }
 
 async function applyPolicy(

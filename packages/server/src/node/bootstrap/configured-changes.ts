@@ -17,6 +17,8 @@ export interface Configured {
   readonly groups: number;
   /** Undefined until the node's policy has been compared with the cluster's for the first time. */
   readonly access?: AccessPolicy | undefined;
+  /** The node has been upgraded from a release whose default was lease reads. */
+  readonly inheritsLeases?: boolean;
 }
 
 export type ReplicatedOptions = Pick<NodeOptions, 'settings' | 'keyGroups' | 'access'>;

@@ -87,6 +87,18 @@ describe('a replicated setting', () => {
     ]);
   });
 
+  it.each([
+    ['quorum', 'after an upgrade', {}, true],
+    ['quorum', 'after an upgrade of a node that says so', { reads: 'quorum' }, true],
+    ['lease', 'after an upgrade of a node that says so', { reads: 'lease' }, true],
+    ['lease', 'after any other start', {}, false],
+  ])('of lease reads is %s %s', async (reads, _, settings, inheritsLeases) => {
+    const leader = new Leader();
+    leader.settings.reads = 'lease';
+    await leader.start({ settings }, { settings, inheritsLeases });
+    expect(leader.settings.reads).toBe(reads);
+  });
+
   it('waits for a leader, and retries after a pause', async () => {
     const leader = new Leader();
     leader.isServing = false;
