@@ -3,8 +3,11 @@
  * detection, TLS, certificate checks and lifetime limits. grpc-js's own TLS support cannot reload
  * certificates without disruption, explain a rejection to the client, or limit handshakes.
  */
+
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials, status } from '@grpc/grpc-js';
+import { headerCounter } from '../node-internals/header-garbage.js';
+import { keepStreamsYoung } from '../node-internals/young-map.js';
 import { liftResetLimit } from './cancellations.js';
 import { ConnectionGuard } from './connection-guard.js';
 import { remoteOf } from './connection-origins.js';
@@ -58,8 +61,15 @@ export class GrpcConnections {
       onClosing: onRejected,
       onAged: (session, isRevoked) => onAged?.(session, isRevoked),
     });
+    const countHeaders = headerCounter();
     for (const http2Server of http2ServersOf(server)) {
       endOutsideParser(http2Server);
+      http2Server.on('session', (session) => {
+        keepStreamsYoung(session);
+        session.on('stream', (_stream, _headers, _flags, namesAndValues: readonly string[] = []) =>
+          countHeaders(namesAndValues.length / 2),
+        );
+      });
       this.#guard.watch(http2Server);
     }
     if (tls === undefined) return;

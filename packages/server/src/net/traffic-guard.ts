@@ -5,11 +5,13 @@
  * as RESOURCE_EXHAUSTED (grpc-js on Node.js 24 reports UNAVAILABLE if it was still sending a
  * request).
  */
+
 import type { Buffer } from 'node:buffer';
 import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
 import { callerName, Quotas, type TimerHandle } from '@cashe/host';
 import { type Server, type StatusObject, status } from '@grpc/grpc-js';
+import { YoungMap } from '../node-internals/young-map.js';
 import { realScheduler } from '../system/real-time.js';
 import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
@@ -92,7 +94,7 @@ export const ENDED_PER_STEP_MAX = 128;
 interface Connection {
   readonly session: RpcConnection;
   readonly origin: Origin;
-  readonly streams: Map<RpcStream, Watched>;
+  readonly streams: YoungMap<RpcStream, Watched>;
   /** Bytes of unary requests and incomplete streamed messages that count against the quota. */
   heldBytes: number;
   /** The number of streams that were reset since `rejectionsSinceMs`. */
@@ -256,7 +258,7 @@ export class TrafficGuard {
     const known = this.#connections.get(session);
     if (known !== undefined) return known;
     const origin = this.#options.originOf(session);
-    const streams = new Map<RpcStream, Watched>();
+    const streams = new YoungMap<RpcStream, Watched>();
     const connection: Connection = {
       session,
       origin,

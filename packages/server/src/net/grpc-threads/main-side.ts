@@ -1,6 +1,8 @@
 /** Turns the records of one I/O thread into the streams that the gRPC port serves. */
+
 import { constants, type IncomingHttpHeaders } from 'node:http2';
 import type { Origin } from '@cashe/codec';
+import { YoungMap } from '../../node-internals/young-map.js';
 import type { RpcConnection, RpcStream } from '../rpc-stream.js';
 import type { Channel } from '../threads/channel.js';
 import type { MainSide } from '../threads/contract.js';
@@ -17,7 +19,7 @@ export class GrpcMainSide implements MainSide {
   readonly #channel: Channel;
   readonly #events: MainSideEvents;
   readonly #connections = new Map<number, ThreadConnection>();
-  readonly #streams = new Map<number, ThreadStream>();
+  readonly #streams = new YoungMap<number, ThreadStream>();
   #onDrained: (() => void) | undefined;
 
   constructor(channel: Channel, events: MainSideEvents) {

@@ -2,6 +2,7 @@
  * The gRPC port on an I/O thread. Connections are handled by the same code as without threads, with
  * a grpc-js server that has no services. Their streams are relayed to the main thread.
  */
+
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { Server } from '@grpc/grpc-js';
@@ -11,6 +12,7 @@ import {
   continueInput,
   divertInput,
 } from '../../node-internals/stream-buffers.js';
+import { YoungMap } from '../../node-internals/young-map.js';
 import { connectionOrigins } from '../connection-origins.js';
 import { endWithEarlyTrailers } from '../early-trailers.js';
 import { GrpcConnections } from '../grpc-connections.js';
@@ -38,7 +40,7 @@ class GrpcThreadSide implements ThreadSide {
   readonly #originOf = connectionOrigins();
   readonly #sessions = new Map<number, ServerHttp2Session>();
   readonly #sessionIds = new WeakMap<object, number>();
-  readonly #streams = new Map<number, ServerHttp2Stream>();
+  readonly #streams = new YoungMap<number, ServerHttp2Stream>();
   readonly #paused = new WeakSet<ServerHttp2Stream>();
   /** Written bytes by stream id. */
   readonly #unreported = new Map<number, number>();
