@@ -166,7 +166,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       this.#native?.caching.functions.rebuilt();
     });
     this.#calls = new Calls(core, { ...settings, ownWrites });
-    this.#invalidations = new Invalidations(this.#calls, settings.time, (prefix) =>
+    this.#invalidations = new Invalidations(core, this.#calls, settings.time, (prefix) =>
       this.count({ prefix }),
     );
     this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));

@@ -3,7 +3,9 @@ import { opFor, tagsError } from '@cashe/codec/api';
 import { withNumericTag } from '../cached/function-tags.js';
 import type { SubmittedOp } from '../core/calls/op-call.js';
 import { CasheError } from '../core/error.js';
+import type { Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
+import type { Backlog } from '../core/ordering/backlogs.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type { CallOptions } from '../options/options.js';
 import type { Time } from '../platform/time.js';
@@ -32,10 +34,12 @@ export function distinctTags(tags: Iterable<string>): string[] {
 
 export class Invalidations {
   readonly unsent: UnsentInvalidations;
+  readonly #core: Core;
   readonly #calls: Calls;
 
   /** `count` reads a prefix on every shard. */
-  constructor(calls: Calls, time: Time, count: (prefix: string) => Promise<unknown>) {
+  constructor(core: Core, calls: Calls, time: Time, count: (prefix: string) => Promise<unknown>) {
+    this.#core = core;
     this.#calls = calls;
     this.unsent = new UnsentInvalidations(time, UNSENT_TAGS_MAX, async (tags) => {
       // All later calls wait for an invalidation, so it must not be resent while a shard is down.
@@ -54,7 +58,7 @@ export class Invalidations {
     checkedOptions(options, table);
     const tags = [...new Set(given.flatMap(withNumericTag))];
     try {
-      await this.#send(table, tags, options);
+      await this.#send(table, tags, options, true);
     } catch (cause) {
       if (!isOutage(cause) && !hasCode(cause, 'RESOURCE_EXHAUSTED')) throw cause;
       const { code, key, message } = cause as CasheError;
@@ -65,21 +69,50 @@ export class Invalidations {
     }
   }
 
-  /** Sends one batch at a time, so that no number of tags fills the client's queue. */
-  async #send(table: OptionTable, tags: readonly string[], options: CallOptions): Promise<void> {
-    let hasSucceeded = false;
+  /**
+   * Sends one batch at a time, so that no number of tags fills the client's queue. With
+   * `keepsPlace`, a later call makes it submit all the rest first.
+   */
+  async #send(
+    table: OptionTable,
+    tags: readonly string[],
+    options: CallOptions,
+    keepsPlace = false,
+  ): Promise<void> {
+    const batches = [...batchesOf(tags)];
+    const sent: Promise<unknown>[] = [];
+    let next = 0;
+    const submitNext = (exceedsQueue: boolean): void => {
+      const at = next++;
+      const invalidated = batches[at]!;
+      const single = opFor.invalidateTag(invalidated[0]!);
+      const op: SubmittedOp = tags.length === 1 ? single : { ...single, invalidated };
+      const submit: Core['submit'] = (caller, ...rest) =>
+        this.#core.submit(Object.assign(caller, { backlog, exceedsQueue }), ...rest);
+      const result = this.#calls.single(table, op.key, () => op, existence, options, { submit });
+      // Only the first failure is awaited.
+      result.catch(() => undefined);
+      sent[at] = result;
+    };
+    const backlog: Backlog = {
+      submitBefore: () => {
+        const hasRest = next < batches.length;
+        while (next < batches.length) submitNext(true);
+        return hasRest;
+      },
+    };
+    if (keepsPlace && batches.length > 1) this.#core.backlogs.add(backlog);
     try {
-      for (const invalidated of batchesOf(tags)) {
-        const single = opFor.invalidateTag(invalidated[0]!);
-        const op: SubmittedOp = tags.length === 1 ? single : { ...single, invalidated };
-        await this.#calls.single(table, op.key, () => op, existence, options);
-        hasSucceeded = true;
+      for (const at of batches.keys()) {
+        if (at === next) submitNext(false);
+        await sent[at];
       }
     } catch (cause) {
-      if (!hasSucceeded || !(cause instanceof CasheError) || cause.outcome === 'unknown')
-        throw cause;
-      const message = `${cause.message}; it took effect for some tags`;
+      if (next < 2 || !(cause instanceof CasheError) || cause.outcome === 'unknown') throw cause;
+      const message = `${cause.message}; it may have taken effect for some tags`;
       throw new CasheError(cause.code, message, { outcome: 'unknown', cause });
+    } finally {
+      if (batches.length > 1) this.#core.backlogs.delete(backlog);
     }
   }
 

@@ -36,6 +36,16 @@ it('invalidateTags takes more tags than the queue, which stays open to other cal
   expect(await cashe.getMany(keys)).toEqual([undefined, undefined, undefined, undefined, '1']);
 });
 
+it('later calls follow all batches of invalidateTags', async () => {
+  await cashe.set('old', '1', { tags: ['t2499'] });
+  const [, old] = await Promise.all([
+    cashe.invalidateTags(numbered('t', 2_500)),
+    cashe.get('old'),
+    cashe.set('new', '1', { tags: ['t2499'] }),
+  ]);
+  expect([old, await cashe.get('new')]).toEqual([undefined, '1']);
+});
+
 it.each([
   ['must be an array', 't0'],
   ['a tag is empty', [...numbered('t', 1_500), '']],

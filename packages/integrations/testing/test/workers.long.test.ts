@@ -1,5 +1,5 @@
 // Consumers of streams, in the iterator form and the handler form, on virtual time.
-import type { Cashe, Commands } from '@cashe/client';
+import { type Cashe, type Commands, jsonCodec } from '@cashe/client';
 import { describe, expect, it } from '@jest/globals';
 import type { TestCluster } from '../src/index.js';
 import {
@@ -129,8 +129,8 @@ describe('consume', () => {
     const { ack, ...data } = entry;
     const plain = { id: '1-0', fields: { body: 'a' }, deliveries: 1 };
     expect(structuredClone(data)).toEqual(plain);
-    await cashe.namespace('kept').set(entry.id, entry);
-    expect(await cashe.namespace('kept').get('1-0')).toEqual(plain);
+    await cashe.namespace('kept', { codec: jsonCodec() }).set(entry.id, entry);
+    expect(await cashe.namespace('kept', { codec: jsonCodec() }).get('1-0')).toEqual(plain);
     commands.work('jobs', member('c'), (job) => ({ ...job }).commit((tx) => [tx.incr('n')]));
     await until(async () => (await commands.get('n')) === '1');
   });
