@@ -467,11 +467,11 @@ describe('a client with two pools of one database', () => {
   it('gets a result of another process at its first call, until that is outdated', async () => {
     const second = new Pool({ connectionString: app.url });
     await trackPool(b.cashe, second, { maxLagMs: NEVER_MS, waitMs: NEVER_MS });
-    await a.price.warm(1);
+    const priceIn = (pool) => async (id) => (await pool.query(PRICE, [id])).rows[0].price;
+    await a.cached('second', priceIn(a.pool)).warm(1);
     await a.price.warm(2);
     await app.sql(UPDATE);
-    const priceOf = async (id) => (await second.query(PRICE, [id])).rows[0].price;
-    const answers = [await b.price.isHit(2), await b.cached('price', priceOf)(1)];
+    const answers = [await b.price.isHit(2), await b.cached('second', priceIn(second))(1)];
     await second.end();
     expect(answers).toEqual([true, 11]);
   });
