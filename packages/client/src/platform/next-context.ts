@@ -19,6 +19,6 @@ export function nextContextFinder(): (() => NextContext | undefined) | undefined
 }
 
 /** Bundlers follow an imported `createRequire`, and would copy the module or warn. */
-function loadFromNext(name: string): ReturnType<NodeJS.Require> {
+export function loadFromNext(name: string): ReturnType<NodeJS.Require> {
   return process.getBuiltinModule('node:module').createRequire(process.argv[1]!)(name);
 }
