@@ -85,7 +85,7 @@ export async function readPending(
   return { entries: entries.slice(0, PENDING_PER_PAGE), next: entries[PENDING_PER_PAGE]?.id };
 }
 
-/** Runs the command unless the entry has been acknowledged or delivered again since it was shown. */
+/** Runs the command unless the entry was acknowledged or redelivered since it was shown. */
 async function changeEntry(
   db: Database,
   { key, name }: GroupName,

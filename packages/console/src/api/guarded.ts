@@ -47,7 +47,7 @@ interface GuardedWrite {
   writesFor(replies: readonly Reply[]): readonly Command[];
 }
 
-/** Runs the writes only if the reads still have the same replies, and returns the writes' replies. */
+/** Runs the writes only if the reads' replies are unchanged. Returns the writes' replies. */
 export async function writeGuarded(db: Database, write: GuardedWrite): Promise<readonly Reply[]> {
   const { key, reads } = write;
   const args = (digest: Bytes, writes: readonly Command[]): Command => {

@@ -26,6 +26,7 @@ export function ElementDialog(props: ElementDialogProps): VNode {
   const { db, collection, onDone, onClose } = props;
   const { kind, element: shown } = props.action;
   const { key, type } = collection;
+  const noun = elementNouns[type];
   const isRemoval = kind === 'Remove';
   const confirm = async (field: Field): Promise<void> => {
     const ttlMs: Element['ttlMs'] = field('expiry') === 'keep' ? 'keep' : ttlIn(field);
@@ -35,7 +36,7 @@ export function ElementDialog(props: ElementDialogProps): VNode {
   };
   return (
     <Dialog
-      title={`${kind} ${elementNouns[type]}`}
+      title={`${kind} ${noun}`}
       action={isRemoval ? 'Remove' : 'Save'}
       isDangerous={isRemoval}
       confirm={confirm}
@@ -43,7 +44,7 @@ export function ElementDialog(props: ElementDialogProps): VNode {
     >
       {isRemoval ? (
         <p>
-          Removes the {elementNouns[type]} <Clipped bytes={shown?.name ?? ''} bytesMax={200} /> from{' '}
+          Removes the {noun} <Clipped bytes={shown?.name ?? ''} bytesMax={200} /> from{' '}
           <Name bytes={key} />.
         </p>
       ) : (

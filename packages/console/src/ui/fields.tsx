@@ -84,7 +84,7 @@ export function DatabaseSelect(props: DatabaseSelectProps): VNode {
   );
 }
 
-/** A text area turns every line end into LF, so text with Windows line ends is a format of its own. */
+/** A text area turns every line end into LF, so Windows line ends need a format of their own. */
 type Format = 'text' | 'crlf' | 'hex';
 
 /** Chooses hex for bytes that a text area would change or hide, such as mixed line ends. */

@@ -77,7 +77,8 @@ export function processIo(): Io {
         isStdoutClosed ||= errorCode(error) === 'EPIPE' || errorCode(error) === 'ECONNRESET';
         if (isStdoutClosed) return;
         const reason = systemErrorText(error) ?? errorText(error);
-        const message = `standard output cannot be written: ${reason}; the command may have taken effect`;
+        const doubt = 'the command may have taken effect';
+        const message = `standard output cannot be written: ${reason}; ${doubt}`;
         throw new CommandError(exitCodes.usage, message);
       }),
     printError: (line) => {
