@@ -135,7 +135,7 @@ describe('the chart', () => {
   slow('asks cert-manager for every Secret that the pods mount', async () => {
     const manifests = await render('tls.source=certManager', 'replicas=11');
     const volume = podOf(manifests).spec.volumes.find(({ name }: Manifest) => name === 'tls');
-    expect(volume.projected.sources).toHaveLength(12);
+    expect(volume.projected.sources).toHaveLength(11);
     for (const { secret } of volume.projected.sources) {
       expect(find(manifests, 'Certificate', secret.name).spec).toMatchObject({
         secretName: secret.name,
@@ -147,6 +147,22 @@ describe('the chart', () => {
     const own = await render('tls.source=certManager', 'tls.certManager.issuerRef.name=vault');
     expect(own.filter(({ kind }) => kind === 'Issuer' || kind === 'Job')).toEqual([]);
     expect(find(own, 'Certificate', 'cashe-admin').spec.issuerRef).toEqual({ name: 'vault' });
+  });
+
+  slow("mounts the admin's key in the admin pod, and not in the nodes' pods", async () => {
+    const pathsIn = ({ spec }: Manifest): string[] =>
+      spec.volumes
+        .find(({ name }: Manifest) => name === 'tls')
+        .projected.sources.flatMap(({ secret }: Manifest) => secret.items)
+        .map(({ path }: Manifest) => path);
+    for (const values of [[], existingSecret]) {
+      const manifests = await render(...values);
+      const admin = find(manifests, 'Deployment', 'cashe-admin').spec.template;
+      expect(pathsIn(admin)).toEqual(['ca.crt', 'admin.crt', 'admin.key']);
+      const paths = pathsIn(podOf(manifests));
+      expect(paths).toContain('cashe-2.key');
+      expect(paths.filter((path) => !/^cashe-\d\./.test(path))).toEqual(['ca.crt']);
+    }
   });
 
   slow('monitors the metrics port with the alert rules', async () => {

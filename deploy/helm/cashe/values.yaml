@@ -60,8 +60,8 @@ tls:
   extraDnsNames: []
   extraIpAddresses: []
   validityDays: 1095
-  # Node certificates are issued for this many pods, or for `replicas` if that is more. Scaling
-  # within this number restarts no pod.
+  # Node certificates are issued and mounted for this many pods, or for `replicas` if that is more.
+  # Scaling within this number restarts no pod. It applies to existingSecret too.
   nodeCertificates: 9
   certManager:
     # { name, kind, group } of an issuer that provides ca.crt. Empty creates a self-signed CA.
@@ -121,7 +121,7 @@ backup:
   keep: 7
   timeoutSeconds: 3600
 
-# The resources of the init container and the jobs.
+# The resources of the init container, the admin pod and the jobs.
 helperResources:
   requests: { cpu: 50m, memory: 128Mi }
   limits: { memory: 512Mi }

@@ -36,8 +36,15 @@ let admin;
 
 const podNames = (count) => Array.from({ length: count }, (_, ordinal) => `cashe-${ordinal}`);
 const podsOf = (count) => podNames(count).map((name) => cluster.pods.get(name));
-/** Runs the command as `kubectl exec cashe-0 -- cashe …` does. */
-const cashe = (...args) => cluster.pods.get('cashe-0').container.exec('cashe', ...args);
+
+/** Runs the command with the certificate of the Secret, through the load balancer. */
+async function cashe(...args) {
+  const files = await download('cashe-admin');
+  const cli = join(repository, 'packages/cli/bin/cashe.mjs');
+  const tls = Object.entries({ ca: 'ca.crt', cert: 'tls.crt', key: 'tls.key' });
+  const flags = tls.map(([flag, file]) => `--tls-${flag}=${files}/${file}`);
+  return run(process.execPath, cli, ...args, `--endpoint=${LOAD_BALANCER}:3000`, ...flags);
+}
 
 async function helm(command, changes) {
   const flags = Object.entries(Object.assign(values, changes)).map(([k, v]) => `--set=${k}=${v}`);
@@ -319,7 +326,7 @@ async function verify() {
   const stopped = loads.splice(0);
   for (const load of stopped) await load.signal('TERM');
   for (const load of stopped) equal(await load.exited, 0, load.output.slice(-2_000));
-  await cashe('status', '--timeout=60000');
+  await cluster.pods.get('cashe-0').container.exec('cashe', 'status', '--timeout=60000');
   return stopped.map(({ output }) => /verified \d+ keys/.exec(output)[0]).join(', ');
 }
 

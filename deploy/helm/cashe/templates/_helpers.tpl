@@ -71,7 +71,7 @@ securityContext: {{ toJson .Values.securityContext }}
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end -}}
 
-{{/* The mounts that provide the cashe command, with the admin certificate. */}}
+{{/* The mounts that provide the cashe command, with the pod's certificates. */}}
 {{- define "cashe.commandMounts" -}}
 - { name: chart, mountPath: /opt/cashe/chart, readOnly: true }
 - { name: chart, mountPath: /usr/local/bin/cashe, subPath: cashe, readOnly: true }
@@ -85,7 +85,7 @@ terminationMessagePolicy: FallbackToLogsOnError
   configMap: { name: {{ include "cashe.name" . }}, defaultMode: 365 } # 0555
 {{- end -}}
 
-{{/* The pod of a job that runs `command` as an admin. Takes root, component, command and claim. */}}
+{{/* A pod that runs `command` as an admin. Takes root, component, command, claim and restartPolicy. */}}
 {{- define "cashe.adminPod" -}}
 {{- $root := .root -}}
 metadata:
@@ -93,7 +93,7 @@ metadata:
     {{- include "cashe.releaseSelector" $root | nindent 4 }}
     app.kubernetes.io/component: {{ .component }}
 spec:
-  restartPolicy: Never
+  restartPolicy: {{ .restartPolicy | default "Never" }}
   automountServiceAccountToken: false
   {{- include "cashe.podSettings" $root | nindent 2 }}
   containers:

@@ -49,36 +49,52 @@ those of cert-manager's Certificate.
 {{- end -}}
 
 {{/*
-The volume with ca.crt, admin.crt and admin.key and, if `nodes` is true, the files of every node.
+The volume with ca.crt and the files of every node if `nodes` is true, and otherwise of the admin.
 The pods of a StatefulSet share one template, so a pod cannot mount only its own Secret.
 */}}
 {{- define "cashe.tlsVolume" -}}
 {{- $tls := .root.Values.tls -}}
 {{- $name := include "cashe.name" .root -}}
+{{- $isExisting := eq $tls.source "existingSecret" -}}
+{{- $ordinals := until (include "cashe.nodeCertificateCount" .root | int) -}}
 {{- if $tls.enabled -}}
 - name: tls
   projected:
     defaultMode: 288 # 0440
     sources:
+      {{- if not .nodes }}
+      {{- $file := ternary "admin" "tls" $isExisting }}
       - secret:
           name: {{ include "cashe.adminSecret" .root | quote }}
-      {{- if ne $tls.source "existingSecret" }}
           items:
             - { key: ca.crt, path: ca.crt }
-            - { key: tls.crt, path: admin.crt }
-            - { key: tls.key, path: admin.key }
-      {{- range until (ternary (include "cashe.nodeCertificateCount" .root | int) 0 .nodes) }}
+            - { key: {{ $file }}.crt, path: admin.crt }
+            - { key: {{ $file }}.key, path: admin.key }
+      {{- else if $isExisting }}
+      - secret:
+          name: {{ $tls.existingSecret | quote }}
+          items:
+            - { key: ca.crt, path: ca.crt }
+      - secret:
+          name: {{ $tls.existingSecret | quote }}
+          # The Secret needs no files for pods that do not exist.
+          optional: true
+          items:
+            {{- range $ordinals }}
+            - { key: {{ $name }}-{{ . }}.crt, path: {{ $name }}-{{ . }}.crt }
+            - { key: {{ $name }}-{{ . }}.key, path: {{ $name }}-{{ . }}.key }
+            {{- end }}
+      {{- else }}
+      {{- range $ordinals }}
       - secret:
           name: {{ $name }}-node-{{ . }}
           items:
+            {{- if eq . 0 }}
+            - { key: ca.crt, path: ca.crt }
+            {{- end }}
             - { key: tls.crt, path: {{ $name }}-{{ . }}.crt }
             - { key: tls.key, path: {{ $name }}-{{ . }}.key }
       {{- end }}
-      {{- else if not .nodes }}
-          items:
-            - { key: ca.crt, path: ca.crt }
-            - { key: admin.crt, path: admin.crt }
-            - { key: admin.key, path: admin.key }
       {{- end }}
 {{- end -}}
 {{- end -}}
