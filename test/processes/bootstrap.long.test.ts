@@ -99,13 +99,16 @@ describe('an initial member that lost its directory', () => {
     expect(line).toContain('remove it there and start with --leaderaddr');
   });
 
-  it('serves again with the right directory, and applies a changed setting', async () => {
+  it('serves again with the right directory, applies a changed setting, ignores SIGUSR1', async () => {
     const node = hand.start('n1', file, '--capacity=7');
     await node.serves();
+    node.signal('SIGUSR1');
     expect(await node.logged('changed settings applied to the cluster')).toMatchObject({
       settings: 'cache.capacity',
     });
     await using cashe = await connect({ endpoints: hand.endpoints('n1'), timeoutMs: 100_000 });
     expect(await cashe.get('founded')).toBe('yes');
+    expect(await node.stop()).toEqual({ code: 0, signal: null });
+    expect(node.log()).not.toMatch(/debugger|inspector/i);
   });
 });

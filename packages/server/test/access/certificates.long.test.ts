@@ -18,6 +18,7 @@ import { policyMessage } from '../../src/wire/access-policy.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { Messages, responseOf } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
+import { forEverybody } from '../support/origins.js';
 
 const ca = new TestCa();
 const pairs = {
@@ -112,7 +113,7 @@ async function outcomes(who: Who, id: string, metadata = new Metadata()): Promis
 
 describe('with an open policy and TLS', () => {
   it.each<[Who, string, string]>([
-    ['nobody', 'raft1', 'OK OK OK OK OK no no'],
+    ['nobody', 'raft1', 'no no no no no no no'],
     ['app', 'raft1', 'OK OK OK OK OK no no'],
     ['root', 'raft1', 'OK OK OK OK OK OK FAILED_PRECONDITION'],
     ['node', 'raft1', 'OK OK OK OK OK no FAILED_PRECONDITION'],
@@ -169,6 +170,7 @@ describe('with a policy', () => {
   });
 
   it('ends a topology stream when its caller loses permission', async () => {
+    await setPolicy(forEverybody);
     const stream = cluster('nobody').watchTopology({});
     const pictures = new Messages(stream);
     await pictures.next();

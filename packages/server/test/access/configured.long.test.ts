@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { connectAdmin } from '@cashe/client/admin';
 import { afterAll, afterEach, expect, it } from '@jest/globals';
 import type { EmbeddedNodeOptions, RunningNode } from '../../src/index.js';
-import { codeOf, everything, forEverybody, grants, Place } from '../support/access-node.js';
+import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { TestCa } from '../support/certificates.js';
+import { forEverybody } from '../support/origins.js';
 import { RespClient } from '../support/resp-client.js';
 
 const place = new Place();
@@ -35,7 +36,11 @@ it('applies a changed setting once, so that a restart undoes no command', async 
 });
 
 it('stops for a change that the cluster cannot take, and starts again without it', async () => {
-  const withGroups = (groups: number) => ({ config: { cluster: { groups } } });
+  const withGroups = (groups: number): EmbeddedNodeOptions => {
+    const config = join(directory, `${groups}.json`);
+    writeFileSync(config, JSON.stringify({ cluster: { groups } }));
+    return { config };
+  };
   await (await place.node(withGroups(2))).stop();
   for (const [change, key] of [
     [{ ...withGroups(2), slotHash: 'redis' }, 'cluster.slot_hash'],

@@ -12,8 +12,8 @@ import { framed } from '@cashe/client/core';
 import { GetManyRequest, GetRequest } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { ReplyBuffers } from '../../src/frontends/redis/reply-buffers.js';
-import { forEverybody } from '../support/access-node.js';
 import { TestCa } from '../support/certificates.js';
+import { forEverybody } from '../support/origins.js';
 import { encodeCommand, type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
 import { until } from '../support/until.js';
 

@@ -44,12 +44,6 @@ export const grants = (prefix: string, ...verbs: readonly AccessVerb[]): readonl
 
 export const everything: readonly AccessGrant[] = grants('', 'read', 'write', 'admin');
 
-/** Admits clients without credentials to a node with TLS. */
-export const forEverybody: Pick<AccessPolicy, 'roles' | 'bindings'> = {
-  roles: [{ name: 'everybody', grants: grants('', 'read', 'write') }],
-  bindings: [{ principal: '*', role: 'everybody' }],
-};
-
 /** Starts nodes and clients for a test file; `end` stops all of them. */
 export class Place {
   readonly policies: Policies = new Policies();

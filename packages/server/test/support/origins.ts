@@ -1,4 +1,4 @@
-import type { Origin } from '@cashe/codec';
+import type { AccessPolicy, Origin } from '@cashe/codec';
 
 /** An origin for the principal, with a fixed address. */
 export function originOf(principal: string): Origin {
@@ -6,3 +6,18 @@ export function originOf(principal: string): Origin {
 }
 
 export const anonymous: Origin = originOf('anonymous');
+
+/** Admits clients without credentials to a node with TLS. */
+export const forEverybody: AccessPolicy = {
+  roles: [
+    {
+      name: 'all',
+      grants: [
+        { verb: 'read', prefix: '' },
+        { verb: 'write', prefix: '' },
+      ],
+    },
+  ],
+  bindings: [{ principal: '*', role: 'all' }],
+  tokens: [],
+};

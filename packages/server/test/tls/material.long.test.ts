@@ -10,8 +10,8 @@ import { startNode } from '../../src/index.js';
 import type { TlsFiles } from '../../src/net/tls-bundle.js';
 import { TlsMaterial } from '../../src/net/tls-material.js';
 import { MemoryLogger, realScheduler, until } from '../rpc/support/nodes.js';
-import { forEverybody } from '../support/access-node.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
+import { forEverybody } from '../support/origins.js';
 
 const dayMs = 86_400_000;
 const ca = new TestCa();

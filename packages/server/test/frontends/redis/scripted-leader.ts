@@ -19,6 +19,7 @@ import { IoPool } from '../../../src/net/threads/pool.js';
 import { realClock, realScheduler } from '../../../src/system/real-time.js';
 import { Clients } from '../../../src/telemetry/activity/clients.js';
 import { fakeLogger } from '../../support/fake-logger.js';
+import { forEverybody } from '../../support/origins.js';
 import { RespClient } from '../../support/resp-client.js';
 import { testThreads } from '../../support/test-threads.js';
 import { until } from '../../support/until.js';
@@ -80,7 +81,7 @@ export async function scriptedLeader({
       status: () => ({ groups: [] }),
       read: (_batch, _origin, done) => done({ results: [] }),
       slotHistory: () => ({ groups: { count: 1, slots: [0] } }),
-      access: () => openPolicy,
+      access: () => (tls ? forEverybody : openPolicy),
       topology: () => ({ groupCount: 1 }),
       onTopology: subscribe,
       onServing: (listener) => {
