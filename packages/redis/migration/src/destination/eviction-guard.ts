@@ -13,7 +13,7 @@ const ITEM_OVERHEAD_BYTES = 32;
 const KEY_OVERHEAD_BYTES = 256;
 
 /** What one key has been charged. */
-export interface Charge {
+interface Charge {
   bytes: number;
   entries: number;
 }
