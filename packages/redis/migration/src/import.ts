@@ -111,7 +111,7 @@ function needsReplace(): CommandError {
 function stopped(error: unknown, { imported }: ImportReport, follows: boolean): unknown {
   const state = follows
     ? 'the cluster is out of sync until the import has run again with --replace'
-    : `the import stopped after ${quantity(imported, 'key')}; --replace lets a second run overwrite what it has copied`;
+    : `the import stopped after ${quantity(imported, 'key')}; run it again with --replace`;
   if (error instanceof RedisError) {
     return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);
   }

@@ -8,7 +8,7 @@ import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
 let cluster: RedisNodes;
 afterEach(() => cluster.stop());
 
-it('by default evicts only keys with a TTL, and every protocol then names the ways out', async () => {
+it('by default evicts only keys with a TTL, and then names the ways out everywhere', async () => {
   cluster = await startRedisNodes(1, { maxBytes: 1 << 20, rest: '127.0.0.1:0' });
   const [{ clientAddress, restAddress }] = cluster.nodes;
   await using cashe = await connect({ endpoints: [clientAddress] });
