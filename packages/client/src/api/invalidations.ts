@@ -1,11 +1,11 @@
 /** `invalidateTag` and `invalidateTags`: their batches, and their retries after an outage. */
 import { opFor, tagsError } from '@cashe/codec/api';
 import { withNumericTag } from '../cached/function-tags.js';
+import type { Backlog } from '../core/calls/backlogs.js';
 import type { SubmittedOp } from '../core/calls/op-call.js';
 import { CasheError } from '../core/error.js';
 import type { Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
-import type { Backlog } from '../core/ordering/backlogs.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type { CallOptions } from '../options/options.js';
 import type { Time } from '../platform/time.js';

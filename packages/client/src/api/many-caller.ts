@@ -1,8 +1,8 @@
 import { missedRead, type Op, opRule, type ReadResult } from '@cashe/codec/api';
+import type { Backlog } from '../core/calls/backlogs.js';
 import type { Footprint } from '../core/calls/footprint.js';
 import { CasheError, type CasheOutcome } from '../core/error.js';
 import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
-import type { Backlog } from '../core/ordering/backlogs.js';
 import { realTimers } from '../core/real-timers.js';
 import { type CallPolicy, type CallSpan, type Conversion, isUnavailable } from './callers.js';
 

@@ -116,7 +116,7 @@ type NamespaceEntries<T> =
   | Readonly<Record<string, T>>;
 type NamespaceEntry<T> = Omit<SetEntry, 'value'> & { readonly value: T };
 
-/** The options of the client's methods, without `as`, because the codec decides what reads return. */
+/** The options of the client's methods, without `as`: the codec decides what reads return. */
 const tables = Object.fromEntries(
   Object.entries(optionTables).map(([method, table]) => {
     const { as: _, ...rules } = method === 'scan' ? optionTables.count.rules : table.rules;

@@ -5,8 +5,8 @@ import type { StandardIssue, StandardSchema } from './standard-schema.js';
 import { requireRestored } from './type-changes.js';
 
 /**
- * Values as JSON, with the conversions of `JSON.stringify`: a Date becomes a string, and an instance
- * a plain object. Rejects values that JSON would lose, such as a Map or NaN.
+ * Values as JSON, with the conversions of `JSON.stringify`: a Date becomes a string, and an
+ * instance a plain object. Rejects values that JSON would lose, such as a Map or NaN.
  */
 export function jsonCodec<T>(): ValueCodec<T> {
   return {

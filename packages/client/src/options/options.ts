@@ -59,8 +59,8 @@ export interface ConnectOptions<
   /**
    * If true, the client moves to a cluster that has replaced its own at the same addresses, as
    * after the loss of all data directories. Its locks are then lost, and revisions and fencing
-   * tokens start again. It never returns to the data from before a recovery that it has seen. It has
-   * no effect together with `clusterId`. Default: false.
+   * tokens start again. It never returns to the data from before a recovery that it has seen. It
+   * has no effect together with `clusterId`. Default: false.
    */
   readonly followRebuilds?: boolean | undefined;
   /** A name that identifies this client in the nodes' logs, at most 64 bytes. */

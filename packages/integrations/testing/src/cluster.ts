@@ -90,7 +90,7 @@ export class TestCluster {
   connect(options?: TestClientOptions<'string'>): Cashe;
   connect<F extends ValueFormat>(options: TestClientOptions<F>): Cashe<F>;
   connect(given: TestClientOptions<ValueFormat> = {}): Cashe<ValueFormat> {
-    // The other options of the real `connect` have no effect, so a test can pass those of production.
+    // A test can pass the options of its production client. Most of them have no effect here.
     const options = checkedConnectOptions(given);
     const clock = this.#clock;
     const random = {

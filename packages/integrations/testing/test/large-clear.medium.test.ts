@@ -1,4 +1,4 @@
-// A clear of several pages, and a write of many keys, keeps its place among the calls of its client.
+// A clear of several pages or a write of many keys keeps its place among its client's calls.
 import type { Cashe } from '@cashe/client';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
@@ -132,7 +132,7 @@ it.each([
   expect(result).toEqual(expected);
 });
 
-it('large writes keep their order, although the queue has room for the later one first', async () => {
+it('large writes keep their order, although they submit their ops in turns', async () => {
   const keys = entries.map(([key]) => key);
   const roomy = cluster.connect({ timeoutMs: 60_000 });
   await Promise.all([roomy.setMany(entries), roomy.deleteMany(keys.toReversed())]);

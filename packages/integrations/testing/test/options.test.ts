@@ -32,13 +32,13 @@ function methodsOf(prototype: object): string[] {
 const run = () => '1';
 const member = { group: 'g', consumer: 'c' };
 
+const named =
+  'get getEntry getForLoad has delete touch getAndTouch ttl invalidateTag lock elected ' +
+  'followElected namespace subscribe';
+
 /** The arguments that precede the options of each method, or null if it takes no options. */
 const argumentsOf = {
-  ...Object.fromEntries(
-    'get getEntry getForLoad has delete touch getAndTouch ttl invalidateTag lock elected followElected namespace subscribe'
-      .split(' ')
-      .map((name) => [name, ['k']]),
-  ),
+  ...Object.fromEntries(named.split(' ').map((name) => [name, ['k']])),
   ...{ addSource: [], clear: [], count: [], scan: [], watch: [], keys: [], entries: [] },
   ...{ set: ['k', 'v'], publish: ['k', 'v'], increment: ['k', 1], setLoaded: ['k', 'v', 't'] },
   ...{ setMany: [{ k: 'v' }], getMany: [['k']], deleteMany: [['k']], invalidateTags: [['t']] },

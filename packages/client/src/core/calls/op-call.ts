@@ -12,7 +12,7 @@ import {
   type ReadResult,
 } from '@cashe/codec';
 import type { CasheError, CasheOutcome } from '../error.js';
-import type { Backlog } from '../ordering/backlogs.js';
+import type { Backlog } from './backlogs.js';
 import type { CircuitBreaker } from './circuit-breaker.js';
 import type { Access, Footprint, Scope } from './footprint.js';
 

@@ -15,6 +15,7 @@ import {
 } from '@cashe/codec';
 import { Batcher } from '../batching/batch.js';
 import { Coalescer, hasFewReads } from '../batching/coalescing.js';
+import { Backlogs } from '../calls/backlogs.js';
 import { CallLedger, chargeOf } from '../calls/call-ledger.js';
 import { CircuitBreakers } from '../calls/circuit-breaker.js';
 import { type Caller, OpCall } from '../calls/op-call.js';
@@ -31,7 +32,6 @@ import type { GroupLane } from '../lanes/group-lane.js';
 import type { LaneContext } from '../lanes/lane-context.js';
 import { errorCodeOf } from '../lanes/retry.js';
 import type { CoreOptions } from '../options.js';
-import { Backlogs } from '../ordering/backlogs.js';
 import type { LinkFailure, Ports, Scheduler, TimerHandle, Topology } from '../ports.js';
 import { KnownKeyGroups } from '../routing/known-key-groups.js';
 import { LeaderTable } from '../routing/leader-table.js';

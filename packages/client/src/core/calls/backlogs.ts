@@ -1,8 +1,8 @@
 /**
  * A large call submits its ops bit by bit, so that it neither fills the queue nor blocks the event
- * loop. It still keeps its place: a later call first makes it submit the ops that it conflicts with.
+ * loop. It still keeps its place: a later call first makes it submit the conflicting ops.
  */
-import type { Footprint } from '../calls/footprint.js';
+import type { Footprint } from './footprint.js';
 
 /** The ops that a call has yet to submit. Its own ops name it in `Caller.backlog`. */
 export interface Backlog {
