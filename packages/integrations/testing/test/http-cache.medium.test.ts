@@ -212,7 +212,7 @@ describe('fetchCache', () => {
     expect(runs).toBe(count);
   });
 
-  it('shares across the values of an ignored header, unless the response varies by it', async () => {
+  it('shares across the values of an ignored header, unless it is in Vary', async () => {
     const handler = ({ url }: Request) => numbered(url.endsWith('v') ? { vary: 'X-Build' } : {});
     const { read } = open(handler, { ignoreHeaders: ['x-build'] });
     const seen = [];
@@ -257,7 +257,7 @@ describe('fetchCache', () => {
     expect(seen[0]).toBe(cookie);
   });
 
-  it('warns once if credentials make nearly all requests pass through, without values', async () => {
+  it('warns once if credentials make most requests pass through, without values', async () => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const { read } = open(undefined, { ignoreCookies: ['_ga'] });
     const cookie = '_ga=secret; _fbp=secret; secret';

@@ -13,7 +13,7 @@ function run(code, given) {
 /** No options, and the value of the guide's `const options`. */
 export const recipes = [{}, run(`${guide.match(/^const options = .*?};$/ms)} return options;`)];
 
-/** Runs the line whose comment begins with the framework's name, with `options`, if `cashe` is set. */
+/** Runs the line whose comment names the framework, with `options`, if `cashe` is set. */
 export function addCache(framework, scope) {
   const line = guide.split('\n').find((one) => one.match(`; +// ${framework}\\b`));
   ok(line, `the guide has no line for ${framework}`);

@@ -1,6 +1,6 @@
 // Each route takes a seeded input, such as a header, the address or the session, and uses it in its
-// handler, in a guard after the cache, or in middleware before the cache. Visitors who differ in one
-// input at a time must see the same with and without the cache. The argument is the seed.
+// handler, in a guard after the cache, or in middleware before the cache. Visitors who differ in
+// one input must see the same with and without the cache. The argument is the seed.
 import { deepStrictEqual, ok } from 'node:assert';
 import { once } from 'node:events';
 import { createServer, get } from 'node:http';

@@ -263,7 +263,9 @@ export const shops = {
           rolling: !awaits,
           cookie: { secure: false },
         });
-        await register(limit, { global: false, hook: 'preHandler' });
+        // The default message has the remaining time, which differs between the two servers.
+        const errorResponseBuilder = () => Object.assign(new Error('later'), { statusCode: 429 });
+        await register(limit, { global: false, hook: 'preHandler', errorResponseBuilder });
         await register(helmet);
         await register(etag);
         app.addHook('preHandler', async (request) => {

@@ -1,6 +1,6 @@
 // Guests, users and API clients visit a shop with and without the cache, and must see the same. It
-// tries the defaults and the guide's recipe in each order of the plugins. The arguments are the framework and
-// the seed.
+// tries the defaults and the guide's recipe in each order of the plugins. The arguments are the
+// framework and the seed.
 import { deepStrictEqual, ok } from 'node:assert';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';

@@ -14,7 +14,7 @@ const ADDRESS = 'socket.remoteAddress';
 /** These belong to one connection, so a handler that uses one has a private response. */
 const CONNECTION_PROPERTIES = /^(remotePort|authorized|authorizationError|getPeer\w+)$/;
 /** Node.js and the frameworks set these. They follow from the key, or are not data. */
-const OWN_PROPERTIES = new Set([
+const OWN_PROPERTIES: ReadonlySet<string> = new Set([
   ...['socket', 'client', 'connection', 'complete', 'aborted', 'headers', 'rawHeaders', 'method'],
   ...['httpVersion', 'httpVersionMajor', 'httpVersionMinor', 'rawTrailers', 'upgrade'],
   ...['joinDuplicateHeaders', 'statusCode', 'statusMessage', 'url', 'originalUrl', 'baseUrl'],
@@ -26,10 +26,10 @@ const UNIQUE_PROPERTY = /\.(id|(req|request|correlation|trace)_?id|\w*nonce)$/i;
 /** Authentication and sessions use these properties, which may be inherited accessors. */
 const IDENTITY = ['session', 'user'];
 /** Session libraries keep these beside the application's data, and change them in each request. */
-const SESSION_METADATA = new Set(['cookie', '__fastifySessionMetadata']);
+const SESSION_METADATA: ReadonlySet<string> = new Set(['cookie', '__fastifySessionMetadata']);
 
 /** The objects on which middleware leaves its results, each with a name. */
-export type Holders = Readonly<Record<string, object | undefined>>;
+type Holders = Readonly<Record<string, object | undefined>>;
 
 export interface InputSources {
   readonly message: IncomingMessage | undefined;

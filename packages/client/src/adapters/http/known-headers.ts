@@ -26,15 +26,15 @@ const PROTOCOL_HEADERS = [
 ];
 
 /** Tracing and proxies give each request its own value of these. */
-const UNIQUE_HEADERS = new Set([
+const UNIQUE_HEADERS: ReadonlySet<string> = new Set([
   ...['traceparent', 'tracestate', 'b3', 'x-b3-traceid', 'x-b3-spanid', 'x-b3-parentspanid'],
   ...['x-request-id', 'x-correlation-id', 'x-request-start', 'x-cloud-trace-context'],
   ...['x-datadog-trace-id', 'x-datadog-parent-id', 'x-datadog-tags', 'sentry-trace', 'newrelic'],
   ...['x-amzn-trace-id', 'x-amz-cf-id', 'cf-ray', 'x-varnish', 'x-azure-ref', 'postman-token'],
 ]);
 
-/** Clients and proxies add these on their own. A response varies by those that its handler reads. */
-const INCIDENTAL_HEADERS = new Set([
+/** Clients and proxies add these. A response varies by those that its handler reads. */
+const INCIDENTAL_HEADERS: ReadonlySet<string> = new Set([
   ...UNIQUE_HEADERS,
   ...['user-agent', 'referer', 'accept-encoding', 'priority', 'dnt', 'sec-gpc', 'save-data'],
   ...['upgrade-insecure-requests', 'purpose', 'sec-purpose', 'from', 'via', 'cdn-loop'],
@@ -44,7 +44,11 @@ const INCIDENTAL_HEADERS = new Set([
 ]);
 const INCIDENTAL_PREFIXES = /^sec-(fetch|ch)-/;
 
-const OTHER_KNOWN_HEADERS = new Set([...KEY_HEADERS, ...NEGOTIATION_HEADERS, ...PROTOCOL_HEADERS]);
+const OTHER_KNOWN_HEADERS: ReadonlySet<string> = new Set([
+  ...KEY_HEADERS,
+  ...NEGOTIATION_HEADERS,
+  ...PROTOCOL_HEADERS,
+]);
 
 export function isKnown(name: string): boolean {
   return OTHER_KNOWN_HEADERS.has(name) || isIncidental(name);

@@ -72,8 +72,8 @@ export function checkedHttpOptions<Req>(
   const ignores = matcherOf((options.ignoreHeaders ?? []).map((name) => name.toLowerCase()));
   if (options.audience === undefined && ['authorization', 'cookie'].some(ignores)) {
     throw invalid(
-      'ignoreHeaders may name Authorization or Cookie only with an audience, which must then tell ' +
-        'the users apart; for single cookies, use ignoreCookies',
+      'ignoreHeaders may name Authorization or Cookie only with an audience, which must then ' +
+        'tell the users apart; for single cookies, use ignoreCookies',
     );
   }
   return options;
