@@ -69,13 +69,22 @@ export async function withTracking(app: AppName, pool: Pool, endpoint: string): 
   return scoped(cashe, applications[app].open(await trackPool(cashe, pool)), pool);
 }
 
-export async function withCashe(app: AppName, pool: Pool, endpoint: string): Promise<Instance> {
+export async function withCashe(
+  app: AppName,
+  pool: Pool,
+  endpoint: string,
+  maxLagMs?: number,
+): Promise<Instance> {
   const cashe = await connect({ endpoints: [endpoint], timeoutMs: TIMEOUT_MS });
-  const blog = applications[app].open(await trackPool(cashe, pool));
+  const blog = applications[app].open(await trackPool(cashe, pool, { maxLagMs }));
   for (const name of ['post', 'author', 'front'] as const) {
     blog.pages[name] = cashe.cached(name, blog.pages[name], { ttlMs: TTL_MS });
   }
   return scoped(cashe, blog, pool);
+}
+
+export function withLag(app: AppName, pool: Pool, endpoint: string): Promise<Instance> {
+  return withCashe(app, pool, endpoint, 1_000);
 }
 
 export async function withResponseCache(

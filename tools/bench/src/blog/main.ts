@@ -15,6 +15,7 @@ import {
   openPool,
   withCashe,
   withDrizzleCache,
+  withLag,
   withoutCache,
   withResponseCache,
   withTracking,
@@ -35,6 +36,7 @@ const cases = {
   drizzle: { start: startRedis, open: withDrizzleCache, hasTriggers: false },
   tracked: { start: startCashe, open: withTracking, hasTriggers: true },
   cashe: { start: startCashe, open: withCashe, hasTriggers: true },
+  lagging: { start: startCashe, open: withLag, hasTriggers: true },
 };
 
 interface Run {
@@ -105,7 +107,8 @@ async function runApplications(postgres: Postgres, options: Options): Promise<vo
       const traffic = new Traffic(opened.slice(-instances), options);
       runs.push({ name, traffic, url, endpoint });
       if (options.keys === 'zipf') await traffic.preload();
-      await alternate(postgres, runs.slice(-1), warmUpSeconds / (name === 'cashe' ? 1 : 4));
+      const isCached = name === 'cashe' || name === 'lagging';
+      await alternate(postgres, runs.slice(-1), warmUpSeconds / (isCached ? 1 : 4));
     }
     process.stderr.write('measuring\n');
     const tallies = options.newProcess

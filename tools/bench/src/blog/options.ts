@@ -8,7 +8,7 @@ import type { TrafficOptions } from './traffic.js';
 export const ROUND_SECONDS = 2;
 /** The pools of a case share this many connections, but each has at least two. */
 export const CONNECTIONS = 40;
-const CASES = ['none', 'drizzle', 'tracked', 'cashe'] as const;
+const CASES = ['none', 'drizzle', 'tracked', 'cashe', 'lagging'] as const;
 
 export const usage: string = `usage: npm run bench -- blog [options]
 
@@ -21,6 +21,7 @@ npm ci --prefix tools/bench/peers, and the case drizzle Redis 7.4 or newer.
   tracked   triggers, a tracked pool and a scope per request, but nothing is cached. Its change log
             is pruned between the rounds, which is not timed
   cashe     the same with each page as a cached function, on three nodes
+  lagging   the same with a maxLagMs of 1000, which checks the schema only once a second
 
 A read is a hit if it sends none of its queries, and stale if it lacks a write that had returned
 before it began. Exits with 1 if a case other than drizzle has a stale read. Times count from the
@@ -32,7 +33,7 @@ start of a call. Rates are those of completed requests, up to the end of each ro
                       case cashe caches whole responses with @cashe/client/http
   --cases LIST        default none,drizzle,cashe; for lookups none,cashe
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 20
-  --warm-up N         seconds. Cases other than cashe get a quarter of it;
+  --warm-up N         seconds. Cases without cached functions get a quarter of it;
                       default ${LOW_RATE_WARM_UP_SECONDS}
   --rows N            posts and comments together, or the rows for lookups; default 50000
   --keys NAME         how reads and writes choose among the active posts. zipf (default): by Zipf's
@@ -115,6 +116,7 @@ export function optionsOf(args: readonly string[]): Options | undefined {
   const { http, pgbench, 'new-process': newProcess } = values;
   if (pgbench && newProcess) throw new UsageError('choose either --pgbench or --new-process');
   if (http && (pgbench || newProcess)) throw new UsageError('--http only compares the cases');
+  if (http && values.cases?.includes('lagging')) throw new UsageError('--http has no case lagging');
   const app = oneOf('app', values.app, ['blog', 'lookup']);
   const keys = oneOf('keys', values.keys, ['zipf', 'uniform']);
   const rows = wholeNumber('rows', values.rows, 2_500, 100_000_000);
@@ -122,7 +124,7 @@ export function optionsOf(args: readonly string[]): Options | undefined {
   const activePosts = values['active-posts'] ?? String(keys === 'uniform' ? posts : 500);
   const instances = wholeNumber('instances', values.instances, 1, 200);
   const possible = CASES.filter((name) => app === 'blog' || name !== 'drizzle');
-  const chosen = values.cases ?? possible.filter((name) => name !== 'tracked').join();
+  const chosen = values.cases ?? possible.filter((name) => name !== 'tracked' && name !== 'lagging').join();
   return {
     app,
     cases: listOf('cases', pgbench ? 'none,cashe' : newProcess ? 'cashe' : chosen, possible),
