@@ -74,8 +74,8 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto(\/data)?|simulator)$))/],
   ['console', /^(preact(\/hooks)?|uplot)$/],
-  ['keyv', /^(?!@cashe\/(?!client$))/],
-  ['postgres', /^(?!@cashe\/(?!client$))/],
+  ['keyv', /^(?!@cashe\/(?!client(\/core)?$))/],
+  ['postgres', /^(?!@cashe\/(?!client(\/core)?$))/],
   [
     'testing',
     new RegExp(

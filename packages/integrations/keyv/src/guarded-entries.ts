@@ -13,7 +13,7 @@ const readText = { failOpen: false, as: 'string' } as const;
 const OUTAGE_CODES: readonly string[] = ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'RESOURCE_EXHAUSTED'];
 
 /** Where an entry is in the cluster. */
-export interface Place {
+interface Place {
   readonly key: string;
   /** A key that is never set, but deleted with the entry. Its generation shows deletions. */
   readonly witness: string;

@@ -124,7 +124,8 @@ export function optionsOf(args: readonly string[]): Options | undefined {
   const activePosts = values['active-posts'] ?? String(keys === 'uniform' ? posts : 500);
   const instances = wholeNumber('instances', values.instances, 1, 200);
   const possible = CASES.filter((name) => app === 'blog' || name !== 'drizzle');
-  const chosen = values.cases ?? possible.filter((name) => name !== 'tracked' && name !== 'lagging').join();
+  const chosen =
+    values.cases ?? possible.filter((name) => name !== 'tracked' && name !== 'lagging').join();
   return {
     app,
     cases: listOf('cases', pgbench ? 'none,cashe' : newProcess ? 'cashe' : chosen, possible),

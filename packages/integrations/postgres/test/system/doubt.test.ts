@@ -277,7 +277,7 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
       expect(await price(1)).toBe(11);
     });
 
-    it('a pool that was rejected for missing triggers stores nothing until it has them', async () => {
+    it('a pool rejected for missing triggers stores nothing until it has them', async () => {
       const { price, track } = untracked();
       await app.sql('DROP SCHEMA cashe CASCADE');
       await expect(track()).rejects.toThrow('install');
