@@ -111,7 +111,7 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
   });
 
   it("counts the entries of the client's methods", async () => {
-    const cached = cashe.cached('cached', () => value, { ttlMs, storeInBackground: false });
+    const cached = cashe.cached(`cached${size}`, () => value, { ttlMs, storeInBackground: false });
     await cached();
     let missCount = size;
     const calls: Calls = {
