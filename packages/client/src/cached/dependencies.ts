@@ -54,7 +54,7 @@ export class Dependencies {
   /** The inner result that limits the TTL. */
   firstToExpire: { readonly name: string; readonly graceMs: number } | undefined;
   #tags = new Set<string>();
-  /** The code of the inner functions. Nobody invalidates these tags, so wildcards cannot stand in. */
+  /** They name the code of inner functions, so wildcards must not replace them. */
   readonly #codeTags = new Set<string>();
   #staleAtMs = Number.POSITIVE_INFINITY;
   #expiryMs = Number.POSITIVE_INFINITY;

@@ -125,7 +125,7 @@ export class LoaderSource<V, T> implements Source<T> {
   #excludeSources(run: Dependencies): void {
     const [source] = run.sources;
     if (source === undefined) return;
-    const reason = `it calls a cached function that reads ${quoted(source)}; make the loader a cached function too`;
+    const reason = `it calls a cached function that reads ${quoted(source)}; make it one too`;
     run.doNotCache(reason, 'earlier');
     this.#caching.functions.warn(LOADER, reason);
   }

@@ -100,7 +100,7 @@ describe('in an outage', () => {
     return results;
   }
 
-  it('an invalidation fails, counts for its client at once, and reaches the others later', async () => {
+  it('an invalidation fails, and reaches all clients afterwards', async () => {
     let price = 12;
     const readsOf = (client) => {
       const row = client.cached('row', (_id) => price);
@@ -215,7 +215,7 @@ describe.each([
   });
 });
 
-it('has getOrSetMany load a key itself if the load that it waits for turns out private', async () => {
+it('has getOrSetMany load a key itself if the shared load turns out private', async () => {
   const { finish, load } = gated();
   const first = cashe.getOrSet('a', async () => {
     await load();
