@@ -6,7 +6,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { currentSurface } from './surface.mjs';
 
-const HEADER = `# The public names of Cashe, as "owner: name name ...". Add new names with \`npm run surface\`.
+const HEADER = `# The public names of Cashe, as "owner: name name ...".
+# Add new names with \`npm run surface\`.
 # Delete a name by hand. If the previous release's manual shows it, the changelog needs a step.
 `;
 

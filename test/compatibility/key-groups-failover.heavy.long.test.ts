@@ -1,4 +1,4 @@
-// The previous release's SDK on three nodes with key groups, through leader changes, a split and a merge.
+// The previous release's SDK with key groups, through leader changes, a split and a merge.
 import { deepStrictEqual } from 'node:assert';
 import { once } from 'node:events';
 import { join } from 'node:path';

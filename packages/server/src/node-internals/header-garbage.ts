@@ -1,9 +1,9 @@
 /**
  * Starts major GCs early enough that they stay short.
  *
- * Node.js makes each received header value a string with native memory, which V8 allocates in the old
- * generation. A major GC frees those strings one by one while the thread stands still. They are
- * small, so V8's own limit on the heap would let a million of them pile up.
+ * Node.js makes each received header value a string with native memory, which V8 allocates in the
+ * old generation. A major GC frees those strings one by one during its pause. They are small, so
+ * V8's own limit on the heap would let a million of them pile up.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
@@ -31,7 +31,7 @@ export function headerCounter(startGc: () => void = startIncrementalGc): (count:
  * Unlike `gc()`, this lets V8 mark the heap while the thread runs. It skips compaction, which would
  * double the pause, and the next strings fill the same gaps anyway.
  */
-export function startIncrementalGc(): void {
+function startIncrementalGc(): void {
   if (Number.parseInt(process.versions.node, 10) > NODE_MAJOR_MAX) return;
   setFlagsFromString('--incremental-marking-hard-trigger=1 --no-compact');
   const restore = (): void => setFlagsFromString('--incremental-marking-hard-trigger=0 --compact');

@@ -2,9 +2,9 @@
  * Keeps finished calls out of V8's old generation, where they make major GCs long.
  *
  * A Map whose keys come and go is rehashed all the time. Each discarded table still refers to its
- * entries, and the next table is allocated in the same generation. So once a Map is old, every minor
- * GC promotes the entries of all its discarded tables, and whatever they refer to. A copy of the Map
- * starts in the young generation again.
+ * entries, and the next table is allocated in the same generation. So once a Map is old, every
+ * minor GC promotes the entries of all its discarded tables, and whatever they refer to. A copy of
+ * the Map starts in the young generation again.
  */
 import type { Http2Session } from 'node:http2';
 

@@ -24,8 +24,8 @@ it('starts a GC after enough headers, and then counts anew', () => {
 it.each([true, false])('makes V8 collect far below its own limit (asked: %s)', (isAsked) => {
   const built = pathToFileURL(join(__dirname, '../../dist/node-internals/header-garbage.js'));
   const program = `
-    const { startIncrementalGc } = await import('${built}');
-    if (${isAsked}) startIncrementalGc();
+    const { headerCounter } = await import('${built}');
+    headerCounter()(${isAsked ? HEADERS_PER_GC_MIN : 1});
     const kept = [];
     for (let at = 0; at < 1e6; at++) kept.push({ at });`;
   const flags = [

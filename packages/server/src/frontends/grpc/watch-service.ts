@@ -54,8 +54,8 @@ export function serveWatch(
 }
 
 /**
- * Appended to a response, these bytes add a position that names the cluster. A client passes it back
- * with the others, so another cluster rejects them although the client has set no `cluster_id`.
+ * Appended to a response, these bytes add a position that names the cluster. A client passes it
+ * back with the others, so another cluster rejects them although the client set no `cluster_id`.
  */
 function markerOf(clusterId: string): Uint8Array {
   return encodeWatchPart({ changes: [], positions: [clusterMarker(clusterId)], gap: undefined });
