@@ -127,8 +127,8 @@ it.each([
     async () => (await cashe.transaction({ then: [{ get: 'k:z' }] })).results,
     ['50'],
   ],
-])('%s follows all keys of a setMany that exceeds the queue', async (_, later, expected) => {
-  const [, result] = await Promise.all([cashe.setMany(entries.slice(-1_500)), later()]);
+])('%s follows all keys of a setMany of several turns', async (_, later, expected) => {
+  const [, result] = await Promise.all([cashe.setMany(entries), later()]);
   expect(result).toEqual(expected);
 });
 
