@@ -83,7 +83,8 @@ async function start(cashe) {
   }
   const audience = ({ req, headers = req.header() }) =>
     audienceOf(headers.authorization ?? headers.get?.('authorization'));
-  const ignoreHeaders = ['authorization', 'x-visit'];
+  // Only its `Vary` keeps the languages of `varying` apart.
+  const ignoreHeaders = ['authorization', 'x-visit', 'accept-language'];
   const options = { name: framework, audience, ignoreHeaders, maxBodyBytes: 10_000 };
   const server = createServer(await apps[framework](handle, cashe, options));
   server.keepAliveTimeout = 0;
