@@ -99,7 +99,7 @@ describe('an initial member that lost its directory', () => {
     expect(line).toContain('remove it there and start with --leaderaddr');
   });
 
-  it('serves again with the right directory, applies a changed setting, ignores SIGUSR1', async () => {
+  it('serves with the right directory, applies a changed setting, ignores SIGUSR1', async () => {
     const node = hand.start('n1', file, '--capacity=7');
     await node.serves();
     node.signal('SIGUSR1');

@@ -31,8 +31,8 @@ const FINAL: readonly Code[] = [Code.INVALID_ARGUMENT, Code.RESOURCE_EXHAUSTED, 
 
 /**
  * Resolves once every change is in effect, and never if the node stops first. Rejects with an
- * AdmissionError if the cluster cannot take a change. Each such error offers a way out that needs no
- * running node, because all nodes may have been given the same change.
+ * AdmissionError if the cluster cannot take a change. Each such error offers a way out that needs
+ * no running node, because all nodes may have been given the same change.
  */
 export async function applyConfiguration(
   options: ReplicatedOptions & { readonly id: string },

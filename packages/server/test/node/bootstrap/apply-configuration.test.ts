@@ -123,7 +123,7 @@ describe('a replicated setting', () => {
   });
 });
 
-it('stops the node for a changed cluster.groups, unless the cluster has as many shards', async () => {
+it('stops the node for a changed cluster.groups that is not the number of shards', async () => {
   await expect(new Leader().start({ keyGroups: 3 }, {})).rejects.toThrow('cashe split');
   await new Leader().start({ keyGroups: 2 }, {});
   await new Leader().start({}, { groups: 3 });
