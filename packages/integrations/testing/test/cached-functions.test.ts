@@ -316,7 +316,7 @@ describe.each(['function', 'namespace'])('verify of a %s', (kind) => {
       [
         {
           name: 'rows',
-          key: expect.stringMatching(/^rows:\(9\)@/),
+          key: kind === 'function' ? expect.stringMatching(/^rows:\(9\)@/) : 'rows:(9)',
           ageMs: expect.closeTo(2_000, -1),
           field: 'price',
         },

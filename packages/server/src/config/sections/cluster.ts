@@ -1,7 +1,17 @@
 /** The `cluster` section: bootstrapping, joining and routes to peers. */
 import { z } from 'zod';
 import type { Defaulted, Field, OptionSpec } from '../option.js';
-import { addresses, integer, listOf, nodeId, peerRoutes, record, text, toggle } from '../values.js';
+import {
+  addresses,
+  integer,
+  listOf,
+  milliseconds,
+  nodeId,
+  peerRoutes,
+  record,
+  text,
+  toggle,
+} from '../values.js';
 
 /** An initial member in `cluster.genesis`. Both addresses are the advertised HOST:PORT. */
 export interface Founder {
@@ -101,7 +111,7 @@ export class ClusterSection {
     embedded: 'waitForJoin',
   };
   readonly 'cluster.peer_wait_ms': Defaulted<number> & Field<'peerWaitMs'> = {
-    schema: integer(0, 3_600_000),
+    schema: milliseconds(0, 3_600_000),
     help:
       'how long an empty node listens for the peers of a cluster that it may have belonged to, ' +
       'before it bootstraps alone. Running peers call at least once a second',

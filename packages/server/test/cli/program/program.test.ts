@@ -140,6 +140,7 @@ describe('serve', () => {
           limits: defaults.limits,
           log: { ...defaults.log, level: 'warn', format: 'json', file: 'cashe.log' },
           drainMs: 7,
+          peerWaitMs: 2_000,
         },
         'f.yaml',
       ],
