@@ -111,7 +111,10 @@ function unknown(variable: string, known: readonly string[]): string[] {
   if (otherVariables.has(variable)) return [];
   const [prefix = '', ...words] = variable.split('_');
   const spellings = spellingsOfOptions();
-  const meant = spellings.get(misspelledOption(words.join('_'), spellings.keys()) ?? '');
+  // A longer name, such as CASHE_TLS_CERT_FILE, is too far away to count as a misspelling.
+  const extended = optionKeys.findLast((key) => variable.startsWith(variableOf(key, prefix)));
+  const meant =
+    spellings.get(misspelledOption(words.join('_'), spellings.keys()) ?? '') ?? extended;
   if (meant === undefined) {
     return [`${variable} in the environment is not an option${didYouMean(variable, known)}`];
   }

@@ -93,6 +93,8 @@ describe('CASHE_CONFIG', () => {
 describe('an unknown variable', () => {
   it.each([
     ['CASHE_TLS_CRT', 'CASHE_TLS_CERT'],
+    ['CASHE_TLS_CERT_FILE', 'CASHE_TLS_CERT'],
+    ['CASHE_TLS_CERTIFICATE', 'CASHE_TLS_CERT'],
     ['DCACHE_NODE_IDD', 'DCACHE_NODE_ID'],
     ['CASHE_NODE_DATADIR', 'CASHE_NODE_DATA_DIR'],
     ['CASHE_DATA_DIR', 'CASHE_NODE_DATA_DIR'],
