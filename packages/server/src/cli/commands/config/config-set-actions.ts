@@ -23,7 +23,11 @@ interface Line {
 export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
   return {
     getConfig: async (key, options) => {
-      const selected = key === undefined ? settables : [settableOf(key)];
+      // With several endpoints, it is not clear whose per-node settings are meant.
+      const listed = settables.filter(
+        ({ scope }) => scope !== 'node' || options.endpoints.length === 1,
+      );
+      const selected = key === undefined ? listed : [settableOf(key)];
       if (selected.some(({ scope }) => scope === 'node')) requireOneNode(options, 'query');
       const lines = await withNode(open, options, (api) => linesOf(api, selected));
       const [first] = lines;

@@ -255,6 +255,12 @@ describe('cashe config', () => {
     expect((await config('get', 'limits.unary_calls_max')).out).toBe('500\n');
   });
 
+  it('lists only the replicated settings if it has several endpoints', async () => {
+    const { out } = await config('get', '--endpoint=127.0.0.1:1');
+    expect(out).toMatch(/^cluster\.replication_factor +3 +cluster$/m);
+    expect(out).not.toContain('logging.level');
+  });
+
   it('lists every runtime setting with its scope and value', async () => {
     const { out } = await config('get');
     expect(out).toMatch(/^KEY +VALUE +OF$/m);
