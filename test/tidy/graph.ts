@@ -38,8 +38,8 @@ function describeEdge(edge: Edge): string {
 }
 
 /** What the command line may import: its own files, some entries of the server, some packages. */
-const cliFiles =
-  /^packages\/server\/(src\/(cli\/|(calls|config\/index|operator|process|runtime)\.ts$)|(?!src))/;
+const cliEntries = 'calls|config/index|files|operator|process|runtime';
+const cliFiles = new RegExp(`^packages/server/(src/(cli/|(${cliEntries})\\.ts$)|(?!src))`);
 const cliPackages = /^(?!@cashe\/(?!client|codec|migration|(commands|host|proto|store)$))/;
 
 /** What each package's sources may import besides their own files. */

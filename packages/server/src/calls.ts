@@ -5,7 +5,6 @@
  */
 
 export { unreadable } from '@cashe/codec/failures';
-export { createFile, moveFile, replaceFile } from '@cashe/wal/files';
 export { DURATION_EXAMPLES, durationMs } from './config/duration.js';
 export { ConfigError } from './config/errors.js';
 export { describeFailure } from './config/failure.js';
@@ -14,7 +13,6 @@ export { formatAddress, parseAddress } from './net/address.js';
 export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './system/errors.js';
-export { kindOf, PartialFile } from './system/partial-file.js';
 export { readTextFile } from './system/text-file.js';
 export { packageVersion } from './system/version.js';
 export {

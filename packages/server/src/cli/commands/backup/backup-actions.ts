@@ -5,7 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { quantity } from '@cashe/codec';
 import type { AccessPolicy, CacheSettings, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
-import { PartialFile } from '../../../calls.js';
+import { PartialFile } from '../../../files.js';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
 import { isUnavailable, withNode } from '../../connection/with-node.js';

@@ -9,10 +9,9 @@ import {
   BACKUP_FIRST_LINE_WITH_PARTS,
   BACKUP_HEAD_BYTES,
   backupFrame,
-  kindOf,
-  type PartialFile,
   unreadable,
 } from '../../../calls.js';
+import { kindOf, type PartialFile } from '../../../files.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 const FIRST_LINE = Buffer.from(BACKUP_FIRST_LINE);

@@ -6,7 +6,8 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createFile, errorText, moveFile, replaceFile } from '../../../calls.js';
+import { errorText } from '../../../calls.js';
+import { createFile, moveFile, replaceFile } from '../../../files.js';
 import { RevocationListError, readRevocationLists } from '../../../operator.js';
 import { readPemFile } from '../../connection/call-options.js';
 import { fail, namesIn, PUBLIC_MODE, readText } from './setup-files.js';

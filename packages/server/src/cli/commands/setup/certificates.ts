@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { basename, join } from 'node:path';
 import { quoted } from '@cashe/codec';
-import { createFile, replaceFile } from '../../../calls.js';
+import { createFile, replaceFile } from '../../../files.js';
 import { principalOf } from '../../../operator.js';
 import { CommandError } from '../../program/exit-codes.js';
 import { Authority, isSignedBy, readCertificates } from './authority.js';

@@ -4,8 +4,8 @@
  */
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { createFile, replaceFile } from '../../../calls.js';
 import { parseConfig, readConfigText } from '../../../config/index.js';
+import { createFile, replaceFile } from '../../../files.js';
 import { newToken } from '../../../operator.js';
 import { Authority } from './authority.js';
 import {

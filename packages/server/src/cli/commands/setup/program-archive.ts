@@ -17,7 +17,8 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { packageVersion, replaceFile } from '../../../calls.js';
+import { packageVersion } from '../../../calls.js';
+import { replaceFile } from '../../../files.js';
 import { fail, namesIn, PUBLIC_MODE, packaged } from './setup-files.js';
 
 const SERVER = 'node_modules/@cashe/server';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Cashe, connect } from '@cashe/client';
 import { BackupResponse } from '@cashe/proto';
-import { PartialFile } from '@cashe/server/calls';
+import { PartialFile } from '@cashe/server/files';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { BackupWriter } from '../../../../src/cli/commands/backup/backup-file.js';
