@@ -109,9 +109,11 @@ function needsReplace(): CommandError {
 }
 
 function stopped(error: unknown, { imported }: ImportReport, follows: boolean): unknown {
+  const rerun =
+    imported === 0 ? '' : '; a rerun keeps existing keys, and --replace overwrites all of them';
   const state = follows
     ? 'the cluster is out of sync until the import has run again with --replace'
-    : `the import stopped after ${quantity(imported, 'key')}; run it again with --replace`;
+    : `the import stopped after ${quantity(imported, 'key')}${rerun}`;
   if (error instanceof RedisError) {
     return new CommandError(exitCodes.refused, `Redis replied ${error.message}; ${state}`);
   }
