@@ -234,8 +234,8 @@ redis:
   # CLUSTER. Default: the host of the advertised Redis or client address, with that port.
   # cluster_advertise: "127.0.0.1:7379"
   # --redis-pubsub-counts, CASHE_REDIS_PUBSUB_COUNTS: whose subscribers PUBSUB reports, cluster or
-  # node; with --redis-cluster-addr it applies only to that port. Default: node for Redis Cluster
-  # clients, which add up all nodes, and cluster for others.
+  # node; with --redis-cluster-addr it applies only to that port. Default: node on the cluster
+  # port, whose clients add up all nodes; otherwise cluster.
   # pubsub_counts: cluster
   # CASHE_REDIS_CLIENT_AUTH: client certificates on the Redis port: none, request or require.
   # Default: as --client-auth.

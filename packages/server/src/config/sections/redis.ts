@@ -50,7 +50,7 @@ export class RedisSection {
     help:
       'whose subscribers PUBSUB reports, cluster or node; with --redis-cluster-addr it applies ' +
       'only to that port',
-    defaultText: 'node for Redis Cluster clients, which add up all nodes, and cluster for others',
+    defaultText: 'node on the cluster port, whose clients add up all nodes; otherwise cluster',
     example: 'cluster',
   };
   readonly 'redis.client_auth': OptionSpec<ClientAuth> = {

@@ -79,8 +79,6 @@ export interface Client {
   readonly libraryVersion: Bytes;
   readonly activeMs: number;
   readonly clusterMap: ClusterMap | undefined;
-  /** Whether the client treats the nodes as a Redis Cluster, on either port. */
-  readonly isClusterClient: boolean;
   readonly origin: Origin;
   readonly protocol: Protocol;
   readonly database: number;

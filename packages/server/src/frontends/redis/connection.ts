@@ -135,10 +135,6 @@ export class Connection implements Client, PipelineOwner {
   #isRunning = false;
   #mustRunAgain = false;
 
-  get isClusterClient(): boolean {
-    return isClusterClient(this);
-  }
-
   constructor(socket: ClientSocket, peer: Origin, port: PortState, routes: Routes<Connection>) {
     this.id = port.idBase + ++port.connectionCount;
     this.socket = socket;
@@ -258,10 +254,10 @@ export class Connection implements Client, PipelineOwner {
   #shownError(reply: Bytes, isHousekeeping: boolean): Bytes {
     const { outageMode, outages } = this.port;
     if (this.clusterMap !== undefined || !isOutageError(reply)) return reply;
-    if (outages.isLoading && reply.startsWith('-TRYAGAIN') && !this.isClusterClient) {
+    if (outages.isLoading && reply.startsWith('-TRYAGAIN') && !isClusterClient(this)) {
       return `-LOADING ${reply.slice(1)}`;
     }
-    if (outageMode !== 'disconnect' && (!isHousekeeping || this.isClusterClient)) return reply;
+    if (outageMode !== 'disconnect' && (!isHousekeeping || isClusterClient(this))) return reply;
     this.withhold(reply);
     return '';
   }
@@ -529,7 +525,7 @@ export class Connection implements Client, PipelineOwner {
     }
     // RQ resumes its work without a PING. redis-py reports LOADING as a connection error.
     const usesData = (command !== undefined && local === undefined) || local?.name === 'watch';
-    return usesData && isRedisPy(this) && !this.isClusterClient;
+    return usesData && isRedisPy(this) && !isClusterClient(this);
   }
 
   #needsLeader({ command, local }: Route<Connection>, args: CommandArgs): boolean {

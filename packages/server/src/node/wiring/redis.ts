@@ -101,10 +101,11 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     members,
     commands: [
       ...pubsubCommands(pubsub, {
-        // A cluster client adds up the counts of all nodes, and any other needs the total.
-        scopeFor: (client) =>
-          (client.clusterMap === cluster ? options.redis.pubsubCounts : undefined) ??
-          (client.isClusterClient ? 'node' : 'cluster'),
+        // The cluster port's clients add up the counts of all nodes. Others need the total.
+        scopeFor: ({ clusterMap }) =>
+          clusterMap === cluster
+            ? (options.redis.pubsubCounts ?? (cluster ? 'node' : 'cluster'))
+            : 'cluster',
         onSubscribed: (client, channels, deliver) => events.onSubscribed(client, channels, deliver),
       }),
       ...blockingCommands(dispatcher.blocking),

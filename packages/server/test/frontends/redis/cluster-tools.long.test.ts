@@ -45,7 +45,7 @@ it.each([
   expect(await send('FUNCTION', 'DELETE', 'lib')).toEqual(all('-ERR Library not found'));
 });
 
-it('counts subscribers per node for cluster clients, and in total for others', async () => {
+it('counts subscribers per node, but on the ordinary port for the cluster', async () => {
   await cluster.connect().pipeline('SUBSCRIBE a', 'SSUBSCRIBE a', 'PSUBSCRIBE b*');
   const queries = ['NUMSUB a', 'SHARDNUMSUB a', 'NUMPAT', 'CHANNELS'].map((one) => `PUBSUB ${one}`);
   const one = [['a', 1], ['a', 1], 1, ['a']];
@@ -57,8 +57,6 @@ it('counts subscribers per node for cluster clients, and in total for others', a
   });
   expect(await clients[0].pipeline(...queries)).toEqual(one);
   expect(await clients[1].pipeline(...queries)).toEqual(none);
-  await plain.call('CLUSTER', 'INFO');
-  expect(await plain.pipeline(...queries)).toEqual(none);
 });
 
 it('counts and lists the keys of a slot', async () => {
