@@ -34,8 +34,8 @@ export const clientMutants: readonly Mutant[] = [
     name: 'lock-outlives',
     breaks: 'a lock holder counts the TTL from the response instead of the request',
     test: 'gets an aborted signal if the grant arrives after the TTL',
-    find: 'const leftMs = sentMs + ttlMs * VALIDITY_FRACTION - time.nowMs();',
-    put: 'const leftMs = ttlMs * VALIDITY_FRACTION + 0 * sentMs;',
+    find: 'this.#validUntilMs = sentMs + ttlMs * VALIDITY_FRACTION;',
+    put: 'this.#validUntilMs = time.nowMs() + ttlMs * VALIDITY_FRACTION + 0 * sentMs;',
     isSimulated: false,
   },
 ];

@@ -6,7 +6,7 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'loader-runs-again',
     breaks: 'a batch runs its loader again for the keys that a shared load did not bring',
     test: 'runs once for a call, which fails only',
-    find: 'if (this.#own !== undefined) return Number.POSITIVE_INFINITY;',
+    find: 'if (this.#own !== undefined && !this.#isStranded()) return Number.POSITIVE_INFINITY;',
     put:
       'if ([...this.#misses.keys()].some((key) => this.#loadsOf(key).includes(this.#own!))) ' +
       'return Infinity;',
@@ -72,8 +72,8 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'inner-tags-dropped',
     breaks: 'an outer result lacks the tags of its inner results',
     test: 'one invalidation is final for nested functions',
-    find: 'outer.addTags(result.tags);',
-    put: ';',
+    find: '[definition.claim.tag, ...result.tags]',
+    put: '[definition.claim.tag]',
   },
   {
     name: 'inner-result-of-any-shard',
@@ -93,15 +93,15 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'tag-has-version',
     breaks: 'an invalidation misses the results of other versions',
     test: 'one invalidation is final for nested functions',
-    find: 'argumentKey(some.slice(0, count))',
-    put: 'argumentKey(some.slice(0, count)) + this.#version',
+    find: 'new CallTags(this.name,',
+    put: 'new CallTags(this.name + this.claim.codeId,',
   },
   {
     name: 'versions-share-key',
     breaks: "a deployment gets another version's results",
     test: 'one invalidation is final for nested functions',
-    find: 'key: name + this.version,',
-    put: 'key: name,',
+    find: 'this.claim.codeId',
+    put: "''",
   },
   {
     name: 'all-tag-missing',
