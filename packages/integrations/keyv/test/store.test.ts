@@ -43,6 +43,16 @@ it('clears and iterates only its own namespace', async () => {
   expect(await client.has('a:mine')).toBe(true);
 });
 
+it('rejects a second Keyv instance with another namespace, but not a renaming', async () => {
+  const store = new KeyvCashe(client);
+  const first = new Keyv(store, { namespace: 'a', useKeyPrefix: false });
+  first.namespace = 'b';
+  expect(() => new Keyv(store, { namespace: 'b' })).not.toThrow();
+  expect(() => new Keyv(store, { namespace: 'c' })).toThrow('its own KeyvCashe');
+  await first.set('k', 1);
+  expect(await client.has('keyv:b:k')).toBe(true);
+});
+
 it('lets the cluster expire entries, whatever number the TTL is', async () => {
   const keyv = createKeyv(client, { keyPrefix: 'app/', namespace: 'n' });
   await keyv.set('past', 'old');
