@@ -50,6 +50,8 @@ export class Connection {
   #isInTransaction = false;
   /** The loads that began the open transaction, as long as it has only read. */
   #transactionLoads: readonly TrackedLoad[] = [];
+  /** The loads that it has already kept from being cached. */
+  readonly #uncachedLoads = new WeakSet<TrackedLoad>();
   /** The epoch in which the session was found in order, unless it may have changed since. */
   #checkedIn: Epoch | undefined;
   /** What the next commit may change. */
@@ -146,8 +148,13 @@ export class Connection {
     const reason = await this.#addDependencies(statement).catch(
       ({ message }) => `its connection could not be checked: ${message}`,
     );
-    if (reason !== undefined) for (const load of statement.loads) load.doNotCache(reason);
-    return reason === undefined;
+    if (reason === undefined) return true;
+    for (const load of statement.loads) {
+      // After a statement that was not analyzed, a load's own transaction looks like another's.
+      if (reason !== EARLIER_TRANSACTION || !this.#uncachedLoads.has(load)) load.doNotCache(reason);
+      this.#uncachedLoads.add(load);
+    }
+    return false;
   }
 
   #shareBeforeTracking({ kinds, loads }: Statement): boolean {

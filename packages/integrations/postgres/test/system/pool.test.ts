@@ -249,9 +249,17 @@ describe('a load', () => {
     [[UPDATE], /writes/],
     [['SELECT price / 0 FROM products'], /failed/],
     [[`${READ}; ${READ}`], /several statements/],
-    [['BEGIN', 'SET LOCAL search_path = public', READ, 'COMMIT'], /transaction/],
+    [['BEGIN', 'SET LOCAL search_path = public', READ, 'COMMIT'], /setting of its transaction/],
   ])('of %j is not cached', async (statements, reason) => {
     expect(await running(statements).whyNotCached()).toMatch(reason);
+  });
+
+  it('gives only the first reason against its own transaction', async () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    app.onClose(async () => warn.mockRestore());
+    await running(['BEGIN', "SELECT set_config('app.tenant', 'a', true)", READ, 'COMMIT'])();
+    const warnings = warn.mock.calls.filter(([, how]) => how?.code === 'CASHE_NOT_CACHED');
+    expect(warnings.map(([message]) => message)).toEqual([expect.stringMatching(/set/)]);
   });
 
   it('is not cached in a transaction that began earlier', async () => {
