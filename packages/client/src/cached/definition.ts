@@ -180,7 +180,7 @@ export class Definition<Args extends unknown[], Value> {
     if (stamps.length > 0) await view.catchUpNow();
     const isCached =
       result !== undefined &&
-      !functions.names.hasReplacedCode(result.tags) &&
+      !functions.names.hasUnknownCode(result.tags) &&
       (await view.isCurrent(result));
     const hidden = ['', ...stamps.flatMap(({ stamp }) => wildcardFor(stamp))];
     const tags = (found.near?.tags ?? []).filter(

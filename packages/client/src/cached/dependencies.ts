@@ -120,6 +120,10 @@ export class Dependencies {
     return this.#tags;
   }
 
+  get hasInnerCode(): boolean {
+    return this.#codeTags.size > 0;
+  }
+
   doNotCache(reason: string, sharing: 'earlier' | 'none'): void {
     if (this.obstacle?.sharing !== 'none') this.obstacle = { reason, sharing };
   }
@@ -141,12 +145,12 @@ export class Dependencies {
     }
   }
 
-  /** The names of the sources must survive, so the load must not have to coarsen these again. */
-  tags(named: readonly string[]): string[] {
+  /** The names of sources and code must survive, so the load must not have to coarsen these. */
+  tags(named: readonly string[], found: Iterable<string> = this.#tags): string[] {
     const sources = Array.from(this.sources, (source) => sourceTag(this.name, source));
     const kept = [...named, ...sources, ...[...this.#codeTags].slice(0, CODE_TAGS_MAX)];
     for (let countMax = TAGS_MAX - kept.length; ; countMax = Math.floor(countMax / 2)) {
-      const all = [...new Set([...kept, ...coarsenTags(this.#tags, countMax)])];
+      const all = [...new Set([...kept, ...coarsenTags(found, countMax)])];
       if (tagsError(all) === undefined) return all;
       if (countMax > 1) continue;
       this.doNotCache('its option tags leaves no room for its dependencies', 'earlier');

@@ -58,7 +58,6 @@ export function isCodeTag(tag: string): boolean {
 export class FunctionNames {
   /** By code id, and then by file. */
   readonly #latest = new Map<string, Map<string, Latest>>();
-  readonly #names = new Set<string>();
   readonly #tags = new Set<string>();
 
   /** `method` is the running method that the application has called. */
@@ -76,7 +75,6 @@ export class FunctionNames {
     if (this.#tags.size >= FUNCTIONS_MAX) return claim;
     const latest: Latest = { claim, run: new WeakRef(run), isNew: true };
     this.#latest.set(codeId, files.set(file, latest));
-    this.#names.add(name);
     this.#tags.add(claim.tag);
     void Promise.resolve().then(() => {
       latest.isNew = false;
@@ -84,13 +82,17 @@ export class FunctionNames {
     return claim;
   }
 
-  /** Whether a result was built from an inner function for which this client has other code. */
-  hasReplacedCode(tags: readonly string[]): boolean {
-    for (const tag of tags) {
-      const end = tag.lastIndexOf(CODE_MARK);
-      if (end < 0 || this.#tags.has(tag) || this.#tags.size >= FUNCTIONS_MAX) continue;
-      if (this.#names.has(tag.slice(0, end))) return true;
-    }
+  get hasAny(): boolean {
+    return this.#tags.size > 0;
+  }
+
+  /**
+   * Whether a result was built from an inner function that this client does not have. It may have
+   * been edited or renamed. If it is only defined on first use, the next load defines it.
+   */
+  hasUnknownCode(tags: readonly string[]): boolean {
+    if (this.#tags.size >= FUNCTIONS_MAX) return false;
+    for (const tag of tags) if (isCodeTag(tag) && !this.#tags.has(tag)) return true;
     return false;
   }
 }

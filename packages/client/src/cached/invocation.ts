@@ -258,7 +258,7 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
   isCurrent(result: Result): boolean | Promise<boolean> {
     if (this.#outage !== undefined) return true;
     if (this.#original?.confirms(result) === false) return false;
-    if (this.#caching.functions.names.hasReplacedCode(result.tags)) return false;
+    if (this.#caching.functions.names.hasUnknownCode(result.tags)) return false;
     if (this.#caching.functions.logs.stampsOf(result).length > 0) {
       return this.#logView.isCurrent(result);
     }

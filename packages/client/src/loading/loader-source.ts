@@ -64,8 +64,13 @@ export class LoaderSource<V, T> implements Source<T> {
     return this.options.tagsOfValue !== undefined || this.options.tags !== undefined;
   }
 
+  /** Only a leader returns tags, so a client without cached functions does not request them. */
   get needsTags(): boolean {
-    return this.#outer !== undefined;
+    return this.#outer !== undefined || this.#caching.functions.names.hasAny;
+  }
+
+  isCurrent({ tags }: Result): boolean {
+    return !this.#caching.functions.names.hasUnknownCode(tags);
   }
 
   get sharing(): Source<T>['sharing'] {
@@ -146,7 +151,8 @@ export class LoaderSource<V, T> implements Source<T> {
     const key = fullKey.slice(this.#prefix.length);
     const found = value === undefined ? undefined : options.tagsOfValue?.(value, key);
     const own = [...this.#namedTags(key), ...fullTags(this.#prefix, found)];
-    const tags = [...functions.tagsFor(own).flatMap(withWiderTags), ...run.foundTags];
+    const all = [...functions.tagsFor(own).flatMap(withWiderTags), ...run.foundTags];
+    const tags = run.hasInnerCode ? run.tags(this.tagsOf(fullKey), all) : all;
     const untrackedReason = run.obstacle?.reason;
     const nothing = {
       bytes: undefined,

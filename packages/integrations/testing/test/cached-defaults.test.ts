@@ -58,6 +58,56 @@ describe('another deployment', () => {
     await next.user.invalidate(1);
     expect(await isCached(old.user, 1)).toBe(false);
   });
+
+  const many = Array.from({ length: 600 }, (_, at) => `tag${at}`);
+  type Load = () => Promise<string>;
+  const outers: Record<string, (client: typeof cashe, load: Load) => () => Promise<unknown>> = {
+    'a cached function': (client, load) => client.cached('banner', () => load()),
+    getOrSet: (client, load) => () => client.getOrSet('banner', load),
+    'getOrSet with many tags': (client, load) => () =>
+      client.getOrSet('banner', load, { tagsOfValue: () => many }),
+    'a near getOrSetMany': (client, load) => {
+      const banners = client.namespace('banners', { near: true });
+      return async () => (await banners.getOrSetMany(['k'], async () => ({ k: await load() })))[0];
+    },
+    'a function around getOrSet': (client, load) =>
+      client.cached('page', () => client.getOrSet('banner', load)),
+  };
+
+  describe.each(Object.entries(outers))('with %s as the outer result', (_, outerOf) => {
+    let loads: number;
+    function release(name: string, text: string, isLazy = false) {
+      const client = cluster.connect();
+      const define = () => client.cached(name, compiled(text));
+      let price = isLazy ? undefined : define();
+      const outer = outerOf(client, async () => {
+        loads++;
+        price ??= define();
+        return `${await price(9)}`;
+      });
+      return async () => [await outer(), await cluster.advance(0)][0];
+    }
+    beforeEach(async () => {
+      loads = 0;
+      await release('price', '(id) => 12')();
+    });
+
+    it.each([
+      ['edited', 'price'],
+      ['renamed', 'price-v2'],
+    ])('loads once after the inner function was %s', async (_, name) => {
+      expect([await release('price', '(id) => 12')(), loads]).toEqual(['12', 1]);
+      const [one, other] = [release(name, '(id) => 15'), release(name, '(id) => 15')];
+      expect([await one(), await one(), await other(), loads]).toEqual(['15', '15', '15', 2]);
+    });
+
+    it('has hits although the inner function is defined on first use', async () => {
+      const lazy = release('price', '(id) => 12', true);
+      await lazy();
+      const before = loads;
+      expect([await lazy(), loads]).toEqual(['12', before]);
+    });
+  });
 });
 
 it('invalidates an id as a number, a string and a BigInt alike, and no other id', async () => {

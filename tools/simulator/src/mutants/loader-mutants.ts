@@ -114,8 +114,8 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'surplus-tags-dropped',
     breaks: 'a result with too many tags loses some',
     test: 'one invalidation is final for nested functions',
-    find: '...coarsenTags(this.#tags, countMax)',
-    put: '...[...this.#tags].slice(0, countMax)',
+    find: '...coarsenTags(found, countMax)',
+    put: '...[...found].slice(0, countMax)',
   },
   {
     name: 'outer-outlives-inner',
