@@ -53,6 +53,23 @@ it('rejects a second Keyv instance with another namespace, but not a renaming', 
   expect(await client.has('keyv:b:k')).toBe(true);
 });
 
+it('waits for neither a read nor a fill once the breaker of its client is open', async () => {
+  const keyv = createKeyv(cluster.connect({ breakAfterMs: 1_000 }), { skipFillsInOutage: true });
+  await keyv.get('k');
+  cluster.stop();
+  await timedOut(keyv.get('k'));
+  // The first call may be the breaker's probe.
+  const probe = keyv.get('other').catch(() => {});
+  let isStored: boolean | undefined;
+  void keyv
+    .get('k')
+    .catch(() => {})
+    .then(async () => (isStored = await keyv.set('k', 1, 60_000)));
+  await cluster.advance(100);
+  expect(isStored).toBe(false);
+  await timedOut(probe);
+});
+
 it('lets the cluster expire entries, whatever number the TTL is', async () => {
   const keyv = createKeyv(client, { keyPrefix: 'app/', namespace: 'n' });
   await keyv.set('past', 'old');
