@@ -129,7 +129,7 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
       join(__dirname, '../../../../../docs/operating/upgrading.md'),
       'utf8',
     );
-    const [, move] = /### Trigger functions in public.*?```sql(.*?)```/s.exec(page);
+    const [, move] = /## Trigger functions in public.*?```sql(.*?)```/s.exec(page);
     const admin = asRole('postgres', app.url);
     const forAll = (statement: string) => `DO $$ DECLARE f regprocedure; BEGIN
       FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = 'public'::regnamespace
