@@ -128,12 +128,16 @@ describe('the HTTP cache', () => {
     SETUP_MS,
   );
 
-  it('shows visitors the same whichever input a handler, a guard or middleware uses', async () => {
-    const url = `CASHE_URL=cashe://${cluster.endpoints}`;
-    const seed = process.env.TEST_SEED ?? '0';
-    const hits = await project.run('env', url, 'node', 'differential/inputs.js', seed);
-    expect(Math.min(...Object.values<number>(JSON.parse(hits)))).toBeGreaterThan(100);
-  });
+  it(
+    'shows visitors the same whichever input a handler, a guard or middleware uses',
+    async () => {
+      const url = `CASHE_URL=cashe://${cluster.endpoints}`;
+      const seed = process.env.TEST_SEED ?? '0';
+      const hits = await project.run('env', url, 'node', 'differential/inputs.js', seed);
+      expect(Math.min(...Object.values<number>(JSON.parse(hits)))).toBeGreaterThan(100);
+    },
+    SETUP_MS,
+  );
 
   it('gives no hit that would skip a guard of NestJS or a cookie, or cross mounts', async () => {
     const url = `CASHE_URL=cashe://${cluster.endpoints}`;
@@ -142,6 +146,7 @@ describe('the HTTP cache', () => {
       fastifyInNest: expect.stringContaining('use nestCache'),
       cookieOnOutgoing: 'Cashe; fwd=miss; detail=set-cookie',
       cookieOfOuterMiddleware: expect.stringContaining('fwd='),
+      caughtInKoa: 'Cashe; fwd=miss; detail=error',
       otherMount: 'Cashe; fwd=miss',
       withoutNode: 'Cashe; fwd=bypass; detail=no-name',
     });

@@ -57,6 +57,22 @@ describe('fetchCache', () => {
     return { cache, send, read };
   }
 
+  it('varies by the arguments after the request, and shares none that hides a value', async () => {
+    const handler = (_request: Request, user) =>
+      new Response(`${user.name ?? user.get()} ${++runs}`);
+    const cache = fetchCache(cashe, handler, patient);
+    const users = [
+      { name: 'a' },
+      { name: 'b' },
+      { name: 'a' },
+      { get: () => 'c' },
+      { get: () => 'd' },
+    ];
+    const bodies: string[] = [];
+    for (const user of users) bodies.push(await (await cache(new Request(URL), user)).text());
+    expect(bodies).toEqual(['a 1', 'b 2', 'a 1', 'c 3', 'd 4']);
+  });
+
   it('shares one run, and explains and invalidates its response', async () => {
     const { cache, read } = open(undefined, { tags: ['pages'] });
     expect(await Promise.all([read(), read(), read()])).toEqual(['1', '1', '1']);
@@ -553,7 +569,7 @@ describe('expressCache on node:http', () => {
     const start = (headers = {}, path = '/', localAddress = '127.0.0.1') =>
       get({ host: '127.0.0.1', port, path, headers, localAddress, agent: false });
     const send = async (...args) => (await once(start(...args), 'response'))[0];
-    return { start, send };
+    return { cache, start, send };
   }
 
   it.each([
@@ -582,6 +598,44 @@ describe('expressCache on node:http', () => {
       'person',
       'bot',
     ]);
+  });
+
+  it('does not take a header that middleware has removed for one that it has set', async () => {
+    const { send } = await listen(
+      (request, response) => response.end(request.headers['x-user'] ?? 'guest'),
+      ({ headers }) => {
+        delete headers['x-user'];
+        if (headers.from) headers['x-user'] = 'ann';
+      },
+      { audience: () => 'everybody' },
+    );
+    const bodies = [
+      await text(await send({ from: 'a' })),
+      await text(await send({ 'x-user': 'ann' })),
+    ];
+    expect(bodies).toEqual(['ann', 'guest']);
+  });
+
+  it("gives no visitor another's session id, which a session's JSON lacks", async () => {
+    const { send } = await listen(
+      ({ session }, response) => response.end(session.id),
+      (request) => {
+        request.session = Object.defineProperty({}, 'id', { value: `${++runs}` });
+      },
+    );
+    expect([await text(await send()), await text(await send())]).toEqual(['1', '2']);
+  });
+
+  it('serves no response that 0.13.0 has stored', async () => {
+    const { cache, send } = await listen((_request, response) => response.end(`${++runs}`));
+    const read = async () => text(await send({ host: 'shop.test' }));
+    expect([await read(), await read()]).toEqual(['1', '1']);
+    // Even a response that satisfies the current rules is not found under the key of 0.13.0.
+    const { key } = await cache.explain(URL);
+    const stored = await cashe.get(key);
+    await cashe.delete(key);
+    await cashe.set("http:('http%3A//shop.test/')", stored!);
+    expect(await read()).toBe('2');
   });
 
   it('keeps a response private if its handler looks for a client certificate', async () => {

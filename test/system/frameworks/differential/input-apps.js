@@ -4,7 +4,20 @@ import { addCache } from './guide.js';
 
 const load = async (name) => (await import(name)).default;
 
-const nodeView = (request) => ({
+const responses = new WeakMap();
+
+/** Koa's context and response fit too. */
+const nodeView = (request, response = responses.get(request)) => ({
+  holders: () => [
+    request,
+    response,
+    request.raw ?? request.req ?? request,
+    response.raw ?? response.res ?? response.locals,
+  ],
+  outgoing: () => response.raw ?? response.res ?? response,
+  setHeader: (name, value) => (response.set ?? response.header).call(response, name, value),
+  getHeader: (name) => (response.get ?? response.getHeader).call(response, name),
+  removeHeader: (name) => delete request.headers[name],
   path: () => request.originalUrl,
   header: (name) => request.headers[name],
   address: () => request.ip,
@@ -13,6 +26,7 @@ const nodeView = (request) => ({
 });
 
 const prepare = (logic) => (request, response, next) => {
+  responses.set(request, response);
   request.session = logic.sessionOf(request.headers.cookie);
   const derived = request.ip && logic.earlier(nodeView(request));
   if (derived) (derived === 'a' ? request : (response.locals ?? request)).derived = derived;
@@ -22,6 +36,11 @@ const prepare = (logic) => (request, response, next) => {
 async function hono(name, scope, logic) {
   const { getConnInfo } = await import('@hono/node-server/conninfo');
   const view = (context) => ({
+    holders: () => [context, context.req, context.req.raw, context.env],
+    outgoing: () => context.env.outgoing,
+    setHeader: (header, value) => context.header(header, value),
+    getHeader: (header) => context.res.headers.get(header),
+    removeHeader: (header) => context.req.raw.headers.delete(header),
     path: () => context.req.path,
     header: (header) => context.req.header(header),
     address: () => getConnInfo(context).remote.address,
@@ -92,7 +111,10 @@ export const inputApps = {
   },
 
   async koa(scope, logic) {
-    const view = (context) => ({ ...nodeView(context), derived: () => context.state.derived });
+    const view = (context) => ({
+      ...nodeView(context, context.response),
+      derived: () => context.state.derived,
+    });
     const app = new (await load('koa'))().use((context, next) => {
       context.session = logic.sessionOf(context.headers.cookie);
       context.state.derived = context.ip && logic.earlier(view(context));

@@ -1,11 +1,13 @@
 // Each route takes a seeded input, such as a header, the address or the session, and uses it in its
 // handler, in a guard after the cache, or in middleware before the cache. Visitors who differ in
-// one input must see the same with and without the cache. The argument is the seed.
+// one input must see the same with and without the cache. So must those whose input reaches the
+// handler in one of the ways of carriers.js. The argument is the seed.
 import { deepStrictEqual, ok } from 'node:assert';
 import { once } from 'node:events';
 import { createServer, get } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { connect } from '@cashe/client';
+import { onHolders, others } from './carriers.js';
 import { pickerOf } from './compare.js';
 import { inputApps } from './input-apps.js';
 
@@ -49,17 +51,37 @@ const routes = PLACES.flatMap((place) => {
   return [...names.map(headerInput), addressInput, sessionInput].map((input) => ({ place, input }));
 });
 
+const carried = [
+  ...[0, 1, 2, 3].flatMap((holder) => Object.entries(onHolders).map((entry) => [...entry, holder])),
+  ...Object.entries(others).map((entry) => [...entry, pick([0, 1])]),
+].map(([name, carrier, holder]) => {
+  const source = carrier.input ?? pick(['address', 'user-agent', 'x-forwarded-for']);
+  return {
+    name,
+    carrier,
+    holder,
+    input: source === 'address' ? addressInput : headerInput(source),
+  };
+});
+const carriedIn = (view) => carried[view.path().slice(1) - routes.length];
+
 function valueIn(place, view) {
   const route = routes[view.path().slice(1)];
-  return route.place === place ? route.input.read(view) || undefined : undefined;
+  return route?.place === place ? route.input.read(view) || undefined : undefined;
 }
 
 const logicOf = (cashe) => ({
   sessionOf: (cookie) => ({ ...sessions[cookie?.slice('sid='.length)] }),
-  earlier: (view) => valueIn('earlier', view),
+  earlier(view) {
+    const { carrier, holder, input } = carriedIn(view) ?? {};
+    carrier?.put(view.holders()[holder], input.read(view), view);
+    return valueIn('earlier', view);
+  },
   rejects: (view) => valueIn('guard', view) === 'b',
   handle(view) {
     cashe?.dependOn('shop');
+    const { carrier, holder } = carriedIn(view) ?? {};
+    if (carrier) return { value: carrier.take(view.holders()[holder], view) };
     return { value: view.derived() ?? valueIn('handler', view) ?? null };
   },
 });
@@ -75,6 +97,29 @@ async function open(start, scope) {
     const seen = `${response.statusCode} ${await text(response)}`;
     return { seen, status: response.headers['cache-status'] };
   };
+}
+
+/** Returns a description of each route that has leaked, or has had no hit that it should have. */
+async function faultsOfCarriers(cached) {
+  const faults = [];
+  for (const [at, { name, carrier, holder, input }] of carried.entries()) {
+    const statuses = [];
+    for (const value of 'aaaabba') {
+      const localAddress = value === 'a' ? '127.0.0.1' : '127.0.0.2';
+      const own = input === addressInput ? { localAddress } : { headers: { [input.name]: value } };
+      const { seen, status } = await cached({
+        path: `/${routes.length + at}`,
+        headers: {},
+        ...own,
+      });
+      if (![value, localAddress].some((one) => seen === `200 {"value":"${one}"}`))
+        faults.push(`${name} on ${holder}: ${value} saw ${seen}`);
+      statuses.push(status);
+    }
+    if (carrier.hasHits && !statuses.includes('Cashe; hit'))
+      faults.push(`${name} on ${holder}: ${statuses[0]}`);
+  }
+  return faults;
 }
 
 const cashe = await connect(process.env.CASHE_URL, { timeoutMs: 100_000 });
@@ -96,6 +141,8 @@ for (const [framework, start] of Object.entries(inputApps)) {
       }
     }
   }
+  const faults = await faultsOfCarriers(await open(start, { cashe, options: {} }));
+  deepStrictEqual({ seed, framework, faults }, { seed, framework, faults: [] });
   for (const name of ['address', 'session', 'user-agent'])
     ok(withHits.has(name), `${framework} had no hit on a route that uses the ${name}`);
 }

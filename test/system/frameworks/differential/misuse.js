@@ -3,10 +3,11 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { connect } from '@cashe/client';
-import { expressCache, fastifyCache, honoCache } from '@cashe/client/http';
+import { expressCache, fastifyCache, honoCache, koaCache } from '@cashe/client/http';
 import { getRequestListener } from '@hono/node-server';
 import { Hono } from 'hono';
 import { mount } from 'hono/mount';
+import Koa from 'koa';
 import { nestApp } from './input-apps.js';
 
 const cashe = await connect(process.env.CASHE_URL, { timeoutMs: 100_000 });
@@ -34,6 +35,10 @@ const setsCookie = honoWith((context) => {
   context.env.outgoing.setHeader('set-cookie', 'a=b');
   return page(context);
 });
+const catches = new Koa()
+  .use(koaCache(cashe, options))
+  .use((context, next) => next().catch(() => Object.assign(context, { body: 'sorry' })))
+  .use((context) => context.throw(500));
 const inNest = (onFastify, add) => nestApp({}, logic, { onFastify, add });
 
 const seen = {
@@ -50,6 +55,7 @@ const seen = {
     '/',
     '/',
   ),
+  caughtInKoa: await visit(catches.callback(), '/'),
   otherMount: await visit(getRequestListener(mounts.fetch), '/a/1', '/b/1'),
   withoutNode: (await honoWith(page).request('/')).headers.get('cache-status'),
 };

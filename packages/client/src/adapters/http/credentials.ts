@@ -3,7 +3,7 @@
  * `ignoreCookies` and `ignoreHeaders`. It also emits the warning that leads to these options.
  */
 import { quoted } from '@cashe/codec/api';
-import { isKnown } from './known-headers.js';
+import { isKnown, PROTOCOL_HEADERS } from './known-headers.js';
 import { type HeaderValues, textOf } from './rules.js';
 
 /** A name, or the start of one and a `*`. */
@@ -46,7 +46,30 @@ export class Credentials {
     return { ...headers, cookie: kept.length === 0 ? undefined : kept.join('; ') };
   }
 
-  /** Takes the result of `withoutIgnoredCookies`, and returns the names of headers, sorted. */
+  /**
+   * Middleware may remove or replace a header once it has used it. Takes the result of
+   * `withoutIgnoredCookies`, and gives each such header both values, with a line break between
+   * them, which no visitor can send.
+   */
+  withArrived(current: HeaderValues, rawHeaders: readonly string[] | undefined): HeaderValues {
+    if (rawHeaders === undefined) return current;
+    const raw: HeaderValues = Object.create(null);
+    for (let at = 0; at < rawHeaders.length; at += 2) {
+      const name = rawHeaders[at]!.toLowerCase();
+      const before = name in raw ? `${raw[name]}${name === 'cookie' ? ';' : ','} ` : '';
+      raw[name] = before + rawHeaders[at + 1];
+    }
+    const arrived = this.withoutIgnoredCookies(raw);
+    const both = { ...arrived, ...current };
+    for (const name in both) {
+      if (PROTOCOL_HEADERS.includes(name)) both[name] = current[name];
+      else if (arrived[name] !== current[name])
+        both[name] = `${textOf(arrived[name])}\n${textOf(current[name])}`;
+    }
+    return both;
+  }
+
+  /** Takes the result of `withArrived`, and returns the names of headers, sorted. */
   namesIn(headers: HeaderValues): string[] {
     return Object.keys(headers)
       .filter((name) => !isKnown(name) && headers[name] !== undefined && !this.ignoresHeader(name))

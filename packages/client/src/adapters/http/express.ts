@@ -47,7 +47,7 @@ export function serveExpress<Req extends IncomingMessage>(
     target: targetOf(request, originalUrl, isMountRoot ? originalUrl : baseUrl + url),
     unrouted: () => Object.assign(Object.create(request), { baseUrl, params, url }),
     message: request,
-    holders: () => ({ request, locals: Reflect.get(response, 'locals') }),
+    holders: () => ({ request, outgoing: response, locals: Reflect.get(response, 'locals') }),
     preset: () => response.getHeaders(),
     pass(status) {
       setHeaders(response, { 'cache-status': status });
@@ -104,7 +104,7 @@ function record(
     if (!flow.followsGuards && request.route?.stack?.some(({ handle }) => isNestHandler(handle)))
       recording.reject('use-nestCache');
     const { statusCode: status } = response;
-    const headers = early ?? response.getHeaders();
+    const headers = early ?? recording.headersOf(response);
     const etag = recording.made(status, headers, contentOf(args));
     if (response.headersSent) recording.sent(status, response.getHeaders());
     else {

@@ -43,6 +43,7 @@ type Done = (error?: unknown, payload?: unknown) => void;
  * belong to one request, unless they describe the body.
  */
 const handlerHeaders = new WeakMap<FastifyReply, HeaderValues>();
+const recordings = new WeakMap<FastifyReply, Recording>();
 
 /**
  * Caches the responses of the routes that are added to `app` after this call. A hit skips only the
@@ -87,14 +88,16 @@ export function attachToFastify<Req extends object>(
   cache: ResponseCache<Req>,
 ): (request: Req & FastifyRequest, reply: FastifyReply, flow: Flow) => void {
   markRequests();
-  const recordings = new WeakMap<FastifyReply, Recording>();
   const senders = new WeakMap<FastifyReply, (payload: unknown) => unknown>();
 
   function serve(request: Req & FastifyRequest, reply: FastifyReply, flow: Flow): void {
     const served = cache.serve<void>(request, {
       target: targetOf(request.raw, request.originalUrl, request.raw.url!),
       message: request.raw,
-      holders: () => ({ request, message: request.raw, locals: Reflect.get(reply, 'locals') }),
+      holders: () => ({
+        ...{ request, message: request.raw, response: reply, outgoing: reply.raw },
+        locals: Reflect.get(reply, 'locals'),
+      }),
       preset: () => reply.getHeaders(),
       pass(status) {
         reply.header('cache-status', status);
@@ -106,9 +109,10 @@ export function attachToFastify<Req extends object>(
         const { send } = reply;
         reply.send = (payload) => {
           if (flow.isOuter()) recording.reject('preempted');
-          handlerHeaders.set(reply, reply.getHeaders());
+          handlerHeaders.set(reply, recording.headersOf(reply));
           const isSerialized = typeof payload === 'string' || ArrayBuffer.isView(payload);
           if (!isSerialized && payload !== undefined) return send.call(reply, payload);
+          recording.inputs.leaveHandler();
           return outsideHandler(() => send.call(reply, payload));
         };
         senders.set(reply, (payload) => {
@@ -118,7 +122,7 @@ export function attachToFastify<Req extends object>(
             recording.reject('preempted');
             return payload;
           }
-          const all = reply.getHeaders();
+          const all = recording.headersOf(reply);
           for (const name of ['content-type', 'content-encoding', 'etag']) {
             if (name in all) headers[name] = all[name];
           }
@@ -169,7 +173,8 @@ export function endHandlerAfterSerializers(route: Route): void {
 
 /** Ends what a hit skips. The `onSend` hooks that follow also run on a hit, so they may write. */
 function leaveHandler(_request: unknown, reply: FastifyReply, payload: unknown, done: Done): void {
-  if (handlerHeaders.has(reply)) handlerHeaders.set(reply, reply.getHeaders());
+  if (handlerHeaders.has(reply)) handlerHeaders.set(reply, recordings.get(reply)!.headersOf(reply));
+  recordings.get(reply)?.inputs.leaveHandler();
   outsideHandler(() => done(null, payload));
 }
 

@@ -1,7 +1,7 @@
 /** What the adapters for `Request` and `Response` share. */
 import { setImmediate } from 'node:timers/promises';
 import { watchSignal } from '../../platform/time.js';
-import { intercept } from './inputs.js';
+import { intercept } from './interception.js';
 import type { Recording } from './recording.js';
 import type { Target } from './response-cache.js';
 import type { HeaderValues } from './rules.js';

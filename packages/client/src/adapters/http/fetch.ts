@@ -1,4 +1,5 @@
 /** The adapter for handlers from `Request` to `Response`, as in Next.js. */
+import type { Untyped } from '../../compat/inference.js';
 import { invalid } from '../../options/known-options.js';
 import { nextContextFinder } from '../../platform/next-context.js';
 import type { ClientSource } from '../options.js';
@@ -17,6 +18,16 @@ import { textOf } from './rules.js';
 
 /** Next.js lists the cookies that `cookies().set` has set in this property of `mutableCookies`. */
 const SET_COOKIES: unique symbol = Symbol.for('next.mutated.cookies');
+
+/**
+ * Requests may share an argument, so it is not changed to watch it, and always counts as read. The
+ * `params` that Next.js passes are a promise, and follow from the URL.
+ */
+function argumentsOf(rest: unknown[]): object {
+  const isOfNext = (one: Untyped): boolean =>
+    typeof one?.params?.then === 'function' && Reflect.ownKeys(one).length === 1;
+  return Object.freeze({ ...rest.map((one) => (isOfNext(one) ? 'params' : one)) });
+}
 
 /**
  * Returns a handler that caches the responses of `handler`, and passes it all arguments. It needs a
@@ -41,7 +52,7 @@ export function fetchCache<Req extends Request, Rest extends unknown[]>(
     return cache.serve<Response>(request, {
       target: fetchTargetOf(request),
       message: incoming,
-      holders: () => ({ request }),
+      holders: () => ({ request, message: incoming, outgoing, arguments: argumentsOf(rest) }),
       preset: () => ({}),
       pass: async (status) => withStatus(await handler(request, ...rest), status, call),
       async render(recording) {

@@ -9,7 +9,9 @@ import {
   watchRequest,
   withStatus,
 } from './fetch-messages.js';
-import { type Inputs, intercept } from './inputs.js';
+import type { Inputs } from './inputs.js';
+import { afterCall, intercept } from './interception.js';
+import { keysOf } from './known-properties.js';
 import { enterCache, type NodeBindings, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import { ResponseCache } from './response-cache.js';
@@ -33,6 +35,7 @@ export function honoCache<Context extends HonoContext = Untyped>(
   options: HttpCacheOptions<NoInfer<Context>> = {},
 ): HttpCache & ((context: HonoContext, next: () => Promise<void>) => Promise<void>) {
   const cache = new ResponseCache<Context>(cashe, options);
+  let knownProperties: ReadonlySet<string> | undefined;
   const middleware = (context: HonoContext, next: () => Promise<void>): Promise<void> => {
     const request = context.req.raw;
     const { incoming, outgoing }: NodeBindings = context.env ?? {};
@@ -51,22 +54,30 @@ export function honoCache<Context extends HonoContext = Untyped>(
     const target = fetchTargetOf(request);
     const depth = enterCache(context);
     const isAsSent = depth === 0 && (incoming === undefined || pathOf(request) === incoming.url);
+    knownProperties ??= propertiesOfHono(context);
     return cache.serve<void>(context as Context, {
       target: isAsSent ? target : { ...target, alias: `${depth} ${target.alias} ${incoming?.url}` },
       message: incoming,
-      holders: () => ({ var: context.var, message: incoming }),
+      knownProperties,
+      holders: () => ({
+        ...{ var: context.var, context, request: context.req, raw: request },
+        ...{ message: incoming, outgoing },
+        // Requests may share `env`, so it is not changed to watch it, and always counts as read.
+        given: Object.freeze({ env: context.env }),
+      }),
       // Reading `res` would make these headers override those of the handler.
       preset: () => withOutgoing(context.newResponse(null)),
       pass,
       async render(recording) {
         watchRequest(request, recording);
         watchVariables(context, recording.inputs);
+        watchResponseHeaders(context, recording.inputs);
         if (outgoing) watchHead(outgoing, recording);
         await next();
         if (context.error !== undefined) recording.reject('error');
         if (!context.finalized) return recording.reject('error');
         const made = context.res!;
-        const headers = withOutgoing(made);
+        const headers = recording.inputs.during(false, () => withOutgoing(made));
         if (hasOldStatus(made, call)) delete headers['cache-status'];
         const response = await recordResponse(made, headers, recording);
         if (outgoing === undefined) recording.sent(made.status, headers);
@@ -80,6 +91,24 @@ export function honoCache<Context extends HonoContext = Untyped>(
     });
   };
   return Object.assign(middleware, cache.methods);
+}
+
+/** Hono's methods are properties of each context, and differ between its versions. */
+function propertiesOfHono(context: HonoContext): ReadonlySet<string> {
+  const blank: HonoContext = Reflect.construct(context.constructor, [context.req.raw]);
+  return new Set([
+    ...[...keysOf(blank), 'res', 'var', 'get'].map((name) => `context.${name}`),
+    ...keysOf(blank.req).map((name) => `request.${name}`),
+  ]);
+}
+
+function watchResponseHeaders(context: HonoContext, inputs: Inputs): void {
+  intercept(context, 'res', (response) => {
+    const headers = (response as Response | undefined)?.headers;
+    if (headers && !Object.hasOwn(headers, 'get'))
+      afterCall(headers, 'get', (name) => inputs.readPreset(String(name)));
+    return response;
+  });
 }
 
 function pathOf({ url }: Request): string {

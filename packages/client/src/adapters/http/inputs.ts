@@ -1,32 +1,28 @@
 /**
  * The parts of a request that are not in its key, but that a handler can still read: incidental
- * headers, the peer's address, and the properties that earlier middleware has set, such as the
- * session. A response records which of them its handler has read, and serves only the requests that
- * agree in those. See docs/internals/caching.md#http-responses.
+ * headers, the peer's address, and the properties and response headers that earlier middleware has
+ * set. A response records which of them its handler has read, and serves only the requests that
+ * agree in those. An input that cannot be watched counts as read, and one that cannot be compared
+ * makes the response private. See docs/internals/caching.md#http-responses.
  */
 import type { IncomingMessage } from 'node:http';
+import { Comparison, jsonOf } from './comparison.js';
+import { afterCall, intercept, observed, replaceReads } from './interception.js';
 import { isIncidental, isUnique, NEGOTIATION_HEADERS } from './known-headers.js';
+import { isKnownProperty, NEUTRAL_ON_SOCKET } from './known-properties.js';
 import { type HeaderValues, textOf } from './rules.js';
 
 /** The input of a handler that has listed or copied the headers. */
 const ALL_HEADERS = '*';
-const ADDRESS = 'socket.remoteAddress';
-/** These belong to one connection, so a handler that uses one has a private response. */
-const CONNECTION_PROPERTIES = /^(remotePort|authorized|authorizationError|getPeer\w+)$/;
-/** Node.js and the frameworks set these. They follow from the key, or are not data. */
-const OWN_PROPERTIES: ReadonlySet<string> = new Set([
-  ...['socket', 'client', 'connection', 'complete', 'aborted', 'headers', 'rawHeaders', 'method'],
-  ...['httpVersion', 'httpVersionMajor', 'httpVersionMinor', 'rawTrailers', 'upgrade'],
-  ...['joinDuplicateHeaders', 'statusCode', 'statusMessage', 'url', 'originalUrl', 'baseUrl'],
-  ...['req', 'res', 'raw', 'request', 'response', 'app', 'next', 'route', 'router', 'matched'],
-  ...['state', 'log', 'sessionStore', 'cookies', 'signedCookies'],
-]);
+/** These begin the names of inputs. The name of a request header cannot contain a space. */
+const SOCKET = 'socket ';
+const PRESET = 'preset ';
+const OF_SESSION = 'session ';
+const ADDRESSES = /^(remoteAddress|remoteFamily|localAddress|localPort)$/;
 /** Each request has its own value of these, so storing a variant would only waste memory. */
 const UNIQUE_PROPERTY = /\.(id|(req|request|correlation|trace)_?id|\w*nonce)$/i;
 /** Authentication and sessions use these properties, which may be inherited accessors. */
 const IDENTITY = ['session', 'user'];
-/** Session libraries keep these beside the application's data, and change them in each request. */
-const SESSION_METADATA: ReadonlySet<string> = new Set(['cookie', '__fastifySessionMetadata']);
 
 /** The objects on which middleware leaves its results, each with a name. */
 type Holders = Readonly<Record<string, object | undefined>>;
@@ -34,39 +30,52 @@ type Holders = Readonly<Record<string, object | undefined>>;
 export interface InputSources {
   readonly message: IncomingMessage | undefined;
   holders(): Holders;
+  /** The framework's own properties, as in `context.json`, if the adapter has to find them out. */
+  readonly knownProperties?: ReadonlySet<string>;
 }
 
 export class Inputs {
-  /** Without the ignored cookies. */
+  /** Without the ignored cookies. One that middleware has changed has both values. */
   readonly headers: HeaderValues;
   readonly #sources: InputSources;
   readonly #holders: Holders;
   readonly #ignoresHeader: (name: string) => boolean;
-  /** The names of the holders' properties, as in `request.user`. */
-  readonly #properties: string[] = [];
+  readonly #preset: HeaderValues = {};
+  readonly #comparison: Comparison;
+  /** By names such as `request.user`. Several symbols may have one name. */
+  readonly #properties = new Map<string, { holder: object; keys: (string | symbol)[] }>();
   /** The value of each input when the handler first read it. */
   readonly #read = new Map<string, string | undefined>();
   #identity: ReadonlyMap<string, string | undefined> = new Map();
   #onPrivate: (reason: string) => void = () => undefined;
   #isWatching = false;
+  #isHandlerRunning = true;
 
   constructor(
     sources: InputSources,
     headers: HeaderValues,
+    preset: HeaderValues,
     ignoresHeader: (name: string) => boolean,
   ) {
     this.headers = headers;
     this.#sources = sources;
     this.#holders = sources.holders();
     this.#ignoresHeader = ignoresHeader;
+    for (const name in preset) this.#preset[name] = textOf(preset[name]);
+    const watched: unknown[] = [...Object.values(this.#holders), sources.message?.socket];
+    this.#comparison = new Comparison(watched);
     for (const [label, holder] of Object.entries(this.#holders)) {
       if (holder === undefined) continue;
-      const own = Object.keys(holder).filter(
-        (name) => name[0] !== '_' && !OWN_PROPERTIES.has(name),
-      );
-      // Koa keeps the address once it has computed it, and so reads the socket only once.
-      const inherited = [...IDENTITY, 'ip'].filter((name) => name in holder);
-      for (const name of new Set([...own, ...inherited])) this.#properties.push(`${label}.${name}`);
+      const inherited = IDENTITY.filter((name) => name in holder && !Object.hasOwn(holder, name));
+      for (const key of [...Reflect.ownKeys(holder), ...inherited]) {
+        if (isKnownProperty(label, String(key))) continue;
+        const name = `${label}.${String(key)}`;
+        if (sources.knownProperties?.has(name)) continue;
+        const value: unknown = Object.getOwnPropertyDescriptor(holder, key)?.value;
+        if (value !== undefined && watched.includes(value)) continue;
+        const keys = [...(this.#properties.get(name)?.keys ?? []), key];
+        this.#properties.set(name, { holder, keys });
+      }
     }
   }
 
@@ -80,7 +89,7 @@ export class Inputs {
   valuesOf(names: readonly string[]): unknown[] {
     const current = (name: string): string | undefined =>
       this.#read.has(name) ? this.#read.get(name) : this.#valueOf(name);
-    return [this.#properties, ...names.map(current)];
+    return [[...this.#properties.keys()], Object.keys(this.#preset), ...names.map(current)];
   }
 
   #valueOf(name: string): string | undefined {
@@ -88,10 +97,29 @@ export class Inputs {
       const names = this.#incidentalHeaders().sort();
       return JSON.stringify(names.map((one) => [one, this.#valueOf(one)]));
     }
-    if (name === ADDRESS) return this.#sources.message?.socket?.remoteAddress;
-    const [label, property] = this.#properties.includes(name) ? partsOf(name) : [];
-    if (label !== undefined) return dataOf(this.#holders[label]!, property!);
+    if (name.startsWith(PRESET)) return this.#preset[name.slice(PRESET.length)]?.toString();
+    if (name.startsWith(SOCKET))
+      return `${Reflect.get(Object(this.#sources.message?.socket), name.slice(SOCKET.length))}`;
+    if (this.#properties.has(name)) return this.#propertyOf(name);
+    if (name.startsWith(OF_SESSION)) {
+      const sessions = Object.values(this.#holders).map((holder) => valueIn(holder, 'session'));
+      const field = name.slice(OF_SESSION.length);
+      return this.#comparison.textOf(sessions.map((session) => valueIn(session, field)));
+    }
     return this.headers[name] === undefined ? undefined : textOf(this.headers[name]);
+  }
+
+  /** Returns undefined if the property cannot be compared. */
+  #propertyOf(name: string): string | undefined {
+    const { holder, keys } = this.#properties.get(name)!;
+    try {
+      const values = keys.map((key): unknown => Reflect.get(holder, key));
+      // A session is what its store keeps, although libraries wrap it in a class.
+      if (keys[0] === 'session' && values[0]) return jsonOf(values[0], true);
+      return this.#comparison.textOf(values);
+    } catch {
+      return undefined;
+    }
   }
 
   #incidentalHeaders(): string[] {
@@ -106,16 +134,55 @@ export class Inputs {
   watch(onPrivate: (reason: string) => void): void {
     this.#onPrivate = onPrivate;
     this.#identity = identityOf(this.#holders);
-    for (const name of this.#properties) {
-      const [label, property] = partsOf(name);
-      intercept(this.#holders[label]!, property, (value) => {
+    const unwatchable: string[] = [];
+    for (const [name, { holder, keys }] of this.#properties) {
+      // A getter's result is compared, so what it reads for that does not count.
+      const onRead = (read: () => unknown): unknown => {
         this.readProperty(name);
-        return value;
-      });
+        return this.during(false, read);
+      };
+      if (!keys.every((key) => replaceReads(holder, key, onRead))) unwatchable.push(name);
+      if (keys[0] === 'session') this.#watchSession(holder);
     }
     const { message } = this.#sources;
     if (message !== undefined) this.#watchMessage(message);
+    const { outgoing, response } = this.#holders;
+    for (const holder of [outgoing, response]) if (holder) this.#watchResponse(holder);
+    if (outgoing) this.#watchSocket(outgoing, 'socket');
     this.#isWatching = true;
+    for (const name of unwatchable) this.readProperty(name);
+  }
+
+  /** A session's JSON lacks its hidden fields, such as its id, so each is an input of its own. */
+  #watchSession(holder: object): void {
+    this.#substitute(holder, 'session', (session) => {
+      const onGet = (field: string): void => {
+        if (!this.#isWatching || !this.#isHandlerRunning) return;
+        const isInJson = Object.prototype.propertyIsEnumerable.call(session, field);
+        if (isInJson || typeof valueIn(session, field) === 'function') return;
+        this.#record(OF_SESSION + field);
+        if (this.#read.get(OF_SESSION + field) === undefined) this.#onPrivate('session');
+      };
+      return observed(session, onGet, () => undefined);
+    });
+  }
+
+  /** In Fastify, the session's own hook reads its id before the body is complete. */
+  leaveHandler(): void {
+    this.#isHandlerRunning = false;
+  }
+
+  #watchResponse(response: object): void {
+    if (!('getHeader' in response)) return;
+    afterCall(response, 'getHeader', (name) => this.readPreset(String(name)));
+    afterCall(response, 'getHeaders', () => {
+      for (const name in this.#preset) this.readPreset(name);
+    });
+  }
+
+  /** Takes the name of a response header. */
+  readPreset(name: string): void {
+    if (Object.hasOwn(this.#preset, name.toLowerCase())) this.#record(PRESET + name.toLowerCase());
   }
 
   #watchMessage(message: IncomingMessage): void {
@@ -144,13 +211,20 @@ export class Inputs {
       this.readAllHeaders();
       return value;
     });
-    // Other requests may use the socket at the same time, so it must not be changed itself.
-    const onSocket = (name: string): void => {
-      if (name === 'remoteAddress' || name === 'remoteFamily') this.#record(ADDRESS);
-      else if (this.#isWatching && CONNECTION_PROPERTIES.test(name)) this.#onPrivate('connection');
+    for (const name of ['socket', 'client', 'connection']) {
+      // Middleware may use the name `client` for a value of its own.
+      if (name !== 'client' || Reflect.get(message, name) === message.socket)
+        this.#watchSocket(message, name);
+    }
+  }
+
+  /** Other requests may use the socket at the same time, so it must not be changed itself. */
+  #watchSocket(owner: object, property: string): void {
+    const onGet = (name: string): void => {
+      if (ADDRESSES.test(name)) this.#record(SOCKET + name);
+      else if (this.#isWatching && !NEUTRAL_ON_SOCKET.test(name)) this.#onPrivate('connection');
     };
-    for (const name of ['socket', 'client', 'connection'])
-      this.#substitute(message, name, (socket) => observed(socket, onSocket, () => undefined));
+    this.#substitute(owner, property, (socket) => observed(socket, onGet, () => undefined));
   }
 
   /** Also watches an object whose property `headers` is a `Headers`, such as a `Request`. */
@@ -185,9 +259,10 @@ export class Inputs {
   }
 
   readProperty(name: string): void {
-    if (!this.#isWatching || !this.#properties.includes(name)) return;
-    if (UNIQUE_PROPERTY.test(name)) this.#onPrivate(name);
+    if (!this.#isWatching || !this.#properties.has(name)) return;
     this.#record(name);
+    if (UNIQUE_PROPERTY.test(name) || this.#read.get(name) === undefined)
+      this.#onPrivate(name.replace(/[^\w.-]+/g, '_'));
   }
 
   #record(name: string): void {
@@ -224,65 +299,20 @@ export class Inputs {
   }
 }
 
-function partsOf(name: string): [label: string, property: string] {
-  const dot = name.indexOf('.');
-  return [name.slice(0, dot), name.slice(dot + 1)];
-}
-
 function identityOf(holders: Holders): Map<string, string | undefined> {
   const identity = new Map<string, string | undefined>();
   for (const [label, holder] of Object.entries(holders)) {
-    for (const name of IDENTITY) identity.set(`${label}.${name}`, holder && dataOf(holder, name));
+    for (const name of IDENTITY)
+      identity.set(`${label}.${name}`, jsonOf(valueIn(holder, name), name === 'session'));
   }
   return identity;
 }
 
-/** Returns undefined for a function, and for an object with cycles, such as a database's client. */
-function dataOf(holder: object, property: string): string | undefined {
+/** A getter may throw, as when no session middleware has run. */
+function valueIn(holder: unknown, property: string): unknown {
   try {
-    const root: unknown = Reflect.get(holder, property) ?? undefined;
-    return JSON.stringify(root, function (this: unknown, key, value: unknown) {
-      if (property === 'session' && this === root && SESSION_METADATA.has(key)) return undefined;
-      if (value instanceof Map || value instanceof Set) return [...value];
-      return typeof value === 'bigint' ? `${value}n` : value;
-    });
+    return Reflect.get(Object(holder), property);
   } catch {
     return undefined;
   }
-}
-
-/** Passes each read of a property through `onRead`, until the property is assigned. */
-export function intercept(owner: object, name: string, onRead: (value: unknown) => unknown): void {
-  const own = Object.getOwnPropertyDescriptor(owner, name);
-  const original: object = Object.create(Object.getPrototypeOf(owner), own ? { [name]: own } : {});
-  Reflect.defineProperty(owner, name, {
-    configurable: true,
-    enumerable: own?.enumerable ?? false,
-    get: () => onRead(Reflect.get(original, name, owner)),
-    set(value) {
-      if (own) Object.defineProperty(owner, name, own);
-      else Reflect.deleteProperty(owner, name);
-      Reflect.set(owner, name, value);
-    },
-  });
-}
-
-/** Getters and methods still run on the object itself, because they may use private fields. */
-function observed(
-  object: object,
-  onGet: (name: string) => void,
-  onCall: (name: string, args: unknown[]) => void,
-): object {
-  return new Proxy(object, {
-    get(target, name) {
-      onGet(String(name));
-      const value: unknown = Reflect.get(target, name);
-      if (typeof value !== 'function' || name === 'constructor') return value;
-      return (...args: unknown[]): unknown => {
-        onCall(String(name), args);
-        return value.apply(target, args);
-      };
-    },
-    set: (target, name, value) => Reflect.set(target, name, value),
-  });
 }

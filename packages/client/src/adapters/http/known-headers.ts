@@ -20,7 +20,7 @@ export const NEGOTIATION_HEADERS: readonly string[] = [
 ];
 
 /** These concern the connection or the visitor's own cache, and the HTTP cache handles them. */
-const PROTOCOL_HEADERS = [
+export const PROTOCOL_HEADERS: readonly string[] = [
   ...['host', ':authority', ':method', ':path', ':scheme', 'connection', 'keep-alive', 'te'],
   ...['content-length', 'cache-control', 'pragma', 'if-none-match', 'if-modified-since'],
 ];
@@ -41,6 +41,7 @@ const INCIDENTAL_HEADERS: ReadonlySet<string> = new Set([
   ...['forwarded', 'x-forwarded-for', 'x-original-forwarded-for', 'x-real-ip', 'true-client-ip'],
   ...['cf-connecting-ip', 'fastly-client-ip', 'x-envoy-external-address', 'x-envoy-attempt-count'],
   ...['x-envoy-expected-rq-timeout-ms', 'x-b3-sampled', 'x-datadog-sampling-priority'],
+  'x-nginx-proxy',
 ]);
 const INCIDENTAL_PREFIXES = /^sec-(fetch|ch)-/;
 

@@ -4,6 +4,7 @@ import type { Untyped } from '../../compat/inference.js';
 import { rule } from '../../core/option-check.js';
 import type { ClientSource } from '../options.js';
 import { isOuterMiddleware, markRequests } from './contexts.js';
+import { onKoaError } from './koa-errors.js';
 import { setHeaders, targetOf, watchHead } from './node-messages.js';
 import type { HttpCache, HttpCacheOptions } from './options.js';
 import type { Recording } from './recording.js';
@@ -14,6 +15,7 @@ export interface KoaContext {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
   readonly request?: object;
+  readonly response?: object;
   readonly state?: object;
   readonly originalUrl: string;
   readonly respond?: boolean | undefined;
@@ -39,7 +41,10 @@ export function koaCache<Context extends KoaContext = Untyped>(
     return cache.serve<unknown>(context as Context, {
       target: targetOf(req, originalUrl, req.url!),
       message: req,
-      holders: () => ({ context, state: context.state, request: context.request, message: req }),
+      holders: () => ({
+        ...{ context, state: context.state, request: context.request, message: req },
+        ...{ response: context.response, outgoing: res },
+      }),
       preset: () => res.getHeaders(),
       pass(status) {
         setHeaders(res, { 'cache-status': status });
@@ -47,6 +52,7 @@ export function koaCache<Context extends KoaContext = Untyped>(
       },
       async render(recording) {
         watchHead(res, recording);
+        onKoaError(context, () => recording.reject('error'));
         // Koa sets headers with a body, and sends both only after the handler has returned.
         let isRunning = true;
         const { setHeader } = res;
@@ -72,7 +78,7 @@ export function koaCache<Context extends KoaContext = Untyped>(
 
 function record(context: KoaContext, recording: Recording, isRaw: boolean): void {
   const { body, res, respond, status } = context;
-  const headers = res.getHeaders();
+  const headers = recording.headersOf(res);
   if (respond === false) recording.reject('stream');
   if (!recording.allows(status, headers)) return;
   const json = jsonOf(body);

@@ -90,7 +90,7 @@ export function watchHead(
   if (response.headersSent || response.destroyed) recording.reject('aborted');
   response.once('close', () => recording.reject('aborted'));
   response.writeHead = (status: number, ...rest: unknown[]) => {
-    const headers = copyOf({ ...response.getHeaders(), ...givenHeaders(rest.at(-1)) });
+    const headers = copyOf({ ...recording.headersOf(response), ...givenHeaders(rest.at(-1)) });
     const isDeferred = onHead?.(status, headers);
     if (status !== 304) recording.allows(status, headers);
     // Once a header is set, older versions of Node.js keep only the last of a list's equal names.
@@ -98,7 +98,7 @@ export function watchHead(
     setHeaders(response, { 'cache-status': recording.statusAfter(headers) });
     const send = (): unknown => Reflect.apply(writeHead, response, [status, ...rest]);
     recording.inputs.during(false, () => outsideHandler(send));
-    if (!isDeferred) recording.sent(response.statusCode, response.getHeaders());
+    if (!isDeferred) recording.sent(response.statusCode, recording.headersOf(response));
     return response;
   };
 }

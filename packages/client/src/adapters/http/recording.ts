@@ -60,6 +60,11 @@ export class Recording {
     inputs.watch((input) => this.reject(input));
   }
 
+  /** Unlike a handler's call of `getHeaders`, this is no read of the outer middleware's headers. */
+  headersOf(response: { getHeaders(): HeaderValues }): HeaderValues {
+    return this.inputs.during(false, () => response.getHeaders());
+  }
+
   /** The value of `Cache-Status`, after those of any caches that the handler has used. */
   statusAfter(headers: HeaderValues): string {
     const earlier = textOf(headers['cache-status']);

@@ -35,7 +35,7 @@ import {
 } from './stored-response.js';
 
 /** It is a part of all keys. Raise it if stored responses might not satisfy a changed rule. */
-const RULES_VERSION = 2;
+const RULES_VERSION = 3;
 const TTL_MS_DEFAULT = 60_000;
 const LOAD_TIMEOUT_MS_DEFAULT = 5_000;
 const BODY_BYTES_DEFAULT = 1_048_576;
@@ -166,9 +166,10 @@ export class ResponseCache<Req extends object> {
     if (method !== 'GET' && method !== 'HEAD') return respond(exchange.pass('Cashe; fwd=method'));
     // A response is sent before its run ends, so an outer cache would miss what it depends on.
     this.#connected!.cashe.doNotCache('an HTTP cache inside it has handled a request');
-    const headers = this.#credentials.withoutIgnoredCookies(target.headers);
-    const obstacle = url === undefined ? 'url' : requestObstacle(headers);
+    const current = this.#credentials.withoutIgnoredCookies(target.headers);
+    const obstacle = url === undefined ? 'url' : requestObstacle(current);
     if (obstacle !== undefined) return respond(exchange.pass(bypass(obstacle)));
+    const headers = this.#credentials.withArrived(current, exchange.message?.rawHeaders);
     const credentials = this.#credentials.namesIn(headers);
     const hasCredentials = credentials.length > 0;
     let audience: string | undefined;
@@ -179,15 +180,15 @@ export class ResponseCache<Req extends object> {
       // What `audience` reads, such as a session, must not become a dependency of the response.
       keepsAudience = AsyncResource.bind(() => this.#stillHas(audience, request, exchange));
     } else {
-      this.#credentials.count(headers, credentials);
+      this.#credentials.count(current, credentials);
       if (hasCredentials) return respond(exchange.pass(bypass(detailOf(credentials[0]!))));
     }
     const preset = exchange.preset();
     if (preset['set-cookie']) return respond(exchange.pass(bypass('set-cookie')));
 
-    const inputs = new Inputs(exchange, headers, this.#credentials.ignoresHeader);
+    const inputs = new Inputs(exchange, headers, preset, this.#credentials.ignoresHeader);
     const visit = { exchange, inputs, preset, hasCredentials, keepsAudience, respond };
-    const key = keyOf(target, audience, valuesOf(credentials, headers));
+    const key = keyOf({ ...target, headers }, audience, valuesOf(credentials, headers));
     // Only the lookups share a scope. In it, a handler could miss a write that it has awaited.
     const found = await this.#connected!.cashe.scope(() => this.#findVariant(key, visit));
     if (typeof found === 'string') respond(exchange.pass(found));

@@ -1,0 +1,59 @@
+/** Reports how a handler uses the objects of its framework. */
+
+/** Passes the value of each read of a property through `onRead`. */
+export function intercept(owner: object, name: string, onRead: (value: unknown) => unknown): void {
+  replaceReads(owner, name, (read) => onRead(read()));
+}
+
+/** Returns false if the property is not configurable. It ends once a value overwrites it. */
+export function replaceReads(
+  owner: object,
+  key: string | symbol,
+  onRead: (read: () => unknown) => unknown,
+): boolean {
+  const own = Object.getOwnPropertyDescriptor(owner, key);
+  const original: object = Object.create(Object.getPrototypeOf(owner), own ? { [key]: own } : {});
+  const replacement: PropertyDescriptor = {
+    configurable: true,
+    enumerable: own?.enumerable ?? false,
+    get: () => onRead(() => Reflect.get(original, key, owner)),
+    set(value) {
+      if (own) Object.defineProperty(owner, key, own);
+      else Reflect.deleteProperty(owner, key);
+      Reflect.set(owner, key, value);
+      if (!Object.hasOwn(owner, key)) Object.defineProperty(owner, key, replacement);
+    },
+  };
+  return Reflect.defineProperty(owner, key, replacement);
+}
+
+/** Reports the first argument of each call of a method. */
+export function afterCall(owner: object, method: string, onCall: (first: unknown) => void): void {
+  const original = Reflect.get(owner, method);
+  const value = (...args: unknown[]): unknown => {
+    const result: unknown = Reflect.apply(original, owner, args);
+    onCall(args[0]);
+    return result;
+  };
+  Reflect.defineProperty(owner, method, { value, configurable: true, writable: true });
+}
+
+/** Getters and methods still run on the object itself, because they may use private fields. */
+export function observed(
+  object: object,
+  onGet: (name: string) => void,
+  onCall: (name: string, args: unknown[]) => void,
+): object {
+  return new Proxy(object, {
+    get(target, name) {
+      onGet(String(name));
+      const value: unknown = Reflect.get(target, name);
+      if (typeof value !== 'function' || name === 'constructor') return value;
+      return (...args: unknown[]): unknown => {
+        onCall(String(name), args);
+        return value.apply(target, args);
+      };
+    },
+    set: (target, name, value) => Reflect.set(target, name, value),
+  });
+}
