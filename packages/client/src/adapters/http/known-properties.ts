@@ -44,6 +44,9 @@ export function isKnownProperty(label: string, name: string): boolean {
   return label === 'response' ? ON_RESPONSE.has(name) : ON_ANY_HOLDER.includes(name);
 }
 
-/** These properties of a socket say nothing of the visitor, or are a part of the key. */
+/**
+ * These properties of a socket say nothing of the visitor, or are a part of the key. Node.js 24
+ * reads `server` in `setHeader`.
+ */
 export const NEUTRAL_ON_SOCKET: RegExp =
-  /^(encrypted|destroyed|(read|writ)able\w*|on|once|off|(add|remove)Listener|set[A-Z]\w+)$/;
+  /^(encrypted|server|destroyed|(read|writ)able\w*|on|once|off|(add|remove)Listener|set[A-Z]\w+)$/;
