@@ -1,5 +1,6 @@
 /** Assembles a client from its core and its transport, and waits for the first node. */
 import { Cashe } from './api/cashe.js';
+import { Invalidations } from './api/invalidations.js';
 import type { ValueFormat } from './api/values.js';
 import { CasheError, type CasheErrorCode, type Core, createCore } from './core/index.js';
 import { realTimers } from './core/real-timers.js';
@@ -61,6 +62,7 @@ export async function openClient(
     },
     createCommands,
     createCaching,
+    Invalidations,
     loadAdmin: async () => {
       const { AdminClient } = await import('./admin/admin-client.js');
       const { token, clusterId, timeoutMs = timeoutMsDefault } = options;

@@ -91,12 +91,13 @@ import {
 } from './conversions.js';
 import { addingTags, getWithTags } from './entry-tags.js';
 import { incrementOp } from './increment.js';
-import { distinctTags, Invalidations } from './invalidations.js';
+import type { Invalidations } from './invalidations.js';
 import { Namespace } from './namespace.js';
 import { entriesOf, type Page, rangeOf } from './scan.js';
 import {
   checkedTags,
   deleteOps,
+  distinctTags,
   requireIterable,
   setOp,
   setOps,
@@ -148,6 +149,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly time: Time;
       readonly nearMaxBytes?: number | undefined;
       readonly watches?: Omit<WatchPorts, 'core'> | undefined;
+      readonly Invalidations: typeof Invalidations;
       readonly createCaching?: typeof createCaching;
       readonly createCommands?: typeof createCommands;
       readonly loadSubscriptions?: LoadSubscriptions;
@@ -166,7 +168,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       this.#native?.caching.functions.rebuilt();
     });
     this.#calls = new Calls(core, { ...settings, ownWrites });
-    this.#invalidations = new Invalidations(core, this.#calls, settings.time, (prefix) =>
+    this.#invalidations = new settings.Invalidations(core, this.#calls, settings.time, (prefix) =>
       this.count({ prefix }),
     );
     this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));

@@ -1,12 +1,12 @@
 /** `invalidateTag` and `invalidateTags`: their batches, and their retries after an outage. */
-import { opFor, tagsError } from '@cashe/codec/api';
+import { opFor } from '@cashe/codec/api';
 import { withNumericTag } from '../cached/function-tags.js';
 import type { Backlog } from '../core/calls/backlogs.js';
 import type { SubmittedOp } from '../core/calls/op-call.js';
 import { CasheError } from '../core/error.js';
 import type { Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
-import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import { checkedOptions, optionTables } from '../options/known-options.js';
 import type { CallOptions } from '../options/options.js';
 import type { Time } from '../platform/time.js';
 import { hasCode, isOutage, UnsentInvalidations } from '../recipes/unsent-invalidations.js';
@@ -19,19 +19,7 @@ const UNSENT_TAGS_MAX = 100_000;
 const BATCH_TAGS_MAX = 1_000;
 const BATCH_LENGTH_MAX = 300_000;
 
-/** Returns the distinct tags. Throws if any is invalid. */
-export function distinctTags(tags: Iterable<string>): string[] {
-  if (typeof tags !== 'object' || tags === null || !(Symbol.iterator in tags)) {
-    throw invalid("the tags must be an array or another iterable, such as ['a', 'b']");
-  }
-  const distinct = [...new Set(tags)];
-  for (const tag of distinct) {
-    const error = typeof tag === 'string' ? tagsError([tag]) : 'a tag must be a string';
-    if (error !== undefined) throw invalid(error);
-  }
-  return distinct;
-}
-
+/** A client gets this class when it connects, so that importing the SDK stays cheap. */
 export class Invalidations {
   readonly unsent: UnsentInvalidations;
   readonly #core: Core;

@@ -1,8 +1,7 @@
 import { quoted } from '@cashe/codec/api';
 import { checked, checkedCodec, jsonCodec } from '../codecs/codecs.js';
-import { LossError, strictJson } from '../codecs/json-values.js';
+import { keepingTypes, LossError, strictJson } from '../codecs/json-values.js';
 import { encodeRichJson } from '../codecs/rich-json.js';
-import { keepingTypes } from '../codecs/type-changes.js';
 import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
@@ -45,9 +44,14 @@ import { warnerOf } from '../platform/warnings.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
 import { tagsWithin } from './entry-tags.js';
-import { distinctTags } from './invalidations.js';
 import { NamespaceWatch } from './namespace-watch.js';
-import { checkedTags, ofPair, requireEntries, requireIterable } from './set-entries.js';
+import {
+  checkedTags,
+  distinctTags,
+  ofPair,
+  requireEntries,
+  requireIterable,
+} from './set-entries.js';
 import {
   type AnyTransactionResult,
   type TransactionOptions,

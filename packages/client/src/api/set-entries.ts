@@ -108,3 +108,16 @@ function isPair(
 ): item is readonly [string, string | Uint8Array] {
   return Array.isArray(item);
 }
+
+/** Returns the distinct tags. Throws if any is invalid. */
+export function distinctTags(tags: Iterable<string>): string[] {
+  if (typeof tags !== 'object' || tags === null || !(Symbol.iterator in tags)) {
+    throw invalid("the tags must be an array or another iterable, such as ['a', 'b']");
+  }
+  const distinct = [...new Set(tags)];
+  for (const tag of distinct) {
+    const error = typeof tag === 'string' ? tagsError([tag]) : 'a tag must be a string';
+    if (error !== undefined) throw invalid(error);
+  }
+  return distinct;
+}

@@ -1,8 +1,7 @@
 import { bytesOf, textOf } from '../api/values.js';
 import type { ValueCodec } from '../options/options.js';
-import { LossError, strictJson } from './json-values.js';
+import { LossError, requireRestored, strictJson } from './json-values.js';
 import type { StandardIssue, StandardSchema } from './standard-schema.js';
-import { requireRestored } from './type-changes.js';
 
 /**
  * Values as JSON, with the conversions of `JSON.stringify`: a Date becomes a string, and an

@@ -2,6 +2,7 @@
 // CLI share this code with the SDK. The SDK loads it only in `connect`, so that importing
 // @cashe/client stays fast.
 export { inProcessAdmin } from '../admin/in-process.js';
+export { Invalidations } from '../api/invalidations.js';
 export { checkedConnectOptions } from '../options/connect-options.js';
 export { createCaching } from '../recipes/caching.js';
 export {

@@ -4,6 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { createSessionStore } from '../../src/adapters/express-session.js';
 import { createCacheHandler } from '../../src/adapters/next/index.js';
 import { Cashe } from '../../src/api/cashe.js';
+import { Invalidations } from '../../src/api/invalidations.js';
 import type { Core } from '../../src/core/index.js';
 import { type CasheError, connect } from '../../src/index.js';
 import { createCaching } from '../../src/recipes/caching.js';
@@ -24,7 +25,7 @@ const settings = {
   closeTimeoutMs: 0,
   time: globalTime,
 } as const;
-const cashe = new Cashe(core as Core, { ...settings, createCaching });
+const cashe = new Cashe(core as Core, { ...settings, createCaching, Invalidations });
 
 /** The client as untyped JavaScript sees it: any arguments can be passed. */
 type Loose = Readonly<Record<string, (...args: readonly unknown[]) => Promise<unknown>>>;

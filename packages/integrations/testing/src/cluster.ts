@@ -4,6 +4,7 @@ import {
   checkedConnectOptions,
   createCaching,
   createCommands,
+  Invalidations,
   inProcessAdmin,
   Subscriptions,
 } from '@cashe/client/commands';
@@ -110,6 +111,7 @@ export class TestCluster {
       time: clock,
       createCommands,
       createCaching,
+      Invalidations,
       loadAdmin: () => inProcessAdmin((method, request) => this.#admin(method, request)),
       watches: { connector: this.#node.watches, fraction: random.fraction },
       loadSubscriptions: () =>

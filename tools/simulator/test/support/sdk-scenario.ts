@@ -1,7 +1,7 @@
 // The whole SDK on a simulated cluster. The reference store checks every entry, and the test checks
 // the results of the calls.
 import { Cashe } from '@cashe/client';
-import { createCaching, createCommands } from '@cashe/client/commands';
+import { createCaching, createCommands, Invalidations } from '@cashe/client/commands';
 import { SimClient } from '../../src/clients/client.js';
 import type { Swarm } from '../../src/run/swarm.js';
 import { Scenario } from './scenario.js';
@@ -68,5 +68,12 @@ export function sdkOf(core: SimClient['core'], simulation: Scenario['simulation'
     },
   };
   const limits = { timeoutMs: 30_000, closeTimeoutMs: 0 };
-  return new Cashe(core, { ...limits, values: 'string', time, createCommands, createCaching });
+  return new Cashe(core, {
+    ...limits,
+    values: 'string',
+    time,
+    createCommands,
+    createCaching,
+    Invalidations,
+  });
 }

@@ -1,6 +1,6 @@
 // One process of an application: the whole SDK, which a test can pause or delay responses to.
 import { Cashe } from '@cashe/client';
-import { createCaching, createCommands } from '@cashe/client/commands';
+import { createCaching, createCommands, Invalidations } from '@cashe/client/commands';
 import {
   type Caller,
   type Connector,
@@ -72,6 +72,7 @@ export class Instance {
       time,
       watches,
       createCommands,
+      Invalidations,
       createCaching: (...args) => {
         this.caching = createCaching(...args);
         return this.caching;
