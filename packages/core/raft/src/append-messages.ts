@@ -13,6 +13,8 @@ export function sendAppendEntries(
   prevLogTerm: Term,
   entries: readonly Entry[],
 ): void {
+  const lastIndex = progress.nextIndex - 1 + entries.length;
+  progress.sentCommitIndex = Math.min(state.log.commitIndex, lastIndex);
   send(state, {
     kind: 'appendEntriesRequest',
     from: state.config.replicaId,

@@ -73,6 +73,11 @@ export interface RaftCore extends Omittable<AddedMethods> {
   /** Leader only: sends `to` the entries up to `index` without the delay of a spare follower. */
   replicateNow(to: ReplicaId, index: LogIndex): void;
   /**
+   * Sends all followers the commit index now, with any entries that they lack. Otherwise they learn
+   * it from the next append or heartbeat. Does nothing unless this replica leads.
+   */
+  announceCommit(): void;
+  /**
    * Makes one attempt to transfer leadership (thesis section 3.10). `transferTarget` is set during
    * the attempt. Proposals are rejected as busy only while `handingOver` is true, which lasts at
    * most one election timeout.

@@ -75,6 +75,8 @@ export class Progress {
    * Replicate only: acknowledgements are overdue, so send an empty append to detect lost messages.
    */
   verifyDue = false;
+  /** The index up to which the latest append lets this follower commit. */
+  sentCommitIndex: LogIndex = 0;
   /** The number of the in-flight disk read for this follower (at most one), or 0. */
   fetchNumber = 0;
   /** The last entry read from disk for this follower. Its term is the next append's prevLogTerm. */

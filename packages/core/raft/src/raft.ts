@@ -26,6 +26,7 @@ import { propose } from './propose.js';
 import { broadcastHeartbeats, readIndex, readIndexNow, releaseHeldRound } from './read-index.js';
 import { applied, hasReady, persisted, ready } from './ready.js';
 import {
+  announceCommit,
   releaseHeldEntries,
   reportNoSnapshot,
   reportSnapshot,
@@ -126,6 +127,10 @@ export class Raft implements RaftCore {
 
   replicateNow(to: ReplicaId, index: LogIndex): void {
     replicateNow(this.#state, to, index);
+  }
+
+  announceCommit(): void {
+    announceCommit(this.#state);
   }
 
   transferLeadership(to: ReplicaId): TransferResult {

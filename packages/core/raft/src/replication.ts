@@ -50,6 +50,13 @@ export function releaseHeldEntries(state: RaftState): void {
   }
 }
 
+/** Makes the next Ready tell the followers what is committed, without waiting for a heartbeat. */
+export function announceCommit(state: RaftState): void {
+  if (state.role !== 'leader') return;
+  state.announcedIndex = state.log.commitIndex;
+  state.replicationDue = true;
+}
+
 export function handleAppendEntriesResponse(
   state: RaftState,
   message: AppendEntriesResponse,
@@ -152,7 +159,24 @@ function sendPipelined(state: RaftState, progress: Progress, slices: SliceCache)
     if (awaitsRoomToFetch(state, progress)) break;
     if (!sendEntries(state, progress, slices)) return;
   }
-  if (!progress.verifyDue) return;
+  if (progress.verifyDue) verifyPipeline(state, progress);
+  else sendCommitIndex(state, progress);
+}
+
+/**
+ * Sends the announced commit index, unless entries have carried it. A heartbeat would not do: it
+ * commits only what the follower has acknowledged, and the slower followers have not done so yet.
+ */
+function sendCommitIndex(state: RaftState, progress: Progress): void {
+  const sentIndex = progress.nextIndex - 1;
+  if (progress.sentCommitIndex >= Math.min(state.announcedIndex, sentIndex)) return;
+  const prevLogTerm = state.log.termAt(sentIndex);
+  if (prevLogTerm !== undefined) sendAppendEntries(state, progress, prevLogTerm, []);
+}
+
+/** Sends an empty append, which the follower rejects if earlier ones were lost. */
+function verifyPipeline(state: RaftState, progress: Progress): void {
+  const { log } = state;
   progress.verifyDue = false;
   progress.probeTicks = 0;
   const prevLogTerm = log.termAt(progress.nextIndex - 1) ?? storedTermBefore(progress);

@@ -22,6 +22,7 @@ export function holdsEntries(state: RaftState, progress: Progress): boolean {
   const { config, log } = state;
   if (progress.appendsInTick < config.spareMessagesMax || !progress.isSpareForCommits) return false;
   if (progress.replicaId === state.transferTarget) return false;
+  if (progress.sentCommitIndex < state.announcedIndex) return false;
   // Do not delay entries during a membership change: the quorum is changing, and this follower may
   // become the next leader.
   if (log.configurationIndex > log.commitIndex) return false;

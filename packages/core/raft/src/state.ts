@@ -193,6 +193,8 @@ export interface RaftState {
   fetchNumber: number;
   /** Whether there may be something new to send to followers. Cleared by `ready()`. */
   replicationDue: boolean;
+  /** Followers learn without delay that the entries up to this index are committed. */
+  announcedIndex: LogIndex;
   /** The target of the leader transfer in progress, or 0. */
   transferTarget: ReplicaId;
   /** Ticks since the transfer started. Restarts at 0 when proposals become blocked. */
@@ -272,6 +274,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     termStartIndex: 0,
     fetchNumber: 0,
     replicationDue: false,
+    announcedIndex: 0,
     transferTarget: 0,
     transferElapsed: 0,
     transferIndex: 0,

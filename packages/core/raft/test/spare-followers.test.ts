@@ -78,6 +78,33 @@ describe('a follower that the quorum does not need', () => {
     expect(receivers(node.settle())).toBe('3');
   });
 
+  it('gets its pending entries immediately if their commit is announced', () => {
+    const node = leader();
+    four(() => write(node, [2]));
+    node.raft.announceCommit();
+    expect(node.settle()).toMatchObject([
+      { to: 2, prevLogIndex: 5, leaderCommit: 5, entries: [] },
+      { to: 3, prevLogIndex: 3, leaderCommit: 5, entries: [{ index: 4 }, { index: 5 }] },
+    ]);
+    expect(write(node, [2])).toBe('2');
+  });
+
+  it('is told of an announced commit once, and before it has acknowledged the entry', () => {
+    const node = leader();
+    write(node, [2]);
+    node.raft.announceCommit();
+    expect(node.settle().at(-1)).toMatchObject({ to: 3, prevLogIndex: 2, leaderCommit: 2 });
+    node.raft.announceCommit();
+    expect(node.settle()).toEqual([]);
+  });
+
+  it('gets no message of its own for an announced commit that new entries carry', () => {
+    const node = leader();
+    write(node, [2]);
+    node.raft.announceCommit();
+    expect(write(node, [])).toBe('23');
+  });
+
   it("gets a tick's first read rounds, and the last round at the next tick", () => {
     const node = leader();
     expect(four(() => read(node, [3]))).toEqual(['23', '23', '3', '3']);

@@ -27,8 +27,8 @@ export const watchMutants: readonly Mutant[] = [
     name: 'watch-known-to-one',
     breaks: 'a watch starts before a second replica has registered its range',
     test: 'resumes elsewhere if its node fails right after it began',
-    find: 'else this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));',
-    put: 'else this.#respondWithHead(read);',
+    find: 'this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));',
+    put: 'this.#respondWithHead(read);',
   },
   {
     name: 'watch-out-of-touch',

@@ -42,8 +42,8 @@ export class ChangeFeed {
   bytes = 0;
   grantedBytes = 0;
   /**
-   * When the feed was last read on this replica, and when another replica last asked this one to
-   * keep recording it.
+   * When the feed was last read on this replica, and when another replica or a new watch last
+   * asked this one to keep recording it.
    */
   readAtMs: number = -Infinity;
   keptAtMs: number = -Infinity;

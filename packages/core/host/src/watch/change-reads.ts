@@ -40,7 +40,7 @@ export interface WatchCallbacks {
 type Context = WatchCallbacks & Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport'>;
 
 /** The part of Replica that this module uses. */
-interface WatchedReplica extends ReplicaView<never, 'watchChanges'> {
+interface WatchedReplica extends ReplicaView<'announceCommit', 'watchChanges'> {
   readonly access: Pick<AccessGuard, 'checkOps'>;
   barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean;
   readonly readQuotaMessage: string;
@@ -60,11 +60,6 @@ const AGE_MS_MAX = 2_000;
 /** How long a query waits for a lagging replica to reach the watch's position. */
 const BEHIND_MS_MAX = 500;
 const WAIT_MS_MAX = 30_000;
-/**
- * Deadline for the extra heartbeat that tells followers a new commit index. After this long,
- * regular heartbeats have done so anyway.
- */
-const ANNOUNCE_MS_MAX = 100;
 const GONE = 'the watched replica is no longer running on this node';
 /** Interval between checks of the waiting queries. */
 const CHECK_TICKS = 10;
@@ -81,11 +76,6 @@ export class ChangeReads {
   #followed: StoreView<'watchChanges'> | undefined;
   #ticks = 0;
   #isOver = false;
-  /**
-   * Whether watched keys have changed and followers may not know yet that the change is committed.
-   */
-  #hasUnannouncedCommit = false;
-  #isAnnouncing = false;
   #slots: SlotState;
 
   /** `history` holds the changes rebuilt from the log at startup. */
@@ -139,8 +129,13 @@ export class ChangeReads {
     }
     this.#follow();
     feed.readAtMs = this.#context.clock.nowMs();
-    if (query.after !== undefined) this.#readAfter(read, feed, query.after, query.waitMs);
-    else this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));
+    if (query.after !== undefined) {
+      this.#readAfter(read, feed, query.after, query.waitMs);
+      return;
+    }
+    // The new watch may go on to poll another replica, which registers the range only later.
+    feed.keptAtMs = feed.readAtMs;
+    this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));
   }
 
   /** Called after entries are applied. Responds to the queries that have new changes. */
@@ -150,29 +145,14 @@ export class ChangeReads {
     if (this.#history.hasIncomplete) this.#history.restartIncomplete(this.#head());
     const nowMs = this.#context.clock.nowMs();
     for (const feed of this.#history.takeChanged()) {
-      this.#hasUnannouncedCommit ||= Math.max(feed.readAtMs, feed.keptAtMs) + KEPT_MS > nowMs;
+      // A watch on a follower would otherwise wait for the next heartbeat.
+      if (feed.keptAtMs + KEPT_MS > nowMs) this.#replica.raft.announceCommit();
       for (const one of this.#waiting.get(feed) ?? []) {
         const hasResponse = feed.has(one.after) || feed.gapAfter(one.after) !== undefined;
         if (hasResponse) this.#respondWithChanges(feed, one);
       }
     }
     this.#follow();
-    this.#announceCommit();
-  }
-
-  /**
-   * Followers learn the commit index only from the leader's next message. A read barrier sends one
-   * now, so that watches on followers need not wait for the next heartbeat.
-   */
-  #announceCommit(): void {
-    if (!this.#hasUnannouncedCommit || this.#isAnnouncing) return;
-    this.#hasUnannouncedCommit = false;
-    if (!this.#replica.leads) return;
-    const deadlineMs = this.#context.clock.nowMs() + ANNOUNCE_MS_MAX;
-    this.#isAnnouncing = this.#replica.barrier(deadlineMs, () => {
-      this.#isAnnouncing = false;
-      this.#announceCommit();
-    });
   }
 
   tick(ticks: number): void {

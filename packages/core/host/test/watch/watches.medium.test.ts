@@ -64,36 +64,6 @@ describe('a watch', () => {
     expect(watcher.texts).toEqual(['set a=after']);
   });
 
-  it('on a follower gets a committed change before the next heartbeat', async () => {
-    const { client, follower, leader, sim } = await ready();
-    const watcher = new Watcher(sim);
-    await watcher.at(follower);
-    for (let count = 1; count <= 20; count += 1) {
-      await sim.time.run(13);
-      await client.write(leader, [set('a', `${count}`)]);
-      const respondedMs = sim.time.nowMs;
-      await watcher.until(count);
-      expect(sim.time.nowMs - respondedMs).toBeLessThan(5);
-    }
-  });
-
-  it('adds no cost to writes while nothing is watched, even after a restart', async () => {
-    const { client, leader, sim } = await ready();
-    leader.crash();
-    await leader.start();
-    const next = await sim.waitForLeader();
-    const { replica } = next;
-    const { barrier } = replica;
-    let rounds = 0;
-    replica.barrier = (...given) => {
-      rounds += 1;
-      return barrier.apply(replica, given);
-    };
-    await client.write(next, [set('a', '1')]);
-    await sim.time.run(100);
-    expect(rounds).toBe(0);
-  });
-
   it('sends up-to-date positions while nothing changes', async () => {
     const { client, follower, leader, sim } = await ready();
     const watcher = new Watcher(sim, { prefix: 'quiet' });
