@@ -208,9 +208,9 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       invalid,
       invalid,
     ]);
-    // This exceeds gRPC's own receive limit.
+    // This is rejected by its length prefix.
     const huge = await failure(kv, kv.set, { ...set, value: new Uint8Array(129 * mib) });
-    expect(status[huge.code]).toBe('RESOURCE_EXHAUSTED');
+    expect([status[huge.code], huge.metadata.get('cashe-code')]).toEqual([invalid, [large]]);
     expect(await call(kv, kv.set, { ...set, value: new Uint8Array(mib) })).toBeDefined();
     kv.close();
   });

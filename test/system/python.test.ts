@@ -86,7 +86,7 @@ it('a Python client works through a follower, also with gzip; a miss is no error
   const follower = cluster.nodes.find((node) => node !== leader);
   const output = await run(python, ['client.py', follower?.clientAddress ?? '']);
   expect(JSON.parse(output)).toEqual({
-    gzip: ['RESOURCE_EXHAUSTED', true],
+    gzip: ['INVALID_ARGUMENT', true],
     revision: true,
     found: [true, 'hiss', 1, true],
     deleted: true,

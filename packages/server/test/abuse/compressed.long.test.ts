@@ -74,7 +74,8 @@ describe('compressed messages', () => {
     const untrue = Buffer.from(message).fill(0xff, message.length - 4);
     for (const [path, body] of [[methods.set, message], ...paths.map((path) => [path, untrue])]) {
       const ended = await endOf(call(session, path, 'gzip').end(body));
-      expect(ended['grpc-status']).toBe(String(status.RESOURCE_EXHAUSTED));
+      expect(ended['grpc-status']).toBe(String(status.INVALID_ARGUMENT));
+      expect(ended['cashe-code']).toBe('TOO_LARGE');
       expect(decodeURI(ended['grpc-message'])).toMatch(/^the message exceeds/);
     }
   });

@@ -173,7 +173,8 @@ describe('messages that are declared but never completed', () => {
     const stream = session.request(headers);
     stream.write(grpcMessage(Buffer.alloc(1), 0xffff_ffff));
     const [responded] = await once(stream, 'response');
-    expect(responded['grpc-status']).toBe(String(status.RESOURCE_EXHAUSTED));
+    expect(responded['grpc-status']).toBe(String(status.INVALID_ARGUMENT));
+    expect(responded['cashe-code']).toBe('TOO_LARGE');
     session.destroy();
   });
 

@@ -166,7 +166,9 @@ export class SessionService {
     http2.on('inputRejected', (error) => {
       stream.closed();
       // Without its outcome, because earlier batches may still commit.
-      sink.endWith({ ...error, metadata: new Metadata() });
+      const metadata = new Metadata();
+      for (const code of error.metadata.get('cashe-code')) metadata.set('cashe-code', code);
+      sink.endWith({ ...error, metadata });
     });
     http2.on('close', () => {
       stream.closed();

@@ -261,7 +261,7 @@ export class UnaryCall {
     const isOld = hasOldLimits(this.#ports.dispatcher.calls.hello()?.limits);
     const source = bytesMax < MESSAGE_BYTES_LIMIT ? limitSource('request', isOld) : 'a fixed limit';
     const message = `the message exceeds ${bytesMax} bytes (${source})`;
-    return toStatus(rejectedCall('RESOURCE_EXHAUSTED', message).failure);
+    return toStatus(rejectedCall('TOO_LARGE', message).failure);
   }
 }
 

@@ -248,5 +248,7 @@ export class GzipInput {
 
 function tooLarge(): StatusObject {
   const message = `the message exceeds ${MESSAGE_BYTES_LIMIT} bytes (a fixed limit)`;
-  return rejection(status.RESOURCE_EXHAUSTED, message);
+  const error = rejection(status.INVALID_ARGUMENT, message);
+  error.metadata.set('cashe-code', 'TOO_LARGE');
+  return error;
 }

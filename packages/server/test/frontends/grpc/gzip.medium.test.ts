@@ -110,8 +110,9 @@ it('serves the large and small messages of a Session stream', async () => {
 
 it('applies the size limit to the inflated message', async () => {
   const { code, details, metadata } = await failure(set('huge', Buffer.alloc(20 * MIB)));
-  expect([code, metadata.get('cashe-outcome')]).toEqual([
-    status.RESOURCE_EXHAUSTED,
+  expect([code, metadata.get('cashe-code'), metadata.get('cashe-outcome')]).toEqual([
+    status.INVALID_ARGUMENT,
+    ['TOO_LARGE'],
     ['not_committed'],
   ]);
   expect(details).toMatch(/^the message exceeds \d+ bytes/);

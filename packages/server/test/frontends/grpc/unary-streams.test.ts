@@ -114,7 +114,7 @@ describe('a unary call', () => {
   it('is rejected by its length prefix if the message is too long', async () => {
     const stream = open('Set');
     stream.write(framed(set, 0, 0xffff_ffff));
-    expect((await responseOf(stream)).code).toBe(status.RESOURCE_EXHAUSTED);
+    expect((await responseOf(stream)).code).toBe(status.INVALID_ARGUMENT);
   });
 
   it('with a malformed timeout fails instead of running without a deadline', async () => {
