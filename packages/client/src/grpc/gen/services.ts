@@ -63,17 +63,26 @@ export interface KV {
     request?: GrpcRequest<main.HasRequest>,
     options?: GrpcCallOptions,
   ): Promise<main.HasResponse>;
-  /** GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. */
+  /**
+   * GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. The call fails if
+   * any key cannot be read.
+   */
   getMany(
     request?: GrpcRequest<main.GetManyRequest>,
     options?: GrpcCallOptions,
   ): Promise<main.GetManyResponse>;
-  /** SetMany writes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * SetMany writes up to 1,024 keys; not atomic. A rejected entry has its own status. The call
+   * fails if a shard does not serve an entry.
+   */
   setMany(
     request?: GrpcRequest<main.SetManyRequest>,
     options?: GrpcCallOptions,
   ): Promise<main.SetManyResponse>;
-  /** DeleteMany removes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * DeleteMany removes up to 1,024 keys; not atomic. The call fails if one of `keys` cannot be
+   * deleted, and treats `entries` as SetMany does.
+   */
   deleteMany(
     request?: GrpcRequest<main.DeleteManyRequest>,
     options?: GrpcCallOptions,

@@ -1,6 +1,7 @@
 /** Builds the unary KV response messages from op results. */
 import {
   Code,
+  type CodeName,
   createPieceWriter,
   createWriter,
   Outcome,
@@ -19,7 +20,7 @@ import type {
   SetManyResult,
   SetResponse,
 } from '@cashe/proto';
-import type { CallFailure } from '../shared/failure.js';
+import { CallError, type CallFailure, failureOfOp } from '../shared/failure.js';
 import { type countedOf, readOf, resultsOf, type SettledOp, writtenOf } from '../shared/ops.js';
 import { outcomeNumber } from './status.js';
 
@@ -66,11 +67,14 @@ function writeGetFields(writer: WireWriter, first: number, response: GetResponse
   if (response.loadToken !== undefined) writer.string(first + 5, response.loadToken);
 }
 
+/** Throws if any key has failed, because its result would look like a miss. */
 export function getManyResults(settled: readonly SettledOp[], bytesMax: number): GetManyResult[] {
   return resultsOf<GetManyResult>(settled, {
     bytesMax,
     onSuccess: (op) => ({ code: Code.OK, message: '', ...getResponse(readOf(op).result) }),
-    onFailure: ({ code, message }) => ({ ...missResult, code: codeNumber(code), message }),
+    onFailure: (failure) => {
+      throw new CallError(failure);
+    },
   });
 }
 
@@ -107,46 +111,60 @@ function previousOf(previous: Previous | undefined): SetResponse['previous'] {
 }
 
 export function setManyResults(settled: readonly SettledOp[]): SetManyResult[] {
+  requireServed(settled, 0);
   return resultsOf<SetManyResult>(settled, {
     onSuccess: (op) => ({ ...succeeded, ...setResponse(op) }),
     onFailure: (failure) => ({ ...unwritten, ...rejection(failure) }),
   });
 }
 
-export function deleteManyResults(settled: readonly SettledOp[]): DeleteManyResult[] {
+/** The first `keyCount` ops have no options, so their callers may not read the results. */
+export function deleteManyResults(
+  settled: readonly SettledOp[],
+  keyCount: number,
+): DeleteManyResult[] {
+  requireServed(settled, keyCount);
   return resultsOf<DeleteManyResult>(settled, {
     onSuccess: (op) => ({ ...succeeded, ...deleteResponse(op) }),
     onFailure: (failure) => ({ found: false, ...unwritten, ...rejection(failure) }),
   });
 }
 
+/** The errors that concern one write, rather than the state of its shard. */
+const REJECTIONS: ReadonlySet<CallFailure['code']> = new Set([
+  'INVALID_ARGUMENT',
+  'TOO_LARGE',
+  'PERMISSION_DENIED',
+  'RESOURCE_EXHAUSTED',
+]);
+
+/**
+ * Fails the call if a shard has not served one of its writes, or has rejected one of the first
+ * `requiredCount`. Clients notice and retry a failed call, but not the entries of a successful one.
+ */
+function requireServed(settled: readonly SettledOp[], requiredCount: number): void {
+  for (const [index, op] of settled.entries()) {
+    if (op.kind !== 'failed') continue;
+    const failure = failureOfOp(op.error);
+    const isRejection = REJECTIONS.has(failure.code);
+    if (isRejection && index >= requiredCount) continue;
+    if (settled.every((one) => one.kind === 'failed' && one.error.outcome === 'notCommitted')) {
+      throw new CallError(failure);
+    }
+    // gRPC would retry UNAVAILABLE, and so repeat the writes that have taken effect.
+    const code = isRejection ? failure.code : 'UNKNOWN_OUTCOME';
+    const message = `${failure.message}; some writes of the call may have taken effect`;
+    throw new CallError({ code, outcome: 'unknown', message });
+  }
+}
+
 const unwritten: SetResponse = { revision: 0, conditionFailed: false, previous: undefined };
 const succeeded = { code: Code.OK, message: '', outcome: Outcome.UNSPECIFIED } as const;
-
-const missResult: GetManyResult = {
-  code: Code.OK,
-  message: '',
-  found: false,
-  value: new Uint8Array(0),
-  revision: 0,
-  version: 0,
-  ttlMs: undefined,
-};
 
 function rejection({
   code,
   message,
   outcome,
 }: CallFailure): Omit<SetManyResult, keyof SetResponse> {
-  return { code: codeNumber(code), message, outcome: outcomeNumber(outcome) };
-}
-
-/**
- * Converts an error code to the protobuf enum. CLOSED and UNAUTHENTICATED are SDK codes that the
- * enum lacks, so they map to the nearest code. They can occur because the node runs unary calls
- * through the SDK's core.
- */
-function codeNumber(code: CallFailure['code']): Code {
-  if (code === 'CLOSED') return Code.UNAVAILABLE;
-  return code === 'UNAUTHENTICATED' ? Code.PERMISSION_DENIED : Code[code];
+  return { code: Code[code as CodeName], message, outcome: outcomeNumber(outcome) };
 }

@@ -225,7 +225,7 @@ export class KvService {
       ),
     ];
     const { answerBytesMax } = this.#options.limits;
-    return { results: deleteManyResults(await call.runWithin(ops, answerBytesMax)) };
+    return { results: deleteManyResults(await call.runWithin(ops, answerBytesMax), keys.length) };
   };
 
   readonly #transaction: UnaryHandler<Transaction, TransactionResult> = async (request, call) =>

@@ -180,8 +180,7 @@ interface ResultWriter<Result> {
 
 /**
  * Returns one result per op, in order. The response is a single message, so reads beyond `bytesMax`
- * fail individually: the caller gets what fits and knows which keys to request again. The first
- * value always fits.
+ * count as failed. The first value always fits.
  */
 export function resultsOf<Result>(
   settled: readonly SettledOp[],

@@ -134,16 +134,34 @@ describe('many keys', () => {
     expect(await responseOf((done) => kv.setMany({ entries: [] }, done))).toEqual({ results: [] });
   });
 
-  it('fail individually when their values do not fit into the response', async () => {
+  it('fail together when their values do not fit into the response', async () => {
     const value = new Uint8Array(1024 * 1024);
     const keys = ['1', '2', '3', '4', '5', '6'];
     for (const key of keys) await responseOf((done) => kv.set(set(key, value), done));
-    const many = await responseOf<{ results: { code: Code; message: string }[] }>((done) =>
-      kv.getMany({ keys, consistency: Consistency.UNSPECIFIED }, done),
-    );
-    const { OK, RESOURCE_EXHAUSTED: full } = Code;
-    expect(many.results.map(({ code }) => code)).toEqual([OK, OK, OK, full, full, full]);
-    expect(many.results[3]?.message).toContain('request fewer keys');
+    const error = await failure((done) => kv.getMany({ keys, consistency: 0 }, done));
+    expectError(error, status.RESOURCE_EXHAUSTED, 'RESOURCE_EXHAUSTED', 'not_committed');
+    expect(error.details).toContain('request fewer keys');
+  });
+
+  it.each([
+    ['getMany', ['a', ''], 'not_committed'],
+    ['deleteMany', ['a', ''], 'unknown'],
+    ['deleteMany', [''], 'not_committed'],
+  ] as const)('of %s %j fail together if one is rejected', async (method, keys, outcome) => {
+    const error = await failure((done) => kv[method]({ keys, entries: [], consistency: 0 }, done));
+    expectError(error, status.INVALID_ARGUMENT, 'INVALID_ARGUMENT', outcome);
+  });
+
+  it('fail together if their shard does not respond', async () => {
+    fixture.calls.hold();
+    const options = [new Metadata(), { deadline: Date.now() + 2 * MARGIN_MS }] as const;
+    const [read, ...written] = await Promise.all([
+      failure((done) => kv.getMany({ keys: ['a', 'b'], consistency: 0 }, ...options, done)),
+      failure((done) => kv.setMany({ entries: [set('c'), set('d')] }, ...options, done)),
+      failure((done) => kv.deleteMany({ keys: [], entries: [{ key: 'e' }] }, ...options, done)),
+    ]);
+    expectError(read, status.DEADLINE_EXCEEDED, 'DEADLINE_EXCEEDED', 'not_committed');
+    for (const error of written) expectError(error, status.UNKNOWN, 'UNKNOWN_OUTCOME', 'unknown');
   });
 
   it('are rejected above the count limit, which the error names', async () => {

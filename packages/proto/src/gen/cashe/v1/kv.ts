@@ -875,7 +875,7 @@ export interface GetManyResponse {
 
 /** GetManyResult is the result for one key. */
 export interface GetManyResult {
-  /** CODE_OK for a hit and for a miss. */
+  /** CODE_OK for a hit and for a miss. Only nodes before 0.14.0 report a failed key here. */
   code: Code;
   /** What went wrong when code is not CODE_OK. */
   message: string;

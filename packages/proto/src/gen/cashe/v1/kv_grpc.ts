@@ -161,7 +161,10 @@ export const KVService = {
     responseSerialize: (value: HasResponse): Buffer => Buffer.from(HasResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): HasResponse => HasResponse.decode(value),
   },
-  /** GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. */
+  /**
+   * GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. The call fails if
+   * any key cannot be read.
+   */
   getMany: {
     path: "/cashe.v1.KV/GetMany" as const,
     requestStream: false as const,
@@ -171,7 +174,10 @@ export const KVService = {
     responseSerialize: (value: GetManyResponse): Buffer => Buffer.from(GetManyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetManyResponse => GetManyResponse.decode(value),
   },
-  /** SetMany writes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * SetMany writes up to 1,024 keys; not atomic. A rejected entry has its own status. The call
+   * fails if a shard does not serve an entry.
+   */
   setMany: {
     path: "/cashe.v1.KV/SetMany" as const,
     requestStream: false as const,
@@ -181,7 +187,10 @@ export const KVService = {
     responseSerialize: (value: SetManyResponse): Buffer => Buffer.from(SetManyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SetManyResponse => SetManyResponse.decode(value),
   },
-  /** DeleteMany removes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * DeleteMany removes up to 1,024 keys; not atomic. The call fails if one of `keys` cannot be
+   * deleted, and treats `entries` as SetMany does.
+   */
   deleteMany: {
     path: "/cashe.v1.KV/DeleteMany" as const,
     requestStream: false as const,
@@ -332,11 +341,20 @@ export type KVServer = UntypedServiceImplementation & {
   ttl: handleUnaryCall<TtlRequest, TtlResponse>;
   /** Has reports whether a key exists. It does not affect the LRU order. */
   has: handleUnaryCall<HasRequest, HasResponse>;
-  /** GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. */
+  /**
+   * GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. The call fails if
+   * any key cannot be read.
+   */
   getMany: handleUnaryCall<GetManyRequest, GetManyResponse>;
-  /** SetMany writes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * SetMany writes up to 1,024 keys; not atomic. A rejected entry has its own status. The call
+   * fails if a shard does not serve an entry.
+   */
   setMany: handleUnaryCall<SetManyRequest, SetManyResponse>;
-  /** DeleteMany removes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * DeleteMany removes up to 1,024 keys; not atomic. The call fails if one of `keys` cannot be
+   * deleted, and treats `entries` as SetMany does.
+   */
   deleteMany: handleUnaryCall<DeleteManyRequest, DeleteManyResponse>;
   /**
    * Transaction atomically runs `ops` if all conditions hold, and `else_ops` otherwise, and returns
@@ -507,7 +525,10 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: HasResponse) => void,
   ): ClientUnaryCall;
-  /** GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. */
+  /**
+   * GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. The call fails if
+   * any key cannot be read.
+   */
   getMany(
     request: GetManyRequest,
     callback: (error: ServiceError | null, response: GetManyResponse) => void,
@@ -523,7 +544,10 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetManyResponse) => void,
   ): ClientUnaryCall;
-  /** SetMany writes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * SetMany writes up to 1,024 keys; not atomic. A rejected entry has its own status. The call
+   * fails if a shard does not serve an entry.
+   */
   setMany(
     request: SetManyRequest,
     callback: (error: ServiceError | null, response: SetManyResponse) => void,
@@ -539,7 +563,10 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SetManyResponse) => void,
   ): ClientUnaryCall;
-  /** DeleteMany removes up to 1,024 keys; not atomic, each with its own status. */
+  /**
+   * DeleteMany removes up to 1,024 keys; not atomic. The call fails if one of `keys` cannot be
+   * deleted, and treats `entries` as SetMany does.
+   */
   deleteMany(
     request: DeleteManyRequest,
     callback: (error: ServiceError | null, response: DeleteManyResponse) => void,
