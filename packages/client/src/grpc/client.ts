@@ -200,7 +200,8 @@ function metadataOf(given: GrpcCallOptions['metadata'] = {}): Metadata {
     try {
       for (const one of [value].flat()) {
         if (typeof one !== 'string' && !Buffer.isBuffer(one)) throw new TypeError(name);
-        metadata.add(name, one);
+        // A proxy, or a node on Node.js 20, would drop a value with spaces around it.
+        metadata.add(name, typeof one === 'string' ? one.replace(/^ +| +$/g, '') : one);
       }
     } catch {
       // The error of grpc-js quotes the value, which may be a secret.

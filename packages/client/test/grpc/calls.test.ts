@@ -102,7 +102,7 @@ it('passes on metadata, interceptors and channel options', async () => {
     interceptors: [(options, next) => new InterceptingCall(next(options), { start })],
     channelOptions: { 'grpc.primary_user_agent': 'shop' },
   });
-  await kv.set({ key: 'k' }, { metadata: { 'idempotency-key': 'order-7' } });
+  await kv.set({ key: 'k' }, { metadata: { 'idempotency-key': ' order-7 ' } });
   await kv.get({ key: 'k' }, { metadata: Metadata.fromHttp2Headers({ tenant: 'a' }) });
   const [written, read] = cluster.received.map(({ metadata }) => metadata);
   expect(written).toMatchObject({ 'idempotency-key': 'order-7', authorization: 'Bearer secret' });

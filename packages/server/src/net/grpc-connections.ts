@@ -12,7 +12,7 @@ import { liftResetLimit } from './cancellations.js';
 import { ConnectionGuard } from './connection-guard.js';
 import { remoteOf } from './connection-origins.js';
 import { detectProtocol, type Protocol } from './first-bytes.js';
-import { http2ServersOf, raiseReceiveWindow } from './grpc-js/http2-servers.js';
+import { addHttp2Options, http2ServersOf, raiseReceiveWindow } from './grpc-js/http2-servers.js';
 import { endOutsideParser } from './http2-end.js';
 import type { ConnectionLimits } from './limits.js';
 import { RejectionServer, rejectInHttp1 } from './rejection-server.js';
@@ -51,6 +51,9 @@ export class GrpcConnections {
     this.#options = options;
     const { server, tls, limits, windowBytes, onRejected, onAged } = options;
     liftResetLimit(server);
+    // gRPC allows spaces around a metadata value. Node.js would drop the header without an error,
+    // and a write would run without its idempotency key. Node.js 20 lacks this option.
+    addHttp2Options(server, { strictFieldWhitespaceValidation: false });
     // Insecure credentials, because TLS is terminated before a connection is injected.
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     this.hasLargeWindow = raiseReceiveWindow(server, windowBytes) > 0;

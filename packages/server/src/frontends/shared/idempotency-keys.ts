@@ -24,7 +24,8 @@ export function fingerprintOf(parts: readonly (Bytes | Uint8Array)[]): Bytes {
 
 /** The IETF's draft of the header sends the key as a quoted string of RFC 8941. */
 function unquoted(header: string): string {
-  return /^"((?:[^"\\]|\\["\\])*)"$/.exec(header)?.[1]?.replace(/\\(.)/g, '$1') ?? header;
+  const key = header.trim();
+  return /^"((?:[^"\\]|\\["\\])*)"$/.exec(key)?.[1]?.replace(/\\(.)/g, '$1') ?? key;
 }
 
 /** Lists only the fields that are set, so that a later release computes the same fingerprint. */
