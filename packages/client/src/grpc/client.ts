@@ -104,10 +104,12 @@ export class Client {
     const call = this.#begin(method, request, options);
     const { path, requestSerialize, responseDeserialize } = method.definition;
     const { message } = call.request;
+    const beganMs = realTimers.nowMs();
     const attempt: Attempt<unknown> = (channel, metadata, leftMs) => {
+      const delayMs = Math.floor(realTimers.nowMs() - beganMs);
       let settle: (error: unknown, response: unknown) => void;
       const result = new Promise((resolve, reject) => {
-        settle = (error, response) => (error ? reject(error) : resolve(response));
+        settle = (error, response) => (error ? reject(error) : resolve(delayed(response, delayMs)));
       });
       const codec = [path, requestSerialize, responseDeserialize] as const;
       const limits = { deadline: Date.now() + Math.min(leftMs, DELAY_MS_MAX) };
@@ -190,6 +192,12 @@ export class Client {
     }
     return this.#windows.get(group)!;
   }
+}
+
+/** A node counts a lock's `validMs` from the attempt, but the caller counts from the call. */
+function delayed(response: unknown, delayMs: number): unknown {
+  const { validMs } = response as { readonly validMs?: number };
+  return validMs === undefined ? response : { ...(response as object), validMs: validMs + delayMs };
 }
 
 function metadataOf(given: GrpcCallOptions['metadata'] = {}): Metadata {

@@ -52,6 +52,21 @@ it.each([
   await fc.assert(property, { numRuns: 80 });
 });
 
+it.each(['acquire', 'renew'])('counts validMs from the start of a retried %s', async (method) => {
+  const { locks } = await cluster.connect();
+  cluster.handle = () => undefined;
+  const beforeMs = performance.now();
+  const locked = locks[method]({ claim: { key: 'k', owner: 'me' } });
+  const afterMs = performance.now();
+  await until(() => cluster.received.length === 1 && performance.now() > afterMs + 20);
+  const failedMs = performance.now();
+  cluster.handle = ({ respond }) => respond({ validMs: 1_000 });
+  cluster.received[0].fail(failure(14));
+  const addedMs = (await locked).validMs - 1_000;
+  expect(addedMs).toBeGreaterThanOrEqual(Math.floor(failedMs - afterMs));
+  expect(addedMs).toBeLessThanOrEqual(performance.now() - beforeMs);
+});
+
 it('repeats a write in doubt only while the shard remembers its key', async () => {
   cluster.topology.idempotencyTtlMs = 200;
   const { kv } = await cluster.connect();
