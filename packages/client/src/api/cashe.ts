@@ -182,6 +182,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
       },
       getEntry: (key, options) => this.getEntry(key, options),
       delete: (key, options) => this.delete(key, options),
+      touchIf: async (key, revision, ttlMs, timeoutMs) => {
+        const request = { if: [{ key, revision }], then: [{ touch: key, ttlMs }] };
+        return (await this.transaction(request, { timeoutMs })).succeeded;
+      },
       status: () => core.status(),
       monitor: new LockMonitor(settings.time, (key, timeoutMs) => {
         const options = { timeoutMs, failOpen: false };

@@ -1,6 +1,7 @@
 /**
  * Distributed locks built on conditional writes. The client that creates the key holds the lock,
- * and renews its TTL by rewriting it. The revision of the first write is the fencing token.
+ * and the key's revision is the fencing token. A renewal only touches the key, so that a
+ * transaction can depend on that revision.
  *
  * The holder counts the TTL from just before it sends a write. The cluster counts it from a later
  * moment, when the leader timestamps that write. So a holder that is cut off gives up the lock
@@ -33,6 +34,11 @@ export interface LockClient {
     options: ReadOptions & { readonly as: 'string' },
   ): Promise<Entry<string> | undefined>;
   delete(key: string, options: DeleteOptions): Promise<boolean>;
+  /**
+   * Restarts the key's TTL if it has this revision, and returns whether it has. Without this
+   * method, each renewal rewrites the key, which suits a lock whose token nobody sees.
+   */
+  touchIf?(key: string, revision: number, ttlMs: number, timeoutMs: number): Promise<boolean>;
   status?(): { readonly clusterId: string | undefined };
   /** Without a monitor, a holder learns that its key was removed only at the next renewal. */
   readonly monitor?: LockMonitor;
@@ -198,6 +204,8 @@ class HeldLock implements Lock {
   /** The revision of this holder's last acknowledged write. */
   #revision: number;
   #isFlagged: boolean;
+  /** A conditional touch needs read permission, which a holder may lack. */
+  #mayTouch = true;
   #cancelExpiry: (() => void) | undefined;
   #cancelNext: (() => void) | undefined;
   readonly #stopMonitoring: (() => void) | undefined;
@@ -305,25 +313,16 @@ class HeldLock implements Lock {
 
   async #renew(): Promise<void> {
     if (this.#isClusterGone) return this.#end('the lock is gone');
-    const { owner, tags, time, ttlMs } = this.#claim;
+    const { owner, time, ttlMs } = this.#claim;
     const sentMs = time.nowMs();
     const timeoutMs = ttlMs * RENEWAL_FRACTION;
     try {
-      const options = { ttlMs, timeoutMs, tags, ifRevision: this.#revision };
-      const { applied, isFlagged, revision } = await withFallback(
-        (flag) => this.#client.set(this.key, owner, { ...options, [lockFlag]: flag }),
-        // A renewal can exceed the shard's limit on locks only if the key does not count as a lock
-        // yet, because it was written before the cluster supported the lock flag.
-        (error) =>
-          isLockFlagUnsupported(error) ||
-          (!this.#isFlagged && isRejected(error, 'RESOURCE_EXHAUSTED')),
-      );
-      if (applied) {
-        this.#isFlagged = isFlagged;
+      const revision = await this.#restartTtl(timeoutMs);
+      if (revision !== undefined) {
         this.#hold(revision, sentMs);
         return;
       }
-      // The revision may have changed through an earlier renewal whose response was lost.
+      // The revision may have changed through an earlier rewrite whose response was lost.
       const entry = await this.#client.getEntry(this.key, {
         timeoutMs,
         as: 'string',
@@ -337,6 +336,34 @@ class HeldLock implements Lock {
         this.#end('the client was closed');
     }
     this.#renewIn(ttlMs * RETRY_FRACTION);
+  }
+
+  /** Returns the key's revision, or undefined if that was not the expected one. */
+  async #restartTtl(timeoutMs: number): Promise<number | undefined> {
+    const { owner, tags, ttlMs } = this.#claim;
+    const ifRevision = this.#revision;
+    // Only a rewrite can add the lock flag.
+    if (this.#isFlagged && this.#mayTouch && this.#client.touchIf !== undefined) {
+      try {
+        const isTouched = await this.#client.touchIf(this.key, ifRevision, ttlMs, timeoutMs);
+        return isTouched ? ifRevision : undefined;
+      } catch (error) {
+        if (!isRejected(error, 'PERMISSION_DENIED')) throw error;
+        this.#mayTouch = false;
+      }
+    }
+    const options = { ttlMs, timeoutMs, tags, ifRevision };
+    const { applied, isFlagged, revision } = await withFallback(
+      (flag) => this.#client.set(this.key, owner, { ...options, [lockFlag]: flag }),
+      // A renewal can exceed the shard's limit on locks only if the key does not count as a lock
+      // yet, because it was written before the cluster supported the lock flag.
+      (error) =>
+        isLockFlagUnsupported(error) ||
+        (!this.#isFlagged && isRejected(error, 'RESOURCE_EXHAUSTED')),
+    );
+    if (!applied) return undefined;
+    this.#isFlagged = isFlagged;
+    return revision;
   }
 
   #end(why: string): void {

@@ -30,17 +30,20 @@ afterEach(() => {
 });
 
 describe('the holder of a lock', () => {
-  it('renews it three times per TTL', async () => {
+  it("renews it three times per TTL, and its token stays the key's revision", async () => {
+    const touchIf = jest.spyOn(caller, 'touchIf');
     await jest.advanceTimersByTimeAsync(10 * ttlMs);
     expect(lock.signal.aborted).toBe(false);
-    expect(cluster.at('k')?.version).toBeGreaterThanOrEqual(30);
-    expect(lock.token).toBe(1);
+    expect(touchIf.mock.calls.length).toBeGreaterThanOrEqual(29);
+    expect([lock.token, cluster.at('k')?.revision]).toEqual([1, 1]);
     expect(await lock.release()).toBe(true);
     expect(cluster.at('k')).toBeUndefined();
     expect(jest.getTimerCount()).toBe(0);
   });
 
-  it('recognizes its own renewal after a lost response', async () => {
+  it.each([true, false])('keeps it after lost responses (may read: %s)', async (mayRead) => {
+    const denied = new CasheError('PERMISSION_DENIED', 'no', { outcome: 'notCommitted' });
+    if (!mayRead) caller.touchIf = () => Promise.reject(denied);
     caller.responsesToDrop = 2;
     await jest.advanceTimersByTimeAsync(2 * ttlMs);
     expect(lock.signal.aborted).toBe(false);
@@ -113,7 +116,7 @@ describe('the holder of a lock', () => {
   it('retries a few times per TTL, and stops once its client is closed', async () => {
     let tries = 0;
     const code = { now: 'UNAVAILABLE' as 'UNAVAILABLE' | 'CLOSED' };
-    caller.set = async () => {
+    caller.touchIf = async () => {
       tries += 1;
       throw new CasheError(code.now, 'no', { outcome: 'notCommitted' });
     };

@@ -42,13 +42,17 @@ export class SmallCache {
     return this.#revision;
   }
 
+  touch(key: string, ttlMs: number): void {
+    this.#kept.set(key, { ...this.#kept.get(key)!, dueMs: performance.now() + ttlMs });
+  }
+
   remove(key: string): void {
     this.#kept.delete(key);
   }
 }
 
 export class SmallCaller {
-  /** The number of upcoming sets that are applied but whose responses are lost. */
+  /** The number of upcoming sets and touches that are applied but whose responses are lost. */
   responsesToDrop = 0;
   isGone = false;
   readonly #cache: SmallCache;
@@ -64,11 +68,22 @@ export class SmallCaller {
     const isAsExpected = ifAbsent ? there === 0 : ifRevision === undefined || there === ifRevision;
     if (!isAsExpected) return { revision: there, applied: false };
     const revision = this.#cache.put(key, Buffer.from(value).toString(), ttlMs ?? undefined);
-    if (this.responsesToDrop > 0) {
-      this.responsesToDrop -= 1;
-      throw failed;
-    }
+    this.#dropResponse();
     return { revision, applied: true };
+  }
+
+  async touchIf(key: string, revision: number, ttlMs: number): Promise<boolean> {
+    if (this.isGone) throw failed;
+    if (this.#cache.at(key)?.revision !== revision) return false;
+    this.#cache.touch(key, ttlMs);
+    this.#dropResponse();
+    return true;
+  }
+
+  #dropResponse(): void {
+    if (this.responsesToDrop === 0) return;
+    this.responsesToDrop -= 1;
+    throw failed;
   }
 
   async getEntry<A extends ValueFormat>(

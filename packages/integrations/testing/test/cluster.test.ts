@@ -24,6 +24,8 @@ describe('the clock of the in-memory cluster', () => {
     const lock = await cashe.lock('l', { ttlMs: 3_000 });
     await cluster.advance(60_000);
     expect(lock.signal.aborted).toBe(false);
+    const fenced = { if: [{ key: 'l', revision: lock.token }], then: [{ get: 'l' }] };
+    expect(await other.transaction(fenced)).toMatchObject({ succeeded: true });
     cluster.stop();
     await cluster.advance(3_000);
     expect(lock.signal.aborted).toBe(true);
