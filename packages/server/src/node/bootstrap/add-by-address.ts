@@ -28,7 +28,7 @@ import { recordsOf } from './records.js';
 
 /** The timeout of each RPC to the new node. */
 const CALL_TIMEOUT_MS = 5_000;
-/** The delay between attempts to notify the new node that it has been added. */
+/** The delay between attempts, such as to notify the new node that it has been added. */
 const RETRY_MS = 200;
 
 interface AddingPorts extends Pick<AdmissionContext, 'scheduler' | 'random' | 'signal'> {
@@ -61,7 +61,13 @@ export async function addByAddress(
     return rejection(Code.UNAVAILABLE, 'this node does not belong to a cluster yet');
   }
   // Check permissions first, so that an unauthorized client cannot make this node dial out.
-  const denied = calls.checkNodeAdmin(origin, 'addMember');
+  let denied = calls.checkNodeAdmin(origin, 'addMember');
+  // A node that has just joined gets the access policy a moment later.
+  while (denied?.code === Code.UNAVAILABLE && deadlineMs - ports.nowMs() > RETRY_MS) {
+    await pause(ports, RETRY_MS, ports.signal);
+    if (ports.signal.aborted || signal?.aborted) break;
+    denied = calls.checkNodeAdmin(origin, 'addMember');
+  }
   if (denied !== undefined) return rejection(denied.code, denied.message);
   const { nodeId, raftAddress } = added;
   // Send the cache settings too: a node of the previous release compares them with its own, and
