@@ -1,5 +1,7 @@
 import { slotOfKey } from '@cashe/codec';
 import { type Arrival, Arrivals, type Traffic } from '../../src/clients/arrivals.js';
+import { OPERATOR } from '../../src/clients/principals.js';
+import { currentLeader } from '../../src/node/members.js';
 import { checkRecovery } from '../../src/run/recovery.js';
 import { lineOf, runPlan } from '../../src/run/run.js';
 import { planOf } from '../../src/run/run-plan.js';
@@ -15,7 +17,20 @@ function links(ms: number) {
   return { latencyMinMs: ms, latencyMaxMs: ms, loss: 0, duplication: 0, delay: 0, delayMaxMs: 0 };
 }
 
-async function start(traffic: Partial<Traffic>, cluster = {}) {
+/** Makes each group's leader the node whose index `leaders` has for that group. */
+async function placeLeaders(simulation: Simulation, leaders: readonly number[]): Promise<void> {
+  for (const [group, index] of leaders.entries()) {
+    const leader = () => currentLeader(simulation.nodes, group);
+    const { nodeId } = simulation.nodes[index]!;
+    await simulation.until(() => leader() !== undefined, 5_000, 'a leader');
+    if (leader()?.nodeId === nodeId) continue;
+    const transfer = { kind: 'transferLeadership', group, nodeId } as const;
+    leader()?.calls?.admin(transfer, OPERATOR, 3_000, () => undefined);
+    await simulation.until(() => leader()?.nodeId === nodeId, 5_000, 'the chosen leader');
+  }
+}
+
+async function start(traffic: Partial<Traffic>, cluster = {}, leaders: readonly number[] = []) {
   const scenario = await Scenario.start({ network: links(0.5), ...cluster });
   const { simulation } = scenario;
   const arrivals = new Arrivals(simulation, {
@@ -39,6 +54,7 @@ async function start(traffic: Partial<Traffic>, cluster = {}) {
     await simulation.verify(arrivals.records);
   };
   await simulation.pass(200);
+  await placeLeaders(simulation, leaders);
   arrivals.start();
   await offer(0.3, 500);
   return { arrivals, finish, offer, scenario };
@@ -99,9 +115,12 @@ it(
   'keeps serving an SDK whose transactions and sets wait for each other',
   async () => {
     const calls = { types: ['mset', 'set'], keyCount: 1, orderedSlots: [slotOfKey('k0')] };
+    // The capacity depends on which shard's leader shares a node with the coordinator, group 0.
+    const leaders = [2, 0, 2];
     const { finish, offer } = await start(
       { ...calls, ways: ['sdk'], perSecond: 60, timeoutsMs: [3_000] },
       { shardCount: 2, network: links(10) },
+      leaders,
     );
     await offer(3, 6_000);
     const spike = await offer(3, 6_000);
