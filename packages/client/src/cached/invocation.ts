@@ -85,7 +85,6 @@ export async function invoke<Args extends unknown[], Value>(
 }
 
 class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>> {
-  readonly findsTags = true;
   readonly needsTags = true;
   readonly servesUnstored = true;
   readonly inheritsStamps = true;

@@ -37,8 +37,6 @@ export class Caller<T> {
   /** The keys whose stale values are returned, and which a load is to replace. */
   readonly #refreshes = new Map<string, Found>();
   #own: Load | undefined;
-  /** The keys that its own load has left to other loads. */
-  #leftKeys: string[] = [];
   /** Sharing has failed, so the call runs its own query without waiting for others. */
   #isAlone = false;
   #wake: (() => void) | undefined;
@@ -101,12 +99,12 @@ export class Caller<T> {
 
   /** Has the call decide again whether to start its own load. */
   wake(): void {
-    if (this.#own === undefined || this.#leftKeys.length > 0) this.#wake?.();
+    if (this.#own === undefined) this.#wake?.();
   }
 
   /** Starts the call's own load if it is due. Otherwise returns when it will be. */
   #plan(hasWaited: boolean): number {
-    if (this.#own !== undefined && !this.#isStranded()) return Number.POSITIVE_INFINITY;
+    if (this.#own !== undefined) return Number.POSITIVE_INFINITY;
     const nowMs = this.#loads.time.nowMs();
     const keys = new Map(this.#refreshes);
     let startMs = keys.size > 0 ? nowMs : Number.POSITIVE_INFINITY;
@@ -121,31 +119,15 @@ export class Caller<T> {
         shared === undefined ? this.#nextQueryMs(key, found) : this.#hungMs(key, shared);
       const dueMs = this.#isAlone ? nowMs : waitedMs;
       startMs = Math.min(startMs, dueMs);
-      // The loader runs only once, so it also gets the keys that another load might fail to bring.
-      if (dueMs <= nowMs || !shared?.isSureToServe(this.call)) keys.set(key, found);
+      // The loader runs only once, so it also gets the keys of shared loads. Any of those can
+      // still call `doNotCache`, or find a tag that was invalidated.
+      keys.set(key, found);
     }
     if (startMs > nowMs) return startMs;
     const limits = { deadlineMs: this.#deadlineMs, isRefresh: this.#misses.size === 0 };
-    this.#refreshes.clear();
-    this.#leftKeys = [...this.#misses.keys()].filter((key) => !keys.has(key));
     this.#own = new Load(this.#loads, this, keys, limits);
     void this.#own.run({ readsAgain: hasWaited, locks: !this.#isAlone });
     return Number.POSITIVE_INFINITY;
-  }
-
-  /**
-   * Whether only keys remain whose shared loads have ended without serving the call. That happens
-   * if their loader has called `doNotCache`, or has found a tag that was invalidated.
-   */
-  #isStranded(): boolean {
-    const stranded = this.#leftKeys.filter((key) => {
-      const joined = this.#misses.get(key)?.joined;
-      return joined !== undefined && !this.#loadsOf(key).some((load) => joined.has(load));
-    });
-    if (stranded.length === 0 || stranded.length < this.#misses.size) return false;
-    this.#own = undefined;
-    this.#isAlone = true;
-    return true;
   }
 
   #loadsOf(key: string): Load[] {

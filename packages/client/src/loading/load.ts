@@ -135,14 +135,6 @@ export class Load {
     return isSameEntry(found, read) || !this.#loads.ownTags.hasAnySince(this.#began.tick);
   }
 
-  /** False if the load can be cancelled, can find an invalidated tag, or waits for a request. */
-  isSureToServe(call: Call): boolean {
-    const { options, source } = this.#owner;
-    if (!this.isQuerying) return false;
-    if (options.signal !== undefined && options.signal !== call.options.signal) return false;
-    return call.tick < this.#began.tick || !source.findsTags;
-  }
-
   canDecode(key: string, result: Result): boolean {
     return this.#owner.decoded(key, result).status === 'fulfilled';
   }

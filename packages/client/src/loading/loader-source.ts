@@ -59,11 +59,6 @@ export class LoaderSource<V, T> implements Source<T> {
     this.#outer = outer;
   }
 
-  /** A loader may add to the array of `tags`. */
-  get findsTags(): boolean {
-    return this.options.tagsOfValue !== undefined || this.options.tags !== undefined;
-  }
-
   /** Only a leader returns tags, so a client without cached functions does not request them. */
   get needsTags(): boolean {
     return this.#outer !== undefined || this.#caching.functions.names.hasAny;

@@ -32,8 +32,6 @@ export interface Read extends LocalLookup {
 /** Keys and tags are complete here, including a namespace's prefix. */
 export interface Source<T> {
   readonly options: GetOrSetOptions;
-  /** Whether a result may have tags in addition to those of `tagsOf`. */
-  readonly findsTags: boolean;
   /** Whether the reads must return the tags of a cached value. */
   readonly needsTags: boolean;
   /**

@@ -55,19 +55,36 @@ describe('a load that does not end', () => {
   });
 });
 
-it('leaves the keys of a running load out of a batch', async () => {
+it('runs no query for a batch whose keys are all being loaded', async () => {
   const { finish, load } = gated();
-  const first = cashe.getOrSet('a', load);
+  const singles = ['a', 'b'].map((key) => cashe.getOrSet(key, load));
   await cluster.advance(0);
   const loadMany = jest.fn(byId);
   const batch = cashe.getOrSetMany(['a', 'b'], loadMany);
   await cluster.advance(0);
-  finish[0]('shared');
-  expect([await first, await batch, loadMany.mock.calls]).toEqual([
-    'shared',
-    ['shared', 'b'],
-    [[['b']]],
-  ]);
+  for (const one of finish) one('shared');
+  await Promise.all(singles);
+  expect([await batch, loadMany.mock.calls]).toEqual([['shared', 'shared'], []]);
+});
+
+it.each([
+  ['is private', () => cashe.doNotCache()],
+  ['finds an invalidated tag', () => cashe.dependOn('rows')],
+])('runs one query for a batch if a load of one of its keys %s', async (_, spoil) => {
+  const { finish, load } = gated();
+  const first = cashe.getOrSet('a', async () => {
+    await load();
+    spoil();
+    return 'unusable';
+  });
+  await cluster.advance(0);
+  await other.invalidateTag('rows');
+  const loadMany = jest.fn(byId);
+  const batch = cashe.getOrSetMany(['a', 'b'], loadMany);
+  await cluster.advance(0);
+  finish[0]();
+  await first;
+  expect([await batch, loadMany.mock.calls]).toEqual([['a', 'b'], [[['a', 'b']]]]);
 });
 
 it('shares the error of a loaded value that cannot be decoded', async () => {

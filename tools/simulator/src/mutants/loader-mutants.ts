@@ -6,18 +6,18 @@ export const loaderMutants: readonly Mutant[] = [
     name: 'loader-runs-again',
     breaks: 'a batch runs its loader again for the keys that a shared load did not bring',
     test: 'runs once for a call, which fails only',
-    find: 'if (this.#own !== undefined && !this.#isStranded()) return Number.POSITIVE_INFINITY;',
+    find: 'if (this.#own !== undefined) return Number.POSITIVE_INFINITY;',
     put:
       'if ([...this.#misses.keys()].some((key) => this.#loadsOf(key).includes(this.#own!))) ' +
       'return Infinity;',
-    also: { find: '|| !shared?.isSureToServe(this.call)', put: '' },
+    also: { find: 'keys.set(key, found);', put: 'if (dueMs <= nowMs) keys.set(key, found);' },
   },
   {
     name: 'batch-trusts-any-load',
     breaks: 'a batch leaves a key to a load that is then cancelled or outdated',
     test: 'runs once for a call, which fails only',
-    find: '!shared?.isSureToServe(this.call)',
-    put: 'shared === undefined',
+    find: 'keys.set(key, found);',
+    put: 'if (dueMs <= nowMs || shared === undefined) keys.set(key, found);',
   },
   {
     name: 'cancellation-shared',
