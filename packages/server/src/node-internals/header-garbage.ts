@@ -7,7 +7,7 @@
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** Freeing this many takes about 10 ms. */
+/** Freeing this many takes 15 to 20 ms. */
 export const HEADERS_PER_GC_MIN = 160_000;
 /** A GC must mark the whole heap, so a large heap is collected less often. */
 const HEAP_BYTES_PER_HEADER = 500;
