@@ -49,13 +49,6 @@ it('opens and closes its own connection, and stores the same keys under both ver
   await expect(keyv.get('a')).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
-it('lets one instance change its namespace, and rejects a second with another', () => {
-  const store = new KeyvCashe(client);
-  new Keyv(store, { namespace: 'a' }).namespace = 'b';
-  expect(() => new Keyv(store, { namespace: 'c' })).toThrow('its own KeyvCashe');
-  expect(store.namespace).toBe('b');
-});
-
 it('connects by URL', async (t) => {
   const keyv = createKeyv(`cashe://${process.env.CASHE_ENDPOINTS}`, { namespace: 'url' });
   t.after(() => keyv.disconnect());

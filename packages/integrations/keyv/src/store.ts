@@ -19,9 +19,6 @@ interface KeyvEntry {
 const failClosed = { failOpen: false } as const;
 /** Keeps a large `getMany` within the client's queue. */
 const READS_MAX = 1_000;
-const SHARED_STORE =
-  'Keyv instances with different namespaces cannot share a store, or they would clear each ' +
-  "other's keys: give each its own KeyvCashe, which may share a client";
 
 /**
  * A Keyv storage adapter. It implements the interface of Keyv 5, which Keyv 6 wraps in a
@@ -29,19 +26,16 @@ const SHARED_STORE =
  * recognize a complete adapter.
  */
 export class KeyvCashe extends EventEmitter {
+  /** Keyv overwrites this with its own namespace, so two Keyv instances cannot share a store. */
+  namespace: string | undefined = undefined;
   /** Claims to be etcd, because Keyv 5 offers `iterator()` only for the stores that it knows. */
-  readonly #opts: Record<string, unknown> = { dialect: 'etcd' };
+  readonly opts: Record<string, unknown> = { dialect: 'etcd' };
   readonly #connection: Exclude<Connection, URL>;
   readonly #keyPrefix: string;
   readonly #entries: GuardedEntries;
   #client: Promise<Cashe<'string'>> | undefined;
   #isDisconnected = false;
   #isKeyv6 = false;
-  #namespace: string | undefined;
-  /** The namespace before the latest assignment. */
-  #previousNamespace: string | undefined;
-  #isAttached = false;
-  #isShared = false;
 
   /** Connects on first use; by default to `CASHE_URL` or `localhost:3000`. */
   constructor(connection: Connection = {}, options: KeyvCasheOptions = {}) {
@@ -63,34 +57,8 @@ export class KeyvCashe extends EventEmitter {
    * it serves, even in a program that has both installed.
    */
   get capabilities(): undefined {
-    this.#isShared = this.#isKeyv6;
     this.#isKeyv6 = true;
     return undefined;
-  }
-
-  /**
-   * Keyv 5 reads this when it attaches the store, after it has assigned its namespace once. To
-   * rename an instance, as cacheable does, it assigns the new namespace twice.
-   */
-  get opts(): Record<string, unknown> {
-    if (this.#isAttached && !this.#isKeyv6 && this.#namespace !== this.#previousNamespace) {
-      this.#namespace = this.#previousNamespace;
-      throw invalid(SHARED_STORE);
-    }
-    this.#isAttached = true;
-    this.#previousNamespace = this.#namespace;
-    return this.#opts;
-  }
-
-  get namespace(): string | undefined {
-    return this.#namespace;
-  }
-
-  /** Keyv's calls do not name their namespace, so a store can serve only one. */
-  set namespace(namespace: string | undefined) {
-    if (this.#isShared && namespace !== this.#namespace) throw invalid(SHARED_STORE);
-    this.#previousNamespace = this.#namespace;
-    this.#namespace = namespace;
   }
 
   async get<Value = string>(key: string): Promise<Value | undefined> {

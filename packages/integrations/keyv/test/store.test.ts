@@ -43,16 +43,6 @@ it('clears and iterates only its own namespace', async () => {
   expect(await client.has('a:mine')).toBe(true);
 });
 
-it('rejects a second Keyv instance with another namespace, but not a renaming', async () => {
-  const store = new KeyvCashe(client);
-  const first = new Keyv(store, { namespace: 'a', useKeyPrefix: false });
-  first.namespace = 'b';
-  expect(() => new Keyv(store, { namespace: 'b' })).not.toThrow();
-  expect(() => new Keyv(store, { namespace: 'c' })).toThrow('its own KeyvCashe');
-  await first.set('k', 1);
-  expect(await client.has('keyv:b:k')).toBe(true);
-});
-
 it('waits for neither a read nor a fill once the breaker of its client is open', async () => {
   const keyv = createKeyv(cluster.connect({ breakAfterMs: 1_000 }), { skipFillsInOutage: true });
   await keyv.get('k');
