@@ -1,0 +1,45 @@
+/** How the client makes the calls that do not travel on its `Session` streams. */
+import type { CallOptions } from '../options/options.js';
+
+export interface RpcMethod {
+  readonly path: string;
+  /** A `keyed` write is safe to repeat with an idempotency key. A plain `write` never is. */
+  readonly effect: 'read' | 'idempotent' | 'keyed' | 'write';
+}
+
+export type MetadataValues = Readonly<
+  Record<string, string | Uint8Array | readonly (string | Uint8Array)[] | undefined>
+>;
+
+export interface GrpcCallOptions extends CallOptions {
+  /** Names with their values, or a `Metadata` of grpc-js. The call then travels on its own. */
+  readonly metadata?: MetadataValues | { toJSON(): MetadataValues } | undefined;
+  /** Sends the call to this node only, as `host:port`. */
+  readonly endpoint?: string | undefined;
+  /** If false, each node is tried only once. By default the call retries until its timeout. */
+  readonly retry?: boolean | undefined;
+}
+
+export interface RpcOptions extends GrpcCallOptions {
+  /** The call goes to the leader of this key's shard, and without a key to that of group 0. */
+  readonly key?: string | undefined;
+  /** For how long the node may wait before it responds. The default timeout grows by this. */
+  readonly waitMs?: number | undefined;
+  /** Called before each attempt. */
+  readonly onAttempt?: (() => void) | undefined;
+}
+
+/** The options have the right types already. Every failure is a CasheError. */
+export interface Rpcs {
+  unary(method: RpcMethod, request: Uint8Array, options: RpcOptions): Promise<Uint8Array>;
+  /**
+   * Retries until the first message. A stream whose request is a function also resumes after that,
+   * and calls the function for each attempt. `return` and the signal release it at once.
+   */
+  stream(
+    method: RpcMethod,
+    request: Uint8Array | (() => Uint8Array),
+    options: RpcOptions,
+  ): AsyncIterableIterator<Uint8Array>;
+  close(): Promise<void>;
+}
