@@ -297,6 +297,6 @@ export const codecModules = {
   'core/store/src/log/gen/stored.ts': stored,
   'client/src/transport/gen/topology.ts': topology,
   'client/src/subscribe/gen/messages.ts': subscriptions,
-  'server/src/frontends/grpc/gen/requests.ts': unaryRequests,
+  'client/src/handlers/gen/requests.ts': unaryRequests,
   'server/src/rpc/gen/peer-messages.ts': peerMessages,
 };

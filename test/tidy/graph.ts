@@ -62,7 +62,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
     new RegExp(
       '^(?!@cashe/(?!proto|(codec|commands|execution|raft|store|host|wal|lua)$|' +
         '(codec/failures|host/quotas|migration/export|wal/files|' +
-        'client(/core|/commands|/locks)?)$))',
+        'client(/core|/commands|/handlers|/locks)?)$))',
     ),
   ],
   [

@@ -1,4 +1,6 @@
 /** Cluster.Backup: streams a shard's entries from a snapshot on disk, with backpressure. */
+
+import { hostFailure } from '@cashe/client/handlers';
 import {
   type Bytes,
   bytesOfBinary,
@@ -17,7 +19,7 @@ import { encodeBackupEntries, encodeBackupMessage } from '../../wire/backup-mess
 import { cacheSettings } from '../../wire/cluster-settings.js';
 import type { Relay, RelaySink } from '../../wire/relay.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
-import { hostFailure, notInCluster } from '../shared/failure.js';
+import { notInCluster } from '../shared/failure.js';
 import type { PrincipalOf } from './principal.js';
 import type { Received } from './received.js';
 import { toStatus } from './status.js';

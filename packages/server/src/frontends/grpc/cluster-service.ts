@@ -1,4 +1,6 @@
 /** The gRPC Cluster service: status, membership, access policy, settings and topology. */
+
+import { invalidArgument, rejectedCall } from '@cashe/client/handlers';
 import { CodecError } from '@cashe/codec';
 import {
   type AddMemberRequest,
@@ -61,7 +63,7 @@ import {
   throwRejection,
   transferCall,
 } from '../shared/admin-calls.js';
-import { invalidArgument, rejectedCall, shown } from '../shared/failure.js';
+import { shown } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import { watchError, watchTopology } from '../shared/topology-watch.js';
 import { type BackupCall, type BackupOptions, streamBackup } from './backup-stream.js';

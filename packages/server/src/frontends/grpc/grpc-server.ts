@@ -1,4 +1,6 @@
 /** The client port of a node: serves the `cashe.v1` services, health and reflection over gRPC. */
+
+import type { CallFailure } from '@cashe/client/handlers';
 import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { ClusterService as clusterDefinition, HealthService, LocksService } from '@cashe/proto';
@@ -21,7 +23,6 @@ import type { FrontendLoad } from '../../telemetry/metrics/sources.js';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
 import { CommandExecutor } from '../shared/commands/execute.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
-import type { CallFailure } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import { ClusterService } from './cluster-service.js';

@@ -1,4 +1,6 @@
 /** Decoders for the unary KV requests that need more than `gen/requests.ts` does. */
+
+import { decodeSetRequest } from '@cashe/client/handlers';
 import {
   DecodedOp,
   decodeStepArguments,
@@ -8,7 +10,6 @@ import {
   type Transaction,
 } from '@cashe/codec';
 import type { IncrementRequest } from '@cashe/proto';
-import { decodeSetRequest } from './gen/requests.js';
 
 /**
  * IncrementRequest with exact 64-bit arguments (`step`). ts-proto's type uses JavaScript

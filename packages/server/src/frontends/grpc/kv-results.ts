@@ -1,4 +1,15 @@
 /** Builds the unary KV response messages from op results. */
+
+import {
+  CallError,
+  type CallFailure,
+  type countedOf,
+  failureOfOp,
+  readOf,
+  resultsOf,
+  type SettledOp,
+  writtenOf,
+} from '@cashe/client/handlers';
 import {
   Code,
   type CodeName,
@@ -20,8 +31,6 @@ import type {
   SetManyResult,
   SetResponse,
 } from '@cashe/proto';
-import { CallError, type CallFailure, failureOfOp } from '../shared/failure.js';
-import { type countedOf, readOf, resultsOf, type SettledOp, writtenOf } from '../shared/ops.js';
 import { outcomeNumber } from './status.js';
 
 /** The generated types exclude SharedArrayBuffer-backed views, so values need this cast. */

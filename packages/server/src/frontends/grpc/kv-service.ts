@@ -3,6 +3,29 @@
  * opens on the caller's behalf. The call therefore executes exactly once across leader changes, and
  * a principal's calls that arrive in the same event-loop iteration share a batch.
  */
+
+import {
+  clearOf,
+  countedOf,
+  decodeClearRequest,
+  decodeDeleteManyRequest,
+  decodeDeleteRequest,
+  decodeGetManyRequest,
+  decodeGetRequest,
+  decodeInvalidateTagRequest,
+  decodeScanRequest,
+  decodeSetManyRequest,
+  decodeSetRequest,
+  incrementOf,
+  invalidationOp,
+  loadingGetOf,
+  opOf,
+  readOf,
+  requireOpCount,
+  transactionOp,
+  transactionResultOf,
+  writtenOf,
+} from '@cashe/client/handlers';
 import {
   Consistency,
   encodeTransactionResult,
@@ -43,29 +66,7 @@ import {
   type TtlResponse,
 } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
-import {
-  clearOf,
-  countedOf,
-  incrementOf,
-  loadingGetOf,
-  opOf,
-  readOf,
-  requireOpCount,
-  writtenOf,
-} from '../shared/ops.js';
-import { invalidationOp, transactionOp, transactionResultOf } from '../shared/transactions.js';
 import { type DecodedExecute, decodeExecute, encodeExecuteResponse } from './execute-messages.js';
-import {
-  decodeClearRequest,
-  decodeDeleteManyRequest,
-  decodeDeleteRequest,
-  decodeGetManyRequest,
-  decodeGetRequest,
-  decodeInvalidateTagRequest,
-  decodeScanRequest,
-  decodeSetManyRequest,
-  decodeSetRequest,
-} from './gen/requests.js';
 import { decodeIncrement, decodeTransactionRequest } from './kv-requests.js';
 import {
   deleteManyResults,

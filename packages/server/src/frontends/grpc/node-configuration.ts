@@ -1,11 +1,11 @@
 /** Per-node settings that ConfigureNode changes at runtime: the log level and some limits. */
 
+import { invalidArgument } from '@cashe/client/handlers';
 import { PAYLOAD_BYTES_DEFAULT } from '@cashe/codec';
 import { type Changes, differences } from '@cashe/host';
 import { type ConfigureNodeRequest, type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { LogLevel as LevelName } from '../../config/options.js';
-import { invalidArgument } from '../shared/failure.js';
 
 interface LogLevelControl {
   readonly level: LevelName;

@@ -3,10 +3,10 @@
  * return the error instead, and the handler rejects the call with INVALID_ARGUMENT.
  */
 
+import type { CallFailure } from '@cashe/client/handlers';
 import type { Pieces } from '@cashe/codec';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { errorText } from '../../system/errors.js';
-import type { CallFailure } from '../shared/failure.js';
 
 export type Received<T> =
   | { readonly ok: true; readonly value: T }

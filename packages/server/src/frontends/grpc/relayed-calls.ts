@@ -1,4 +1,6 @@
 /** Relays Status to another member, and serves the calls that other members relay to this node. */
+
+import { CallError, failureOf } from '@cashe/client/handlers';
 import type { Origin } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
 import { statusResponse } from '../../wire/cluster-views.js';
@@ -6,7 +8,6 @@ import type { Relay, RelayHandler } from '../../wire/relay.js';
 import { throwRejection } from '../shared/admin-calls.js';
 import { serveChangedKeys } from '../shared/changed-keys/poll.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
-import { CallError, failureOf } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import { serveBackup } from './backup-stream.js';
 import { toInternalStatus, toStatus } from './status.js';

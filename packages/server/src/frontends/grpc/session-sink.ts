@@ -2,6 +2,7 @@
 
 import { constants } from 'node:http2';
 import { framedPieces, type Scheduler, type TimerHandle, writePieces } from '@cashe/client/core';
+import type { CallFailure } from '@cashe/client/handlers';
 import {
   Code,
   joinPieces,
@@ -17,7 +18,6 @@ import { beginResponse, fail, succeed } from '../../net/grpc-response.js';
 import type { RpcStream } from '../../net/rpc-stream.js';
 import { SendProgress } from '../../net/send-progress.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
-import type { CallFailure } from '../shared/failure.js';
 import type { OutputAccount } from '../shared/output-budget.js';
 import type { SessionSink } from '../shared/session-stream.js';
 import { toStatus } from './status.js';

@@ -1,10 +1,11 @@
 /** Maps a failure's error code to a gRPC status and trailers. */
 import type { CasheOutcome } from '@cashe/client/core';
+import type { CallFailure, FailureCode } from '@cashe/client/handlers';
 import { Outcome } from '@cashe/codec';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import { withErrorInfo } from '../../net/error-info.js';
 import { errorText } from '../../system/errors.js';
-import { type CallFailure, type FailureCode, outcomeTexts } from '../shared/failure.js';
+import { outcomeTexts } from '../shared/failure.js';
 
 const statusByCode: Readonly<Record<FailureCode, status>> = {
   UNSPECIFIED: status.UNKNOWN,

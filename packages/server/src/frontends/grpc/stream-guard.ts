@@ -1,3 +1,4 @@
+import type { CallFailure } from '@cashe/client/handlers';
 import type { Origin } from '@cashe/codec';
 import { Quotas } from '@cashe/host';
 import type { Server, ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
@@ -5,7 +6,6 @@ import { connectionOf } from '../../net/grpc-js/call-stream.js';
 import { deferredTimeoutOf } from '../../net/grpc-timeout.js';
 import type { RejectionReporter } from '../../net/rejections.js';
 import { realScheduler } from '../../system/real-time.js';
-import type { CallFailure } from '../shared/failure.js';
 import type { OriginOf } from './principal.js';
 import { toStatus } from './status.js';
 

@@ -1,12 +1,12 @@
 /** KV.Subscribe: serves a subscription to channels and patterns as a gRPC stream. */
 import { isUtf8 } from 'node:buffer';
+import type { CallFailure } from '@cashe/client/handlers';
 import { type Bytes, binaryOf, CodecError, createReader, createWriter } from '@cashe/codec';
 import { KVService } from '@cashe/proto';
 import type { MethodDefinition, ServerWritableStream } from '@grpc/grpc-js';
 import { streamOf } from '../../net/grpc-js/call-stream.js';
 import { defaultPubSubLimits } from '../../pubsub/limits.js';
 import type { SubscriptionKind } from '../../wire/pubsub.js';
-import type { CallFailure } from '../shared/failure.js';
 import type { SubscriptionResponse } from '../shared/subscriptions/stream-subscriber.js';
 import type { SubscriptionQuery, Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import type { PrincipalOf } from './principal.js';

@@ -1,6 +1,7 @@
 /** One unary call: receives its request, runs it through the dispatcher, and responds. */
 
 import { constants, type IncomingHttpHeaders } from 'node:http2';
+import { CallError, failureOf, rejectedCall } from '@cashe/client/handlers';
 import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, piecesBytes } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
@@ -10,7 +11,6 @@ import { fail, sendResponse } from '../../net/grpc-response.js';
 import type { RpcConnection, RpcStream } from '../../net/rpc-stream.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { CallContext, Dispatcher, ReceivedCall, Verb } from '../shared/dispatcher.js';
-import { CallError, failureOf, rejectedCall } from '../shared/failure.js';
 import { CallerConnection } from './caller-connection.js';
 import type { UnaryDefinition } from './received.js';
 import { RequestBytes } from './request-bytes.js';

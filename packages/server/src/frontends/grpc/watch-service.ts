@@ -1,4 +1,6 @@
 /** KV.Watch: serves a key watch as a gRPC stream. */
+
+import type { CallFailure } from '@cashe/client/handlers';
 import {
   clusterMarker,
   decodeWatchPart,
@@ -9,7 +11,6 @@ import {
 import { KVService } from '@cashe/proto';
 import type { MethodDefinition, ServerWritableStream } from '@grpc/grpc-js';
 import type { Dispatcher } from '../shared/dispatcher.js';
-import type { CallFailure } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
 import type { PrincipalOf } from './principal.js';
 import { type Received, receivingBytes } from './received.js';

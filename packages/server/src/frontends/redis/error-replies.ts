@@ -1,4 +1,6 @@
 /** The error replies for requests that failed as a whole. */
+
+import type { CallFailure, FailureCode } from '@cashe/client/handlers';
 import {
   argumentsMaxFor,
   type Bytes,
@@ -7,7 +9,6 @@ import {
   errorReply,
   limitSource,
 } from '@cashe/codec';
-import type { CallFailure, FailureCode } from '../shared/failure.js';
 
 export function encodeError(text: Bytes): Bytes {
   return encodeReply(errorReply(text), 2);

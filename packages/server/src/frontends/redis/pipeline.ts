@@ -24,6 +24,7 @@
  * figures are exact.
  */
 import { crossingOf } from '@cashe/client/commands';
+import type { CallFailure } from '@cashe/client/handlers';
 import {
   BATCH_BYTES_TARGET,
   type Bytes,
@@ -32,7 +33,6 @@ import {
   pushed,
   type QueryResult,
 } from '@cashe/codec';
-import type { CallFailure } from '../shared/failure.js';
 import { AcrossLimit } from './across-limit.js';
 import { DueReplies } from './due-replies.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';

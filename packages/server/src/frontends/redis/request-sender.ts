@@ -5,6 +5,8 @@
 import { randomInt } from 'node:crypto';
 import { awaitApplied, runAcrossShards, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
+import type { SettledOp } from '@cashe/client/handlers';
+import { CallError, type CallFailure, failureOf, failureOfOp } from '@cashe/client/handlers';
 import {
   ALL_SLOTS,
   BATCH_BYTES_TARGET,
@@ -32,8 +34,6 @@ import { queryLocally } from '@cashe/execution';
 import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
 import { resultOf } from '../shared/commands/node-shards.js';
-import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
-import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
 import {
   changeOnEveryPrimary,

@@ -3,9 +3,10 @@
  * client's resend can neither repeat a write, nor change the order on a key, nor drop a WATCH.
  * See docs/internals/commands.md#errors-that-clients-retry.
  */
+
+import type { CallFailure } from '@cashe/client/handlers';
 import { type Bytes, binaryOfReply, encodeReply, NULL_ARRAY } from '@cashe/codec';
 import { listedKeys, REGROUPING } from '@cashe/commands';
-import type { CallFailure } from '../shared/failure.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 

@@ -1,11 +1,11 @@
 /** `POST /v1/cluster/backup`: streams a file that `cashe restore` reads. */
 
 import { PassThrough } from 'node:stream';
+import { rejectedCall } from '@cashe/client/handlers';
 import type { FastifyInstance } from 'fastify';
 import { BACKUP_FIRST_LINE_WITH_PARTS, backupFrame } from '../../wire/backup-frames.js';
 import { throwRejection } from '../shared/admin-calls.js';
 import { readClusterBackup } from '../shared/cluster-backup.js';
-import { rejectedCall } from '../shared/failure.js';
 import type { RouteParts } from './parts.js';
 import { responseStreamOf } from './route-handlers.js';
 import { otherErrors, timeoutQuery } from './schemas.js';

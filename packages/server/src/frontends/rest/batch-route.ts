@@ -1,4 +1,12 @@
 /** `/v1/batch`: up to 1,024 ops in one request, each with its own result. Not atomic. */
+
+import {
+  type CallFailure,
+  invalidArgument,
+  opOf,
+  resultsOf,
+  type SettledOp,
+} from '@cashe/client/handlers';
 import {
   BATCH_OPS_MAX,
   type Op,
@@ -9,13 +17,7 @@ import {
   opRule,
 } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
-import {
-  type CallFailure,
-  invalidArgument,
-  type OutcomeText,
-  outcomeTexts,
-} from '../shared/failure.js';
-import { opOf, resultsOf, type SettledOp } from '../shared/ops.js';
+import { type OutcomeText, outcomeTexts } from '../shared/failure.js';
 import { acceptJsonBodies } from './body.js';
 import type { RouteParts } from './parts.js';
 import { previousJson, previousSchema, returnPrevious } from './previous.js';

@@ -2,13 +2,13 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { promisify } from 'node:util';
+import { invalidArgument, rejectedCall } from '@cashe/client/handlers';
 import { BATCH_BYTES_TARGET, checkJson, decodeText, TextInputError } from '@cashe/codec';
 import type { Quotas } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { CHUNK_OVERHEAD_BYTES } from '../../net/message-progress.js';
 import { StreamTurn, type StreamTurns } from '../../net/stream-turn.js';
-import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { rejectedByHttp } from './status.js';
 
 /** The memory quota shared by all bodies that are still being received. */

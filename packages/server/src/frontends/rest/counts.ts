@@ -2,8 +2,9 @@
  * 64-bit counters in JSON. Many parsers silently round numbers above 2^53 - 1, so such arguments
  * are passed as strings. If any argument is a string, the count in the response is a string too.
  */
+
+import { invalidArgument } from '@cashe/client/handlers';
 import { type Count, countOfText, INTEGER_MAX, type IncrementInput } from '@cashe/codec';
-import { invalidArgument } from '../shared/failure.js';
 import type { Schema } from './schemas.js';
 
 const names = ['by', 'initial', 'min', 'max'] as const;

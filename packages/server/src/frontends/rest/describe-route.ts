@@ -1,8 +1,9 @@
 /** `GET /v1/describe`: the metadata of a key of any type, without its value. */
+
+import { rejectedCall } from '@cashe/client/handlers';
 import { binaryOfText, textOfBinary } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
 import { CommandExecutor } from '../shared/commands/execute.js';
-import { rejectedCall } from '../shared/failure.js';
 import type { RouteParts } from './parts.js';
 import {
   errorResponse,

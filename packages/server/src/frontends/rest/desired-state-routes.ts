@@ -1,9 +1,9 @@
 /** `/v1/cluster/settings` and `/v1/cluster/access`: the replicated settings and access policy. */
 
+import { invalidArgument } from '@cashe/client/handlers';
 import type { FastifyInstance } from 'fastify';
 import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { setAccessCall } from '../shared/admin-calls.js';
-import { invalidArgument } from '../shared/failure.js';
 import { acceptJsonBodies } from './body.js';
 import { desiredStateSchemas } from './desired-state-schemas.js';
 import type { RouteParts } from './parts.js';

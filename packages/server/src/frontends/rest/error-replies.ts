@@ -1,8 +1,9 @@
 /** Error responses: a `{ code, message, details }` body and the Cashe-Outcome header. */
 
+import { failureOf, invalidArgument, rejectedCall } from '@cashe/client/handlers';
 import type { Logger } from '@cashe/host';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { failureOf, invalidArgument, rejectedCall, shown } from '../shared/failure.js';
+import { shown } from '../shared/failure.js';
 import { type HttpFailure, publicFailure, rejectedByHttp } from './status.js';
 
 /** Default for Retry-After, used when the failure does not specify a delay. */

@@ -1,9 +1,9 @@
 /** `/v1/execute` runs a Redis command, a transaction of commands, or a script. */
 import { replyJson } from '@cashe/client/commands';
+import { invalidArgument } from '@cashe/client/handlers';
 import { type Bytes, binaryOf, binaryOfText, DATABASE_COUNT, isWellFormed } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
 import { CommandExecutor } from '../shared/commands/execute.js';
-import { invalidArgument } from '../shared/failure.js';
 import { bytesOf } from './batch-route.js';
 import { acceptJsonBodies } from './body.js';
 import type { RouteParts } from './parts.js';

@@ -6,6 +6,7 @@
 import { createServer, type Server, type ServerOptions, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Server as NetServer, Socket } from 'node:net';
+import { invalidArgument, rejectedCall } from '@cashe/client/handlers';
 import { countOfText } from '@cashe/codec';
 import { type Logger, Quotas } from '@cashe/host';
 import { type FastifyInstance, fastify } from 'fastify';
@@ -19,7 +20,6 @@ import { RejectionLog } from '../../net/rejections.js';
 import { watchForReset } from '../../net/reset-watch.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
-import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { BrowserGuard, type BrowserPolicy } from './browser-guard.js';
 import { addErrorReplies, badPath } from './error-replies.js';
 import { HttpConnections } from './http-connections.js';

@@ -1,4 +1,15 @@
 /** `/v1/keys/{key}`: reads and writes one key, with the value as the raw body. */
+
+import {
+  countedOf,
+  incrementOf,
+  invalidArgument,
+  loadingGetOf,
+  opOf,
+  readOf,
+  rejectedCall,
+  writtenOf,
+} from '@cashe/client/handlers';
 import {
   hasOldLimits,
   limitSource,
@@ -8,8 +19,6 @@ import {
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { invalidArgument, rejectedCall } from '../shared/failure.js';
-import { countedOf, incrementOf, loadingGetOf, opOf, readOf, writtenOf } from '../shared/ops.js';
 import { acceptRawBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
 import type { RouteParts } from './parts.js';

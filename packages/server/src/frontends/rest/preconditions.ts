@@ -3,8 +3,8 @@
  * have no modification date, so If-Modified-Since and If-Unmodified-Since are ignored.
  */
 import type { IncomingHttpHeaders } from 'node:http';
+import { invalidArgument, rejectedCall } from '@cashe/client/handlers';
 import type { FastifyInstance } from 'fastify';
-import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { rejectedByHttp } from './status.js';
 
 /** The conditions that the store can check atomically with a write. */

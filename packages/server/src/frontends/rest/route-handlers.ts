@@ -1,12 +1,12 @@
 /** Authenticates REST requests and passes them to the dispatcher. */
 
+import { CallError, invalidArgument } from '@cashe/client/handlers';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { Authenticated } from '../shared/authenticate.js';
 import type { ResponseStream } from '../shared/call-output.js';
 import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
-import { CallError, invalidArgument } from '../shared/failure.js';
 import { SocketMeters } from './socket-meters.js';
 
 export type Work = (

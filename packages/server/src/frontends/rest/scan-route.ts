@@ -1,4 +1,6 @@
 /** Paginated routes over key ranges: scan, count and clear. */
+
+import { clearOf, readOf } from '@cashe/client/handlers';
 import {
   decodeClearPage,
   decodeCountPage,
@@ -7,7 +9,6 @@ import {
   type ScannedKey,
 } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
-import { clearOf, readOf } from '../shared/ops.js';
 import type { RouteParts } from './parts.js';
 import { jsonResponse, objectOf, otherErrors, outcomeHeader, query, timeout } from './schemas.js';
 

@@ -1,11 +1,6 @@
 /** Maps a failure's error code to an HTTP status (RFC 9110, section 15). */
-import {
-  type CallFailure,
-  type FailureCode,
-  type OutcomeText,
-  outcomeTexts,
-  rejectedCall,
-} from '../shared/failure.js';
+import { type CallFailure, type FailureCode, rejectedCall } from '@cashe/client/handlers';
+import { type OutcomeText, outcomeTexts } from '../shared/failure.js';
 
 /** HTTP-only error codes, in addition to those shared by all frontends. */
 type HttpCode =

@@ -1,9 +1,10 @@
 /** `GET /v1/subscribe`: streams the messages of channels and patterns as server-sent events. */
 import { PassThrough } from 'node:stream';
 import { replyJson } from '@cashe/client/commands';
+import { CallError, invalidArgument } from '@cashe/client/handlers';
 import { type Bytes, binaryOf, binaryOfText } from '@cashe/codec';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { CallError, invalidArgument, shown } from '../shared/failure.js';
+import { shown } from '../shared/failure.js';
 import type { SubscriptionResponse } from '../shared/subscriptions/stream-subscriber.js';
 import type { SubscriptionQuery } from '../shared/subscriptions/subscriptions.js';
 import { decodeBase64 } from './batch-route.js';

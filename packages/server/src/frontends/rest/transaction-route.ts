@@ -1,4 +1,13 @@
 /** `/v1/transaction` runs several ops atomically; `/v1/tags` invalidates keys by tag. */
+
+import {
+  incrementOf,
+  invalidArgument,
+  invalidationOp,
+  transactionOp,
+  transactionResultOf,
+  writtenOf,
+} from '@cashe/client/handlers';
 import {
   type KeyCondition,
   type Op,
@@ -10,9 +19,6 @@ import {
   TRANSACTION_OPS_MAX,
 } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
-import { invalidArgument } from '../shared/failure.js';
-import { incrementOf, writtenOf } from '../shared/ops.js';
-import { invalidationOp, transactionOp, transactionResultOf } from '../shared/transactions.js';
 import { type BatchOp, bytesOf, opAt, opProperties } from './batch-route.js';
 import { acceptJsonBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';

@@ -1,9 +1,9 @@
 /** Routes that read and change a key's TTL. */
+
+import { invalidArgument, opOf, readOf, rejectedCall, writtenOf } from '@cashe/client/handlers';
 import { opFor } from '@cashe/codec';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { CallContext } from '../shared/dispatcher.js';
-import { invalidArgument, rejectedCall } from '../shared/failure.js';
-import { opOf, readOf, writtenOf } from '../shared/ops.js';
 import { etagOf } from './preconditions.js';
 import type { RouteHandlers, Work } from './route-handlers.js';
 import {

@@ -1,6 +1,7 @@
 /** `GET /v1/watch`: streams key changes as server-sent events. */
 
 import { PassThrough } from 'node:stream';
+import { CallError, invalidArgument, rejectedCall } from '@cashe/client/handlers';
 import {
   type Change,
   decodeWatchPart,
@@ -14,7 +15,6 @@ import {
 import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Authenticated } from '../shared/authenticate.js';
-import { CallError, invalidArgument, rejectedCall } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
 import { retryMs, retryTemporaryErrors } from './event-stream.js';
 import type { RouteParts } from './parts.js';

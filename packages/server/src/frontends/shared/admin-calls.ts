@@ -2,6 +2,8 @@
  * Validates cluster administration requests and builds the calls to the host. An error names the
  * invalid field and its allowed values.
  */
+
+import { CallError, hostFailure, invalidArgument } from '@cashe/client/handlers';
 import {
   ACCESS_POLICY_BYTES_MAX,
   ADDRESS_BYTES_MAX,
@@ -12,7 +14,7 @@ import {
 import type { AdminCall, AdminResponse, StatusCalls } from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
 import { isNodeId, isUid, isZone, nodeIdAllowed, zoneAllowed } from '../../wire/ids.js';
-import { CallError, hostFailure, invalidArgument, shown } from './failure.js';
+import { shown } from './failure.js';
 
 type CallOf<Kind extends AdminCall['kind']> = Extract<AdminCall, { kind: Kind }>;
 type Request<Kind extends AdminCall['kind']> = Omit<CallOf<Kind>, 'kind'>;

@@ -4,9 +4,10 @@
  * precedence over the client certificate. An unknown token is rejected, never treated as anonymous.
  * See docs/internals/requests.md#access-control.
  */
+
+import type { CallFailure } from '@cashe/client/handlers';
 import { type AccessPolicy, isOpenPolicy, type Origin, permissionsOf } from '@cashe/codec';
 import { type AccessAudit, ANONYMOUS } from '@cashe/host';
-import type { CallFailure } from './failure.js';
 import { bearerToken, TokenTable } from './tokens.js';
 
 export interface Authenticated {

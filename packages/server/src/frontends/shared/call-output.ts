@@ -1,8 +1,9 @@
 /** Charges the response of one unary gRPC or REST call to the output budget until it is sent. */
+
+import type { SettledOp } from '@cashe/client/handlers';
 import type { Origin } from '@cashe/codec';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import { overQuota } from './failure.js';
-import type { SettledOp } from './ops.js';
 import type { OutputAccount, OutputBudget } from './output-budget.js';
 
 /**

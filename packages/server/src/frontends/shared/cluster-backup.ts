@@ -1,11 +1,12 @@
 /** Reads the backups of all shards, one after another, through this node. */
+
+import { rejectedCall } from '@cashe/client/handlers';
 import type { Origin } from '@cashe/codec';
 import type { AdminResponse } from '@cashe/host';
 import { BackupResponse } from '@cashe/proto';
 import { endsBackup } from '../../wire/backup-messages.js';
 import type { RelaySink } from '../../wire/relay.js';
 import { expectResponse } from './admin-calls.js';
-import { rejectedCall } from './failure.js';
 
 /** Streams the backup of a group from its leader. */
 export type ShardBackup = (

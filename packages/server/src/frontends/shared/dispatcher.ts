@@ -7,6 +7,15 @@
 import { randomUUID } from 'node:crypto';
 import { type CallTrace, CasheError, type Core } from '@cashe/client/core';
 import {
+  CallError,
+  type CallFailure,
+  failureOf,
+  orderedRunsOf,
+  RESULT_BYTES,
+  rejectedCall,
+  type SettledOp,
+} from '@cashe/client/handlers';
+import {
   FeatureFormat,
   type Op,
   type OpKind,
@@ -36,17 +45,9 @@ import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js
 import { Cancellation } from './cancellation.js';
 import { BlockingCommands } from './commands/blocking.js';
 import { NodeShards } from './commands/node-shards.js';
-import {
-  CallError,
-  type CallFailure,
-  failureOf,
-  notInCluster,
-  overQuota,
-  rejectedCall,
-} from './failure.js';
+import { notInCluster, overQuota } from './failure.js';
 import { type IdempotencyHeaders, IdempotentCall } from './idempotent-call.js';
 import { type MovableCaller, type OpenCall, OpenCalls } from './open-calls.js';
-import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
 import { FREE_BYTES, OutputBudget } from './output-budget.js';
 import {
   createProxySessions,

@@ -1,88 +1,12 @@
-/**
- * Protocol-independent call failures: a stable code, an outcome (committed, not committed or
- * unknown) and a message. Each frontend encodes them for its protocol and may add its own codes.
- */
-import { CasheError, type CasheErrorCode, type CasheOutcome } from '@cashe/client/core';
-import { type Code, type CodeName, codeName, Outcome } from '@cashe/codec';
+/** The failures that only a node reports, and the words of its frontends for them. */
+import type { CasheOutcome } from '@cashe/client/core';
+import { CallError, type CallFailure, rejectedCall } from '@cashe/client/handlers';
 import type { StatusCalls } from '@cashe/host';
-
-/** Excludes INVALID_VALUE, which only the SDK's client-side schema validation raises. */
-export type FailureCode = CodeName | Exclude<CasheErrorCode, 'INVALID_VALUE'>;
-
-export interface CallFailure<Code extends string = FailureCode> {
-  readonly code: Code;
-  readonly outcome: CasheOutcome;
-  /** States what was wrong and what is allowed. */
-  readonly message: string;
-  /** Machine-readable details, sent if the protocol has a field for them. */
-  readonly details?: Readonly<Record<string, unknown>>;
-  /** Suggested delay before a retry, if known. */
-  readonly retryAfterMs?: number;
-  /** A quota is used up only until other calls end, unlike a full cache with the same code. */
-  readonly isTemporary?: boolean;
-}
-
-/** An expected failure of a call. Frontends report unexpected exceptions as internal errors. */
-export class CallError<Code extends string = FailureCode> extends Error {
-  override readonly name = 'CallError';
-  readonly failure: CallFailure<Code>;
-
-  constructor(failure: CallFailure<Code>) {
-    super(failure.message);
-    this.failure = failure;
-  }
-}
-
-/** Builds the error for a call that was rejected before it had any effect. */
-export function rejectedCall<Code extends string = FailureCode>(
-  code: Code,
-  message: string,
-  details?: CallFailure['details'],
-): CallError<Code> {
-  const failure = { code, outcome: 'notCommitted', message } as const;
-  return new CallError(details === undefined ? failure : { ...failure, details });
-}
 
 /** Builds the error for a call that exceeds a quota on the calls in flight. */
 export function overQuota(reason: string): CallError {
   const { failure } = rejectedCall('RESOURCE_EXHAUSTED', `${reason}: wait, or use another node`);
   return new CallError({ ...failure, isTemporary: true });
-}
-
-/** Builds the error for a request that every node would reject. */
-export function invalidArgument(message: string, details?: CallFailure['details']): CallError {
-  return rejectedCall('INVALID_ARGUMENT', message, details);
-}
-
-/** Extracts the failure from a thrown error; undefined if the error is unexpected (a bug). */
-export function failureOf(error: unknown): CallFailure | undefined {
-  if (error instanceof CallError) return error.failure;
-  return error instanceof CasheError ? failureOfOp(error) : undefined;
-}
-
-/** Converts the SDK error of a failed op to a call failure. */
-export function failureOfOp({ code, outcome, message }: CasheError): CallFailure {
-  // Strip the "CODE: " prefix, since the failure has a separate field for the code.
-  const text = message.replace(`${code}: `, '');
-  const failure: CallFailure = {
-    code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code,
-    outcome,
-    message: text,
-  };
-  // An op's result has no field for this cause. In a transaction, the step's name comes first.
-  const isWrongType = /(^|: )WRONGTYPE /.test(text);
-  return isWrongType ? { ...failure, details: { reply_code: 'WRONGTYPE' } } : failure;
-}
-
-/** Converts a rejection from the host layer (protobuf code and outcome) to a call failure. */
-export function hostFailure(code: Code, outcome: Outcome, message: string): CallFailure {
-  return { code: codeName(code), outcome: outcomeOf(outcome), message };
-}
-
-/** An unspecified outcome must be treated as unknown: the write may have committed. */
-function outcomeOf(outcome: Outcome): CasheOutcome {
-  if (outcome === Outcome.COMMITTED) return 'committed';
-  return outcome === Outcome.NOT_COMMITTED ? 'notCommitted' : 'unknown';
 }
 
 export type OutcomeText = 'committed' | 'not_committed' | 'unknown';

@@ -3,6 +3,14 @@
  * token to each write, and the shards decide. See docs/internals/requests.md#idempotency-keys.
  */
 import { keysIn, runUnit, type Shards } from '@cashe/client/commands';
+import type { SettledOp } from '@cashe/client/handlers';
+import {
+  CallError,
+  type CallFailure,
+  failureOf,
+  invalidArgument,
+  rejectedCall,
+} from '@cashe/client/handlers';
 import {
   BINDING_ELSEWHERE,
   type Bytes,
@@ -32,15 +40,7 @@ import {
 import type { DataCalls } from '@cashe/host';
 import type { BindingGate } from './binding-gate.js';
 import type { CommandTarget, NodeShards } from './commands/node-shards.js';
-import {
-  CallError,
-  type CallFailure,
-  failureOf,
-  invalidArgument,
-  rejectedCall,
-} from './failure.js';
 import { fieldsOf, fingerprintOf, idsOf } from './idempotency-keys.js';
-import type { SettledOp } from './ops.js';
 
 export interface IdempotencyHeaders {
   /** An array if the header was sent several times. */

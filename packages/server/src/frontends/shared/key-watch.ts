@@ -1,6 +1,8 @@
 /**
  * Protocol-independent key watches: validates the query and ends the watch if its token is revoked.
  */
+
+import { type CallFailure, hostFailure } from '@cashe/client/handlers';
 import {
   type Code,
   type GapReason,
@@ -13,7 +15,7 @@ import { Watch } from '@cashe/host';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import type { Authenticated } from './authenticate.js';
 import type { Dispatcher } from './dispatcher.js';
-import { type CallFailure, hostFailure, notInCluster } from './failure.js';
+import { notInCluster } from './failure.js';
 
 interface KeyWatchSink {
   /** Sends an encoded WatchResponse and calls back once it is flushed to the client. */

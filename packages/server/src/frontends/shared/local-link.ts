@@ -4,9 +4,9 @@
  * connection uses the same SessionStream as a remote client, without serialization.
  */
 import type { CasheErrorCode, Connector, Link, LinkFailure, LinkHandler } from '@cashe/client/core';
+import type { CallFailure } from '@cashe/client/handlers';
 import type { SessionResponse } from '@cashe/codec';
 import type { DataCalls } from '@cashe/host';
-import type { CallFailure } from './failure.js';
 import { type SessionSink, SessionStream, type SessionStreamOptions } from './session-stream.js';
 
 type LocalConnectorOptions = Omit<SessionStreamOptions, 'onClosed' | 'sink'>;

@@ -14,6 +14,8 @@ import {
   describeResponse,
   errorCodeOf,
 } from '@cashe/client/core';
+import type { SettledOp } from '@cashe/client/handlers';
+import { CallError, rejectedCall } from '@cashe/client/handlers';
 import {
   Code,
   isWrite,
@@ -27,9 +29,8 @@ import { Quotas, readLocally } from '@cashe/host';
 import type { CallLimits, SessionLimits } from '../../config/call-limits.js';
 import type { RejectionReporter } from '../../net/rejections.js';
 import { realClock, realRandom, realScheduler } from '../../system/real-time.js';
-import { CallError, notInCluster, overQuota, rejectedCall } from './failure.js';
+import { notInCluster, overQuota } from './failure.js';
 import { localConnector } from './local-link.js';
-import type { SettledOp } from './ops.js';
 import { ReadCoalescer } from './read-coalescer.js';
 import type { SessionCalls } from './session-stream.js';
 

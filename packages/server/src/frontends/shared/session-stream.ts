@@ -6,6 +6,7 @@
 
 import { Buffer } from 'node:buffer';
 import type { Scheduler, TimerHandle } from '@cashe/client/core';
+import type { CallFailure } from '@cashe/client/handlers';
 import {
   batchBytes,
   CLIENT_NAME_BYTES_MAX,
@@ -34,7 +35,7 @@ import type { BatchObserver } from './batch-observer.js';
 import { crossSlotErrors } from './compat/cross-slot-errors.js';
 import { HashRoutedCalls } from './compat/hash-routed-calls.js';
 import { withUpgradeAdvice } from './compat/old-clients.js';
-import { type CallFailure, notInCluster } from './failure.js';
+import { notInCluster } from './failure.js';
 import { ReadConcurrency } from './read-concurrency.js';
 import { SessionWaits } from './session-waits.js';
 import { haveSameSizes, loadOf, smallMessageLimits, withSmallResults } from './stream-limits.js';

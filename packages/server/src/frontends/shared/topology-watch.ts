@@ -2,11 +2,13 @@
  * Protocol-independent topology watch: sends the topology immediately and after each change. Each
  * update replaces the previous one, so a slow reader skips to the latest.
  */
+
+import { type CallFailure, hostFailure } from '@cashe/client/handlers';
 import { Outcome } from '@cashe/codec';
 import type { TopologyView } from '@cashe/host';
 import type { Authenticated } from './authenticate.js';
 import type { Dispatcher } from './dispatcher.js';
-import { type CallFailure, hostFailure, notInCluster } from './failure.js';
+import { notInCluster } from './failure.js';
 
 interface TopologySink {
   /** Calls back once the update is flushed to the client. */

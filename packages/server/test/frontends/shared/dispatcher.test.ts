@@ -1,5 +1,7 @@
 // Tests the dispatcher through a minimal line-based frontend, which shows how little a frontend
 // must implement itself.
+
+import { failureOf, opOf, readOf, writtenOf } from '@cashe/client/handlers';
 import { noAudit } from '@cashe/host';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { defaultGrpcLimits } from '../../../src/config/grpc-limits.js';
@@ -11,8 +13,7 @@ import {
   type Dispatcher,
   type Verb,
 } from '../../../src/frontends/shared/dispatcher.js';
-import { failureOf, outcomeTexts } from '../../../src/frontends/shared/failure.js';
-import { opOf, readOf, writtenOf } from '../../../src/frontends/shared/ops.js';
+import { outcomeTexts } from '../../../src/frontends/shared/failure.js';
 import { FakeCalls } from '../../support/fake-calls.js';
 import { originOf } from '../../support/origins.js';
 

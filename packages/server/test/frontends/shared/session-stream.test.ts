@@ -1,12 +1,12 @@
 // Tests SessionStream without a transport, for behaviour that a real stream shows only under load.
 
 import type { Scheduler } from '@cashe/client/core';
+import type { CallFailure } from '@cashe/client/handlers';
 import { Code, type SessionRequest, type SessionResponse } from '@cashe/codec';
 import { Quotas } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { defaultSessionLimits, type SessionLimits } from '../../../src/config/call-limits.js';
 import { boundedResponse } from '../../../src/frontends/grpc/session-sink.js';
-import type { CallFailure } from '../../../src/frontends/shared/failure.js';
 import { localConnector } from '../../../src/frontends/shared/local-link.js';
 import { type SessionSink, SessionStream } from '../../../src/frontends/shared/session-stream.js';
 import { until } from '../../support/api-fixture.js';

@@ -8,6 +8,17 @@
  */
 import { createHash } from 'node:crypto';
 import {
+  CallError,
+  hostFailure,
+  invalidArgument,
+  opOf,
+  readOf,
+  type SettledOp,
+  transactionOp,
+  transactionResultOf,
+  writtenOf,
+} from '@cashe/client/handlers';
+import {
   CANDIDATE_BYTES_MAX,
   HOLDER_ID_CHARACTERS,
   type HolderState,
@@ -16,9 +27,6 @@ import {
 } from '@cashe/client/locks';
 import { type Op, Outcome, opFor, validateKey } from '@cashe/codec';
 import type { LockClaim } from '@cashe/proto';
-import { CallError, hostFailure, invalidArgument } from '../../shared/failure.js';
-import { opOf, readOf, type SettledOp, writtenOf } from '../../shared/ops.js';
-import { transactionOp, transactionResultOf } from '../../shared/transactions.js';
 
 type RunOp = (op: Op) => Promise<SettledOp>;
 

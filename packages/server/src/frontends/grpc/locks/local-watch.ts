@@ -1,10 +1,11 @@
 /** A watch of a lock's key on this node, in the form that the SDK's lock recipes take. */
+
+import { CallError } from '@cashe/client/handlers';
 import type { LockEvent, LockWatch } from '@cashe/client/locks';
 import { decodeWatchPart } from '@cashe/codec';
 import { realClock } from '../../../system/real-time.js';
 import type { Authenticated } from '../../shared/authenticate.js';
 import type { Dispatcher } from '../../shared/dispatcher.js';
-import { CallError } from '../../shared/failure.js';
 import { watchKeys } from '../../shared/key-watch.js';
 import { holderIn } from './claim.js';
 

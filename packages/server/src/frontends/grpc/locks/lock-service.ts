@@ -1,4 +1,14 @@
 /** The gRPC Locks service. */
+
+import {
+  CallError,
+  decodeAcquireRequest,
+  decodeGetHolderRequest,
+  decodeRenewRequest,
+  failureOf,
+  invalidArgument,
+  rejectedCall,
+} from '@cashe/client/handlers';
 import {
   candidateOf,
   followHolder,
@@ -21,12 +31,6 @@ import {
 import type { Server, ServerWritableStream } from '@grpc/grpc-js';
 import { realClock } from '../../../system/real-time.js';
 import type { Dispatcher } from '../../shared/dispatcher.js';
-import { CallError, failureOf, invalidArgument, rejectedCall } from '../../shared/failure.js';
-import {
-  decodeAcquireRequest,
-  decodeGetHolderRequest,
-  decodeRenewRequest,
-} from '../gen/requests.js';
 import type { PrincipalOf } from '../principal.js';
 import { type Received, receiving } from '../received.js';
 import { toStatus } from '../status.js';

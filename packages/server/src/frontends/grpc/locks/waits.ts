@@ -3,11 +3,11 @@
  * of one SDK client, so its calls for a lock share a watch, and a release wakes only the first.
  */
 import { realTimers } from '@cashe/client/core';
+import { rejectedCall } from '@cashe/client/handlers';
 import { LockWaitQueues } from '@cashe/client/locks';
 import type { Origin } from '@cashe/codec';
 import { callerName } from '@cashe/host';
 import type { Dispatcher } from '../../shared/dispatcher.js';
-import { rejectedCall } from '../../shared/failure.js';
 import { LocalWatch } from './local-watch.js';
 
 interface Wait {

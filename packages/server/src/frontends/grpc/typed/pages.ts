@@ -1,6 +1,7 @@
 /** Gives commands with cursors, offsets and stream IDs the same page tokens. */
+
+import { invalidArgument } from '@cashe/client/handlers';
 import type { Reply } from '@cashe/codec';
-import { invalidArgument } from '../../shared/failure.js';
 import type { Paging, RequestValues } from './data-call.js';
 import { itemsOf } from './responses.js';
 

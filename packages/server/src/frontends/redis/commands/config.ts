@@ -1,4 +1,6 @@
 /** CONFIG: reports the parameters that libraries ask for. Few of them can be set. */
+
+import { failureOf } from '@cashe/client/handlers';
 import {
   type Bytes,
   type CommandArgs,
@@ -10,7 +12,6 @@ import {
 } from '@cashe/codec';
 import { CommandError, globMatches, wrongArity } from '@cashe/commands';
 import { errorText } from '../../../system/errors.js';
-import { failureOf } from '../../shared/failure.js';
 import { type Client, whenSettled } from '../client.js';
 import type { Connection } from '../connection.js';
 import { failureText } from '../error-replies.js';

@@ -4,10 +4,11 @@
  * console of the same release uses this route, so it is not part of the REST API.
  */
 import { PassThrough } from 'node:stream';
+import { CallError, rejectedCall } from '@cashe/client/handlers';
 import { AccessChecks, type Bytes, DATABASE_COUNT, type Permissions } from '@cashe/codec';
 import { grantedText, Quotas } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
-import { CallError, notInCluster, rejectedCall } from '../../shared/failure.js';
+import { notInCluster } from '../../shared/failure.js';
 import { acceptJsonBodies } from '../body.js';
 import type { RouteParts } from '../parts.js';
 import { responseStreamOf } from '../route-handlers.js';

@@ -2,9 +2,10 @@
  * Lists the cluster's channels that have subscribers, as `PUBSUB` does on the Redis port. Only the
  * console of the same release uses this route, so it is not part of the REST API.
  */
+
+import { rejectedCall } from '@cashe/client/handlers';
 import type { Bytes } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
-import { rejectedCall } from '../../shared/failure.js';
 import type { RouteParts } from '../parts.js';
 
 /** Of each kind. */

@@ -1,11 +1,12 @@
 /**
  * Adds and removes nodes for the compatibility routes, which identify them by id and Raft address.
  */
+
+import { invalidArgument } from '@cashe/client/handlers';
 import type { FastifyReply } from 'fastify';
 import { isNodeId, nodeIdAllowed } from '../../../wire/ids.js';
 import { expectResponse, requireAddress } from '../../shared/admin-calls.js';
 import type { CallContext } from '../../shared/dispatcher.js';
-import { invalidArgument } from '../../shared/failure.js';
 import type { RestNode } from '../parts.js';
 
 interface AddRequest {

@@ -1,8 +1,8 @@
 /** Compatibility routes for minicacher: a JSON API for keys, membership and leader transfer. */
 
+import { invalidArgument, rejectedCall } from '@cashe/client/handlers';
 import type { NodeView } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
-import { invalidArgument, rejectedCall } from '../../shared/failure.js';
 import type { RouteParts } from '../parts.js';
 import { addNode, removeNode } from './members.js';
 import { bodyOf, has, pathField, readText, removeKey, textField, writeText } from './values.js';

@@ -1,6 +1,7 @@
 /** Compatibility routes for raft-cache: key and value are in the path; responses are plain text. */
+
+import { rejectedCall } from '@cashe/client/handlers';
 import type { FastifyInstance } from 'fastify';
-import { rejectedCall } from '../../shared/failure.js';
 import type { RouteParts } from '../parts.js';
 import { addNode, removeNode } from './members.js';
 import { bodyOf, pathField, readText, removeKey, textField, writeText } from './values.js';

@@ -1,9 +1,9 @@
 /** Helpers for the compatibility routes, in which keys and values are text. */
+
+import { invalidArgument, readOf, writtenOf } from '@cashe/client/handlers';
 import { opFor } from '@cashe/codec';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { CallContext } from '../../shared/dispatcher.js';
-import { invalidArgument } from '../../shared/failure.js';
-import { readOf, writtenOf } from '../../shared/ops.js';
 import { parseJson } from '../body.js';
 import { rejectedByHttp } from '../status.js';
 

@@ -6,6 +6,7 @@ import {
   scriptWritesOf,
   spansShards,
 } from '@cashe/client/commands';
+import { CallError, failureOf, invalidArgument } from '@cashe/client/handlers';
 import {
   type Bytes,
   type CommandArgs,
@@ -20,7 +21,6 @@ import {
 import { commandNamed, isReadOnlyUnit, waitPlanOf } from '@cashe/commands';
 import { realScheduler } from '../../../system/real-time.js';
 import type { CallContext, Dispatcher } from '../dispatcher.js';
-import { CallError, failureOf, invalidArgument } from '../failure.js';
 import type { IdempotentUnit } from '../idempotent-call.js';
 import { type CommandTarget, NodeShards } from './node-shards.js';
 

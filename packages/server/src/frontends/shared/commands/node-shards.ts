@@ -7,6 +7,7 @@ import {
   sendUnit,
   type UnitSettings,
 } from '@cashe/client/commands';
+import type { SettledOp } from '@cashe/client/handlers';
 import {
   type Bytes,
   COORDINATOR_KEY,
@@ -26,7 +27,6 @@ import {
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, isWrite, keysOf } from '@cashe/commands';
 import type { DataCalls } from '@cashe/host';
-import type { SettledOp } from '../ops.js';
 
 /** Where and how a caller's commands run. */
 export interface CommandTarget extends UnitSettings {

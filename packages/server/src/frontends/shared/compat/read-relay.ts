@@ -1,5 +1,6 @@
 /** Completes the response to a read of an SDK before 0.5.0 with the results of other shards. */
 import { runPerShard } from '@cashe/client/commands';
+import type { SettledOp } from '@cashe/client/handlers';
 import {
   binaryOf,
   bytesOfBinary,
@@ -19,7 +20,6 @@ import {
 import { fansOut } from '@cashe/commands';
 import type { DataCalls } from '@cashe/host';
 import type { NodeShards } from '../commands/node-shards.js';
-import type { SettledOp } from '../ops.js';
 import { type ClearRequest, clearResult } from './hash-routed-clears.js';
 
 interface RelayedBatch {

@@ -1,11 +1,12 @@
 /** Collects the cluster overview from all members. It needs no leader. */
+
+import { invalidArgument } from '@cashe/client/handlers';
 import type { Origin } from '@cashe/codec';
 import type { AdminResponse } from '@cashe/host';
 import type { GetOverviewRequest, GetOverviewResponse, NodeReport } from '@cashe/proto';
 import { HISTORY_SECONDS_MAX } from '../../../telemetry/activity/activity.js';
 import type { Relay } from '../../../wire/relay.js';
 import type { CallContext } from '../dispatcher.js';
-import { invalidArgument } from '../failure.js';
 import { nodeReport, type ReportSources } from './node-report.js';
 import { stepSentences, summarize } from './summary.js';
 

@@ -1,4 +1,6 @@
 /** The output of one subscription: a bounded queue of messages, and one response in flight. */
+
+import type { CallFailure } from '@cashe/client/handlers';
 import type { Bytes, Origin } from '@cashe/codec';
 import type { ChannelMessage } from '@cashe/commands';
 import { messageBytes } from '../../../pubsub/message-stream.js';
@@ -6,7 +8,6 @@ import type { Subscriber } from '../../../pubsub/pubsub.js';
 import { ByteQueue } from '../../../pubsub/queue.js';
 import type { SubscriptionKind } from '../../../wire/pubsub.js';
 import type { Authenticated } from '../authenticate.js';
-import type { CallFailure } from '../failure.js';
 import type { OutputAccount, OutputBudget } from '../output-budget.js';
 import type { SubscriptionLimits } from './limits.js';
 

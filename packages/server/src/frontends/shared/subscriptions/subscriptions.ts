@@ -2,13 +2,15 @@
  * The subscriptions of gRPC and REST, independent of the protocol. Unlike a Redis connection, a
  * stream is told whenever it may have missed messages. See docs/internals/events.md#pubsub.
  */
+
+import type { CallFailure, FailureCode } from '@cashe/client/handlers';
 import { type Bytes, textOfBinary } from '@cashe/codec';
 import type { Scheduler, TimerHandle } from '@cashe/host';
 import type { PubSub } from '../../../pubsub/pubsub.js';
 import { type SubscriptionKind, subscriptionKinds } from '../../../wire/pubsub.js';
 import type { Authenticated } from '../authenticate.js';
 import type { Dispatcher } from '../dispatcher.js';
-import { type CallFailure, type FailureCode, notInCluster } from '../failure.js';
+import { notInCluster } from '../failure.js';
 import { Isolation } from '../isolation.js';
 import type { SubscriptionLimits } from './limits.js';
 import { type StreamOwner, StreamSubscriber, type SubscriptionSink } from './stream-subscriber.js';

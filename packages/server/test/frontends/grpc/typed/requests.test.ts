@@ -1,3 +1,4 @@
+import { CallError } from '@cashe/client/handlers';
 import { CodecError, createWriter } from '@cashe/codec';
 import fc from 'fast-check';
 import { argumentsOf, complete } from '../../../../src/frontends/grpc/typed/arguments.js';
@@ -5,7 +6,6 @@ import type { DataCall } from '../../../../src/frontends/grpc/typed/data-call.js
 import { dataCalls } from '../../../../src/frontends/grpc/typed/gen/calls.js';
 import { openPage } from '../../../../src/frontends/grpc/typed/pages.js';
 import { decodeRequest } from '../../../../src/frontends/grpc/typed/requests.js';
-import { CallError } from '../../../../src/frontends/shared/failure.js';
 
 type Fields = readonly (readonly [number: number, value: string | number | Uint8Array])[];
 

@@ -1,6 +1,7 @@
 /** The REST server on a fake node that the test controls, and raw connections to it. */
 import { connect, type Socket } from 'node:net';
 import { CasheError, type CasheErrorCode, type CasheOutcome } from '@cashe/client/core';
+import type { CallFailure, SettledOp } from '@cashe/client/handlers';
 import { type Op, type Origin, opRule, type ReadResult } from '@cashe/codec';
 import { type AdminResponse, noAudit, Quotas } from '@cashe/host';
 import { BackupResponse, GetOverviewResponse } from '@cashe/proto';
@@ -18,8 +19,6 @@ import {
   Authenticator,
 } from '../../../../src/frontends/shared/authenticate.js';
 import { Dispatcher } from '../../../../src/frontends/shared/dispatcher.js';
-import type { CallFailure } from '../../../../src/frontends/shared/failure.js';
-import type { SettledOp } from '../../../../src/frontends/shared/ops.js';
 import type { OpRunOptions } from '../../../../src/frontends/shared/proxy-sessions.js';
 import { clusterId, FakeCalls, member } from '../../../support/fake-calls.js';
 import { LocalChannels } from '../../../support/local-channels.js';

@@ -1,5 +1,4 @@
 /** Validates request fields and builds ops from them, and converts op results for responses. */
-import type { CasheError } from '@cashe/client/core';
 import {
   BATCH_OPS_MAX,
   type Counted,
@@ -22,6 +21,7 @@ import {
   tagsError,
   unlessMalformed,
 } from '@cashe/codec';
+import type { CasheError } from '../core/error.js';
 import { type CallFailure, failureOfOp, invalidArgument } from './failure.js';
 
 /** An op as given in a request. `opOf` checks that its fields are valid for its kind. */

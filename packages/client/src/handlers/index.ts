@@ -1,0 +1,6 @@
+// @cashe/client/handlers is internal: it may change in any release. It turns requests into ops, and
+// their results into responses. A node and the generated client both use it, so they cannot differ.
+export * from './failure.js';
+export * from './gen/requests.js';
+export * from './ops.js';
+export * from './transactions.js';
