@@ -378,6 +378,7 @@ export interface ServerHello {
   readonly recoveries?: number | undefined;
   readonly survivorUid?: string | undefined;
   readonly usesRedisHash?: boolean;
+  readonly principal?: string | undefined;
 }
 export interface WriteResponse {
   readonly kind: 'write';

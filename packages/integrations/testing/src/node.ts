@@ -177,6 +177,7 @@ export class TestNode {
       settingsHash: this.#store.settingsHash(),
       slots: [],
       servesWaits: true,
+      principal: PRINCIPAL,
     };
   }
 

@@ -80,6 +80,11 @@ export interface Core {
   failsFast?(key: string): boolean;
   /** Whether some nodes are connected, and all of them can hold long polls. */
   servesWaits(): boolean;
+  /**
+   * The client's principal, if all connected nodes report the same. They differ while connections
+   * from before a change of the token or certificate are still open.
+   */
+  principal(): string | undefined;
   /** Calls `run` when `close` is first called, while requests can still be sent. */
   onClosing(run: () => void): void;
   /** Calls `run` whenever the client leaves its cluster for a rebuilt one, with other revisions. */
@@ -305,6 +310,12 @@ class ClientCore implements Core {
   servesWaits(): boolean {
     const { ready } = this.#links;
     return ready.length > 0 && ready.every(({ hello }) => hello?.servesWaits === true);
+  }
+
+  principal(): string | undefined {
+    const { ready } = this.#links;
+    const principal = ready[0]?.hello?.principal;
+    return ready.every(({ hello }) => hello?.principal === principal) ? principal : undefined;
   }
 
   onClosing(run: () => void): void {

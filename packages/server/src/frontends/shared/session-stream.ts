@@ -308,6 +308,7 @@ export class SessionStream {
       slots: hello.slots,
       recoveries: hello.recoveries,
       survivorUid: hello.survivorUid,
+      principal: this.#options.origin.principal,
       ...(hello.acceptsMixedBatches && { acceptsMixedBatches: true }),
       ...(this.#waits && { servesWaits: true }),
       ...(hello.keyGroups?.hash === 'redis' && { usesRedisHash: true }),

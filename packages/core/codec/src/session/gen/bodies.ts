@@ -335,6 +335,7 @@ export function readServerHello(reader: WireReader): ServerHello {
   let acceptsMixedBatches$: boolean | undefined;
   let recoveries$: number | undefined;
   let survivorUid$: string | undefined;
+  let principal$: string | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -382,6 +383,9 @@ export function readServerHello(reader: WireReader): ServerHello {
       case 202:
         survivorUid$ = reader.string();
         break;
+      case 210:
+        principal$ = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
@@ -400,6 +404,7 @@ export function readServerHello(reader: WireReader): ServerHello {
     settingsHash: settingsHash$,
     slots: slots$,
     recoveries: recoveries$,
+    principal: principal$,
   };
   if (servesWaits$) message.servesWaits = servesWaits$;
   if (usesRedisHash$) message.usesRedisHash = usesRedisHash$;
@@ -436,6 +441,9 @@ export function writeServerHello(writer: WireWriter, message: ServerHelloInput):
   }
   if (message.survivorUid !== undefined) {
     writer.string(25, message.survivorUid);
+  }
+  if (message.principal !== undefined) {
+    writer.stringAlways(26, message.principal);
   }
 }
 
@@ -838,6 +846,7 @@ interface ServerHello {
   acceptsMixedBatches?: boolean;
   readonly recoveries: number | undefined;
   survivorUid?: string;
+  readonly principal: string | undefined;
 }
 
 interface Limits {
@@ -907,6 +916,7 @@ interface ServerHelloInput {
   readonly acceptsMixedBatches?: boolean | undefined;
   readonly recoveries?: number | undefined;
   readonly survivorUid?: string | undefined;
+  readonly principal?: string | undefined;
 }
 
 function writeLimits(writer: WireWriter, message: LimitsInput): void {

@@ -1752,7 +1752,11 @@ export interface ServerHello {
    * The node_uid of the survivor of the last recovery, while that node is a member. Nodes with the
    * same count and different survivors have separate histories.
    */
-  survivorUid?: string | undefined;
+  survivorUid?:
+    | string
+    | undefined;
+  /** The principal that the node has identified for this stream. Unset before release 0.14.0. */
+  principal?: string | undefined;
 }
 
 /**
@@ -11983,6 +11987,7 @@ function createBaseServerHello(): ServerHello {
     acceptsMixedBatches: undefined,
     recoveries: undefined,
     survivorUid: undefined,
+    principal: undefined,
   };
 }
 
@@ -12036,6 +12041,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     }
     if (message.survivorUid !== undefined) {
       writer.uint32(202).string(message.survivorUid);
+    }
+    if (message.principal !== undefined) {
+      writer.uint32(210).string(message.principal);
     }
     return writer;
   },
@@ -12183,6 +12191,14 @@ export const ServerHello: MessageFns<ServerHello> = {
             message.survivorUid = reader.string();
             continue;
           }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -12262,6 +12278,7 @@ export const ServerHello: MessageFns<ServerHello> = {
         : isSet(object.survivor_uid)
         ? globalThis.String(object.survivor_uid)
         : undefined,
+      principal: isSet(object.principal) ? globalThis.String(object.principal) : undefined,
     };
   },
 
@@ -12312,6 +12329,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     if (message.survivorUid !== undefined) {
       obj.survivorUid = message.survivorUid;
     }
+    if (message.principal !== undefined) {
+      obj.principal = message.principal;
+    }
     return obj;
   },
 
@@ -12337,6 +12357,7 @@ export const ServerHello: MessageFns<ServerHello> = {
     message.acceptsMixedBatches = object.acceptsMixedBatches ?? undefined;
     message.recoveries = object.recoveries ?? undefined;
     message.survivorUid = object.survivorUid ?? undefined;
+    message.principal = object.principal ?? undefined;
     return message;
   },
 };
