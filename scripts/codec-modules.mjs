@@ -200,7 +200,8 @@ const topology = {
     Topology: {
       proto: 'WatchTopologyResponse',
       only: names(
-        'clusterId appliedIndex members leaders replicas slots keyGroups usesRedisHash isResharding',
+        'clusterId appliedIndex members leaders replicas slots keyGroups usesRedisHash isResharding ' +
+          'idempotencyTtlMs recoveries survivorUid',
       ),
     },
     Member: {

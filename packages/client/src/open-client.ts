@@ -12,9 +12,10 @@ import { spanStarter } from './platform/tracing.js';
 import { randomFraction, wallMs } from './platform/unpatched.js';
 import { warnerOf } from './platform/warnings.js';
 import { createCaching } from './recipes/caching.js';
+import { NodePool } from './rpc/node-pool.js';
+import { StreamConnector, watchMethod } from './rpc/stream-connector.js';
 import { AddressOrder } from './transport/address-order.js';
 import { GrpcConnector } from './transport/session-connector.js';
-import { StreamConnector, watchMethod } from './transport/stream-connector.js';
 import { TlsSource } from './transport/tls-source.js';
 
 export async function openClient(
@@ -36,6 +37,18 @@ export async function openClient(
     },
     coreOptions,
   );
+  const { token, clusterId, timeoutMs = timeoutMsDefault } = options;
+  const { closeTimeoutMs } = coreOptions;
+  const pool = new NodePool({
+    endpoints,
+    tls,
+    order,
+    token,
+    clusterId,
+    timeoutMs,
+    closeTimeoutMs,
+    core,
+  });
   const hint = ignoredVariableHint(endpoints, process.env);
   // The commands load while the connection opens. Loading them on first use would let a later call
   // overtake the first command.
@@ -45,29 +58,27 @@ export async function openClient(
   ]);
   return new Cashe(core, {
     values: options.values ?? 'string',
-    timeoutMs: options.timeoutMs ?? timeoutMsDefault,
+    timeoutMs,
     pauses: options.timeoutMs === undefined ? core.pauses : undefined,
-    closeTimeoutMs: coreOptions.closeTimeoutMs,
+    closeTimeoutMs,
     failOpen: options.failOpen,
     nearMaxBytes: options.nearMaxBytes,
     time: { ...realTimers, wallMs, fraction: randomFraction },
     startSpan: spanStarter(),
     watches: {
-      connector: new StreamConnector(watchMethod, tls, options.token, order).following(core),
+      connector: new StreamConnector(watchMethod, pool),
       fraction: randomFraction,
     },
     loadSubscriptions: async () => {
       const { grpcSubscriptions } = await import('./subscribe/grpc-subscriptions.js');
-      return grpcSubscriptions(core, tls, options.token, order);
+      return grpcSubscriptions(core, pool);
     },
     createCommands,
     createCaching,
     Invalidations,
     loadAdmin: async () => {
       const { AdminClient } = await import('./admin/admin-client.js');
-      const { token, clusterId, timeoutMs = timeoutMsDefault } = options;
-      const status = () => core.status();
-      return new AdminClient({ endpoints, tls, order, token, timeoutMs, clusterId, status });
+      return new AdminClient(pool);
     },
   });
 }

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { RestNodes, sendRequest } from '../../server/test/frontends/rest/support/rest-nodes.js';
 import { Calls } from '../src/api/calls.js';
 import { connect, nearCache } from '../src/index.js';
-import { StreamConnector } from '../src/transport/stream-connector.js';
+import { StreamConnector } from '../src/rpc/stream-connector.js';
 
 const places = new RestNodes();
 const opened = [];

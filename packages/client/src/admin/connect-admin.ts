@@ -1,11 +1,14 @@
 import type { ValueFormat } from '../api/values.js';
 import type { Untyped } from '../compat/inference.js';
 import { endpointsOf } from '../connect.js';
+import { checkedOptions } from '../core/option-check.js';
 import { connectOptionsOf, timeoutMsDefault } from '../options/connect-options.js';
 import type { ConnectOptions } from '../options/options.js';
+import { NodePool } from '../rpc/node-pool.js';
 import { AddressOrder } from '../transport/address-order.js';
 import { TlsSource } from '../transport/tls-source.js';
 import { AdminClient } from './admin-client.js';
+import { adminCallTable } from './call-options.js';
 import { type Admin, createAdmin } from './gen/admin.js';
 import type { AdminCallOptions } from './types.js';
 
@@ -32,19 +35,21 @@ export async function connectAdmin(
   const options = connectOptionsOf(first, second, process.env['CASHE_URL']);
   const tls = options.tls ? new TlsSource(options.tls) : undefined;
   await tls?.frame();
-  const client = new AdminClient({
+  const pool = new NodePool({
     endpoints: await endpointsOf(options),
     tls,
     order: new AddressOrder(),
     token: options.token,
     timeoutMs: options.timeoutMs ?? timeoutMsDefault,
     clusterId: options.clusterId,
+    closeTimeoutMs: 0,
   });
+  const client = new AdminClient(pool);
   return {
     ...createAdmin(async () => client),
     backupEncoded: (request, callOptions) =>
       client.stream('Backup', request, callOptions, true) as AsyncIterable<Uint8Array>,
-    ready: (callOptions) => client.ready(callOptions),
+    ready: async (callOptions = {}) => pool.ready(checkedOptions(callOptions, adminCallTable)),
     close: () => client.close(),
   };
 }

@@ -25,6 +25,8 @@ export interface RpcOptions extends GrpcCallOptions {
   readonly key?: string | undefined;
   /** For how long the node may wait before it responds. The default timeout grows by this. */
   readonly waitMs?: number | undefined;
+  /** The timeout of a stream also limits the wait for each later message, as a backup needs. */
+  readonly timesEachMessage?: boolean | undefined;
   /** Called before each attempt. */
   readonly onAttempt?: (() => void) | undefined;
 }

@@ -1,27 +1,14 @@
 /** Runs a client's subscriptions over KV.Subscribe. */
 import type { Core } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
-import type { AddressOrder } from '../transport/address-order.js';
-import { StreamConnector } from '../transport/stream-connector.js';
-import type { TlsSource } from '../transport/tls-source.js';
-import type { TokenSource } from '../transport/token.js';
+import { StreamConnector } from '../rpc/stream-connector.js';
+import type { Rpcs } from '../rpc/types.js';
 import { decodeSubscribeResponse, encodeSubscribeRequest } from './gen/messages.js';
 import { type SubscriptionPart, type SubscriptionQuery, Subscriptions } from './subscriptions.js';
 
-/** Messages are lost for as long as a hung node goes unnoticed, so it is pinged often. */
-const KEEPALIVE_MS = 1_500;
-
-export function grpcSubscriptions(
-  core: Core,
-  tls: TlsSource | undefined,
-  token: TokenSource | undefined,
-  order: AddressOrder,
-): Subscriptions {
+export function grpcSubscriptions(core: Core, rpcs: Rpcs): Subscriptions {
   const method = { path: '/cashe.v1.KV/Subscribe', encode: encodeQuery, decode: decodePart };
-  const connector = new StreamConnector(method, tls, token, order, (address) => ({
-    intervalMs: KEEPALIVE_MS,
-    isExcused: () => realTimers.nowMs() < core.pausedUntilMs(address) + KEEPALIVE_MS,
-  })).following(core);
+  const connector = new StreamConnector(method, rpcs);
   return new Subscriptions({ core, connector, time: realTimers, fraction: () => Math.random() });
 }
 

@@ -29,7 +29,9 @@ export interface CallTarget {
   /** The value of the `authorization` header. */
   readonly authorization: string | undefined;
   /** Sent as the gRPC deadline. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
+  /** Further headers. They replace the `authorization` above. */
+  readonly metadata?: Readonly<Record<string, string>>;
 }
 
 export class GrpcCall<T> {
@@ -54,7 +56,7 @@ export class GrpcCall<T> {
 
   #open(
     session: ClientHttp2Session,
-    { path, authority, authorization, timeoutMs }: CallTarget,
+    { path, authority, authorization, timeoutMs, metadata }: CallTarget,
   ): ClientHttp2Stream {
     const stream = session.request({
       ':method': 'POST',
@@ -65,6 +67,7 @@ export class GrpcCall<T> {
       'user-agent': 'cashe-client',
       ...(authorization !== undefined && { authorization }),
       ...(timeoutMs !== undefined && { 'grpc-timeout': grpcTimeout(timeoutMs) }),
+      ...metadata,
     });
     stream.on('response', (headers) => this.#onResponse(headers));
     stream.on('trailers', (headers) => this.#onHeaders(headers));
@@ -113,9 +116,14 @@ export class GrpcCall<T> {
     return this.#hasReadAll && this.#headers['cashe-outcome'] === 'not_committed';
   }
 
-  /** Returns a response header or trailer. */
-  header(name: string): unknown {
-    return this.#headers[name];
+  /** Whether HTTP/2 guarantees that the peer has not processed the call. */
+  get wasRefused(): boolean {
+    return this.#stream === undefined || this.#stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
+  }
+
+  /** The response's headers and trailers. */
+  get headers(): IncomingHttpHeaders {
+    return this.#headers;
   }
 
   cancel(): void {

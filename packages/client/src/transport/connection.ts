@@ -1,4 +1,4 @@
-/** One HTTP/2 connection to a node, with keepalive pings. */
+/** One HTTP/2 connection to a node. */
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -14,24 +14,17 @@ import type { TlsSettings } from './tls-source.js';
  * round-trip time of 10 ms.
  */
 const windowBytes = 4 * 1024 * 1024;
+const keepaliveMs = 5_000;
 /** The connection is closed after this many keepalive checks without a ping response. */
 const missedChecksMax = 2;
 /** How long buffered data may take to be flushed after `close`. */
 const lingerMs = 1_000;
 
-export interface Keepalive {
-  /** The interval between keepalive checks. */
-  readonly intervalMs: number;
-  /** While this returns true, the connection is not closed for missed checks. */
-  readonly isExcused?: () => boolean;
-}
-
 export class Connection {
   readonly session: ClientHttp2Session;
   readonly #socket: Socket;
   readonly #time: Pick<Time, 'after'>;
-  readonly #keepalive: Keepalive;
-  #cancelKeepalive: () => void;
+  #cancelKeepalive: (() => void) | undefined;
   /** Keepalive checks since the outstanding ping was sent, or 0 if no ping is outstanding. */
   #missedChecks = 0;
   /** Further checks that may be missed, because the node has announced a pause. */
@@ -42,9 +35,7 @@ export class Connection {
     tls: TlsSettings | undefined,
     order: AddressOrder,
     time: Pick<Time, 'after'> = realTimers,
-    keepalive: Keepalive = { intervalMs: 5_000 },
   ) {
-    this.#keepalive = keepalive;
     this.#time = time;
     const target = { ...endpoint, lookup: order.silentLast(endpoint.port) };
     const socket = tls === undefined ? connectTcp(target) : openTls(target, tls);
@@ -67,16 +58,21 @@ export class Connection {
     // These errors can be ignored, because the session's streams fail with the same error.
     this.session.on('error', () => {});
     socket.on('error', () => {});
-    this.#cancelKeepalive = time.after(keepalive.intervalMs, () => this.#checkKeepalive());
+  }
+
+  /** Closes the connection whenever the node stops responding to pings. */
+  keepAlive(): this {
+    this.#cancelKeepalive = this.#time.after(keepaliveMs, () => this.#checkKeepalive());
+    return this;
   }
 
   expectSilence(ms: number): void {
-    this.#excusedChecks = Math.ceil(ms / this.#keepalive.intervalMs);
+    this.#excusedChecks = Math.ceil(ms / keepaliveMs);
     this.#missedChecks = Math.min(this.#missedChecks, 1);
   }
 
   close(): void {
-    this.#cancelKeepalive();
+    this.#cancelKeepalive?.();
     this.session.destroy();
     // Destroy the socket after a grace period, or a node that has stopped reading would keep it
     // open.
@@ -90,8 +86,7 @@ export class Connection {
    */
   #checkKeepalive(): void {
     if (this.session.destroyed) return;
-    const { intervalMs, isExcused } = this.#keepalive;
-    this.#cancelKeepalive = this.#time.after(intervalMs, () => this.#checkKeepalive());
+    this.keepAlive();
     if (this.session.connecting) return;
     if (this.#missedChecks === 0) {
       this.session.ping(() => {
@@ -99,8 +94,8 @@ export class Connection {
       });
     }
     this.#missedChecks += 1;
-    if (this.#missedChecks > missedChecksMax + this.#excusedChecks && !isExcused?.()) {
-      const message = `no response to a ping for ${missedChecksMax * intervalMs} ms`;
+    if (this.#missedChecks > missedChecksMax + this.#excusedChecks) {
+      const message = `no response to a ping for ${missedChecksMax * keepaliveMs} ms`;
       this.session.destroy(new Error(message));
     }
   }

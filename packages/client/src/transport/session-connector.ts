@@ -72,7 +72,7 @@ function open(
   }
   const peer = { address, authorization, isTls: tls !== undefined };
   try {
-    return new GrpcLink(new Connection(endpoint, tls, order), handler, peer);
+    return new GrpcLink(new Connection(endpoint, tls, order).keepAlive(), handler, peer);
   } catch (error) {
     // Report the error instead of throwing: reconnects run in timers, where it would crash the
     // process.
@@ -85,7 +85,7 @@ function failedLink(handler: LinkHandler, failure: LinkFailure): Link {
   return deadLink;
 }
 
-function noToken(error: unknown): never {
+export function noToken(error: unknown): never {
   const reason = error instanceof Error ? error.message : String(error);
   const message = `the token could not be read: ${reason}`;
   throw new CasheError('UNAUTHENTICATED', message, { outcome: 'notCommitted', cause: error });

@@ -1,6 +1,6 @@
 import { getEventListeners, once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { StatusResponse, WatchTopologyResponse } from '@cashe/proto';
+import { WatchTopologyResponse } from '@cashe/proto';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { connectAdmin } from '../../src/admin/gen/index.js';
 import { adminServer } from '../support/admin-server.js';
@@ -102,7 +102,9 @@ describe('a write', () => {
 
   it('is never sent to a node of another cluster', async () => {
     const memberOf = (clusterId) => (call) => {
-      call.send(call.method === 'Status' ? encoded(StatusResponse, { clusterId }) : empty);
+      call.send(
+        call.method === 'WatchTopology' ? encoded(WatchTopologyResponse, { clusterId }) : empty,
+      );
       call.end();
     };
     const { admin, calls } = await cluster([memberOf('x'), memberOf('c')], { clusterId: 'c' });

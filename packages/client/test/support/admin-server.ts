@@ -17,6 +17,8 @@ export async function adminServer(handle) {
     stream.on('error', () => undefined).on('data', (chunk) => chunks.push(chunk));
     stream.on('end', () => {
       const method = headers[':path'].split('/').at(-1);
+      // The client probes a node with a health check, to which any status is a response.
+      if (method === 'Check') return stream.respond({ 'grpc-status': 0 }, { endStream: true });
       calls.push(method);
       stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
       handle({

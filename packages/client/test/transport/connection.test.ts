@@ -28,7 +28,12 @@ async function dial(other: Server): Promise<void> {
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
-  connection = new Connection({ host: '127.0.0.1', port }, undefined, new AddressOrder(), time);
+  connection = new Connection(
+    { host: '127.0.0.1', port },
+    undefined,
+    new AddressOrder(),
+    time,
+  ).keepAlive();
 }
 
 async function connectTo(other: Server): Promise<void> {

@@ -1,11 +1,7 @@
 // A watch holds one stream at a time through outages of any length, and leaves nothing behind.
 // The cluster is a double that runs on virtual time.
-import { once } from 'node:events';
-import { createServer } from 'node:http2';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { AddressOrder } from '../../src/transport/address-order.js';
-import { StreamConnector, watchMethod } from '../../src/transport/stream-connector.js';
 import { Watches } from '../../src/watch/watch.js';
 import { ManualTime } from '../support/virtual-time.js';
 
@@ -118,24 +114,4 @@ it('reports a silent node as failed', () => {
   expect(cluster.abandoned).toBe(0);
   cluster.run('silent', 20_000);
   expect(cluster.abandoned).toBe(1);
-});
-
-it('dials again after a failure, although another watch still uses the connection', async () => {
-  const node = createServer().listen(0, '127.0.0.1');
-  await once(node, 'listening');
-  let dials = 0;
-  const address = () => {
-    dials += 1;
-    return `127.0.0.1:${node.address().port}`;
-  };
-  const connector = new StreamConnector(watchMethod, undefined, undefined, new AddressOrder());
-  const open = () => connector.open(address, { prefix: '', positions: [] }, { onEnded() {} });
-  const [failed, other] = [open(), open()];
-  expect(dials).toBe(1);
-  failed.close(true);
-  const retried = open();
-  expect(dials).toBe(2);
-  other.close();
-  retried.close();
-  node.close();
 });

@@ -1,8 +1,10 @@
 import type { ServerHello } from '@cashe/codec';
 
-type History = Pick<ServerHello, 'clusterId' | 'groupCount' | 'recoveries'> & {
+export type NodeHistory = Pick<ServerHello, 'clusterId' | 'recoveries'> & {
   readonly survivorUid?: string | undefined;
 };
+
+type History = NodeHistory & Pick<ServerHello, 'groupCount'>;
 
 type Recovery = Pick<History, 'survivorUid'> & { readonly recoveries: number };
 
@@ -38,7 +40,7 @@ export class KnownHistory {
   }
 
   /** Returns how the node was left behind by a recovery that this client has seen, if it was. */
-  missedRecovery({ clusterId, recoveries, survivorUid }: History): string | undefined {
+  missedRecovery({ clusterId, recoveries, survivorUid }: NodeHistory): string | undefined {
     const known = this.#recoveries.get(clusterId);
     // Releases before 0.12.0 report no count.
     if (known === undefined || recoveries === undefined) return undefined;

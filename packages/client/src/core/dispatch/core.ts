@@ -20,7 +20,7 @@ import { CallLedger, chargeOf } from '../calls/call-ledger.js';
 import { CircuitBreakers } from '../calls/circuit-breaker.js';
 import { type Caller, OpCall } from '../calls/op-call.js';
 import { AnnouncedPauses } from '../connections/announced-pauses.js';
-import { KnownHistory } from '../connections/known-history.js';
+import { KnownHistory, type NodeHistory } from '../connections/known-history.js';
 import { type PollResponse, pollOwner } from '../connections/long-poll.js';
 import { Mismatches } from '../connections/mismatches.js';
 import type { NodeLink } from '../connections/node-link.js';
@@ -103,6 +103,8 @@ export interface Core {
   status(): ClientStatus;
   /** When the last pause that the node at `address` announced ends at the latest. */
   pausedUntilMs(address: string): number;
+  /** Returns how a node was left behind by a recovery that this client has seen, if it was. */
+  missedRecovery(history: NodeHistory): string | undefined;
   /**
    * The authentication failure, if every reachable node rejects this client's credentials. Calls
    * then fail immediately, until some node accepts them.
@@ -355,6 +357,10 @@ class ClientCore implements Core {
   pausedUntilMs(address: string): number {
     const link = this.#links.byAddress.find((one) => one.address === address);
     return link?.pausedUntilMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  missedRecovery(history: NodeHistory): string | undefined {
+    return this.#history.missedRecovery(history);
   }
 
   status(): ClientStatus {

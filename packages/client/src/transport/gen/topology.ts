@@ -14,6 +14,9 @@ export function decodeTopology(bytes: Uint8Array): Topology {
   let keyGroups$: string | undefined;
   let usesRedisHash$: boolean | undefined;
   let isResharding$: boolean | undefined;
+  let idempotencyTtlMs$: number | undefined;
+  let recoveries$: number | undefined;
+  let survivorUid$: string | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -43,6 +46,15 @@ export function decodeTopology(bytes: Uint8Array): Topology {
       case 80:
         isResharding$ = reader.bool();
         break;
+      case 96:
+        idempotencyTtlMs$ = reader.uint();
+        break;
+      case 104:
+        recoveries$ = reader.uint32();
+        break;
+      case 114:
+        survivorUid$ = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
@@ -57,6 +69,9 @@ export function decodeTopology(bytes: Uint8Array): Topology {
     keyGroups: keyGroups$,
     usesRedisHash: usesRedisHash$,
     isResharding: isResharding$,
+    idempotencyTtlMs: idempotencyTtlMs$,
+    recoveries: recoveries$,
+    survivorUid: survivorUid$,
   };
 }
 
@@ -184,6 +199,9 @@ interface Topology {
   readonly keyGroups: string | undefined;
   readonly usesRedisHash: boolean | undefined;
   readonly isResharding: boolean | undefined;
+  readonly idempotencyTtlMs: number | undefined;
+  readonly recoveries: number | undefined;
+  readonly survivorUid: string | undefined;
 }
 
 interface Member {

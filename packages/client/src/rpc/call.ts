@@ -1,0 +1,321 @@
+/**
+ * One call with all its attempts. A failed attempt is repeated if it had no effect, or if the
+ * method's effect makes a repeat safe. Such a call also follows a new leader without waiting for
+ * the old one, which may hang.
+ */
+import { Backoff } from '../core/connections/backoff.js';
+import { CasheError } from '../core/error.js';
+import { DELAY_MS_MAX } from '../core/option-check.js';
+import { coreDefaults } from '../core/options.js';
+import { realTimers } from '../core/real-timers.js';
+import { timeoutMsDefault } from '../options/connect-options.js';
+import { randomFraction, randomId } from '../platform/unpatched.js';
+import type { Channel } from './channel.js';
+import { casheErrorOf, isTransient, mayHaveApplied, RouteError, RpcError } from './error.js';
+import type { Exchange } from './exchange.js';
+import { headersOf } from './metadata.js';
+import type { Nodes } from './nodes.js';
+import type { RpcMethod, RpcOptions } from './types.js';
+import type { Window } from './window.js';
+
+/** A call that has waited is not sent in the last part of its time, only to end in doubt. */
+const SENDING_SHARE = 1 / 5;
+/** The first wait for a connection before the next address is tried. Each pass doubles it. */
+const CONNECT_MS = 1_000;
+/** The pause after a pass over all addresses. */
+const PAUSE_MS = { min: 20, max: 1_000 };
+
+type Step<T> = (channel: Channel, hasAlternatives: boolean) => Promise<T | RpcError>;
+
+export class Call {
+  readonly group: number;
+  /** Makes the call check again what it waits for. */
+  wake: () => void = () => undefined;
+  readonly #method: RpcMethod;
+  readonly #options: RpcOptions;
+  readonly #nodes: Nodes;
+  readonly #metadata: Record<string, string>;
+  readonly #timeoutMs: number;
+  #deadlineMs: number;
+  #exchange: Exchange | undefined;
+  #cancellation: { readonly code: 'ABORTED' | 'CLOSED'; readonly cause: unknown } | undefined;
+  #mayHaveApplied = false;
+  /** The leader's term when the attempt began. */
+  #term = 0;
+
+  constructor(method: RpcMethod, options: RpcOptions, timeoutMs: number, nodes: Nodes) {
+    this.group = (options.key && nodes.core?.groupOf(options.key)) || 0;
+    this.#method = method;
+    this.#options = options;
+    this.#nodes = nodes;
+    this.#timeoutMs = timeoutMs;
+    this.#deadlineMs = realTimers.nowMs() + timeoutMs;
+    const metadata = headersOf(options.metadata);
+    this.#metadata = metadata;
+    if (options.retry !== false) metadata['cashe-cut-off'] ??= 'fail';
+    if (method.effect === 'keyed' && metadata['idempotency-key'] === undefined) {
+      metadata['idempotency-key'] = randomId();
+      metadata['cashe-unique-key'] = 'true';
+    }
+  }
+
+  cancel(code: 'ABORTED' | 'CLOSED', cause?: unknown): void {
+    this.#cancellation ??= { code, cause };
+    this.#exchange?.cancel();
+    this.wake();
+  }
+
+  throwIfCancelled(): void {
+    if (this.#cancellation === undefined) return;
+    const { code, cause } = this.#cancellation;
+    const message = code === 'CLOSED' ? 'the client was closed' : 'the call was aborted';
+    const { key } = this.#options;
+    throw this.#mayHaveApplied
+      ? new CasheError('UNKNOWN_OUTCOME', message, { outcome: 'unknown', cause, key })
+      : new CasheError(code, message, { outcome: 'notCommitted', cause, key });
+  }
+
+  /** Resolves when a node has responded to a probe. */
+  async reach(): Promise<void> {
+    await this.#run(async () => undefined);
+  }
+
+  async unary(request: Uint8Array, window: Window, weight: number): Promise<Uint8Array> {
+    const ticket = { weight, isAdmitted: false, onAdmitted: () => this.wake() };
+    window.enter(ticket);
+    try {
+      if (!ticket.isAdmitted) {
+        const lastMs =
+          this.#deadlineMs - SENDING_SHARE * Math.min(this.#timeoutMs, timeoutMsDefault);
+        await this.#until(() => ticket.isAdmitted, lastMs);
+        if (!ticket.isAdmitted || realTimers.nowMs() > lastMs) {
+          const message = 'the call was not sent, because too many earlier calls are open';
+          throw this.#errorOf(new RpcError('', 'DEADLINE_EXCEEDED', message));
+        }
+      }
+      return await this.#run(async (channel, hasAlternatives) => {
+        // Without a core, nothing reveals that this node is cut off, so a read leaves time for others.
+        const isBlind = !this.#nodes.core && hasAlternatives && this.#method.effect === 'read';
+        const sent = await this.#attempt(channel, request, this.#leftMs / (isBlind ? 2 : 1), false);
+        return sent instanceof RpcError ? sent : sent.messages[0]!;
+      });
+    } finally {
+      window.leave(ticket);
+    }
+  }
+
+  async *stream(request: Uint8Array | (() => Uint8Array)): AsyncGenerator<Uint8Array, undefined> {
+    const { retry = true, timesEachMessage } = this.#options;
+    const resumes = typeof request === 'function' && retry;
+    for (;;) {
+      const exchange = await this.#run((channel) => {
+        const bytes = typeof request === 'function' ? request() : request;
+        return this.#attempt(channel, bytes, this.#leftMs, true);
+      });
+      const isDue = (): boolean => exchange.messages.length > 0 || exchange.isEnded;
+      for (let message = exchange.take(); message !== undefined; message = exchange.take()) {
+        yield message;
+        const untilMs = timesEachMessage ? realTimers.nowMs() + this.#timeoutMs : Infinity;
+        if (!(await this.#until(isDue, untilMs))) exchange.cancel(timedOut(exchange.address));
+      }
+      let { failure } = exchange;
+      // The node has retired the stream's credentials, and a new stream may have new ones.
+      if (failure?.status === 'UNAUTHENTICATED') {
+        failure = new RouteError(failure.endpoint, 'UNAVAILABLE', failure.message);
+      }
+      if (failure instanceof RouteError) this.#nodes.avoid(failure.endpoint);
+      if (failure !== undefined && !(resumes && isTransient(failure))) throw this.#errorOf(failure);
+      if (!resumes) return undefined;
+      await this.#until(() => false, realTimers.nowMs() + coreDefaults.reconnectMinMs);
+      this.#deadlineMs = realTimers.nowMs() + this.#timeoutMs;
+    }
+  }
+
+  get #leftMs(): number {
+    return this.#deadlineMs - realTimers.nowMs();
+  }
+
+  get #hasNewLeader(): boolean {
+    return this.#nodes.route(this.group).term > this.#term;
+  }
+
+  async #run<T>(step: Step<T>): Promise<T> {
+    const { endpoint, retry = true } = this.#options;
+    const backoff = new Backoff(PAUSE_MS.min, PAUSE_MS.max, { fraction: randomFraction });
+    const tried = new Set<string>();
+    let connectMs = Math.min(CONNECT_MS, this.#leftMs / 2);
+    let mayRenewToken = this.#metadata['authorization'] === undefined;
+    let reported: RpcError | undefined;
+    for (;;) {
+      this.throwIfCancelled();
+      const route = this.#nodes.route(this.group);
+      if (route.term > this.#term && retry) tried.clear();
+      this.#term = route.term;
+      const addresses = endpoint === undefined ? route.addresses : [endpoint];
+      const address = addresses.find((one) => !tried.has(one));
+      if (this.#leftMs <= 0 || (address === undefined && !retry)) {
+        throw this.#errorOf(reported ?? timedOut(address ?? ''));
+      }
+      if (address === undefined) {
+        const untilMs = realTimers.nowMs() + Math.min(backoff.nextMs(), this.#leftMs);
+        await this.#until(() => this.#hasNewLeader, untilMs);
+        tried.clear();
+        connectMs *= 2;
+        continue;
+      }
+      const hasAlternatives = addresses.length > 1;
+      const channel = await this.#connect(address, hasAlternatives || retry ? connectMs : Infinity);
+      this.throwIfCancelled();
+      let failure: RpcError;
+      if (channel instanceof RpcError) {
+        failure = channel;
+      } else {
+        // Other calls may have taken the room, or this process may have been busy for long.
+        if (!channel.hasRoom || this.#leftMs <= 0) continue;
+        if (reported && this.#mayHaveApplied && !this.#isRepeatableOn(channel))
+          throw this.#errorOf(reported);
+        const result =
+          this.#nodes.mismatchOf(channel, endpoint !== undefined) ??
+          (await step(channel, hasAlternatives));
+        if (!(result instanceof RpcError)) {
+          if (endpoint === undefined) this.#nodes.preferred = address;
+          return result;
+        }
+        failure = result;
+        if (failure.status === 'UNAUTHENTICATED' && mayRenewToken) {
+          mayRenewToken = false;
+          reported = failure;
+          if (await this.#settled(channel.hasStaleToken(), this.#deadlineMs)) continue;
+        }
+      }
+      // A timeout says little about the cause, so it never replaces an earlier error.
+      if (failure.status !== 'DEADLINE_EXCEEDED' || failure.outcome || !reported)
+        reported = failure;
+      if (failure instanceof RouteError) this.#nodes.avoid(address);
+      if (
+        failure.outcome === 'committed' ||
+        (this.#mayHaveApplied && this.#method.effect === 'write')
+      ) {
+        throw this.#errorOf(reported);
+      }
+      if (isTransient(failure)) tried.add(address);
+      else if (this.#isWorthWaiting(failure)) for (const one of addresses) tried.add(one);
+      else throw this.#errorOf(failure);
+    }
+  }
+
+  /** A conflict of a plain write is about a revision that the caller gave, so it would recur. */
+  #isWorthWaiting({ status, metadata }: RpcError): boolean {
+    if (status === 'ABORTED') return this.#method.effect !== 'write';
+    return metadata['cashe-temporary'] === 'true';
+  }
+
+  #isRepeatableOn({ identity }: Channel): boolean {
+    const { effect } = this.#method;
+    return effect === 'keyed' ? Boolean(identity?.idempotencyTtlMs) : effect !== 'write';
+  }
+
+  /** A write that cannot be repeated always waits for a probe, so that no frozen node gets it. */
+  async #connect(address: string, limitMs: number): Promise<Channel | RpcError> {
+    const ready = this.#method.effect === 'write' ? undefined : this.#nodes.ready(address);
+    if (ready !== undefined) return ready;
+    try {
+      const untilMs = Math.min(realTimers.nowMs() + limitMs, this.#deadlineMs);
+      const channel = await this.#settled(this.#nodes.probe(address), untilMs);
+      if (channel !== undefined) return channel;
+    } catch (error) {
+      if (error instanceof RpcError) return error;
+      if (!this.#mayHaveApplied || this.#cancellation) throw error;
+      // The token could not be read, and an earlier attempt decides the outcome.
+      return new RpcError(address, 'UNAUTHENTICATED', (error as Error).message);
+    }
+    this.#nodes.suspect(address);
+    this.#nodes.avoid(address);
+    return timedOut(address);
+  }
+
+  /** Waits for the response, or for a stream's first message. */
+  async #attempt(
+    channel: Channel,
+    request: Uint8Array,
+    limitMs: number,
+    isStream: boolean,
+  ): Promise<Exchange | RpcError> {
+    const { path, effect } = this.#method;
+    const { address, identity, openedMs } = channel;
+    const { endpoint, retry = true, onAttempt } = this.#options;
+    const canMove = this.#isRepeatableOn(channel) && this.#nodes.core !== undefined;
+    const wasInDoubt = this.#mayHaveApplied;
+    const sentMs = realTimers.nowMs();
+    onAttempt?.();
+    const target = { path, metadata: this.#metadata, timeoutMs: isStream ? undefined : limitMs };
+    const exchange = channel.send(target, request, canMove);
+    exchange.onChange = () => this.wake();
+    this.#exchange = exchange;
+    this.#mayHaveApplied = effect !== 'read';
+    const isDone = (): boolean => exchange.isEnded || (isStream && exchange.messages.length > 0);
+    const follows = canMove && retry && endpoint === undefined;
+    const isDeposed = (): boolean =>
+      follows && this.#hasNewLeader && this.#nodes.route(this.group).addresses[0] !== address;
+    await this.#until(() => isDone() || isDeposed(), sentMs + limitMs);
+    if (!isDone()) {
+      channel.isSuspect = !exchange.hasResponse && !this.#options.waitMs;
+      exchange.cancel(timedOut(address));
+    }
+    let { failure } = exchange;
+    if (exchange.messages.length > 0 ? isStream || !failure : isStream && !failure) return exchange;
+    failure ??= new RpcError(address, 'INTERNAL', 'the response is missing');
+    this.#mayHaveApplied = wasInDoubt || (effect !== 'read' && mayHaveApplied(failure));
+    if (effect === 'keyed' && mayHaveApplied(failure)) {
+      // A repeat must arrive, even through a stalled node, before the shard forgets the key.
+      this.#deadlineMs = Math.min(this.#deadlineMs, sentMs + (identity?.idempotencyTtlMs ?? 0) / 2);
+    }
+    // The node may be cut off, and behind a load balancer a new connection can reach another one.
+    const isOld = realTimers.nowMs() - openedMs >= coreDefaults.reconnectMaxMs;
+    if (failure.status === 'UNAVAILABLE' && isOld) channel.retire();
+    return failure;
+  }
+
+  #errorOf(failure: RpcError): CasheError {
+    const outcome = this.#mayHaveApplied ? 'unknown' : 'notCommitted';
+    const isCommitted = failure.outcome === 'committed' && this.#method.effect !== 'read';
+    return casheErrorOf(failure, isCommitted ? 'committed' : outcome, this.#options.key);
+  }
+
+  /** Resolves to undefined at `untilMs`. */
+  async #settled<T>(work: Promise<T>, untilMs: number): Promise<T | undefined> {
+    let isSettled = false;
+    const settle = (): void => {
+      isSettled = true;
+      this.wake();
+    };
+    work.then(settle, settle);
+    return (await this.#until(() => isSettled, untilMs)) ? work : undefined;
+  }
+
+  /** Returns false if the condition does not hold by `untilMs`. Throws if the call is cancelled. */
+  async #until(holds: () => boolean, untilMs: number): Promise<boolean> {
+    let isLate = false;
+    let cancelTimer: (() => void) | undefined;
+    const expire = (): void => {
+      isLate = true;
+      this.wake();
+    };
+    while (this.#cancellation === undefined && !isLate && !holds()) {
+      if (untilMs !== Infinity) {
+        const delayMs = Math.min(Math.ceil(untilMs - realTimers.nowMs()) + 1, DELAY_MS_MAX);
+        cancelTimer ??= realTimers.after(delayMs, expire, true);
+      }
+      await new Promise<void>((resolve) => {
+        this.wake = resolve;
+      });
+    }
+    cancelTimer?.();
+    this.throwIfCancelled();
+    return !isLate || holds();
+  }
+}
+
+function timedOut(address: string): RpcError {
+  return new RpcError(address, 'DEADLINE_EXCEEDED', 'timed out');
+}

@@ -1,0 +1,228 @@
+/**
+ * One connection of the pool. It judges its node by what arrives on any stream, because a ping's
+ * response can wait behind a download, and a proxy responds to pings for a node that hangs.
+ */
+import { realTimers } from '../core/real-timers.js';
+import type { AddressOrder } from '../transport/address-order.js';
+import type { CallTarget } from '../transport/call.js';
+import { Connection } from '../transport/connection.js';
+import { endpointOf } from '../transport/endpoint.js';
+import { explained } from '../transport/explain.js';
+import { decodeTopology } from '../transport/gen/topology.js';
+import { noToken, watchTopologyPath } from '../transport/session-connector.js';
+import type { TlsSource } from '../transport/tls-source.js';
+import type { Authorization } from '../transport/token.js';
+import { RouteError, type RpcError } from './error.js';
+import { Exchange } from './exchange.js';
+
+/** Time is counted in checks, because after a pause of this process a response may be unread. */
+const CHECK_MS = 1_000;
+/** The checks for which a node may be silent before a call that can move leaves it, or any call. */
+const SILENT_CHECKS = { quick: 3, patient: 10 };
+/** A probe waits behind the requests, so each of these bytes adds a check, up to the maximum. */
+const UPLOAD = { bytesPerCheck: 64 * 1024, checksMax: 60 };
+/** If only streams are open, pings are cheaper, and only every so many checks make a real call. */
+const CHECKS_PER_CALL = 10;
+const IDLE_CHECKS_MAX = 30;
+/** A node serves 1,024 calls on each connection. */
+const CALLS_MAX = 1_000;
+const healthPath = '/grpc.health.v1.Health/Check';
+const noBytes = new Uint8Array(0);
+
+export interface ChannelSettings {
+  readonly tls: TlsSource | undefined;
+  readonly order: AddressOrder;
+  readonly authorization: Authorization;
+  /** Whether a new channel asks its node for `identity`. */
+  readonly identifies: boolean;
+  /** When the pause ends that the node has announced, during which silence is no failure. */
+  pausedUntilMs(address: string): number;
+  /** Resolves when any channel to the address has had a response. */
+  probe(address: string): Promise<unknown>;
+  onClosed(channel: Channel): void;
+}
+
+export class Channel {
+  readonly address: string;
+  readonly openedMs: number = realTimers.nowMs();
+  /** The node's first topology. Undefined if it was not requested, or if the node rejected that. */
+  identity: ReturnType<typeof decodeTopology> | undefined;
+  /** The node has responded, so calls need not wait for a probe. */
+  isReady = false;
+  /** A call has timed out since anything last arrived. */
+  isSuspect = false;
+  readonly #settings: ChannelSettings;
+  /** The open calls, each with the number of silent checks that it bears. */
+  readonly #calls = new Map<Exchange, number>();
+  #connection: Connection | undefined;
+  #authorization: string | undefined;
+  #callsMax = CALLS_MAX;
+  #probe: Promise<void> | undefined;
+  #probing: Exchange | undefined;
+  #isRetired = false;
+  #failure: RpcError | undefined;
+  #cancelCheck: () => void;
+  #checks = 0;
+  #idleChecks = 0;
+  #silentChecks = 0;
+
+  constructor(address: string, settings: ChannelSettings) {
+    this.address = address;
+    this.#settings = settings;
+    this.#cancelCheck = realTimers.after(CHECK_MS, () => this.#check());
+  }
+
+  get hasRoom(): boolean {
+    return !this.#isRetired && !this.#hasGoneAway && this.#calls.size < this.#callsMax;
+  }
+
+  get #hasGoneAway(): boolean {
+    const session = this.#connection?.session;
+    return session !== undefined && (session.closed || session.destroyed);
+  }
+
+  /** Connects if necessary. Resolves when the node has responded to a call, with any status. */
+  probe(): Promise<void> {
+    this.#probe ??= this.#ask().finally(() => {
+      this.#probe = undefined;
+    });
+    return this.#probe;
+  }
+
+  /** The channel must have been probed. `isQuick` is for a call that another node can take over. */
+  send(
+    target: Omit<CallTarget, 'authority' | 'authorization'>,
+    request: Uint8Array,
+    isQuick: boolean,
+  ): Exchange {
+    const exchange = this.#open(target, request);
+    this.#calls.set(exchange, isQuick ? SILENT_CHECKS.quick : SILENT_CHECKS.patient);
+    this.#idleChecks = 0;
+    return exchange;
+  }
+
+  /** Reads the token again. If it has changed, calls must use a new channel. */
+  async hasStaleToken(): Promise<boolean> {
+    const current = await this.#readToken().catch(() => this.#authorization);
+    if (current !== this.#authorization) this.retire();
+    return current !== this.#authorization;
+  }
+
+  /** Takes no new calls, and closes once the open ones have ended. */
+  retire(): void {
+    this.#isRetired = true;
+    if (this.#calls.size === 0) this.close();
+  }
+
+  close(reason = 'the connection was closed'): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = new RouteError(this.address, 'UNAVAILABLE', reason);
+    this.#isRetired = true;
+    this.#cancelCheck();
+    for (const exchange of [this.#probing, ...this.#calls.keys()]) exchange?.cancel(this.#failure);
+    this.#connection?.close();
+    this.#settings.onClosed(this);
+  }
+
+  async #ask(): Promise<void> {
+    try {
+      this.#connection ??= await this.#connect();
+      const identifies = this.#settings.identifies && !this.isReady;
+      const exchange = this.#open({ path: identifies ? watchTopologyPath : healthPath }, noBytes);
+      this.#probing = exchange;
+      await new Promise<void>((resolve) => {
+        exchange.onChange = () => (identifies || exchange.isEnded) && resolve();
+      });
+      exchange.cancel();
+      const { messages, hasResponse, failure } = exchange;
+      if (!hasResponse) throw failure;
+      if (identifies && messages[0]) this.identity = decodeTopology(messages[0]);
+      // A node that is starting or busy is asked again before the next call.
+      this.isReady =
+        !identifies || !/^(UNAVAILABLE|RESOURCE_EXHAUSTED)$/.test(failure?.status ?? '');
+      // One stream is left for the probes.
+      const { maxConcurrentStreams = CALLS_MAX } = this.#connection.session.remoteSettings;
+      this.#callsMax = Math.max(1, Math.min(CALLS_MAX, maxConcurrentStreams - 1));
+    } catch (error) {
+      // A probe can cross a GOAWAY, after which the open calls go on.
+      this.retire();
+      if (error instanceof RouteError || (error as Error).name === 'CasheError') throw error;
+      throw new RouteError(this.address, 'UNAVAILABLE', explained(error, this.address, false));
+    }
+  }
+
+  async #connect(): Promise<Connection> {
+    const { tls, order } = this.#settings;
+    this.#authorization = await this.#readToken();
+    const frame = await tls?.frame();
+    const endpoint = endpointOf(this.address);
+    if (endpoint === undefined) throw new Error('not a valid host:port address');
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#connection = new Connection(endpoint, frame, order);
+    return this.#connection;
+  }
+
+  async #readToken(): Promise<string | undefined> {
+    const { authorization } = this.#settings;
+    return typeof authorization === 'function' ? authorization().catch(noToken) : authorization;
+  }
+
+  #open(target: Omit<CallTarget, 'authority' | 'authorization'>, request: Uint8Array): Exchange {
+    const addressed = { ...target, authority: this.address, authorization: this.#authorization };
+    return new Exchange(this.#connection!.session, addressed, request, {
+      isTls: this.#settings.tls !== undefined,
+      onHeard: () => this.#onHeard(),
+      onEnded: (exchange) => {
+        if (this.#calls.delete(exchange) && (this.#isRetired || this.#hasGoneAway)) this.retire();
+      },
+    });
+  }
+
+  #onHeard(): void {
+    this.#silentChecks = 0;
+    this.isSuspect = false;
+  }
+
+  #check(): void {
+    this.#cancelCheck = realTimers.after(CHECK_MS, () => this.#check());
+    if (this.#calls.size === 0 && this.#probe === undefined) {
+      if (++this.#idleChecks >= IDLE_CHECKS_MAX || this.#hasGoneAway) this.close();
+    } else if (realTimers.nowMs() < this.#settings.pausedUntilMs(this.address) + CHECK_MS) {
+      this.#silentChecks = 0;
+    } else {
+      this.#leaveIfSilent();
+      this.#silentChecks += 1;
+      if (this.#failure === undefined) this.#test();
+    }
+  }
+
+  /** Provokes a response. */
+  #test(): void {
+    const heard = (): void => this.#onHeard();
+    const ignore = (): void => undefined;
+    const isAwaited = [...this.#calls.keys()].some(({ hasResponse }) => !hasResponse);
+    if (this.#hasGoneAway) {
+      // After a GOAWAY, Node.js allows neither calls nor pings, so another channel asks.
+      this.#settings.probe(this.address).then(heard, ignore);
+    } else if (isAwaited || this.#probe !== undefined || ++this.#checks % CHECKS_PER_CALL === 0) {
+      this.probe().catch(ignore);
+    } else {
+      this.#connection?.session.ping((error) => error ?? heard());
+    }
+  }
+
+  #leaveIfSilent(): void {
+    let bytes = 0;
+    for (const { pendingBytes } of this.#calls.keys()) bytes += pendingBytes;
+    const silentChecks = this.#silentChecks;
+    const excess =
+      silentChecks - Math.min(UPLOAD.checksMax, Math.floor(bytes / UPLOAD.bytesPerCheck));
+    const reason = `no response for ${silentChecks * CHECK_MS} ms`;
+    if (excess >= SILENT_CHECKS.patient) this.close(reason);
+    for (const [exchange, checksMax] of this.#calls) {
+      if (excess < checksMax) continue;
+      this.#isRetired = true;
+      exchange.cancel(new RouteError(this.address, 'UNAVAILABLE', reason));
+    }
+  }
+}

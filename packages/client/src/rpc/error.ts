@@ -1,0 +1,120 @@
+/** The failure of one attempt at a call, and the CasheError that reports it. */
+import {
+  CasheError,
+  type CasheErrorCode,
+  type CasheErrorDetails,
+  type CasheOutcome,
+  shareInstances,
+} from '../core/error.js';
+
+/** Indexed by gRPC status number: its name, and the closest error code of the SDK. */
+const statuses: readonly (readonly [string, CasheErrorCode])[] = [
+  ['OK', 'UNAVAILABLE'],
+  ['CANCELLED', 'UNAVAILABLE'],
+  ['UNKNOWN', 'UNAVAILABLE'],
+  ['INVALID_ARGUMENT', 'INVALID_ARGUMENT'],
+  ['DEADLINE_EXCEEDED', 'DEADLINE_EXCEEDED'],
+  ['NOT_FOUND', 'CONDITION_FAILED'],
+  ['ALREADY_EXISTS', 'CONDITION_FAILED'],
+  ['PERMISSION_DENIED', 'PERMISSION_DENIED'],
+  ['RESOURCE_EXHAUSTED', 'RESOURCE_EXHAUSTED'],
+  ['FAILED_PRECONDITION', 'CONDITION_FAILED'],
+  ['ABORTED', 'ABORTED'],
+  ['OUT_OF_RANGE', 'INVALID_ARGUMENT'],
+  ['UNIMPLEMENTED', 'INVALID_ARGUMENT'],
+  ['INTERNAL', 'UNAVAILABLE'],
+  ['UNAVAILABLE', 'UNAVAILABLE'],
+  ['DATA_LOSS', 'UNAVAILABLE'],
+  ['UNAUTHENTICATED', 'UNAUTHENTICATED'],
+];
+
+/** A call that has failed with a gRPC status. Its `cause` is an RpcError. */
+export class CasheGrpcError extends CasheError {
+  static {
+    shareInstances(CasheGrpcError, 'CasheGrpcError');
+  }
+
+  /** The most specific cause, such as `LOCK_HELD` or `WRONGTYPE`, if a node has named it. */
+  readonly reason: string | undefined;
+
+  constructor(code: CasheErrorCode, message: string, details: CasheErrorDetails, reason?: string) {
+    super(code, message, details);
+    this.reason = reason;
+  }
+}
+
+/** The `cause` of the CasheError of a call that failed at a node, or on the way to it. */
+export class RpcError extends Error {
+  static {
+    shareInstances(RpcError, 'RpcError');
+  }
+
+  override readonly name = 'RpcError';
+  readonly endpoint: string;
+  /** The name of the gRPC status, such as NOT_FOUND. */
+  readonly status: string;
+  /** The outcome that the node reported, if any. */
+  readonly outcome: CasheOutcome | undefined;
+  /** The response's headers and trailers, such as `cashe-code`. */
+  readonly metadata: Readonly<Record<string, unknown>>;
+
+  constructor(
+    endpoint: string,
+    status: string,
+    details: string,
+    outcome?: CasheOutcome,
+    metadata: RpcError['metadata'] = {},
+  ) {
+    super(details);
+    this.endpoint = endpoint;
+    this.status = status;
+    this.outcome = outcome;
+    this.metadata = metadata;
+  }
+}
+
+/** No node has rejected the call: a connection or a proxy has failed it, so another one may work. */
+export class RouteError extends RpcError {}
+
+export function statusName(status: number): string {
+  return statuses[status]?.[0] ?? 'UNKNOWN';
+}
+
+export function codeOf({ status, message, metadata }: RpcError): CasheErrorCode {
+  if (metadata['cashe-code'] === 'TOO_LARGE') return 'TOO_LARGE';
+  if (status === 'FAILED_PRECONDITION') {
+    if (message.startsWith('CLUSTER_MISMATCH')) return 'CLUSTER_MISMATCH';
+    if (/^this port .* TLS/.test(message)) return 'UNAVAILABLE';
+  }
+  return statuses.find(([name]) => name === status)?.[1] ?? 'UNAVAILABLE';
+}
+
+/** True if another node, or the same one later, may succeed. */
+export function isTransient(error: RpcError): boolean {
+  if (error instanceof RouteError) return true;
+  return ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CLUSTER_MISMATCH'].includes(codeOf(error));
+}
+
+/** The codes that a call can also get after it has had its effect. */
+const inconclusive: readonly CasheErrorCode[] = ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'ABORTED'];
+
+/** Whether a write that was sent may have applied. A proxy can find a response too large. */
+export function mayHaveApplied(error: RpcError): boolean {
+  if (error.outcome !== undefined) return error.outcome !== 'notCommitted';
+  if (error.status === 'FAILED_PRECONDITION') return false;
+  return error.status === 'RESOURCE_EXHAUSTED' || inconclusive.includes(codeOf(error));
+}
+
+/** Only a rejection keeps its own code if the outcome is unknown. */
+export function casheErrorOf(cause: RpcError, outcome: CasheOutcome, key?: string): CasheGrpcError {
+  const { endpoint, message, metadata } = cause;
+  const own = codeOf(cause);
+  const code = outcome === 'unknown' && inconclusive.includes(own) ? 'UNKNOWN_OUTCOME' : own;
+  const text = endpoint ? `${message} (${endpoint})` : message;
+  return new CasheGrpcError(
+    code,
+    text,
+    { outcome, key, cause },
+    metadata['cashe-reason']?.toString(),
+  );
+}

@@ -1,0 +1,46 @@
+/** Checks a call's metadata, so that none can fail the connection or get lost on its way. */
+import { isUint8Array } from 'node:util/types';
+import { quoted } from '@cashe/codec';
+import { invalid } from '../core/option-check.js';
+import type { GrpcCallOptions, MetadataValues } from './types.js';
+
+/** The headers that the transport sets, and those of HTTP/1.1 that HTTP/2 forbids. */
+const RESERVED =
+  /^(content-(length|type)|grpc-(timeout|(accept-)?encoding)|te|(proxy-)?connection|host|http2-settings|keep-alive|transfer-encoding|upgrade)$/;
+const SINGLE: readonly string[] = ['authorization', 'idempotency-key'];
+/** Node.js closes the whole connection at 64 KiB, and resets a stream with over 128 headers. */
+const BYTES_MAX = 32 * 1024;
+const NAMES_MAX = 100;
+
+/** Returns the headers. Repeated values are joined by commas, which gRPC treats as the same. */
+export function headersOf(given: GrpcCallOptions['metadata'] = {}): Record<string, string> {
+  const all = (typeof given.toJSON === 'function' ? given.toJSON() : given) as MetadataValues;
+  const headers = new Map<string, string>();
+  let bytes = 0;
+  for (const [spelling, values = []] of Object.entries(all)) {
+    const name = spelling.toLowerCase();
+    if (RESERVED.test(name)) throw invalid(`the metadata ${spelling} is reserved`);
+    for (const value of [values].flat()) {
+      const [earlier, text] = [headers.get(name), textOf(spelling, value)];
+      if (SINGLE.includes(name) && (earlier !== undefined || text === '')) {
+        throw invalid(`the metadata ${name} needs exactly one value, which is not empty`);
+      }
+      headers.set(name, earlier ? `${earlier},${text}` : text);
+      bytes += name.length + text.length;
+    }
+  }
+  if (bytes <= BYTES_MAX && headers.size <= NAMES_MAX) return Object.fromEntries(headers);
+  throw invalid(`the metadata may have at most ${NAMES_MAX} names and ${BYTES_MAX} bytes`);
+}
+
+function textOf(name: string, value: unknown): string {
+  if (/^[\w.-]+-bin$/i.test(name)) {
+    if (isUint8Array(value)) return Buffer.from(value).toString('base64');
+  } else if (/^[\w.-]+$/.test(name) && typeof value === 'string' && /^[ -~]*$/.test(value)) {
+    // A proxy, or a node on Node.js 20, would drop a value with spaces around it.
+    return value.trim();
+  }
+  // The value may be a secret, so the message leaves it out.
+  const rule = 'printable ASCII text, or bytes if its name ends with -bin';
+  throw invalid(`the metadata ${quoted(name)} needs a name of a-z 0-9 _ . - and ${rule}`);
+}

@@ -1,0 +1,148 @@
+/** Runs every call that does not travel on a `Session` stream, and limits how many are open. */
+import { transferMs } from '@cashe/codec';
+import { CasheError } from '../core/error.js';
+import { coreDefaults } from '../core/options.js';
+import { realTimers } from '../core/real-timers.js';
+import { watchSignal } from '../platform/time.js';
+import { Call } from './call.js';
+import { type NodeSettings, Nodes } from './nodes.js';
+import type { RpcMethod, RpcOptions, Rpcs } from './types.js';
+import { Window } from './window.js';
+
+/** The calls in flight to one shard. A request counts as one more for each `WEIGHT_BYTES`. */
+const WINDOW = 256;
+const WEIGHT_BYTES = 64 * 1024;
+/** The calls in flight that wait at a node, such as blocking pops. */
+const WAITS_MAX = 1_536;
+
+export interface PoolSettings extends NodeSettings {
+  readonly timeoutMs: number;
+  readonly closeTimeoutMs: number;
+}
+
+export class NodePool implements Rpcs {
+  readonly #settings: PoolSettings;
+  readonly #nodes: Nodes;
+  /** The open calls, each with the function that stops watching its signal. */
+  readonly #calls = new Map<Call, (() => void) | undefined>();
+  readonly #streams = new Set<Call>();
+  readonly #windows = new Map<number, Window>();
+  readonly #waits = new Window(WAITS_MAX);
+  #closing: Promise<void> | undefined;
+  #onIdle: (() => void) | undefined;
+
+  /** Opens no connection before the first call. Closes when the core does. */
+  constructor(settings: PoolSettings) {
+    this.#settings = settings;
+    this.#nodes = new Nodes(settings);
+    settings.core?.onClosing(() => void this.close());
+    settings.core?.onStatus((event) => {
+      if (event.kind !== 'leader') return;
+      for (const call of this.#calls.keys()) if (call.group === event.group) call.wake();
+    });
+  }
+
+  async unary(method: RpcMethod, request: Uint8Array, options: RpcOptions): Promise<Uint8Array> {
+    const call = this.#begin(method, options, request.length);
+    // A call that waits must not keep out the call that would end its wait.
+    const window = options.waitMs ? this.#waits : this.#windowOf(call.group);
+    try {
+      return await call.unary(request, window, 1 + Math.floor(request.length / WEIGHT_BYTES));
+    } finally {
+      this.#end(call);
+    }
+  }
+
+  stream(
+    method: RpcMethod,
+    request: Uint8Array | (() => Uint8Array),
+    options: RpcOptions,
+  ): AsyncIterableIterator<Uint8Array> {
+    let call: Call | undefined;
+    let hasReturned = false;
+    const begin = (): Call => {
+      call = this.#begin(method, options, 0);
+      this.#streams.add(call);
+      return call;
+    };
+    const release = (): void => call && this.#cancel(call, 'ABORTED');
+    const messages = (async function* () {
+      try {
+        yield* begin().stream(request);
+      } catch (error) {
+        if (!hasReturned) throw error;
+      } finally {
+        release();
+      }
+    })();
+    return {
+      next: () => messages.next(),
+      // A generator's own `return` would wait behind a pending `next`.
+      return: () => {
+        hasReturned = true;
+        release();
+        return messages.return();
+      },
+      [Symbol.asyncIterator]() {
+        return this;
+      },
+    };
+  }
+
+  /** Resolves when a node has responded. */
+  async ready(options: RpcOptions): Promise<void> {
+    const call = this.#begin({ path: '', effect: 'write' }, options, 0);
+    await call.reach().finally(() => this.#end(call));
+  }
+
+  /** Ends the streams, gives the other calls `closeTimeoutMs`, and closes the connections. */
+  close(): Promise<void> {
+    this.#closing ??= new Promise((resolve) => {
+      const { closeTimeoutMs } = this.#settings;
+      for (const call of this.#streams) this.#cancel(call, 'CLOSED');
+      const finish = (): void => {
+        cancelTimer();
+        for (const call of this.#calls.keys()) call.cancel('CLOSED');
+        this.#nodes.close();
+        resolve();
+      };
+      const cancelTimer = realTimers.after(closeTimeoutMs, finish, true);
+      this.#onIdle = finish;
+      if (this.#calls.size === 0 || closeTimeoutMs === 0) finish();
+    });
+    return this.#closing;
+  }
+
+  #begin(method: RpcMethod, options: RpcOptions, bytes: number): Call {
+    const { signal, waitMs = 0 } = options;
+    const timeoutMs = options.timeoutMs ?? this.#settings.timeoutMs + waitMs + transferMs(bytes);
+    const call = new Call(method, options, timeoutMs, this.#nodes);
+    if (this.#closing !== undefined) call.cancel('CLOSED');
+    if (signal?.aborted) call.cancel('ABORTED', signal.reason);
+    call.throwIfCancelled();
+    if (this.#calls.size >= coreDefaults.waitingOpsMax) {
+      const message = `the client already has ${this.#calls.size} open calls`;
+      throw new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
+    }
+    const unwatch =
+      signal && watchSignal(signal, () => this.#cancel(call, 'ABORTED', signal.reason));
+    this.#calls.set(call, unwatch);
+    return call;
+  }
+
+  #cancel(call: Call, code: 'ABORTED' | 'CLOSED', cause?: unknown): void {
+    call.cancel(code, cause);
+    this.#end(call);
+  }
+
+  #end(call: Call): void {
+    this.#calls.get(call)?.();
+    this.#streams.delete(call);
+    if (this.#calls.delete(call) && this.#calls.size === 0) this.#onIdle?.();
+  }
+
+  #windowOf(group: number): Window {
+    if (!this.#windows.has(group)) this.#windows.set(group, new Window(WINDOW));
+    return this.#windows.get(group)!;
+  }
+}

@@ -1,0 +1,135 @@
+/** Chooses the node for an attempt, and keeps the connections to the nodes. */
+import type { Core } from '../core/index.js';
+import { realTimers } from '../core/real-timers.js';
+import type { AddressOrder } from '../transport/address-order.js';
+import type { TlsSource } from '../transport/tls-source.js';
+import { authorizationOf, type TokenSource } from '../transport/token.js';
+import { Channel, type ChannelSettings } from './channel.js';
+import { RouteError } from './error.js';
+
+/** A silent connection may only be slow, so new ones race it, up to this many in all. */
+const RACING_MAX = 4;
+/** For how long an address comes last after its connection has failed. */
+const AVOIDED_MS = 5_000;
+
+export interface NodeSettings {
+  readonly endpoints: readonly string[];
+  readonly tls: TlsSource | undefined;
+  readonly order: AddressOrder;
+  readonly token: TokenSource | undefined;
+  readonly clusterId: string | undefined;
+  /** Knows the nodes and their roles. Without it, only the given endpoints are used. */
+  readonly core?: Pick<
+    Core,
+    'status' | 'onStatus' | 'onClosing' | 'groupOf' | 'pausedUntilMs' | 'missedRecovery'
+  >;
+}
+
+export class Nodes {
+  readonly core: NodeSettings['core'];
+  /** The node that served the last call. */
+  preferred: string | undefined;
+  readonly #settings: NodeSettings;
+  readonly #channelSettings: ChannelSettings;
+  readonly #channels = new Set<Channel>();
+  readonly #avoidedUntilMs = new Map<string, number>();
+
+  constructor(settings: NodeSettings) {
+    const { core, tls, order, token, clusterId } = settings;
+    this.core = core;
+    this.#settings = settings;
+    this.#channelSettings = {
+      tls,
+      order,
+      authorization: authorizationOf(token),
+      identifies: core !== undefined || clusterId !== undefined,
+      pausedUntilMs: (address) => core?.pausedUntilMs(address) ?? Number.NEGATIVE_INFINITY,
+      probe: (address) => this.probe(address),
+      onClosed: (channel) => this.#channels.delete(channel),
+    };
+    core?.onStatus((event) => {
+      if (event.kind !== 'disconnected') return;
+      for (const channel of this.#channels) {
+        if (channel.address !== event.address) continue;
+        // A node that a recovery has left behind would keep streams open that miss every new write.
+        if (event.code === 'CLUSTER_MISMATCH') channel.close(event.message);
+        else if (channel.isReady) channel.retire();
+      }
+    });
+  }
+
+  /** The addresses to try, starting with the group's leader, and that leader's term. */
+  route(group: number): { readonly addresses: string[]; readonly term: number } {
+    const { nodes = [], leaders = [] } = this.core?.status() ?? {};
+    const leader = leaders.find((one) => one.group === group);
+    const ready = nodes.filter(({ state }) => state === 'ready');
+    const likely = [...ready.filter(({ nodeId }) => nodeId === leader?.nodeId), ...ready];
+    const first = this.core ? likely.map(({ address }) => address) : [this.preferred ?? []].flat();
+    const nowMs = realTimers.nowMs();
+    for (const [address, untilMs] of this.#avoidedUntilMs) {
+      if (untilMs <= nowMs) this.#avoidedUntilMs.delete(address);
+    }
+    const rankOf = (address: string): number => Number(this.#avoidedUntilMs.has(address));
+    const addresses = [...new Set([...first, ...this.#settings.endpoints])];
+    addresses.sort((one, other) => rankOf(one) - rankOf(other));
+    return { addresses, term: leader?.nodeId === undefined ? 0 : leader.term };
+  }
+
+  avoid(address: string): void {
+    this.#avoidedUntilMs.set(address, realTimers.nowMs() + AVOIDED_MS);
+  }
+
+  /** A probe has taken too long. */
+  suspect(address: string): void {
+    for (const channel of this.#usable(address)) channel.isSuspect = true;
+  }
+
+  /** A channel that can take a call without a probe. */
+  ready(address: string): Channel | undefined {
+    return this.#usable(address).find(({ isReady, isSuspect }) => isReady && !isSuspect);
+  }
+
+  /** Resolves to a channel on which the node has just responded. */
+  async probe(address: string): Promise<Channel> {
+    const usable = this.#usable(address);
+    const suspects = usable.filter(({ isSuspect }) => isSuspect);
+    let sound = usable.find(({ isSuspect }) => !isSuspect);
+    if (sound === undefined && suspects.length < RACING_MAX) {
+      sound = new Channel(address, this.#channelSettings);
+      this.#channels.add(sound);
+    }
+    const racing = sound === undefined ? suspects : [sound, ...suspects];
+    const first = await Promise.race(racing.map((one) => one.probe().then(() => one)));
+    for (const channel of suspects) if (channel.isSuspect) channel.retire();
+    return first;
+  }
+
+  /**
+   * Returns an error if the channel leads to another cluster, as an advertised address behind a
+   * port mapping can. A node from before a recovery may only be used by a call that names it.
+   */
+  mismatchOf(channel: Channel, isNamed: boolean): RouteError | undefined {
+    const { address, identity } = channel;
+    const { clusterId, mismatches = [] } = this.core?.status() ?? {};
+    const expected = this.#settings.clusterId ?? clusterId;
+    let difference: string | undefined;
+    if (identity !== undefined && expected !== undefined && identity.clusterId !== expected) {
+      difference = `the node belongs to cluster ${identity.clusterId}, not ${expected}`;
+    } else if (!isNamed) {
+      const missed = identity && this.core?.missedRecovery(identity);
+      const known = mismatches.find((one) => one.address === address && !one.resolved);
+      difference = identity ? missed && `the node ${missed}` : known?.message;
+    }
+    if (difference === undefined) return undefined;
+    channel.retire();
+    return new RouteError(address, 'FAILED_PRECONDITION', `CLUSTER_MISMATCH: ${difference}`);
+  }
+
+  close(): void {
+    for (const channel of this.#channels) channel.close();
+  }
+
+  #usable(address: string): Channel[] {
+    return [...this.#channels].filter((one) => one.address === address && one.hasRoom);
+  }
+}
