@@ -17,6 +17,7 @@ import { StreamConnector, watchMethod } from './rpc/stream-connector.js';
 import { AddressOrder } from './transport/address-order.js';
 import { GrpcConnector } from './transport/session-connector.js';
 import { TlsSource } from './transport/tls-source.js';
+import { Watches } from './watch/watch.js';
 
 export async function openClient(
   options: AnyConnectOptions,
@@ -65,9 +66,12 @@ export async function openClient(
     nearMaxBytes: options.nearMaxBytes,
     time: { ...realTimers, wallMs, fraction: randomFraction },
     startSpan: spanStarter(),
-    watches: {
-      connector: new StreamConnector(watchMethod, pool),
-      fraction: randomFraction,
+    createWatches: (ownWrites) => {
+      const ports = { core, time: realTimers, fraction: randomFraction };
+      return new Watches(
+        { ...ports, connector: new StreamConnector(watchMethod, pool) },
+        ownWrites,
+      );
     },
     loadSubscriptions: async () => {
       const { grpcSubscriptions } = await import('./subscribe/grpc-subscriptions.js');

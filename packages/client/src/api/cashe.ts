@@ -75,7 +75,7 @@ import type {
   SubscribeTarget,
   Subscription,
 } from '../subscribe/types.js';
-import { Watches, type WatchPorts } from '../watch/watch.js';
+import type { Watches } from '../watch/watch.js';
 import { clearPages } from './bulk-removal.js';
 import type { Conversion } from './callers.js';
 import { type CallSettings, Calls, lockTtlOf, noOptions } from './calls.js';
@@ -92,8 +92,9 @@ import {
 import { addingTags, getWithTags } from './entry-tags.js';
 import { incrementOp } from './increment.js';
 import type { Invalidations } from './invalidations.js';
+import { paged } from './iterators.js';
 import { Namespace } from './namespace.js';
-import { entriesOf, type Page, rangeOf } from './scan.js';
+import { type Page, rangeOf } from './scan.js';
 import {
   checkedTags,
   deleteOps,
@@ -133,7 +134,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #native: NativeSource<unknown> | undefined;
   readonly #elections: Elections;
   readonly #closeTimeoutMs: number;
-  readonly #watches: Watches;
+  readonly #createdWatches: Watches | undefined;
   readonly #subscriptions: LazySubscriptions;
   readonly #createCommands: () => Commands<F>;
   #commands: Commands<F> | undefined;
@@ -148,7 +149,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly closeTimeoutMs: number;
       readonly time: Time;
       readonly nearMaxBytes?: number | undefined;
-      readonly watches?: Omit<WatchPorts, 'core'> | undefined;
+      readonly createWatches?: (ownWrites: OwnWrites) => Watches;
       readonly Invalidations: typeof Invalidations;
       readonly createCaching?: typeof createCaching;
       readonly createCommands?: typeof createCommands;
@@ -221,7 +222,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
     this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
-    this.#watches = new Watches(core, settings.watches && { ...settings.watches, ownWrites });
+    this.#createdWatches = settings.createWatches?.(ownWrites);
     this.#subscriptions = new LazySubscriptions(settings.loadSubscriptions);
     this.#createCommands = () => {
       if (settings.createCommands === undefined) throw invalid('this client cannot run commands');
@@ -234,6 +235,11 @@ export class Cashe<F extends ValueFormat = 'string'> {
       if (this.#isClosed) invoker.close();
       return invoker;
     });
+  }
+
+  get #watches(): Watches {
+    if (this.#createdWatches === undefined) throw invalid('this client does not support watches');
+    return this.#createdWatches;
   }
 
   get #caching(): Caching {
@@ -547,13 +553,16 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: ScanOptions<A> = noOptions,
   ): AsyncIterableIterator<ScannedEntry<ValueOf<A>>> {
     const page = this.#conversions(options).page as Conversion<Page<ValueOf<A>>>;
-    return entriesOf((start) => {
-      const checked = checkedOptions(options, optionTables.scan);
-      const prefix = checked.prefix ?? '';
-      const makeOp = (): Op =>
-        opFor.scan(prefix, { ...rangeOf(checked, start), collections: true });
-      return this.#calls.single(optionTables.scan, prefix, makeOp, page, checked);
-    });
+    return paged(
+      () => checkedOptions(options, optionTables.scan).signal,
+      (start, signal) => {
+        const checked = { ...checkedOptions(options, optionTables.scan), signal };
+        const prefix = checked.prefix ?? '';
+        const makeOp = (): Op =>
+          opFor.scan(prefix, { ...rangeOf(checked, start), collections: true });
+        return this.#calls.single(optionTables.scan, prefix, makeOp, page, checked);
+      },
+    );
   }
 
   /**
@@ -760,7 +769,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     if (!this.#isClosed) this.#invalidations.close();
     this.#isClosed = true;
     this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);
-    this.#watches.end();
+    this.#createdWatches?.end();
     this.#native?.caching.close();
     this.#subscriptions.end();
     const resigned = this.#elections.end(this.#closeTimeoutMs);

@@ -44,6 +44,7 @@ import { warnerOf } from '../platform/warnings.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
 import { tagsWithin } from './entry-tags.js';
+import { endable, endingWith } from './iterators.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import {
   checkedTags,
@@ -457,16 +458,25 @@ export class Namespace<T, Given = T> {
   }
 
   /** Iterates over the keys in order, without the namespace prefix. */
-  async *keys(range: NamespaceRange = {}): AsyncIterableIterator<string> {
-    const { prefix } = this;
-    const options = { ...this.#scanOptions(range), keysOnly: true } as const;
-    for await (const { key } of this.#cashe.scan(options)) yield key.slice(prefix.length);
+  keys(range: NamespaceRange = {}): AsyncIterableIterator<string> {
+    return endable((ended) => this.#keys(range, ended));
   }
 
   /** Iterates over `[key, value]` pairs in key order, without the prefix. Skips collections. */
-  async *entries(range: NamespaceRange = {}): AsyncIterableIterator<readonly [string, T]> {
+  entries(range: NamespaceRange = {}): AsyncIterableIterator<readonly [string, T]> {
+    return endable((ended) => this.#entries(range, ended));
+  }
+
+  async *#keys(range: NamespaceRange, ended: AbortController): AsyncGenerator<string> {
     const { prefix } = this;
-    for await (const { key, type, value } of this.#cashe.scan(this.#scanOptions(range))) {
+    const scan = this.#cashe.scan({ ...this.#scanOptions(range), keysOnly: true });
+    for await (const { key } of endingWith(ended, scan)) yield key.slice(prefix.length);
+  }
+
+  async *#entries(range: NamespaceRange, ended: AbortController): AsyncGenerator<[string, T]> {
+    const { prefix } = this;
+    const scan = this.#cashe.scan(this.#scanOptions(range));
+    for await (const { key, type, value } of endingWith(ended, scan)) {
       if (type === undefined) yield [key.slice(prefix.length), this.#decode(key, value)];
     }
   }

@@ -29,15 +29,3 @@ export function pageOf<V>(
   });
   return { entries, cursor: cursor && textOf('', cursor) };
 }
-
-/** Yields the entries of all pages. A page is fetched only after the previous one is consumed. */
-export async function* entriesOf<V>(
-  fetchPage: (start: string | undefined) => Promise<Page<V>>,
-): AsyncIterableIterator<ScannedEntry<V>> {
-  let start: string | undefined;
-  do {
-    const { cursor, entries } = await fetchPage(start);
-    yield* entries;
-    start = cursor;
-  } while (start !== undefined);
-}

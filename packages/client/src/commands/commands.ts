@@ -1,4 +1,5 @@
 /** The object behind `cashe.commands`. */
+
 import { createHash } from 'node:crypto';
 import {
   binaryOf,
@@ -9,6 +10,7 @@ import {
   type Reply,
   unitOf,
 } from '@cashe/codec';
+import { paged } from '../api/iterators.js';
 import type { ValueFormat } from '../api/values.js';
 import { CasheError } from '../core/error.js';
 import { type OptionTable, rule } from '../core/option-check.js';
@@ -20,7 +22,6 @@ import type { ConsumerPorts } from './consume/consumer.js';
 import type { ConsumeOptions, WorkOptions } from './consume/types.js';
 import { work } from './consume/worker.js';
 import { argsOf, argumentOf, type Value, valueOfReply } from './conversions.js';
-import { scanAll } from './iterators.js';
 import { failureOfReply, partsOfError } from './reply-errors.js';
 import { scriptWritesOf } from './routing/script-error.js';
 import { planOf } from './transaction-plan.js';
@@ -123,37 +124,51 @@ class CommandClient {
     return this.execute(['watch', ...keys], { as: 'bytes' });
   }
 
-  scanIterator(this: Commands, options: object = {}) {
-    return scanAll(async (cursor) => {
-      const page = await this.scan(cursor, options);
-      return [page.cursor, page.keys];
+  scanIterator(this: CommandClient & Commands, options: object = {}) {
+    return this.#scanAll(options, async (at, given) => {
+      const { cursor, keys } = await this.scan(at, given);
+      return [cursor, keys];
     });
   }
 
-  hscanIterator(this: Commands, key: Text, options: object = {}) {
-    return scanAll(async (cursor) => {
-      const page = await this.hscan(key, cursor, options);
-      return [page.cursor, page.entries];
+  hscanIterator(this: CommandClient & Commands, key: Text, options: object = {}) {
+    return this.#scanAll(options, async (at, given) => {
+      const { cursor, entries } = await this.hscan(key, at, given);
+      return [cursor, entries];
     });
   }
 
-  sscanIterator(this: Commands, key: Text, options: object = {}) {
-    return scanAll(async (cursor) => {
-      const page = await this.sscan(key, cursor, options);
-      return [page.cursor, page.members];
+  sscanIterator(this: CommandClient & Commands, key: Text, options: object = {}) {
+    return this.#scanAll(options, async (at, given) => {
+      const { cursor, members } = await this.sscan(key, at, given);
+      return [cursor, members];
     });
   }
 
-  zscanIterator(this: Commands, key: Text, options: object = {}) {
-    return scanAll(async (cursor) => {
-      const page = await this.zscan(key, cursor, options);
-      return [page.cursor, page.members];
+  zscanIterator(this: CommandClient & Commands, key: Text, options: object = {}) {
+    return this.#scanAll(options, async (at, given) => {
+      const { cursor, members } = await this.zscan(key, at, given);
+      return [cursor, members];
     });
+  }
+
+  /** An item may appear more than once, as in Redis. */
+  #scanAll<Item>(
+    options: CommandOptions,
+    fetchPage: (cursor: string, options: object) => Promise<readonly [string, readonly Item[]]>,
+  ): AsyncGenerator<Item, void> {
+    const isObject = typeof options === 'object' && options !== null;
+    return paged(
+      () => this.#settings(isObject ? { signal: options.signal } : options).signal,
+      async (at = '0', signal) => {
+        const [cursor, entries] = await fetchPage(at, { ...options, signal });
+        return { entries, cursor: cursor === '0' ? undefined : cursor };
+      },
+    );
   }
 
   consume(key: Text, options: ConsumeOptions) {
-    const ports = this.#consumerPorts();
-    return consume(ports, key, options, ports.closing.aborted);
+    return consume(this.#consumerPorts(), key, options);
   }
 
   work(key: Text, options: WorkOptions, handler: (job: Job) => unknown) {

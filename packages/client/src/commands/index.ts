@@ -13,6 +13,7 @@ export {
   type SubscriptionStream,
   Subscriptions,
 } from '../subscribe/subscriptions.js';
+export { Watches } from '../watch/watch.js';
 export {
   BlockedCommand,
   type BlockingPorts,

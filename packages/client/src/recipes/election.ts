@@ -4,6 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import { abortWith, endable } from '../api/iterators.js';
 import { CasheError, type CasheErrorCode } from '../core/error.js';
 import { invalid } from '../options/known-options.js';
 import type { CallOptions, ElectOptions, Leadership, Lock, Watching } from '../options/options.js';
@@ -80,10 +81,19 @@ export class Elections {
   /**
    * Yields the current leader and each change, until the signal is aborted or the client closes.
    */
-  async *follow(key: string, signal?: AbortSignal): AsyncIterableIterator<string | undefined> {
-    const stop = this.#stopSignal(signal);
-    const changes = this.#watch({ key, signal: stop });
-    yield* followHolder(changes, () => this.#readHolder(key, stop), stop);
+  follow(key: string, signal?: AbortSignal): AsyncIterableIterator<string | undefined> {
+    return endable((ended) => {
+      abortWith(ended, signal);
+      abortWith(ended, this.#closed.signal);
+      const stop = ended.signal;
+      const read = async (): Promise<HolderState> => {
+        const options = { signal: stop, as: 'string', failOpen: false } as const;
+        const entry = await this.#client.getEntry(key, options);
+        return { holder: entry?.value, revision: entry?.revision ?? 0 };
+      };
+      const changes = this.#watch({ key, signal: stop });
+      return followHolder(changes, () => readPersistently(this.#time, stop, read), stop);
+    });
   }
 
   /**
@@ -102,22 +112,6 @@ export class Elections {
   #stopSignal(signal: AbortSignal | undefined): AbortSignal {
     const closed = this.#closed.signal;
     return signal === undefined ? closed : AbortSignal.any([closed, signal]);
-  }
-
-  /** Reads the lock's current holder, retrying transient errors until `stop` is aborted. */
-  async #readHolder(key: string, stop: AbortSignal): Promise<HolderState> {
-    const delays = new RetryDelays(this.#time, stop);
-    while (!stop.aborted) {
-      try {
-        const options = { signal: stop, as: 'string', failOpen: false } as const;
-        const entry = await this.#client.getEntry(key, options);
-        return { holder: entry?.value, revision: entry?.revision ?? 0 };
-      } catch (error) {
-        if (!stop.aborted && isPermanent(error)) throw error;
-      }
-      await delays.next(Number.POSITIVE_INFINITY);
-    }
-    return { holder: undefined, revision: 0 };
   }
 
   async #campaign<T>(
@@ -179,6 +173,24 @@ export class Elections {
       waiter.end();
     }
   }
+}
+
+/** Reads a lock's holder, retrying transient errors until `stop` is aborted. */
+export async function readPersistently(
+  time: Time,
+  stop: AbortSignal,
+  read: () => Promise<HolderState>,
+): Promise<HolderState> {
+  const delays = new RetryDelays(time, stop);
+  while (!stop.aborted) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!stop.aborted && isPermanent(error)) throw error;
+    }
+    await delays.next(Number.POSITIVE_INFINITY);
+  }
+  return { holder: undefined, revision: 0 };
 }
 
 function isPermanent(error: unknown): boolean {

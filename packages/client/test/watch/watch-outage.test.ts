@@ -14,7 +14,7 @@ class Cluster {
   state = 'up';
   revision = 0;
   abandoned = 0;
-  watches = new Watches(this, { connector: this, fraction: () => 0.5, time: this.time });
+  watches = new Watches({ core: this, connector: this, fraction: () => 0.5, time: this.time });
 
   status() {
     return { clusterId: 'c', nodes: [] };

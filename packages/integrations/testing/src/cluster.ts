@@ -7,6 +7,7 @@ import {
   Invalidations,
   inProcessAdmin,
   Subscriptions,
+  Watches,
 } from '@cashe/client/commands';
 import {
   breakAfterMsOf,
@@ -19,6 +20,7 @@ import {
   type LinkHandler,
   numberRule,
   type OptionTable,
+  realTimers,
   rule,
 } from '@cashe/client/core';
 import { parseKeyspaceEvents, settingRules } from '@cashe/codec';
@@ -101,7 +103,7 @@ export class TestCluster {
     const ports = { clock, scheduler: clock, random, connector: this.#connector() };
     const breakAfterMs = breakAfterMsOf(options);
     const core = createCore(ports, { ...coreDefaults, breakAfterMs, endpoints: [ADDRESS] });
-    const subscriptions = { core, connector: this.#node.channels, time: clock };
+    const streams = { core, time: clock, fraction: random.fraction };
     const cashe = new Cashe(core, {
       failOpen: options.failOpen,
       nearMaxBytes: options.nearMaxBytes,
@@ -113,9 +115,10 @@ export class TestCluster {
       createCaching,
       Invalidations,
       loadAdmin: () => inProcessAdmin((method, request) => this.#admin(method, request)),
-      watches: { connector: this.#node.watches, fraction: random.fraction },
+      createWatches: (ownWrites) =>
+        new Watches({ ...streams, time: realTimers, connector: this.#node.watches }, ownWrites),
       loadSubscriptions: () =>
-        Promise.resolve(new Subscriptions({ ...subscriptions, fraction: random.fraction })),
+        Promise.resolve(new Subscriptions({ ...streams, connector: this.#node.channels })),
     });
     this.#clients.push(cashe);
     return cashe;

@@ -1,7 +1,9 @@
 /** The iterator form of a consumer. */
 import { abortedError } from '../../api/callers.js';
+import { endable } from '../../api/iterators.js';
 import { CasheError } from '../../core/error.js';
 import { checkedOptions } from '../../core/option-check.js';
+import { watchSignal } from '../../platform/time.js';
 import type { Text } from '../typed/types.js';
 import type { Job } from '../types.js';
 import { Consumer, type ConsumerPorts, closedError } from './consumer.js';
@@ -18,11 +20,21 @@ const HIDDEN: PropertyDescriptorMap = {
   retry: { enumerable: false },
 };
 
-export async function* consume(
+export function consume(
+  ports: ConsumerPorts,
+  key: Text,
+  options: ConsumeOptions,
+): AsyncGenerator<Job, void> {
+  const wasClosed = ports.closing.aborted;
+  return endable((ended) => jobsOf(ports, key, options, wasClosed, ended.signal));
+}
+
+async function* jobsOf(
   ports: ConsumerPorts,
   key: Text,
   given: ConsumeOptions,
   wasClosed: boolean,
+  ended: AbortSignal,
 ): AsyncGenerator<Job, void> {
   const options = checkedOptions(given, consumerTables.consume);
   if (wasClosed) throw closedError();
@@ -32,6 +44,21 @@ export async function* consume(
   const pageSize = count > 0 ? count : ENTRIES_PER_PAGE;
   const claimable = options.maxDeliveries === undefined ? pageSize : 1;
   const consumer = new Consumer(ports, key, options, false);
+  /** The entry that the loop's body has, while the generator is suspended. */
+  let current: Lease | undefined;
+  let released: Promise<void> | undefined;
+  const finish = async (): Promise<void> => {
+    consumer.runs.clear();
+    await consumer.returnUnstarted();
+    await consumer.leave();
+  };
+  watchSignal(ended, () => consumer.stop());
+  // Nobody may read again. But the body may still be working on an entry that it has not settled.
+  watchSignal(consumer.stopping, () => {
+    if (current === undefined || ports.closing.aborted) return;
+    released = consumer.isSettled(current) ? finish() : consumer.returnUnstarted();
+    released.catch(() => undefined);
+  });
   try {
     for (;;) {
       const next = await consumer.next(count, claimable);
@@ -41,7 +68,9 @@ export async function* consume(
       consumer.runs.begin(lease, (error) => {
         handedBack = handBack(consumer, job, lease, error);
       });
+      current = lease;
       yield options.enumerableMembers ? job : Object.defineProperties(job, HIDDEN);
+      current = undefined;
       consumer.runs.end(lease);
       await handedBack;
       // A loop that moves on without `ack` leaves the entry to be claimed.
@@ -52,9 +81,9 @@ export async function* consume(
     const isClosed = error instanceof CasheError && error.code === 'CLOSED';
     if (!isClosed || !ports.closing.aborted) throw error;
   } finally {
-    consumer.runs.clear();
-    await consumer.returnUnstarted();
-    await consumer.leave();
+    current = undefined;
+    await released;
+    await finish();
   }
 }
 

@@ -156,6 +156,8 @@ class ClientCore implements Core {
   readonly #coalescer: Coalescer;
   readonly #sweeper: Sweeper;
   #hasAborted = false;
+  /** The ops that a scan or count has sent to the shards, which are aborted with it. */
+  readonly #readParts = new WeakMap<OpCall, OpCall[]>();
   #state: 'open' | 'closing' | 'closed' = 'open';
   #sequences = 0;
   #closeTimer: TimerHandle | undefined;
@@ -282,6 +284,7 @@ class ClientCore implements Core {
           }
         : { code: 'ABORTED', message: reason, outcome: 'notCommitted' },
     );
+    for (const part of this.#readParts.get(call) ?? []) this.abort(part, reason);
   }
 
   failsFast(key: string): boolean {
@@ -420,6 +423,7 @@ class ClientCore implements Core {
 
   #fanOut(call: OpCall): void {
     const lanes = this.#lanes;
+    if (call.op.kind === 'scan' || call.op.kind === 'count') this.#readParts.set(call, []);
     queryGroups(call, this.#ledger, {
       routes: lanes.routes!,
       order: lanes.order,
@@ -429,7 +433,9 @@ class ClientCore implements Core {
       runsCommands: () => this.#runsCommands || call.caller.isUnordered === true,
       send: (caller, op, group) => {
         const place = call.isWrite && op.kind === call.op.kind ? call : undefined;
-        lanes.push(this.#accept(caller, op, group, place, true));
+        const part = this.#accept(caller, op, group, place, true);
+        this.#readParts.get(call)?.push(part);
+        lanes.push(part);
       },
       sendInOrder: (caller, op) => lanes.push(this.#accept(caller, op, 0)),
       afterEarlierWrites: (then) => {

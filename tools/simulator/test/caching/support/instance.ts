@@ -1,6 +1,6 @@
 // One process of an application: the whole SDK, which a test can pause or delay responses to.
 import { Cashe } from '@cashe/client';
-import { createCaching, createCommands, Invalidations } from '@cashe/client/commands';
+import { createCaching, createCommands, Invalidations, Watches } from '@cashe/client/commands';
 import {
   type Caller,
   type Connector,
@@ -65,12 +65,17 @@ export class Instance {
     const limits = { timeoutMs: TIMEOUT_MS, closeTimeoutMs: 0 };
     // Watches stay silent, so the waiters of a lock poll.
     const silent = { pause: () => undefined, resume: () => undefined, close: () => undefined };
-    const watches = { connector: { open: () => silent }, fraction: () => random.fraction(), time };
+    const watches = {
+      core,
+      connector: { open: () => silent },
+      fraction: () => random.fraction(),
+      time,
+    };
     this.cashe = new Cashe(core, {
       ...limits,
       values: 'string',
       time,
-      watches,
+      createWatches: (ownWrites) => new Watches(watches, ownWrites),
       createCommands,
       Invalidations,
       createCaching: (...args) => {

@@ -1,0 +1,136 @@
+/**
+ * Async iterators that can be ended at any time. A plain async generator cannot: its `return` waits
+ * behind a pending `next`, which on a quiet stream never settles.
+ */
+import { watchSignal } from '../platform/time.js';
+
+/**
+ * Runs a generator whose `ended` is aborted as soon as the iterator's `return` or `throw` is called,
+ * or the generator has finished. The generator must tie its resources and its waits to that signal.
+ * It starts with the first `next`.
+ */
+export function endable<T>(
+  generate: (ended: AbortController) => AsyncIterator<T>,
+): AsyncGenerator<T, void> {
+  return new Endable(generate);
+}
+
+/** Aborts `ended` when `signal` is aborted, until the returned function is called. */
+export function abortWith(ended: AbortController, signal: AbortSignal | undefined): () => void {
+  if (signal?.aborted) ended.abort(signal.reason);
+  if (signal === undefined || ended.signal.aborted) return () => undefined;
+  const unlink = (): void => {
+    for (const unwatch of watchers) unwatch();
+  };
+  const watchers = [
+    watchSignal(signal, () => ended.abort(signal.reason)),
+    watchSignal(ended.signal, unlink),
+  ];
+  return unlink;
+}
+
+/** Ends `source` when `ended` is aborted. */
+export function endingWith<Source extends AsyncIterator<unknown>>(
+  { signal }: AbortController,
+  source: Source,
+): Source {
+  const end = (): void => void source.return?.();
+  if (signal.aborted) end();
+  else watchSignal(signal, end);
+  return source;
+}
+
+/**
+ * Yields the items of all pages. A page is fetched only after the previous one is consumed. The
+ * cursor is undefined before the first page and after the last. `signalOf` may throw for invalid
+ * options, which rejects the first `next`.
+ */
+export function paged<T>(
+  signalOf: () => AbortSignal | undefined,
+  fetchPage: (
+    cursor: string | undefined,
+    signal: AbortSignal,
+  ) => Promise<{ readonly entries: readonly T[]; readonly cursor: string | undefined }>,
+): AsyncGenerator<T, void> {
+  return endable(async function* (ended) {
+    let cursor: string | undefined;
+    do {
+      // Between pages there is nothing to release, and a long-lived signal must not keep the scan.
+      const unlink = abortWith(ended, signalOf());
+      const page = await fetchPage(cursor, ended.signal).finally(unlink);
+      for (const entry of page.entries) yield entry;
+      cursor = page.cursor;
+    } while (cursor !== undefined);
+  });
+}
+
+export const over: IteratorReturnResult<undefined> = { value: undefined, done: true };
+
+class Endable<T> implements AsyncGenerator<T, void> {
+  readonly #ended = new AbortController();
+  readonly #generate: (ended: AbortController) => AsyncIterator<T>;
+  #source: AsyncIterator<T> | undefined;
+  /** Resolves the pending calls of `next`, which the source settles in order. */
+  readonly #pending: ((result: IteratorResult<T, void>) => void)[] = [];
+  #isOver = false;
+
+  constructor(generate: (ended: AbortController) => AsyncIterator<T>) {
+    this.#generate = generate;
+  }
+
+  next(): Promise<IteratorResult<T, void>> {
+    if (this.#isOver) return Promise.resolve(over);
+    return new Promise((resolve, reject) => {
+      this.#pending.push(resolve);
+      (this.#source?.next() ?? this.#start()).then(
+        (result) => {
+          this.#pending.shift();
+          resolve(result);
+          if (result.done) this.#end();
+        },
+        (error: unknown) => {
+          this.#pending.shift();
+          reject(error);
+          this.#end();
+        },
+      );
+    });
+  }
+
+  /** Resolves when the generator has cleaned up. */
+  async return(): Promise<IteratorResult<T, void>> {
+    this.#end();
+    await this.#source?.return?.();
+    return over;
+  }
+
+  async throw(error: unknown): Promise<never> {
+    await this.return();
+    throw error;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  #start(): Promise<IteratorResult<T>> {
+    try {
+      this.#source = this.#generate(this.#ended);
+      return this.#source.next();
+    } catch (error) {
+      this.#isOver = true;
+      return Promise.reject(error);
+    }
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    for (const resolve of this.#pending.splice(0)) resolve(over);
+    // The default reason would capture a stack trace.
+    this.#ended.abort('the iterator has ended');
+  }
+}
