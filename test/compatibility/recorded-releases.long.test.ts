@@ -133,6 +133,10 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
         await waitUntil('leases are off', 100_000, async () => {
           return (await cacheOf(client)).readsName === 'quorum' || undefined;
         });
+        await waitUntil('the node has recorded that', 100_000, async () => {
+          const identity = await readFile(pathOf('upgraded/dependent/identity'));
+          return !identity.includes('inheritsLeases') || undefined;
+        });
         await client.admin.changeSettings({ changes: { reads: 'lease' } });
       });
       // A node with a changed option serves only after it has applied its configuration.

@@ -169,6 +169,7 @@ export class Startup {
     // Without an earlier policy to compare with, only a cluster that never had one can change.
     const mayReplace = previous.access !== undefined || isOpenPolicy(initialPolicy);
     calls.awaitsPolicy = mayReplace && hasNewPolicy(options.access, previous.access);
+    calls.awaitsSettings = differingFrom(options.settings, previous.settings).length > 0;
     const { nodeUid } = storage;
     const own = { ...clusterIdentity(admission, nodeUid), raftAddress: addresses.raftAddress };
     let shards: RecoveredShards | undefined;
@@ -232,9 +233,7 @@ export class Startup {
       ),
     );
     const applied = this.#applyConfiguration(previous).catch(fail);
-    const hasChanges =
-      calls.awaitsPolicy || differingFrom(options.settings, previous.settings).length > 0;
-    this.#watchServing(hasChanges ? applied : undefined);
+    this.#watchServing(calls.awaitsPolicy || calls.awaitsSettings ? applied : undefined);
     const checkHeap = (): void =>
       warnOfSmallHeap(log, cluster.settings().bytesMax, getHeapStatistics().heap_size_limit);
     void this.#life.ready.then(checkHeap, () => undefined);
@@ -285,16 +284,28 @@ export class Startup {
     });
     const configured = configuredBy(options);
     if (!isDeepStrictEqual(configured, previous)) await storage.amendIdentity({ configured });
+    calls.awaitsSettings = false;
   }
 
-  /** A node whose options have changed is not ready before `applied`, and never if that fails. */
+  /** A node whose options have changed does not serve before `applied`, and never if that fails. */
   #watchServing(applied: Promise<void> | undefined): void {
-    void applied?.then(() => this.#state.exit ?? this.#life.onServing());
-    this.#waitFor('a leader');
-    this.#node.calls.onServing((serving) => {
+    const { calls, log } = this.#node;
+    let isApplied = applied === undefined;
+    const report = (serving: boolean): void => {
+      if (serving && !isApplied) {
+        this.#waitFor('all shards to apply its changed options');
+        return;
+      }
       this.#state.waitingFor = serving ? '' : 'a leader';
-      if (serving && applied === undefined) this.#life.onServing();
-      this.#node.log.info(serving ? 'serving' : 'not serving: timed out waiting for a leader');
+      if (serving) this.#life.onServing();
+      log.info(serving ? 'serving' : 'not serving: timed out waiting for a leader');
+    };
+    this.#waitFor('a leader');
+    calls.onServing(report);
+    void applied?.then(() => {
+      if (this.#state.exit !== undefined) return;
+      isApplied = true;
+      if (calls.serving()) report(true);
     });
   }
 

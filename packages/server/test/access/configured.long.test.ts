@@ -35,6 +35,25 @@ it('applies a changed setting once, so that a restart undoes no command', async 
   expect(await capacityOf(node)).toBe(300);
 });
 
+it('serves no write under the old settings', async () => {
+  const config = join(directory, 'shards.json');
+  writeFileSync(
+    config,
+    JSON.stringify({ cluster: { groups: 2 }, limits: { call_deadline_ms: 120_000 } }),
+  );
+  await (await place.node({ config })).stop();
+  const node = await place.start({ config, defaultTtlMs: 3_600_000, redis: '127.0.0.1:0' });
+  const redis = new RespClient(node.redisAddress!);
+  const cashe = await place.client(node, undefined, {
+    timeoutMs: 120_000,
+    connectTimeoutMs: 120_000,
+  });
+  const writes = [redis.call('SET', 'redis', 'x'), cashe.set('sdk', 'x')];
+  const [reply] = await Promise.all(writes).finally(() => redis.close());
+  expect(reply).toBe('+OK');
+  for (const key of ['redis', 'sdk']) expect(await cashe.commands.pttl(key)).toBeGreaterThan(0);
+});
+
 it('stops for a change that the cluster cannot take, and starts again without it', async () => {
   const withGroups = (groups: number): EmbeddedNodeOptions => {
     const config = join(directory, `${groups}.json`);

@@ -76,6 +76,7 @@ const NO_POLICY = {
   code: Code.UNAVAILABLE,
   message: 'this node has no access policy yet: retry, or use another node',
 };
+const NO_SETTINGS = 'this node is applying its changed settings: retry, or use another node';
 const NOT_SETTLED = 'the new leader is still applying entries of earlier terms';
 
 export class NodeCalls implements Calls {
@@ -86,6 +87,8 @@ export class NodeCalls implements Calls {
   readonly silence: ExpectedSilence;
   /** Set while the node's options have a policy that the cluster may lack. Clients must retry. */
   awaitsPolicy = false;
+  /** The same for settings, but only for writes, whose TTL or evictions would last. */
+  awaitsSettings = false;
   readonly #silenceListeners = new Listeners<number>();
   readonly #ports: NodeCallsPorts;
   readonly #quotas = new WeakMap<Replica, GroupQuotas>();
@@ -172,8 +175,11 @@ export class NodeCalls implements Calls {
   get #hasPolicy(): boolean {
     return this.#cluster?.isNew() === false && !this.awaitsPolicy;
   }
-  #isHeld({ principal }: Origin): boolean {
-    return this.awaitsPolicy && !principal.startsWith('node/');
+  /** Why a client must retry its read or write, if it must. */
+  #heldFor({ principal }: Origin, isWrite: boolean): string | undefined {
+    const isHeld = this.awaitsPolicy || (isWrite && this.awaitsSettings);
+    if (!isHeld || principal.startsWith('node/')) return undefined;
+    return this.awaitsPolicy ? NO_POLICY.message : NO_SETTINGS;
   }
   status(viewer?: Origin): NodeView {
     const node = this.#ports.status();
@@ -233,7 +239,8 @@ export class NodeCalls implements Calls {
   }
 
   write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
-    if (this.#isHeld(origin)) done(rejectedWrite({ batch }, NO_POLICY.code, NO_POLICY.message));
+    const held = this.#heldFor(origin, true);
+    if (held !== undefined) done(rejectedWrite({ batch }, Code.UNAVAILABLE, held));
     else this.#write(batch, origin, 'first', pausingIfLarge(this, done));
   }
 
@@ -260,8 +267,9 @@ export class NodeCalls implements Calls {
   }
 
   read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void {
+    const held = this.#heldFor(origin, false);
     if (this.#isStopped && batch.ownOps) done(rejectedRead(batch, Code.UNAVAILABLE, ''));
-    else if (this.#isHeld(origin)) done(rejectedRead(batch, NO_POLICY.code, NO_POLICY.message));
+    else if (held !== undefined) done(rejectedRead(batch, Code.UNAVAILABLE, held));
     else if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 'first', done);
   }
 
