@@ -9,10 +9,12 @@ let cluster: RedisNodes;
 afterEach(() => cluster.stop());
 
 it('by default evicts only keys with a TTL, and then names the ways out everywhere', async () => {
-  cluster = await startRedisNodes(1, { maxBytes: 1 << 20, rest: '127.0.0.1:0' });
+  const timeoutMs = 60_000;
+  const limits = { call_deadline_ms: timeoutMs };
+  cluster = await startRedisNodes(1, { maxBytes: 1 << 20, rest: '127.0.0.1:0' }, { limits });
   const [{ clientAddress, restAddress }] = cluster.nodes;
-  await using cashe = await connect({ endpoints: [clientAddress] });
-  await using grpc = await connectGrpc(`cashe://${clientAddress}`);
+  await using cashe = await connect({ endpoints: [clientAddress], timeoutMs });
+  await using grpc = await connectGrpc(`cashe://${clientAddress}`, { timeoutMs });
   const redis = cluster.connect();
   const value = 'x'.repeat(200_000);
   await redis.pipeline('RPUSH jobs a b', 'INCRBY invoice 1041');

@@ -2,6 +2,7 @@
 import { changeSettings, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterEach, expect, it } from '@jest/globals';
+import { pausePlans } from '../../../../core/host/test/support/paused-plans.js';
 import { groupOfKey, startWithEitherHash } from '../../support/either-hash.js';
 import type { RedisNodes } from '../../support/redis-nodes.js';
 
@@ -40,7 +41,9 @@ it('rejects only the writes that do not fit under noeviction', async () => {
   expect(stored.length).toBeLessThanOrEqual(150);
   expect((await client.pipeline(...gets(KEYS))).filter(Boolean)).toEqual(stored);
 
-  // Each SET needs the memory that the DEL before it frees.
+  // Each SET needs the memory that the DEL before it frees. A plan between the two could give
+  // that memory to another shard, whose rejected writes have asked for it.
+  using _paused = pausePlans();
   await using cashe = await connect({ endpoints: [cluster.nodes[0].clientAddress] });
   const commits = async () =>
     (await cashe.admin.status({})).groups.reduce((sum, group) => sum + group.appliedIndex, 0);
