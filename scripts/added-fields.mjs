@@ -37,11 +37,8 @@ const released = {
   StatusResponse: ['steps'],
 };
 
-/** The SDK always has these methods, but a program's fake of `Admin` may lack them. */
-export const addedAdminMethods = [...released.ClusterServer, ...optional.ClusterServer];
-
 /** The directive is in a doc comment, because declaration files keep only those. */
-export const omittableSource = `
+const omittableSource = `
 type Same<T> = T;
 /** @ts-ignore The compiler supports a generic base, but cannot check it. */
 interface MembersOf<T extends object> extends Same<T> {}

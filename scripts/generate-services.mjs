@@ -122,7 +122,7 @@ ${calls.map((call) => `  ${JSON.stringify(call, served)},\n`).join('')}];
 
 for (const [path, source] of [
   ['proto/cashe/v1/data.proto', header + protoSource()],
-  ['packages/server/src/frontends/grpc/typed/gen/calls.ts', header + tableSource()],
+  ['packages/client/src/handlers/typed/gen/calls.ts', header + tableSource()],
 ]) {
   const file = new URL(`../${path}`, import.meta.url);
   if (existsSync(file) && readFileSync(file, 'utf8') === source) continue;

@@ -100,9 +100,6 @@ export function forbiddenImports(repository: Repository): string[] {
         ? cliFiles.test(target ?? '')
         : cliPackages.test(specifier));
     }
-    // Only the generated client may use the stubs, which are an optional dependency of the SDK.
-    const isStub = /^@cashe\/proto(\/data)?$/.test(specifier);
-    if (isStub && source.file.startsWith('packages/client/src/grpc/')) return false;
     const allowed = allowedImports.get(source.pkg);
     if (!specifier.startsWith('.') && allowed?.test(specifier) === false) return true;
     // What the server's layers alone would allow.

@@ -1,19 +1,6 @@
 export { wildcardTag } from '@cashe/codec/api';
 // Through that entry point, so that a program's declarations can name the messages of `Admin`.
-export type { Admin } from './admin/gen/index.js';
-export {
-  AutoSplit,
-  Eviction,
-  LogLevel,
-  MemberRole,
-  PipelineOrder,
-  Reads,
-  Role,
-  SlotHash,
-  TtlAfterRestart,
-  Verb,
-} from './admin/gen/messages.js';
-export type { AdminCallOptions } from './admin/types.js';
+export type { Admin, AdminCallOptions } from './admin/gen/index.js';
 export { Cashe } from './api/cashe.js';
 export type { Namespace } from './api/namespace.js';
 export type {
@@ -92,6 +79,18 @@ export type {
   SlotRange,
   StatusEvent,
 } from './core/index.js';
+export {
+  AutoSplit,
+  Eviction,
+  LogLevel,
+  MemberRole,
+  PipelineOrder,
+  Reads,
+  Role,
+  SlotHash,
+  TtlAfterRestart,
+  Verb,
+} from './grpc/gen/messages.js';
 export {
   type NearCache,
   type NearCacheOptions,

@@ -51,10 +51,11 @@ export async function openClient(
     core,
   });
   const hint = ignoredVariableHint(endpoints, process.env);
-  // The commands load while the connection opens. Loading them on first use would let a later call
-  // overtake the first command.
-  const [{ createCommands }] = await Promise.all([
+  // These load while the connection opens. Loading them on first use would let a later call
+  // overtake the first one.
+  const [{ createCommands }, { createServices }] = await Promise.all([
     import('./commands/commands.js'),
+    import('./grpc/client-services.js'),
     options.lazy || firstNode(core, options.connectTimeoutMs ?? timeoutMsDefault, hint),
   ]);
   return new Cashe(core, {
@@ -80,10 +81,8 @@ export async function openClient(
     createCommands,
     createCaching,
     Invalidations,
-    loadAdmin: async () => {
-      const { AdminClient } = await import('./admin/admin-client.js');
-      return new AdminClient(pool);
-    },
+    createServices,
+    rpcs: pool,
   });
 }
 

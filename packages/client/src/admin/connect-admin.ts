@@ -2,26 +2,27 @@ import type { ValueFormat } from '../api/values.js';
 import type { Untyped } from '../compat/inference.js';
 import { endpointsOf } from '../connect.js';
 import { checkedOptions } from '../core/option-check.js';
+import { methods } from '../grpc/gen/schema.js';
+import type { Cluster } from '../grpc/gen/services.js';
+import { serviceOf } from '../grpc/services.js';
 import { connectOptionsOf, timeoutMsDefault } from '../options/connect-options.js';
 import type { ConnectOptions } from '../options/options.js';
+import { callTable } from '../rpc/call-options.js';
 import { NodePool } from '../rpc/node-pool.js';
+import type { GrpcCallOptions } from '../rpc/types.js';
 import { AddressOrder } from '../transport/address-order.js';
 import { TlsSource } from '../transport/tls-source.js';
-import { AdminClient } from './admin-client.js';
-import { adminCallTable } from './call-options.js';
-import { type Admin, createAdmin } from './gen/admin.js';
-import type { AdminCallOptions } from './types.js';
 
-export interface AdminConnection extends Admin {
+export interface AdminConnection extends Cluster {
   /** Resolves when a node has accepted a connection. Optional: other calls connect on demand. */
-  ready(options?: AdminCallOptions): Promise<void>;
+  ready(options?: GrpcCallOptions): Promise<void>;
   /** Ends all calls and connections. */
   close(): void;
 }
 
 export interface EncodedBackup {
   /** Like `backup`, but yields each BackupResponse as protobuf bytes, which is much faster. */
-  backupEncoded(...call: Parameters<Admin['backup']>): AsyncIterable<Uint8Array>;
+  backupEncoded(...call: Parameters<Cluster['backup']>): AsyncIterable<Uint8Array>;
 }
 
 /**
@@ -44,12 +45,12 @@ export async function connectAdmin(
     clusterId: options.clusterId,
     closeTimeoutMs: 0,
   });
-  const client = new AdminClient(pool);
+  const cluster = methods['cluster']!;
+  const backupEncoded = { ...cluster['backup']!, staysEncoded: true } as const;
   return {
-    ...createAdmin(async () => client),
-    backupEncoded: (request, callOptions) =>
-      client.stream('Backup', request, callOptions, true) as AsyncIterable<Uint8Array>,
-    ready: async (callOptions = {}) => pool.ready(checkedOptions(callOptions, adminCallTable)),
-    close: () => client.close(),
+    ...(serviceOf('cluster', { ...cluster, backupEncoded }, { rpcs: pool }) as Cluster &
+      EncodedBackup),
+    ready: async (callOptions = {}) => pool.ready(checkedOptions(callOptions, callTable)),
+    close: () => void pool.close(),
   };
 }

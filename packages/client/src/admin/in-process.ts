@@ -1,42 +1,52 @@
-/** Admin calls that functions in this process serve, as in `@cashe/testing`. */
+/** Admin calls that a function in this process serves, as in `@cashe/testing`. */
+import { once } from 'node:events';
 import { abortedError } from '../api/callers.js';
 import { CasheError } from '../core/error.js';
-import { checkedOptions } from '../core/option-check.js';
-import { adminCallTable } from './call-options.js';
-import type { AdminCallOptions, AdminInvoker } from './types.js';
+import { invalid } from '../core/option-check.js';
+import { fields, methods } from '../grpc/gen/schema.js';
+import { decodeMessage, encodeMessage } from '../grpc/message-codec.js';
+import { MessageType } from '../grpc/message-type.js';
+import { checkedRequest } from '../grpc/request.js';
+import type { RpcOptions, Rpcs } from '../rpc/types.js';
 
 /** Gets the method's name in the proto. The response may leave out any field. */
 type AdminHandler = (method: string, request: unknown) => object;
 
-/**
- * Requests and responses pass through the codec, so they are checked and completed as over the
- * network. A stream has one message, and then stays open.
- */
-export async function inProcessAdmin(handle: AdminHandler): Promise<AdminInvoker> {
-  const { MessageCodec } = await import('./message-codec.js');
-  const { messageSchemas, methodSchemas } = await import('./gen/schema.js');
-  const codec = new MessageCodec(messageSchemas);
-  const sent = (type: string, message: unknown) => codec.decode(type, codec.encode(type, message));
+/** A stream has one message, and then stays open. */
+export function inProcessAdmin(handle: AdminHandler): Rpcs {
   const closed = new AbortController();
-
-  const requireOpen = (options: AdminCallOptions | undefined): void => {
-    if (options?.signal?.aborted) throw abortedError(options.signal, undefined);
+  const requireOpen = ({ signal }: RpcOptions): void => {
+    if (signal?.aborted) throw abortedError(signal, undefined);
     if (!closed.signal.aborted) return;
     throw new CasheError('CLOSED', 'the client is closed', { outcome: 'notCommitted' });
   };
-  const unary: AdminInvoker['unary'] = async (method, given, options = {}) => {
-    requireOpen(checkedOptions(options, adminCallTable));
-    const { request, response } = methodSchemas[method]!;
-    return sent(response, handle(method, sent(request, given ?? {})));
+  const unary: Rpcs['unary'] = async ({ path }, bytes, options) => {
+    requireOpen(options);
+    const method = Object.values(methods['cluster']!).find((one) => one.path === path);
+    if (method === undefined) throw invalid('metadata, endpoint and retry need a real cluster');
+    const request = decodeMessage(new MessageType(method.request, fields), bytes);
+    const response = handle(path.slice(path.lastIndexOf('/') + 1), request);
+    const type = new MessageType(method.response, fields);
+    return encodeMessage(type, checkedRequest(type, response));
   };
   return {
     unary,
-    async *stream(method, request, options) {
-      yield await unary(method, request, options);
-      const ended = AbortSignal.any([closed.signal, options?.signal ?? closed.signal]);
-      if (!ended.aborted) await new Promise((resolve) => ended.addEventListener('abort', resolve));
-      requireOpen(options);
+    stream(method, request, options) {
+      const left = new AbortController();
+      const ended = AbortSignal.any([closed.signal, left.signal, options.signal ?? left.signal]);
+      async function* messages(): AsyncGenerator<Uint8Array> {
+        yield await unary(method, typeof request === 'function' ? request() : request, options);
+        if (!ended.aborted) await once(ended, 'abort');
+        if (!left.signal.aborted) requireOpen(options);
+      }
+      const stream = messages();
+      const finish = stream.return.bind(stream);
+      stream.return = (value) => {
+        left.abort();
+        return finish(value);
+      };
+      return stream;
     },
-    close: () => closed.abort(),
+    close: async () => closed.abort(),
   };
 }

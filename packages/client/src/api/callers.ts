@@ -15,6 +15,8 @@ export interface Conversion<T> {
     payload: OpPayload | undefined,
   ): T;
   read(key: string, result: ReadResult): T;
+  /** Turns the op's error into a value, or throws another error. */
+  failed?(error: CasheError): T;
 }
 
 export interface CallSpan extends CallTrace {
@@ -114,9 +116,15 @@ export class SingleCaller<T> implements Caller {
   onFailed(_index: number, error: CasheError): void {
     this.unwatch?.();
     this.trace?.ended(error);
-    if (this.#failsOpen && isUnavailable(error))
-      this.#resolve(this.#conversion.read(this.#key, missedRead));
-    else this.#reject(error);
+    const conversion = this.#conversion;
+    try {
+      if (this.#failsOpen && isUnavailable(error))
+        this.#resolve(conversion.read(this.#key, missedRead));
+      else if (conversion.failed === undefined) this.#reject(error);
+      else this.#resolve(conversion.failed(error));
+    } catch (other) {
+      this.#reject(other);
+    }
   }
 }
 

@@ -1,10 +1,10 @@
 import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec/api';
-import { type Admin, createAdmin } from '../admin/gen/admin.js';
-import type { AdminInvoker } from '../admin/types.js';
 import type { createCommands } from '../commands/commands.js';
 import type { Commands } from '../commands/types.js';
 import type { Stated } from '../compat/inference.js';
 import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
+import type { createServices } from '../grpc/client-services.js';
+import type { Cluster, GrpcServices } from '../grpc/gen/services.js';
 import type { Result } from '../loading/source.js';
 import { defineNativeSource, type NativeSource } from '../near/native-source.js';
 import type {
@@ -68,6 +68,7 @@ import { acquire, type LockClient, runHolding } from '../recipes/lock.js';
 import { LockMonitor } from '../recipes/lock-monitor.js';
 import { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import { OwnWrites } from '../recipes/own-writes.js';
+import type { Rpcs } from '../rpc/types.js';
 import { LazySubscriptions, type LoadSubscriptions } from '../subscribe/lazy-subscriptions.js';
 import type {
   ChannelNames,
@@ -120,14 +121,9 @@ import { bytesOf, type ValueFormat, type ValueOf } from './values.js';
  * settled, and `error.errors` holds the error of each failed key.
  */
 export class Cashe<F extends ValueFormat = 'string'> {
-  /**
-   * Cluster administration: every method of the Cluster service. Its code is loaded on first use.
-   */
-  readonly admin: Admin;
   readonly #core: Core;
   readonly #values: F;
   readonly #calls: Calls;
-  readonly #ownWrites: OwnWrites;
   readonly #invalidations: Invalidations;
   readonly #waitQueues: LockWaitQueues;
   readonly #lockClient: LockClient;
@@ -138,7 +134,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #subscriptions: LazySubscriptions;
   readonly #createCommands: () => Commands<F>;
   #commands: Commands<F> | undefined;
-  #adminInvoker: Promise<AdminInvoker> | undefined;
+  readonly #createServices: () => GrpcServices;
+  #services: GrpcServices | undefined;
+  readonly #rpcs: Rpcs | undefined;
   #isClosed = false;
 
   /** @internal */
@@ -154,7 +152,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly createCaching?: typeof createCaching;
       readonly createCommands?: typeof createCommands;
       readonly loadSubscriptions?: LoadSubscriptions;
-      readonly loadAdmin?: () => Promise<AdminInvoker>;
+      readonly createServices?: typeof createServices;
+      readonly rpcs?: Rpcs;
     },
   ) {
     this.#core = core;
@@ -162,7 +161,6 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const ownWrites = new OwnWrites((scope, name) =>
       this.#native?.caching.loads.written(scope, name),
     );
-    this.#ownWrites = ownWrites;
     // For loads in flight and near caches, a rebuild is like a clear of all keys.
     core.onRebuilt(() => {
       ownWrites.started(opFor.clear('', undefined));
@@ -228,13 +226,27 @@ export class Cashe<F extends ValueFormat = 'string'> {
       if (settings.createCommands === undefined) throw invalid('this client cannot run commands');
       return settings.createCommands({ ...settings, core, ownWrites }, settings.values);
     };
-    this.admin = createAdmin(async () => {
-      if (settings.loadAdmin === undefined) throw invalid('admin calls need a real cluster');
-      this.#adminInvoker ??= settings.loadAdmin();
-      const invoker = await this.#adminInvoker;
-      if (this.#isClosed) invoker.close();
-      return invoker;
-    });
+    this.#rpcs = settings.rpcs;
+    this.#createServices = () => {
+      const { createServices, rpcs, startSpan } = settings;
+      if (!createServices || !rpcs) throw invalid('this client has no gRPC services');
+      const commands = (): object => this.commands;
+      return createServices({ core, calls: this.#calls, rpcs, startSpan, commands });
+    };
+  }
+
+  /**
+   * The services of `cashe.v1`, generated from the protos, with a method for each RPC. Their calls
+   * share this client's connections, batches and order.
+   */
+  get grpc(): GrpcServices {
+    this.#services ??= this.#createServices();
+    return this.#services;
+  }
+
+  /** Cluster administration: the same object as `grpc.cluster`. */
+  get admin(): Cluster {
+    return this.grpc.cluster;
   }
 
   get #watches(): Watches {
@@ -658,11 +670,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): Promise<TransactionResult<Request, ValueOf<A>>> {
     const convert = converts[options?.as ?? this.#values];
     const { conversion, key, op } = prepared<Request, ValueOf<A>>(request, convert);
-    const makeOp = (): Op => {
-      this.#ownWrites.startedTransaction(request);
-      return op;
-    };
-    return this.#calls.single(optionTables.transaction, key, makeOp, conversion, options);
+    return this.#calls.single(optionTables.transaction, key, () => op, conversion, options);
   }
 
   /**
@@ -768,13 +776,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
     if (stored !== undefined) await stored;
     if (!this.#isClosed) this.#invalidations.close();
     this.#isClosed = true;
-    this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);
     this.#createdWatches?.end();
     this.#native?.caching.close();
     this.#subscriptions.end();
     const resigned = this.#elections.end(this.#closeTimeoutMs);
     if (resigned !== undefined) await resigned;
-    await new Promise<void>((resolve) => this.#core.close(resolve));
+    await Promise.all([new Promise<void>((done) => this.#core.close(done)), this.#rpcs?.close()]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -45,15 +45,15 @@ export function endingWith<Source extends AsyncIterator<unknown>>(
  * cursor is undefined before the first page and after the last. `signalOf` may throw for invalid
  * options, which rejects the first `next`.
  */
-export function paged<T>(
+export function paged<T, Cursor = string>(
   signalOf: () => AbortSignal | undefined,
   fetchPage: (
-    cursor: string | undefined,
+    cursor: Cursor | undefined,
     signal: AbortSignal,
-  ) => Promise<{ readonly entries: readonly T[]; readonly cursor: string | undefined }>,
+  ) => Promise<{ readonly entries: readonly T[]; readonly cursor: Cursor | undefined }>,
 ): AsyncGenerator<T, void> {
   return endable(async function* (ended) {
-    let cursor: string | undefined;
+    let cursor: Cursor | undefined;
     do {
       // Between pages there is nothing to release, and a long-lived signal must not keep the scan.
       const unlink = abortWith(ended, signalOf());

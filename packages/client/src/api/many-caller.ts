@@ -149,6 +149,7 @@ export class ManyCaller<T> implements Caller, Backlog {
     }
     this.#errors ??= new Array<CasheError | undefined>(this.#ops.length).fill(undefined);
     this.#errors[index] = error;
+    this.#results[index] = this.#conversion.failed?.(error);
     this.#settleOne();
   }
 
@@ -158,7 +159,7 @@ export class ManyCaller<T> implements Caller, Backlog {
     this.unwatch?.();
     const error = this.#errors && combine(this.#errors);
     this.trace?.ended(error);
-    if (error === undefined) this.#settle.resolve(this.#results as T[]);
+    if (error === undefined || this.#conversion.failed) this.#settle.resolve(this.#results as T[]);
     else this.#settle.reject(error);
   }
 }

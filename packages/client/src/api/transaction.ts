@@ -127,11 +127,7 @@ export function prepared<Request extends TransactionRequest, V>(
     elseOps: elseSteps.map(opOf),
   };
   const [big, elseBig] = [steps.map(usesBigint), elseSteps.map(usesBigint)];
-  const error = transactionError(spec);
-  if (error !== undefined) throw invalid(error);
-  const ops = [...spec.ops, ...spec.elseOps];
-  const keys = [...spec.conditions, ...ops].map(({ key }) => key);
-  const [key = ''] = keys;
+  const op = transactionOp(spec);
   type Result = TransactionResult<Request, V>;
   const conversion: Conversion<Result> = {
     written: (_key, _revision, _found, _applied, payload) => {
@@ -150,8 +146,17 @@ export function prepared<Request extends TransactionRequest, V>(
       throw new Error('a transaction received a read result');
     },
   };
-  const nested = { keys, tags: ops.flatMap(({ tags }) => tags) };
-  return { key, op: { ...opFor.transaction(key, encodeTransaction(spec)), nested }, conversion };
+  return { key: op.key, op, conversion };
+}
+
+/** Throws INVALID_ARGUMENT if the transaction is invalid. */
+export function transactionOp(spec: Parameters<typeof encodeTransaction>[0]): SubmittedOp {
+  const error = transactionError(spec);
+  if (error !== undefined) throw invalid(error);
+  const ops = [...spec.ops, ...spec.elseOps];
+  const keys = [...spec.conditions, ...ops].map(({ key }) => key);
+  const nested = { keys, ops, tags: ops.flatMap(({ tags }) => tags) };
+  return { ...opFor.transaction(keys[0]!, encodeTransaction(spec)), nested };
 }
 
 /**

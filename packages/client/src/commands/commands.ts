@@ -60,6 +60,11 @@ const scriptOptions: OptionTable = {
 
 type Settings = CommandTransactionOptions & UnitOptions & { readonly as: ValueFormat };
 
+/** Runs a unit with checked options. An error reply rejects, and any other is returned as it is. */
+export function replyTo(commands: object, unit: CommandUnit, options: UnitOptions): Promise<Reply> {
+  return CommandClient.replyTo(commands as CommandClient, unit, options);
+}
+
 export function createCommands<F extends ValueFormat>(ports: CommandPorts, as: F): Commands<F> {
   const runner = new UnitRunner(ports);
   return new CommandClient(runner, new Waits(ports, runner), { as }) as CommandClient & Commands<F>;
@@ -89,6 +94,16 @@ class CommandClient {
     this.#runner = runner;
     this.#waits = waits;
     this.#defaults = defaults;
+  }
+
+  static async replyTo(
+    client: CommandClient,
+    unit: CommandUnit,
+    options: UnitOptions,
+  ): Promise<Reply> {
+    const reply = await client.#run(unit, options);
+    if (errorTextOf(reply) !== undefined) client.#valueOf(reply, unit, client.#defaults);
+    return reply;
   }
 
   with(options: CommandOptions): CommandClient {
@@ -181,12 +196,8 @@ class CommandClient {
     const { time, closing, warnOfEviction } = this.#runner;
     const commands = this.with({});
     commands.#defaults = settings;
-    const call: ConsumerPorts['call'] = async (command, limits) => {
-      const unit = unitOf(argsOf(command));
-      const reply = await this.#run(unit, { ...settings, ...limits });
-      if (errorTextOf(reply) !== undefined) this.#valueOf(reply, unit, settings);
-      return reply;
-    };
+    const call: ConsumerPorts['call'] = async (command, limits) =>
+      replyTo(this, unitOf(argsOf(command)), { ...settings, ...limits });
     const typed = commands as CommandClient & Commands;
     const { as, signal } = this.#defaults;
     return { commands: typed, call, time, closing, warnOfEviction, as, signal };
@@ -224,10 +235,13 @@ class CommandClient {
     return this.#valueOf(await this.#run(unit, settings), unit, settings, convert);
   }
 
-  #run(unit: CommandUnit, settings: Settings): Promise<Reply> {
+  #run(unit: CommandUnit, settings: UnitOptions): Promise<Reply> {
     const args = unit.isTransaction ? undefined : unit.commands[0];
     const plan = args && infoOf(args).waitOf(args);
-    return plan ? this.#waits.run(args, plan, settings) : this.#runner.run(unit, settings);
+    if (!plan) return this.#runner.run(unit, settings);
+    const { waitMsMax } = settings;
+    const timeoutMs = waitMsMax ? Math.min(plan.timeoutMs || Infinity, waitMsMax) : plan.timeoutMs;
+    return this.#waits.run(args, { ...plan, timeoutMs }, settings);
   }
 
   #valueOf(

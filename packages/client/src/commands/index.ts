@@ -3,6 +3,7 @@
 // @cashe/client stays fast.
 export { inProcessAdmin } from '../admin/in-process.js';
 export { Invalidations } from '../api/invalidations.js';
+export { createServices } from '../grpc/client-services.js';
 export { checkedConnectOptions } from '../options/connect-options.js';
 export { createCaching } from '../recipes/caching.js';
 export {

@@ -62,6 +62,10 @@ export interface UnitOptions {
   readonly signal?: AbortSignal | undefined;
   /** The Lua script that the command runs by its SHA-1 digest (EVALSHA). */
   readonly script?: ScriptSource | undefined;
+  /** The name of its span. Default: `execute`. */
+  readonly name?: string | undefined;
+  /** A blocking command stops waiting after this time, even if its own timeout is longer. */
+  readonly waitMsMax?: number | undefined;
   readonly attempt?: Attempt | undefined;
   /** Lets the leader recognize the pop of a woken waiter, and hold back that of any other. */
   readonly waiterId?: Bytes | undefined;
@@ -175,7 +179,7 @@ export class UnitRunner {
 
     const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs + transferMs(bytesOf(unit)));
     const pauses = options.timeoutMs === undefined ? this.#ports.pauses : undefined;
-    const trace = startSpan?.('execute', unit.commands.length);
+    const trace = startSpan?.(options.name ?? 'execute', unit.commands.length);
     const isInSequence = core.beginSequence();
     const deadline = { deadlineMs, pauses, pop: isWrite ? attempt : undefined, isInSequence };
     const continues = !isWrite

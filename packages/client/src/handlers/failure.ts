@@ -54,7 +54,7 @@ export function failureOf(error: unknown): CallFailure | undefined {
 }
 
 /** Converts the SDK error of a failed op to a call failure. */
-export function failureOfOp({ code, outcome, message }: CasheError): CallFailure {
+export function failureOfOp({ code, outcome, message, replyCode }: CasheError): CallFailure {
   // Strip the "CODE: " prefix, since the failure has a separate field for the code.
   const text = message.replace(`${code}: `, '');
   const failure: CallFailure = {
@@ -63,8 +63,8 @@ export function failureOfOp({ code, outcome, message }: CasheError): CallFailure
     message: text,
   };
   // An op's result has no field for this cause. In a transaction, the step's name comes first.
-  const isWrongType = /(^|: )WRONGTYPE /.test(text);
-  return isWrongType ? { ...failure, details: { reply_code: 'WRONGTYPE' } } : failure;
+  const reply_code = replyCode ?? /(?:^|: )(WRONGTYPE) /.exec(text)?.[1];
+  return reply_code === undefined ? failure : { ...failure, details: { reply_code } };
 }
 
 /** Converts a rejection from the host layer (protobuf code and outcome) to a call failure. */
@@ -76,4 +76,11 @@ export function hostFailure(code: Code, outcome: Outcome, message: string): Call
 function outcomeOf(outcome: Outcome): CasheOutcome {
   if (outcome === Outcome.COMMITTED) return 'committed';
   return outcome === Outcome.NOT_COMMITTED ? 'notCommitted' : 'unknown';
+}
+
+/** The most specific cause of a failure, such as LOCK_HELD or WRONGTYPE. */
+export function reasonOf({ code, details }: CallFailure): string {
+  const reason = String(details?.['reason'] ?? details?.['reply_code'] ?? code);
+  // A denial has one reason, whether the command or an earlier check raised it.
+  return reason === 'NOPERM' ? code : reason;
 }

@@ -1,6 +1,12 @@
 // @cashe/client/handlers is internal: it may change in any release. It turns requests into ops, and
 // their results into responses. A node and the generated client both use it, so they cannot differ.
+
+export * from './command-calls.js';
+export type { ExecuteInput } from './execute-messages.js';
 export * from './failure.js';
 export * from './gen/requests.js';
+export * from './kv-calls.js';
+export { encodeGetManyResponse, encodeGetResponse } from './kv-results.js';
 export * from './ops.js';
 export * from './transactions.js';
+export * from './waits.js';

@@ -1,24 +1,15 @@
 /** Builds transaction and tag invalidation ops, and decodes transaction results. */
 import {
   decodeTransactionResult,
-  encodeTransaction,
   type Op,
   opFor,
-  type Transaction,
   type TransactionResult,
   tagsError,
-  transactionError,
 } from '@cashe/codec';
 import { invalidArgument } from './failure.js';
 import { type SettledOp, writtenOf } from './ops.js';
 
-/** Throws INVALID_ARGUMENT if the transaction is invalid. */
-export function transactionOp(input: Transaction): Op {
-  const error = transactionError(input);
-  if (error !== undefined) throw invalidArgument(error);
-  const [first] = [...input.conditions, ...input.ops, ...input.elseOps];
-  return opFor.transaction(first?.key ?? '', encodeTransaction(input));
-}
+export { transactionOp } from '../api/transaction.js';
 
 /** Returns a transaction's result, or throws its error. */
 export function transactionResultOf(settled: SettledOp | undefined): TransactionResult {

@@ -10,8 +10,6 @@ import type { SubmittedOp } from '../core/calls/op-call.js';
 export type WriteScope = 'key' | 'prefix' | 'tag';
 export type WriteListener = (scope: WriteScope, name: string) => void;
 
-type Steps = readonly object[] | undefined;
-
 export class OwnWrites {
   /** Called before and after a write that may use keys which it does not name, such as a script. */
   onUnknownKeys: (() => void) | undefined;
@@ -35,22 +33,14 @@ export class OwnWrites {
 
   /** Called before an op is submitted. Reads are ignored. */
   started(op: SubmittedOp): void {
+    // It is not known yet which branch of a transaction will run.
+    if (op.nested) for (const step of op.nested.ops) this.started(step);
     const scope = scopeOf(op);
     if (scope === 'tag') this.#invalidations += 1;
     if (op.invalidated) for (const tag of op.invalidated) this.#report('tag', tag);
     else if (scope !== undefined) this.#report(scope, op.key);
     // A new TTL does not make a load outdated, but a near cache must not outlast it.
     else if (op.kind === 'touch' || op.kind === 'getAndTouch') this.#reportToCaches('key', op.key);
-  }
-
-  /** Reports the writes of both `then` and `else`, because it is not known yet which will run. */
-  startedTransaction(request: { readonly then?: Steps; readonly else?: Steps }): void {
-    for (const step of [...(request.then ?? []), ...(request.else ?? [])]) {
-      if ('set' in step) this.#report('key', String(step.set));
-      else if ('delete' in step) this.#report('key', String(step.delete));
-      else if ('increment' in step) this.#report('key', String(step.increment));
-      else if ('touch' in step) this.#reportToCaches('key', String(step.touch));
-    }
   }
 
   /**
@@ -86,7 +76,7 @@ function scopeOf({ kind }: Op): WriteScope | undefined {
     // `touch` and `getAndTouch` do not change the value.
     case 'touch':
     case 'getAndTouch':
-    // Reported by startedTransaction.
+    // Its steps are reported.
     case 'transaction':
       return undefined;
     case 'clear':

@@ -4,6 +4,7 @@ import {
   checkedConnectOptions,
   createCaching,
   createCommands,
+  createServices,
   Invalidations,
   inProcessAdmin,
   Subscriptions,
@@ -114,7 +115,8 @@ export class TestCluster {
       createCommands,
       createCaching,
       Invalidations,
-      loadAdmin: () => inProcessAdmin((method, request) => this.#admin(method, request)),
+      createServices,
+      rpcs: inProcessAdmin((method, request) => this.#admin(method, request)),
       createWatches: (ownWrites) =>
         new Watches({ ...streams, time: realTimers, connector: this.#node.watches }, ownWrites),
       loadSubscriptions: () =>

@@ -115,7 +115,7 @@ class Wait implements BlockingPorts<Result>, Attempt {
     const { timeoutMs, ...awaited } = plan;
     const { database = 0 } = options;
     this.#shared = shared;
-    this.#options = { database, timeoutMs: options.timeoutMs };
+    this.#options = { database, timeoutMs: options.timeoutMs, name: options.name };
     this.#command = new BlockedCommand(this, args, plan);
     this.#isTooLarge = exceedsWaitLimits(args, plan);
     this.#wait = { ...awaited, database, waitMs: WAIT_MS };

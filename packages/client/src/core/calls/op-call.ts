@@ -21,7 +21,7 @@ export const ALONE = -1;
 
 export type SubmittedOp = Op & {
   /** A transaction may list what its encoded conditions and steps use. */
-  readonly nested?: Pick<Footprint, 'keys' | 'tags'>;
+  readonly nested?: Pick<Footprint, 'keys' | 'tags'> & { readonly ops: readonly Op[] };
   /** An invalidation may list all of its tags. Its key is the first. */
   readonly invalidated?: readonly string[];
 };

@@ -65,6 +65,12 @@ export class WireReader implements Cursor {
     return (low | (bytes[pos + 3]! << 24)) >>> 0;
   }
 
+  double(): number {
+    const { bytes, pos } = this;
+    this.#advance(8);
+    return new DataView(bytes.buffer, bytes.byteOffset + pos, 8).getFloat64(0, true);
+  }
+
   /** Reads a `bytes` field as a view, without copying. */
   view(): Uint8Array {
     const start = this.start();

@@ -8,6 +8,7 @@ import { utf8Bytes, writeUtf8 } from './utf8.js';
 import { varintBytes, writeInt64, writeVarint } from './varint.js';
 
 const VARINT = 0;
+const FIXED64 = 1;
 const LENGTH_DELIMITED = 2;
 const FIXED32 = 5;
 /** Upper bound on the size of a field's tag plus one varint. */
@@ -62,6 +63,19 @@ export class WireWriter {
     this.#reserve(SCALAR_BYTES_MAX);
     this.#tag(field, VARINT);
     this.#pos = writeInt64(value, this.#bytes, this.#pos);
+  }
+
+  sint64Always(field: number, value: Count): void {
+    const signed = BigInt(value);
+    this.int64Always(field, (signed << 1n) ^ (signed >> 63n));
+  }
+
+  doubleAlways(field: number, value: number): void {
+    this.#reserve(SCALAR_BYTES_MAX);
+    this.#tag(field, FIXED64);
+    const { buffer, byteOffset } = this.#bytes;
+    new DataView(buffer, byteOffset + this.#pos, 8).setFloat64(0, value, true);
+    this.#pos += 8;
   }
 
   bool(field: number, value: boolean): void {

@@ -27,8 +27,8 @@ import type { Overview } from '../shared/overview/overview.js';
 import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import { ClusterService } from './cluster-service.js';
 import { shedCallsWhileCutOff } from './cut-off.js';
+import { addDataServices } from './data-services.js';
 import { Health } from './health.js';
-import { KvService } from './kv-service.js';
 import { LockService } from './locks/lock-service.js';
 import type { NodeConfiguration } from './node-configuration.js';
 import { callOrigins, callPrincipals } from './principal.js';
@@ -38,7 +38,6 @@ import { SessionService, sessionPath } from './session-service.js';
 import { toStatus } from './status.js';
 import { EssentialStreamGuard, StreamGuard } from './stream-guard.js';
 import { serveSubscribe, subscribeMethod } from './subscribe-service.js';
-import { addDataServices } from './typed/data-services.js';
 import { UnaryMethods } from './unary-methods.js';
 import { serveWatch, watchMethod } from './watch-service.js';
 
@@ -137,14 +136,13 @@ export class GrpcServer {
     const subscribers = new StreamGuard('subscribe', () => Number.POSITIVE_INFINITY, originOf);
     this.#guards = [watches, subscribers, topology, backups, health, reflection];
     const commands = new CommandExecutor(dispatcher);
-    const kv = new KvService({
-      limits,
-      unary,
-      commands,
-      watch: serveWatch(dispatcher, watches, principalOf),
-      subscribe: serveSubscribe(options.subscriptions, subscribers, principalOf),
-    });
-    kv.addToServer(this.#server);
+    this.#server.addService(
+      { watch: watchMethod, subscribe: subscribeMethod },
+      {
+        watch: serveWatch(dispatcher, watches, principalOf),
+        subscribe: serveSubscribe(options.subscriptions, subscribers, principalOf),
+      },
+    );
     addDataServices({ limits, unary, commands });
     new LockService({ dispatcher, unary, watches, principalOf }).addToServer(this.#server);
     const streams = { watches: topology, backups };

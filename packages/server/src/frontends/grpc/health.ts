@@ -3,20 +3,19 @@
  * each service of `cashe.v1` reports whether this node can serve keys now.
  */
 
+import { commandCalls } from '@cashe/client/handlers';
 import type { StatusCalls } from '@cashe/host';
 import type { handleServerStreamingCall, handleUnaryCall, Server } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { rejectMalformed } from './library-requests.js';
 import { toStatus } from './status.js';
 import { guardStreams, type ServiceHost, type StreamGuard } from './stream-guard.js';
-import { dataCalls } from './typed/gen/calls.js';
 
 const processService = '';
 const keyServices: ReadonlySet<string> = new Set([
-  'cashe.v1.KV',
   'cashe.v1.Locks',
   'cashe.v1.Cluster',
-  ...dataCalls.map(({ path }) => path.split('/')[1]!),
+  ...commandCalls.map(({ path }) => path.split('/')[1]!),
 ]);
 
 export class Health {

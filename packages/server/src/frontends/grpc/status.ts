@@ -1,7 +1,5 @@
 /** Maps a failure's error code to a gRPC status and trailers. */
-import type { CasheOutcome } from '@cashe/client/core';
-import type { CallFailure, FailureCode } from '@cashe/client/handlers';
-import { Outcome } from '@cashe/codec';
+import { type CallFailure, type FailureCode, reasonOf } from '@cashe/client/handlers';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import { withErrorInfo } from '../../net/error-info.js';
 import { errorText } from '../../system/errors.js';
@@ -50,12 +48,6 @@ export function toStatus(failure: CallFailure): StatusObject {
   );
 }
 
-function reasonOf({ code, details }: CallFailure): string {
-  const reason = String(details?.['reason'] ?? details?.['reply_code'] ?? code);
-  // A denial has one reason, whether the command or an earlier check raised it.
-  return reason === 'NOPERM' ? code : reason;
-}
-
 /** The status for an unexpected exception. The call's outcome is unknown. */
 export function toInternalStatus(error: unknown): StatusObject {
   const metadata = new Metadata();
@@ -70,10 +62,4 @@ const detailsBytesMax = 1536;
 /** Replaces lone surrogates: grpc-js escapes the text with encodeURI, which throws on them. */
 function detailsOf(message: string): string {
   return Buffer.from(message.slice(0, detailsCharactersMax)).toString('utf8', 0, detailsBytesMax);
-}
-
-/** Converts an outcome to `cashe.v1.Outcome`, for per-key results. */
-export function outcomeNumber(outcome: CasheOutcome): Outcome {
-  if (outcome === 'committed') return Outcome.COMMITTED;
-  return outcome === 'notCommitted' ? Outcome.NOT_COMMITTED : Outcome.UNKNOWN;
 }

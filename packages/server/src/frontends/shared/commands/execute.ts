@@ -6,31 +6,26 @@ import {
   scriptWritesOf,
   spansShards,
 } from '@cashe/client/commands';
-import { CallError, failureOf, invalidArgument } from '@cashe/client/handlers';
 import {
-  type Bytes,
+  CallError,
+  type ExecuteInput,
+  failureOf,
+  unitFrom,
+  waitMsWithin,
+} from '@cashe/client/handlers';
+import {
   type CommandArgs,
-  type CommandUnit,
-  DATABASE_COUNT,
   decodeReply,
   ENTRY_BYTES_FLOOR,
   encodeReply,
   errorTextOf,
   type Reply,
 } from '@cashe/codec';
-import { commandNamed, isReadOnlyUnit, waitPlanOf } from '@cashe/commands';
+import { isReadOnlyUnit, waitPlanOf } from '@cashe/commands';
 import { realScheduler } from '../../../system/real-time.js';
 import type { CallContext, Dispatcher } from '../dispatcher.js';
 import type { IdempotentUnit } from '../idempotent-call.js';
 import { type CommandTarget, NodeShards } from './node-shards.js';
-
-/** A decoded request. Exactly one of `args` and `transaction` is not empty. */
-export interface ExecuteInput {
-  readonly args: CommandArgs;
-  readonly transaction: readonly CommandArgs[];
-  readonly watches: readonly Bytes[];
-  readonly database: number;
-}
 
 interface Executed {
   /** Decoded from RESP3. It is never an error reply itself, but may contain nested ones. */
@@ -38,8 +33,6 @@ interface Executed {
   readonly isWrite: boolean;
 }
 
-/** A blocking command stops waiting this long before the deadline, so a last pop can finish. */
-const UNBLOCK_MARGIN_MS = 500;
 /** A placeholder reply for a blocking command's failed attempt. The call throws the real error. */
 const FAILED_ATTEMPT = '-ERR the attempt failed\r\n';
 const RESULT_POLL_MS = 1000;
@@ -101,7 +94,7 @@ export class CommandExecutor {
     const signal = call.abortSignal();
     return new Promise((resolve, reject) => {
       let failure: unknown;
-      const waitMs = remainingMs - Math.min(UNBLOCK_MARGIN_MS, remainingMs / 2);
+      const waitMs = waitMsWithin(remainingMs);
       const { unblockers } = this.#dispatcher;
       const unblock = (): void => void blocked.unblock();
       const timer = realScheduler.schedule(waitMs, unblock);
@@ -163,21 +156,4 @@ function pollResult(once: IdempotentUnit, onResult: () => void): () => void {
     isStopped = true;
     timer.cancel();
   };
-}
-
-function unitFrom({ args, transaction, watches, database }: ExecuteInput): CommandUnit {
-  if (database >= DATABASE_COUNT) {
-    throw invalidArgument(`database is ${database}; 0 to ${DATABASE_COUNT - 1} is allowed`);
-  }
-  const isTransaction = transaction.length > 0;
-  if (isTransaction === args.length > 0) {
-    throw invalidArgument('give either args, such as ["GET", "k"], or a transaction');
-  }
-  const empty = transaction.findIndex((command) => command.length === 0);
-  if (empty >= 0) throw invalidArgument(`command ${empty} of the transaction has no name`);
-  if (watches.length > 0 && !isTransaction) throw invalidArgument('watches need a transaction');
-  if (!isTransaction && commandNamed(args[0]!)?.name === 'select') {
-    throw invalidArgument('SELECT has no effect on later calls; set database instead');
-  }
-  return { commands: isTransaction ? transaction : [args], isTransaction, watches };
 }

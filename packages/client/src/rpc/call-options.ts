@@ -2,12 +2,16 @@ import { type OptionTable, rule } from '../core/option-check.js';
 import { flag, optionTables } from '../options/known-options.js';
 import { endpointOf } from '../transport/endpoint.js';
 
-export const adminCallTable: OptionTable = {
+export const callTable: OptionTable = {
   ...optionTables.invalidateTag,
-  name: 'an admin call',
+  name: 'a gRPC call',
   rules: {
     ...optionTables.invalidateTag.rules,
     endpoint: rule('host:port', (value) => typeof value === 'string' && !!endpointOf(value)),
     retry: flag,
+    metadata: rule(
+      "an object such as { 'x-request-id': '7' }",
+      (value) => Object.prototype.toString.call(value) === '[object Object]',
+    ),
   },
 };

@@ -1,10 +1,10 @@
 /** How a call of data.proto maps to a command. `scripts/generate-services.mjs` writes the table. */
 import type { Bytes } from '@cashe/codec';
-import type { Verb } from '../../shared/dispatcher.js';
 
 export interface DataCall {
   readonly path: string;
-  readonly verb: Verb;
+  /** Its name in metrics and traces. */
+  readonly verb: 'execute' | `${string}.${string}`;
   readonly request: readonly RequestField[];
   readonly template: readonly Step[];
   readonly paging?: Paging;

@@ -1,6 +1,5 @@
 /** Decoders for the unary KV requests that need more than `gen/requests.ts` does. */
 
-import { decodeSetRequest } from '@cashe/client/handlers';
 import {
   DecodedOp,
   decodeStepArguments,
@@ -9,7 +8,8 @@ import {
   opFor,
   type Transaction,
 } from '@cashe/codec';
-import type { IncrementRequest } from '@cashe/proto';
+import type { IncrementRequest } from '../grpc/gen/messages.js';
+import { decodeSetRequest } from './gen/requests.js';
 
 /**
  * IncrementRequest with exact 64-bit arguments (`step`). ts-proto's type uses JavaScript

@@ -1,16 +1,6 @@
 /** Builds the unary KV response messages from op results. */
 
 import {
-  CallError,
-  type CallFailure,
-  type countedOf,
-  failureOfOp,
-  readOf,
-  resultsOf,
-  type SettledOp,
-  writtenOf,
-} from '@cashe/client/handlers';
-import {
   Code,
   type CodeName,
   createPieceWriter,
@@ -21,6 +11,7 @@ import {
   type ReadResult,
   type WireWriter,
 } from '@cashe/codec';
+import type { CasheOutcome } from '../core/error.js';
 import type {
   DeleteManyResult,
   DeleteResponse,
@@ -30,18 +21,16 @@ import type {
   GetResponse,
   SetManyResult,
   SetResponse,
-} from '@cashe/proto';
-import { outcomeNumber } from './status.js';
-
-/** The generated types exclude SharedArrayBuffer-backed views, so values need this cast. */
-type Bytes = GetResponse['value'];
+} from '../grpc/gen/messages.js';
+import { CallError, type CallFailure, failureOfOp } from './failure.js';
+import { type countedOf, readOf, resultsOf, type SettledOp, writtenOf } from './ops.js';
 
 /** Room for the fields other than the value, so that the writer never grows. */
 const GET_FIELDS_BYTES_MAX = 64;
 
 export function getResponse(result: ReadResult): GetResponse {
   const { found, value, revision, version, ttlMs, loadToken } = result;
-  return { found, value: value as Bytes, revision, version, ttlMs, loadToken };
+  return { found, value, revision, version, ttlMs, loadToken };
 }
 
 /** The generated encoder allocates several buffers outside the pool. */
@@ -113,10 +102,10 @@ export function encodeCounted(counted: ReturnType<typeof countedOf>): Uint8Array
   return writer.finish();
 }
 
-const noBytes = new Uint8Array(0);
+const noBytes = Buffer.allocUnsafe(0);
 
 function previousOf(previous: Previous | undefined): SetResponse['previous'] {
-  return previous && { value: previous.value as Bytes, revision: previous.revision };
+  return previous && { value: previous.value, revision: previous.revision };
 }
 
 export function setManyResults(settled: readonly SettledOp[]): SetManyResult[] {
@@ -176,4 +165,9 @@ function rejection({
   outcome,
 }: CallFailure): Omit<SetManyResult, keyof SetResponse> {
   return { code: Code[code as CodeName], message, outcome: outcomeNumber(outcome) };
+}
+
+function outcomeNumber(outcome: CasheOutcome): Outcome {
+  if (outcome === 'committed') return Outcome.COMMITTED;
+  return outcome === 'notCommitted' ? Outcome.NOT_COMMITTED : Outcome.UNKNOWN;
 }

@@ -1,20 +1,23 @@
 /** Decodes the request of KV.Execute and encodes its response. */
-import { numberOfDouble, pairsOf, partsOfError } from '@cashe/client/commands';
+
 import {
   allocate,
   type Bytes,
   binaryOf,
   CodecError,
+  type CommandArgs,
   createReader,
+  createWriter,
   fieldHead,
   isArrayReply,
   type Reply,
   textOfBinary,
   type WireReader,
+  type WireWriter,
   writeBinary,
 } from '@cashe/codec';
-import { Reply as ReplyMessage } from '@cashe/proto';
-import type { ExecuteInput } from '../shared/commands/execute.js';
+import { partsOfError } from '../commands/reply-errors.js';
+import { numberOfDouble, pairsOf } from '../commands/reply-json.js';
 
 const ARGS = 0x0a;
 const BINARY_ARGS = 0x12;
@@ -23,7 +26,15 @@ const WATCHES = 0x22;
 const DATABASE = 0x28;
 const BINARY_REPLIES = 0x30;
 
-export interface DecodedExecute extends ExecuteInput {
+/** Exactly one of `args` and `transaction` is not empty. */
+export interface ExecuteInput {
+  readonly args: CommandArgs;
+  readonly transaction: readonly CommandArgs[];
+  readonly watches: readonly Bytes[];
+  readonly database: number;
+}
+
+interface DecodedExecute extends ExecuteInput {
   readonly binaryReplies: boolean;
 }
 
@@ -77,7 +88,8 @@ export function encodeExecuteResponse(
 }
 
 /** Field numbers of `Reply`. */
-const [TEXT, BINARY, ARRAY, MAP] = [3, 4, 8, 9];
+const [NIL, STATUS, TEXT, BINARY, INTEGER] = [1, 2, 3, 4, 5];
+const [NUMBER, BOOLEAN, ARRAY, MAP, ERROR] = [6, 7, 8, 9, 10];
 
 /** Collects a response as pieces, and copies each piece once. Field numbers are at most 15. */
 export class ReplyWriter {
@@ -109,9 +121,10 @@ export class ReplyWriter {
     if (typeof reply === 'string') {
       const isText = !this.#isBinary && textOfBinary(reply) !== undefined;
       this.bytes(isText ? TEXT : BINARY, reply);
-    } else if (reply === null) this.#scalar({ $case: 'nil', value: true });
-    else if (typeof reply === 'boolean') this.#scalar({ $case: 'boolean', value: reply });
-    else if (typeof reply !== 'object') this.#scalar({ $case: 'integer', value: String(reply) });
+    } else if (reply === null) this.scalar((writer) => writer.boolAlways(NIL, true));
+    else if (typeof reply === 'boolean') this.scalar((writer) => writer.boolAlways(BOOLEAN, reply));
+    else if (typeof reply !== 'object')
+      this.scalar((writer) => writer.sint64Always(INTEGER, reply));
     else if (isArrayReply(reply)) {
       this.nested(ARRAY, () => {
         for (const item of reply) this.field(1, item);
@@ -121,11 +134,15 @@ export class ReplyWriter {
 
   #tagged(reply: Extract<Reply, { kind: string }>): void {
     if (reply.kind === 'status') {
-      this.#scalar({ $case: 'status', value: textOfBinary(reply.text) ?? reply.text });
+      this.scalar((writer) => writer.stringAlways(STATUS, textOfBinary(reply.text) ?? reply.text));
     } else if (reply.kind === 'error') {
-      this.#scalar({ $case: 'error', value: partsOfError(reply.text) });
+      const { code, message } = partsOfError(reply.text);
+      this.nested(ERROR, () => {
+        this.scalar((writer) => writer.string(1, code));
+        this.scalar((writer) => writer.string(2, message));
+      });
     } else if (reply.kind === 'double') {
-      this.#scalar({ $case: 'number', value: numberOfDouble(reply.text) });
+      this.scalar((writer) => writer.doubleAlways(NUMBER, numberOfDouble(reply.text)));
     } else if (reply.kind === 'bigNumber') this.#kind(reply.text);
     else if (reply.kind === 'verbatim') this.#kind(reply.text.slice(4));
     else if (reply.kind === 'map') this.nested(MAP, () => this.#entries(reply.items));
@@ -141,8 +158,10 @@ export class ReplyWriter {
     }
   }
 
-  #scalar(kind: ReplyMessage['kind']): void {
-    this.add(binaryOf(ReplyMessage.encode({ kind }).finish()));
+  scalar(write: (writer: WireWriter) => void): void {
+    const writer = createWriter(16);
+    write(writer);
+    this.add(binaryOf(writer.finish()));
   }
 
   nested(field: number, addContent: () => void): void {

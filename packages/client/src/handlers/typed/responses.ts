@@ -1,5 +1,5 @@
 /** Encodes a command's reply as a response of data.proto. */
-import { numberOfDouble, pairsOf } from '@cashe/client/commands';
+
 import {
   type Bytes,
   binaryOf,
@@ -9,6 +9,7 @@ import {
   type Reply,
   textOfBinary,
 } from '@cashe/codec';
+import { numberOfDouble, pairsOf } from '../../commands/reply-json.js';
 import { ReplyWriter } from '../execute-messages.js';
 import type { ResponseField } from './data-call.js';
 
@@ -49,8 +50,10 @@ function write(writer: ReplyWriter, { number, type }: ResponseField, reply: Repl
   else if (type === 'reply') writer.field(number, reply);
   else if (type === 'bytes') writer.bytes(number, reply as Bytes);
   else if (type === 'string') writer.bytes(number, validText(reply as Bytes));
-  else if (type === 'double') writer.add(doubleField(number, (reply as { text: Bytes }).text));
-  else writer.add(integerField(number, integerOf(type, reply as number | bigint)));
+  else if (type === 'double') {
+    const value = numberOfDouble((reply as { text: Bytes }).text);
+    writer.scalar((wire) => wire.doubleAlways(number, value));
+  } else writer.add(integerField(number, integerOf(type, reply as number | bigint)));
 }
 
 function integerOf(type: ResponseField['type'], reply: number | bigint): number | bigint {
@@ -66,13 +69,6 @@ function integerField(number: number, value: number | bigint): Bytes {
   const writer = createWriter(16);
   writer.int64Always(number, value);
   return binaryOf(writer.finish());
-}
-
-function doubleField(number: number, text: Bytes): Bytes {
-  const bytes = Buffer.allocUnsafe(9);
-  bytes[0] = number * 8 + 1;
-  bytes.writeDoubleLE(numberOfDouble(text), 1);
-  return binaryOf(bytes);
 }
 
 /** A Redis client can give a group a binary name, which would make clients reject the response. */

@@ -1,10 +1,12 @@
 /** Gives commands with cursors, offsets and stream IDs the same page tokens. */
 
-import { invalidArgument } from '@cashe/client/handlers';
 import type { Reply } from '@cashe/codec';
+import { invalidArgument } from '../failure.js';
 import type { Paging, RequestValues } from './data-call.js';
 import { itemsOf } from './responses.js';
 
+/** With its overhead, a page of this size stays below gRPC's default limit of 4 MiB. */
+export const PAGE_BYTES_DEFAULT: number = 4 * 1024 * 1024 - 128 * 1024;
 const PAGE_SIZE_MAX = 10_000;
 /** An upper bound on the tag and length of one value, or on a whole number. */
 const OVERHEAD_BYTES = 12;

@@ -77,7 +77,6 @@ function readNumber(
   type: Exclude<RequestScalar, 'bytes' | 'string' | 'id'>,
   reader: WireReader,
 ): Bytes {
-  const { bytes, pos } = reader;
   switch (type) {
     case 'bool':
     case 'uint64':
@@ -89,10 +88,7 @@ function readNumber(
     case 'int64':
     case 'long':
       return String(reader.int64());
-    case 'double': {
-      reader.skip(FIXED64);
-      const value = new DataView(bytes.buffer, bytes.byteOffset + pos, 8).getFloat64(0, true);
-      return String(value).replace('Infinity', 'inf');
-    }
+    case 'double':
+      return String(reader.double()).replace('Infinity', 'inf');
   }
 }

@@ -1,7 +1,7 @@
 /** Builds a command's arguments from a decoded request. */
 
-import { invalidArgument } from '@cashe/client/handlers';
 import type { Bytes } from '@cashe/codec';
+import { invalidArgument } from '../failure.js';
 import type { DataCall, RequestField, RequestValues, Step } from './data-call.js';
 import { zeroOf } from './requests.js';
 

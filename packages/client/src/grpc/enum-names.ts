@@ -1,10 +1,16 @@
-/** The names of enum values in admin requests and responses. */
-import type { FieldSchema } from './types.js';
+/** The names of enum values in requests and responses. */
+import type { TypedField } from './message-type.js';
+import type { Message } from './schema.js';
 
 const inspect = Symbol.for('nodejs.util.inspect.custom');
 
-/** Takes a name in any case, with `-` or `_`. */
-export function enumNumberOf({ names = {} }: FieldSchema, given: string): number | undefined {
+/** Takes a number, or a name in any case, with `-` or `_`. Returns undefined if it is unknown. */
+export function enumNumberOf(
+  names: Readonly<Record<number, string>>,
+  given: unknown,
+): number | undefined {
+  if (typeof given !== 'string')
+    return typeof given === 'number' && given in names ? given : undefined;
   const wanted = given.toLowerCase().replaceAll('_', '-');
   const found = Object.entries(names).find(([, name]) => name === wanted);
   return found && Number(found[0]);
@@ -14,12 +20,7 @@ export function enumNumberOf({ names = {} }: FieldSchema, given: string): number
  * Gives each enum field, such as `role`, a sibling `roleName`. These are not enumerable, so a
  * response still compares, serializes and can be sent back exactly as without them.
  */
-export function addEnumNames(
-  message: Record<string, unknown>,
-  fields: readonly FieldSchema[],
-): void {
-  const enums = fields.filter(({ names }) => names !== undefined);
-  if (enums.length === 0) return;
+export function addEnumNames(message: Message, enums: readonly TypedField[]): void {
   for (const { name, names } of enums) {
     const get = (): string | undefined => names?.[Number(message[name])];
     // A program may already store a property of its own under this name.

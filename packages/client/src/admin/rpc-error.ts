@@ -1,1 +1,0 @@
-export * from '../rpc/error.js';

@@ -1,1 +1,0 @@
-export { CasheGrpcError } from '../rpc/error.js';

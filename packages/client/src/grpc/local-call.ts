@@ -1,0 +1,43 @@
+/** What a call needs in order to run on the client's own `Session` streams. */
+import type { StartSpan } from '../api/callers.js';
+import type { Calls } from '../api/calls.js';
+import { CasheError, type CasheErrorCode } from '../core/error.js';
+import type { Core } from '../core/index.js';
+import { failureOf, reasonOf } from '../handlers/failure.js';
+import type { CallOptions } from '../options/options.js';
+import { CasheGrpcError } from '../rpc/error.js';
+import type { Rpcs } from '../rpc/types.js';
+import type { Rpc } from './rpc.js';
+import type { Message } from './schema.js';
+
+/** The parts of a client. */
+export interface ClientParts {
+  readonly core: Core;
+  readonly calls: Calls;
+  readonly rpcs: Rpcs;
+  readonly startSpan?: StartSpan | undefined;
+  /** Returns `cashe.commands`. */
+  commands(): object;
+}
+
+/**
+ * Gets a checked request and checked options. It submits its first op before it returns, which
+ * keeps the order of the calls. It may throw, and rejects only with the errors of `grpcErrorOf`.
+ */
+export type LocalCall<Result = Promise<object> | AsyncIterableIterator<object>> = (
+  request: Message,
+  options: CallOptions,
+) => Result;
+
+/** Returns undefined for an RPC that it does not run. */
+export type LocalCallOf = (rpc: Rpc, parts: ClientParts) => LocalCall | undefined;
+
+/** The error that the same call would get from a node. */
+export function grpcErrorOf(error: unknown): unknown {
+  const failure = error instanceof CasheGrpcError ? undefined : failureOf(error);
+  if (failure === undefined) return error;
+  const { code, message, outcome } = failure;
+  const { key, cause } = error instanceof CasheError ? error : { key: undefined, cause: undefined };
+  const details = { outcome, key, cause };
+  return new CasheGrpcError(code as CasheErrorCode, message, details, reasonOf(failure));
+}

@@ -1,0 +1,63 @@
+/** The fields of one message, indexed for checking, encoding and decoding. */
+import type { Field, Fields, Message } from './schema.js';
+
+/** Every one has all properties, so that the code that reads them sees a single shape. */
+export interface TypedField extends Pick<Field, 'number' | 'name' | 'kind'> {
+  readonly names: Field['names'] | undefined;
+  readonly oneof: string | undefined;
+  readonly isDecimal: boolean;
+  readonly isRepeated: boolean;
+  /** The value of an absent field, which is not sent. Undefined if its presence counts. */
+  readonly zero: unknown;
+  /** Defined if the kind is `message`. */
+  readonly type: MessageType | undefined;
+}
+
+const noBytes = Buffer.allocUnsafe(0);
+
+export class MessageType {
+  readonly name: string;
+  readonly fields: TypedField[] = [];
+  /** The cases of a oneof share a property. */
+  readonly byProperty: Map<string, TypedField[]> = new Map();
+  readonly byNumber: (TypedField | undefined)[] = [];
+  /** The enum fields whose values a response names. */
+  readonly named: TypedField[] = [];
+  readonly #zeros: Message = {};
+  readonly #lists: string[] = [];
+
+  /** `known` has the types that exist already, because a message may contain itself. */
+  constructor(name: string, all: Fields, known: Map<string, MessageType> = new Map()) {
+    this.name = name;
+    known.set(name, this);
+    for (const given of all[name]!) {
+      const { number, kind, names, oneof, message, isDecimal = false, isRepeated = false } = given;
+      const type = message && (known.get(message) ?? new MessageType(message, all, known));
+      const zero = zeroOf(given);
+      const shared = { number, name: given.name, kind, names, oneof, isDecimal, isRepeated };
+      const field = { ...shared, zero, type: type || undefined };
+      const property = oneof ?? field.name;
+      this.fields.push(field);
+      this.byProperty.set(property, [...(this.byProperty.get(property) ?? []), field]);
+      this.byNumber[number] = field;
+      if (given.isNamed) this.named.push(field);
+      if (isRepeated) this.#lists.push(property);
+      if (isRepeated || zero !== undefined) this.#zeros[property] = zero;
+    }
+  }
+
+  /** A message in which no field is set. */
+  blank(): Message {
+    const message = { ...this.#zeros };
+    for (const name of this.#lists) message[name] = [];
+    return message;
+  }
+}
+
+function zeroOf({ kind, isDecimal, isOptional, isRepeated, oneof }: Field): unknown {
+  if (isOptional || isRepeated || oneof !== undefined) return undefined;
+  if (kind === 'string') return '';
+  if (kind === 'bytes') return noBytes;
+  if (kind === 'bool') return false;
+  return isDecimal ? '0' : 0;
+}

@@ -1,0 +1,78 @@
+/** Sends a call on its own, as a stock client would, through the pool of nodes. */
+import { endable, endingWith } from '../api/iterators.js';
+import { infoOf } from '../commands/command-info.js';
+import { CasheError } from '../core/error.js';
+import { WAIT_MS_MAX } from '../handlers/waits.js';
+import type { GrpcCallOptions, MetadataValues, RpcOptions } from '../rpc/types.js';
+import type { ClientParts } from './local-call.js';
+import type { Rpc } from './rpc.js';
+import type { Message } from './schema.js';
+
+export type RemoteParts = Pick<ClientParts, 'rpcs' | 'startSpan'>;
+
+/** Each of its messages has the whole state, so it can go on at any node, and end with `close`. */
+const TOPOLOGY = 'cluster.watchTopology';
+
+export async function remoteUnary(
+  rpc: Rpc,
+  { rpcs, startSpan }: RemoteParts,
+  request: Message,
+  options: GrpcCallOptions,
+): Promise<Message> {
+  const span = startSpan?.(rpc.name, 1);
+  const metadata = span && { traceparent: span.traceparent, ...valuesOf(options.metadata) };
+  const routed = { ...options, ...routeOf(request), ...(metadata && { metadata }) };
+  try {
+    const response = rpc.decode(await rpcs.unary(rpc.method, rpc.encode(request), routed));
+    span?.ended(undefined);
+    return response;
+  } catch (error) {
+    span?.ended(error instanceof CasheError ? error : undefined);
+    throw error;
+  }
+}
+
+export function remoteStream(
+  rpc: Rpc,
+  { rpcs }: RemoteParts,
+  request: Message,
+  options: GrpcCallOptions,
+): AsyncIterableIterator<object> {
+  const bytes = rpc.encode(request);
+  const isTopology = rpc.name === TOPOLOGY;
+  const settings = { ...options, timesEachMessage: rpc.name.startsWith('cluster.backup') };
+  return endable(async function* (ended) {
+    const stream = rpcs.stream(rpc.method, isTopology ? () => bytes : bytes, settings);
+    let hasBegun = false;
+    try {
+      for await (const message of endingWith(ended, stream)) {
+        hasBegun = true;
+        yield rpc.method.staysEncoded ? message : rpc.decode(message);
+      }
+    } catch (error) {
+      const isClosed = error instanceof CasheError && error.code === 'CLOSED';
+      if (!(isTopology && hasBegun && isClosed)) throw error;
+    }
+  });
+}
+
+function valuesOf(metadata: GrpcCallOptions['metadata'] = {}): MetadataValues {
+  return (typeof metadata.toJSON === 'function' ? metadata.toJSON() : metadata) as MetadataValues;
+}
+
+/** Any node forwards, so a request without a key here, or with several shards, only takes longer. */
+function routeOf(request: Message): Pick<RpcOptions, 'key' | 'waitMs'> {
+  const { args, keys, claim, source, key = source, waitMs = 0 } = request;
+  const first =
+    key ?? (keys as string[] | undefined)?.[0] ?? (claim as Message | undefined)?.['key'];
+  if (first !== undefined || !Array.isArray(args) || typeof args[0] !== 'string') {
+    return { key: first as string | undefined, waitMs: Math.min(Number(waitMs), WAIT_MS_MAX) };
+  }
+  const command = infoOf(args);
+  const wait = command.waitOf(args);
+  // A command's timeout of 0 means no limit.
+  return {
+    key: command.keysOf(args)[0],
+    waitMs: wait && Math.min(wait.timeoutMs || Infinity, WAIT_MS_MAX),
+  };
+}

@@ -1,0 +1,49 @@
+/** One RPC, with the check of its request and the codec of its messages. */
+import { CodecError } from '@cashe/codec';
+import { CasheError } from '../core/error.js';
+import { decodeMessage, encodeMessage } from './message-codec.js';
+import { MessageType } from './message-type.js';
+import { checkedRequest } from './request.js';
+import type { Fields, Message, Method } from './schema.js';
+
+export class Rpc {
+  /** As in `kv.get`. */
+  readonly name: string;
+  readonly method: Method;
+  readonly #request: MessageType;
+  readonly #response: MessageType;
+
+  constructor(name: string, method: Method, fields: Fields) {
+    this.name = name;
+    this.method = method;
+    this.#request = new MessageType(method.request, fields);
+    this.#response = new MessageType(method.response, fields);
+  }
+
+  /** Throws INVALID_ARGUMENT. */
+  checked(request: unknown): Message {
+    return checkedRequest(this.#request, request);
+  }
+
+  encode(checked: Message): Uint8Array {
+    return encodeMessage(this.#request, checked);
+  }
+
+  decode(response: Uint8Array): Message {
+    try {
+      return decodeMessage(this.#response, ownBuffer(response));
+    } catch (cause) {
+      if (!(cause instanceof CodecError)) throw cause;
+      const outcome = this.method.effect === 'read' ? 'notCommitted' : 'committed';
+      const message = `the response cannot be decoded: ${cause.message}`;
+      throw new CasheError('INVALID_VALUE', message, { outcome, cause });
+    }
+  }
+}
+
+/** Copies a small part of a large buffer, which would otherwise keep all of it in memory. */
+export function ownBuffer(view: Uint8Array): Buffer {
+  const { buffer, byteOffset, byteLength } = view;
+  const isMost = byteLength * 2 > buffer.byteLength;
+  return isMost ? Buffer.from(buffer, byteOffset, byteLength) : Buffer.from(view);
+}

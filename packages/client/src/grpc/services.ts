@@ -1,0 +1,77 @@
+/**
+ * Turns the generated table of methods into functions. A call runs on the client's own engine if it
+ * has a local form. Any other one, such as that of a new RPC, is sent on its own.
+ */
+import { noOptions } from '../api/calls.js';
+import { endable, endingWith } from '../api/iterators.js';
+import { checkedOptions } from '../core/option-check.js';
+import { callTable } from '../rpc/call-options.js';
+import type { GrpcCallOptions } from '../rpc/types.js';
+import { fields } from './gen/schema.js';
+import { grpcErrorOf, type LocalCall } from './local-call.js';
+import { pagesOf } from './pages.js';
+import { type RemoteParts, remoteStream, remoteUnary } from './remote-calls.js';
+import { Rpc } from './rpc.js';
+import type { Method, Methods } from './schema.js';
+
+type Call = (request?: unknown, options?: GrpcCallOptions) => unknown;
+
+export function serviceOf(
+  service: string,
+  methods: Methods[string],
+  parts: RemoteParts,
+  localCallOf?: (rpc: Rpc) => LocalCall | undefined,
+): object {
+  const calls: Record<string, Call> = {};
+  for (const [name, method] of Object.entries(methods)) {
+    const call = callOf(`${service}.${name}`, method, parts, localCallOf);
+    const { paging } = method;
+    calls[name] = call;
+    if (paging === undefined) continue;
+    calls[`${name}Pages`] = (request, options) =>
+      pagesOf(paging, call as Parameters<typeof pagesOf>[1], request, options);
+  }
+  return calls;
+}
+
+function callOf(
+  name: string,
+  method: Method,
+  parts: RemoteParts,
+  localCallOf?: (rpc: Rpc) => LocalCall | undefined,
+): Call {
+  const remote = method.isStream ? remoteStream : remoteUnary;
+  // Most programs call few of the RPCs, so each is prepared by its first call.
+  let rpc: Rpc | undefined;
+  let local: LocalCall | undefined;
+  const start: Call = (given, givenOptions = noOptions) => {
+    if (rpc === undefined) {
+      rpc = new Rpc(name, method, fields);
+      local = localCallOf?.(rpc);
+    }
+    const options: GrpcCallOptions =
+      givenOptions === noOptions ? noOptions : checkedOptions(givenOptions, callTable);
+    const request = rpc.checked(given);
+    const isAlone = options.metadata ?? options.endpoint ?? options.retry === false;
+    if (isAlone || local === undefined) return remote(rpc, parts, request, options);
+    const { signal, timeoutMs } = options;
+    return local(request, options === noOptions ? options : { signal, timeoutMs });
+  };
+  if (method.isStream) {
+    return (request, options) =>
+      endable(async function* (ended) {
+        try {
+          yield* endingWith(ended, start(request, options) as AsyncIterableIterator<object>);
+        } catch (error) {
+          throw grpcErrorOf(error);
+        }
+      });
+  }
+  return (request, options) => {
+    try {
+      return start(request, options);
+    } catch (error) {
+      return Promise.reject(grpcErrorOf(error));
+    }
+  };
+}

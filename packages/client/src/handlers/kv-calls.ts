@@ -1,0 +1,185 @@
+/** The unary calls of the KV service that run as ops. */
+import { Consistency, encodeTransactionResult, type Op, opFor } from '@cashe/codec';
+import type * as messages from '../grpc/gen/messages.js';
+import * as requests from './gen/requests.js';
+import { decodeIncrement, decodeTransactionRequest } from './kv-requests.js';
+import * as results from './kv-results.js';
+import {
+  clearOf,
+  countedOf,
+  incrementOf,
+  loadingGetOf,
+  opOf,
+  readOf,
+  requireOpCount,
+  type SettledOp,
+  writtenOf,
+} from './ops.js';
+import { invalidationOp, transactionOp, transactionResultOf } from './transactions.js';
+
+interface Decoding<Request> {
+  /** Throws a CodecError. */
+  decode(bytes: Uint8Array): Request;
+  /** Set unless the decoded request has the form of its message, which a client need not encode. */
+  readonly needsBytes?: true;
+}
+
+/** The other methods throw the call's failure. A response is a message, or its encoding. */
+interface OneOp<Request> extends Decoding<Request> {
+  op(request: Request): Op;
+  response(settled: SettledOp | undefined): object;
+}
+
+interface ManyOps<Request> extends Decoding<Request> {
+  ops(request: Request): Op[];
+  /** `bytesMax` limits the values that one response holds. */
+  response(settled: readonly SettledOp[], request: Request, bytesMax: number): object;
+}
+
+export type KvCall<Request = object> = OneOp<Request> | ManyOps<Request>;
+
+const one = <Request>(call: OneOp<Request>): KvCall => call as KvCall;
+const many = <Request>(call: ManyOps<Request>): KvCall => call as KvCall;
+
+/** The result of such a read is the encoded response. */
+const page = (settled: SettledOp | undefined): Uint8Array => readOf(settled).result.value;
+
+type KvCallName =
+  | ('get' | 'has' | 'ttl' | 'set' | 'delete' | 'touch' | 'getAndTouch' | 'increment')
+  | ('getMany' | 'setMany' | 'deleteMany' | 'transaction' | 'invalidateTag')
+  | ('scan' | 'count' | 'clear');
+
+export const kvCalls: Readonly<Record<KvCallName, KvCall>> = {
+  get: one({
+    decode: requests.decodeGetRequest,
+    op: (request) => getOf(request.key, request),
+    response: (settled) => results.getResponse(readOf(settled).result),
+  }),
+  has: one({
+    decode: requests.decodeGetRequest,
+    op: ({ key }) => opFor.has(key),
+    response: (settled): messages.HasResponse => ({ found: readOf(settled).result.found }),
+  }),
+  ttl: one({
+    decode: requests.decodeGetRequest,
+    op: ({ key }) => opFor.ttl(key),
+    response: (settled): messages.TtlResponse => {
+      const { found, ttlMs } = readOf(settled).result;
+      return { found, ttlMs };
+    },
+  }),
+  set: one({
+    decode: requests.decodeSetRequest,
+    op: (request) => setOf(request, ''),
+    response: results.setResponse,
+  }),
+  delete: one({
+    decode: requests.decodeDeleteRequest,
+    op: (request) => opOf({ kind: 'delete', ...request }),
+    response: results.deleteResponse,
+  }),
+  // The requests of these two have the field numbers of SetRequest.
+  touch: one({
+    decode: requests.decodeSetRequest,
+    op: ({ key, ttlMs, noTtl }) => opOf({ kind: 'touch', key, ttlMs, noTtl }),
+    response: (settled): messages.TouchResponse => {
+      const { found, revision } = writtenOf(settled);
+      return { found, revision };
+    },
+  }),
+  getAndTouch: one({
+    decode: requests.decodeSetRequest,
+    op: ({ key, ttlMs, noTtl }) => opOf({ kind: 'getAndTouch', key, ttlMs, noTtl }),
+    response: results.getAndTouchResponse,
+  }),
+  increment: one({
+    decode: decodeIncrement,
+    needsBytes: true,
+    op: ({ key, step, ttlMs, noTtl }) => incrementOf(key, step, { ttlMs, noTtl }),
+    response: (settled) => results.encodeCounted(countedOf(settled)),
+  }),
+  getMany: many({
+    decode: requests.decodeGetManyRequest,
+    ops: (request) => {
+      requireOpCount(request.keys.length, 'keys');
+      return request.keys.map((key) => getOf(key, request));
+    },
+    response: (settled, _, bytesMax) => ({ results: results.getManyResults(settled, bytesMax) }),
+  }),
+  setMany: many({
+    decode: requests.decodeSetManyRequest,
+    ops: ({ entries }) => {
+      requireOpCount(entries.length, 'entries');
+      return entries.map((entry, index) => setOf(entry, `entry ${index}: `));
+    },
+    response: (settled) => ({ results: results.setManyResults(settled) }),
+  }),
+  deleteMany: many({
+    decode: requests.decodeDeleteManyRequest,
+    ops: ({ entries, keys }) => {
+      requireOpCount(keys.length + entries.length, 'keys');
+      return [
+        ...keys.map((key) => opFor.delete(key)),
+        ...entries.map((entry, index) =>
+          opOf({ kind: 'delete', ...entry }, { prefix: `entry ${index}: ` }),
+        ),
+      ];
+    },
+    response: (settled, { keys }) => ({ results: results.deleteManyResults(settled, keys.length) }),
+  }),
+  // Decoded with the op codec, exactly as the shard's replicas will decode it.
+  transaction: one({
+    decode: decodeTransactionRequest,
+    needsBytes: true,
+    op: transactionOp,
+    response: (settled) => encodeTransactionResult(transactionResultOf(settled)),
+  }),
+  invalidateTag: one({
+    decode: requests.decodeInvalidateTagRequest,
+    op: ({ tag }) => invalidationOp(tag),
+    response: (settled): messages.InvalidateTagResponse => {
+      writtenOf(settled);
+      return {};
+    },
+  }),
+  scan: one({
+    decode: requests.decodeScanRequest,
+    op: ({ prefix, range }) => opFor.scan(prefix, range ?? {}),
+    response: page,
+  }),
+  count: one({
+    decode: requests.decodeScanRequest,
+    op: ({ prefix, range }) => opFor.count(prefix, range ?? {}),
+    response: page,
+  }),
+  clear: one({
+    decode: requests.decodeClearRequest,
+    op: ({ prefix, all, next }) => clearOf(prefix, all, next),
+    response: page,
+  }),
+};
+
+export function isStale({ consistency }: { readonly consistency?: number }): boolean {
+  return consistency === Consistency.STALE;
+}
+
+function getOf(
+  key: string,
+  request: Omit<ReturnType<typeof requests.decodeGetRequest>, 'key'>,
+): Op {
+  const { load, loadTags } = request;
+  if (!load && loadTags === undefined) return opFor.get(key);
+  return loadingGetOf(key, loadTags?.names, isStale(request));
+}
+
+function setOf(request: ReturnType<typeof requests.decodeSetRequest>, prefix: string): Op {
+  const { key, value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision } = request;
+  const { returnPrevious, lock, loadToken } = request;
+  const tags = request.tags?.names;
+  // Spreading the request would take several times as long.
+  // biome-ignore format: One line for each field would hide how little happens here.
+  return opOf({
+    kind: 'set', key, value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision,
+    returnPrevious, lock, loadToken, tags,
+  }, { prefix });
+}
