@@ -93,7 +93,8 @@ function settling<T>(then: (settled: SettledOp) => T): Conversion<T> {
   };
 }
 
-function owned(payload: OpPayload): OpPayload {
-  const { previous } = payload;
-  return previous ? { previous: { ...previous, value: ownBuffer(previous.value) } } : payload;
+function owned({ counted, previous, result }: OpPayload): OpPayload {
+  if (previous) return { previous: { ...previous, value: ownBuffer(previous.value) } };
+  // These are converted before the call returns.
+  return result ? { result } : counted ? { counted } : {};
 }
