@@ -3,6 +3,7 @@ import { runSubcommand } from './common/command-line.js';
 
 await runSubcommand(process.argv.slice(2), () => import('./overview.js'), {
   grpc: () => import('./grpc/main.js'),
+  typescript: () => import('./typescript/main.js'),
   caching: () => import('./caching/main.js'),
   blog: () => import('./blog/main.js'),
   light: () => import('./light/main.js'),

@@ -6,6 +6,7 @@ const usage = `usage: npm run bench -- BENCHMARK [options]
 Each benchmark has its own --help. For throughput, start with grpc.
 
   grpc          unary calls compared with etcd, and the Node.js clients compared with Redis
+  typescript    the generated calls and the SDK's methods, compared with etcd's npm client
   caching       stale reads and request times of an application that caches rows
   blog          the same for a blog on PostgreSQL that has no invalidation code
   light         CPU time and wake-ups of a quiet cluster, compared with etcd

@@ -40,6 +40,20 @@ export function listOf<T extends string>(name: string, words: string, allowed: r
   return allowed.filter((one) => chosen.includes(one));
 }
 
+/** Selects cases by a comma-separated list of names, in which `*` stands for any text. */
+export function casesNamed<T extends { readonly name: string }>(
+  list: string,
+  all: readonly T[],
+): T[] {
+  const chosen = list.split(',').flatMap((word) => {
+    const pattern = new RegExp(`^${word.replace(/[^\w*-]/g, '\\$&').replaceAll('*', '.*')}$`);
+    const found = all.filter(({ name }) => pattern.test(name));
+    if (found.length === 0) throw new UsageError(`--cases has no case that matches ${word}`);
+    return found;
+  });
+  return all.filter((one) => chosen.includes(one));
+}
+
 export function secondsOf(name: string, word: string): number {
   const value = /^[0-9]{1,2}(\.[0-9]{1,3})?$/.test(word) ? Number(word) : 0;
   if (value >= 0.05 && value <= 60) return value;

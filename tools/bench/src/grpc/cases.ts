@@ -1,5 +1,5 @@
 /** The cases of `npm run bench -- grpc`. */
-import { UsageError } from '../common/command-line.js';
+import { casesNamed } from '../common/command-line.js';
 
 /** `get` is confirmed by a majority, as in etcd. `lease` is a get that relies on a lease. */
 export const UNARY_OPS = ['set', 'get', 'lease'] as const;
@@ -81,15 +81,8 @@ export const caseNamesText: string = [
   listText(clientLoads),
 ].join('\n');
 
-/** Selects the cases by a comma-separated list of names, in which `*` stands for any text. */
 export function selectCases(list: string): { unary: UnaryCase[]; clients: ClientCase[] } {
-  const all = [...unaryCases, ...clientCases];
-  const chosen = list.split(',').flatMap((word) => {
-    const pattern = new RegExp(`^${word.replace(/[^\w*-]/g, '\\$&').replaceAll('*', '.*')}$`);
-    const found = all.filter(({ name }) => pattern.test(name));
-    if (found.length === 0) throw new UsageError(`--cases has no case that matches ${word}`);
-    return found;
-  });
+  const chosen = casesNamed(list, [...unaryCases, ...clientCases]);
   return {
     unary: unaryCases.filter((one) => chosen.includes(one)),
     clients: clientCases.filter((one) => chosen.includes(one)),

@@ -1,16 +1,21 @@
 /** `npm run bench -- grpc`: unary calls beside etcd, and the Node.js clients beside Redis. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { issueCertificates } from '../common/certificates.js';
-import { parseCommand, runCommand, say, UsageError } from '../common/command-line.js';
+import { parseCommand, runCommand, say } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
-import { allThreadsMicros, type HasPid, peakResidentBytes } from '../common/thread-time.js';
+import { type HasPid, peakResidentBytes } from '../common/thread-time.js';
 import { etcdVersion, RivalServer, redisVersion } from '../compare/rival-server.js';
 import { LoadProcess } from '../load/load-process.js';
-import { type RoundOptions, roundOptionsOf } from '../rounds/options.js';
-import { profile } from '../rounds/profile.js';
-import { runRounds, type Series } from '../rounds/rounds.js';
+import {
+  measure,
+  measureFlags,
+  measureOptionsOf,
+  WARM_UPS_MIN,
+  withOwned,
+} from '../rounds/measure.js';
+import type { RoundOptions } from '../rounds/options.js';
+import type { Series } from '../rounds/rounds.js';
 import type { Trial } from '../rounds/trial.js';
 import { type ClientCase, caseNamesText, GROUPS, selectCases, type UnaryCase } from './cases.js';
 import { CASHE_CLIENTS, type ClientSystem, clientTrials } from './client-trials.js';
@@ -18,13 +23,6 @@ import { type Contender, startCashe, startEtcd } from './contenders.js';
 import { h2loadVersion } from './h2load.js';
 import { clientTable, rivalCaseName, summary, unaryTable } from './report.js';
 import { unaryTrial } from './unary-trial.js';
-
-/** V8 needs a total time under load, so with fewer cases than this, each warms up for longer. */
-const WARM_UPS_MIN = 10;
-/** Servers count as quiet if together they use less than this part of a core. */
-const QUIET_CORE_SHARE = 0.4;
-const QUIET_SAMPLE_MS = 30;
-const QUIET_SAMPLES_MAX = 25;
 
 const usage = `usage: npm run bench -- grpc [options]
 
@@ -42,54 +40,6 @@ ${caseNamesText}
   --baseline DIR  measures another built checkout in the place of etcd and Redis
   --profile DIR   after the rounds, runs each case on Cashe again under the CPU profiler
   --data-dir DIR  disk to measure; default the system's temporary directory`;
-
-/** Runs `work`, and then stops whatever it has passed to `own`. */
-async function withOwned<T>(
-  work: (own: <S extends { stop(): Promise<void> }>(started: S) => S) => Promise<T>,
-): Promise<T> {
-  const owned: { stop(): Promise<void> }[] = [];
-  try {
-    return await work((started) => {
-      owned.unshift(started);
-      return started;
-    });
-  } finally {
-    for (const one of owned) await one.stop();
-  }
-}
-
-/** Keeps what one system does after its run, such as a snapshot, out of another's run. */
-async function waitUntilQuiet(processes: readonly HasPid[]): Promise<void> {
-  const micros = (): number => processes.reduce((sum, one) => sum + allThreadsMicros(one), 0);
-  for (let sample = 0; sample < QUIET_SAMPLES_MAX; sample++) {
-    const before = micros();
-    await sleep(QUIET_SAMPLE_MS);
-    if (micros() - before < QUIET_CORE_SHARE * QUIET_SAMPLE_MS * 1_000) return;
-  }
-}
-
-async function measure(
-  trials: readonly Trial[],
-  processes: readonly HasPid[],
-  options: RoundOptions,
-): Promise<Series[]> {
-  const quietTrials = trials.map((trial) => ({
-    ...trial,
-    prepare: async (seconds: number) => {
-      await trial.prepare?.(seconds);
-      await waitUntilQuiet(processes);
-    },
-  }));
-  const caseCount = new Set(trials.map(({ caseName }) => caseName)).size;
-  const warmupSeconds = options.warmupSeconds * Math.max(1, WARM_UPS_MIN / caseCount);
-  const series = await runRounds(quietTrials, { ...options, warmupSeconds });
-  const { profileDir, seconds } = options;
-  if (profileDir === undefined) return series;
-  for (const trial of quietTrials) {
-    for (const text of await profile(trial, seconds, profileDir)) say(`\n${text}`);
-  }
-  return series;
-}
 
 /** The cases either all have TLS, or none has. */
 function measureUnary(
@@ -171,26 +121,12 @@ async function compareUnary(
 }
 
 async function run(args: readonly string[]): Promise<number> {
-  const text = { type: 'string' } as const;
-  const { values } = parseCommand({
-    args: [...args],
-    options: {
-      cases: { ...text, default: '*' },
-      seconds: { ...text, default: '0.4' },
-      'warm-up': { ...text, default: '1.5' },
-      rounds: { ...text, default: '5' },
-      baseline: text,
-      profile: text,
-      'data-dir': text,
-      help: { type: 'boolean', default: false },
-    },
-  });
+  const { values } = parseCommand({ args: [...args], options: measureFlags('0.4', '1.5', '5') });
   if (values.help) {
     say(usage);
     return 0;
   }
-  if (process.platform !== 'linux') throw new UsageError('only Linux reports the CPU times');
-  const options = roundOptionsOf({ ...values, 'round-trip-ms': '0', 'sync-ms': '0' });
+  const options = measureOptionsOf(values);
   const { unary, clients } = selectCases(values.cases);
   say(machineText(describeMachine(options.dataDir)));
   if (unary.length > 0) say(await h2loadVersion());

@@ -6,10 +6,7 @@ import { type LoadClient, openClient } from '../clients/load-clients.js';
 import { filled } from './filled.js';
 import { type LoadResult, runLoad } from './load.js';
 import type { LoadRequest } from './load-messages.js';
-// The resource usage probe is imported here rather than preloaded with --import. If preloaded, it
-// would start reading IPC messages before this module listens, and early load requests would be
-// lost.
-import '../cluster/node-probe.js';
+import { serveRequests } from './serve-requests.js';
 
 type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
 type ConnectRequest = Extract<LoadRequest, { kind: 'connect' }>;
@@ -84,15 +81,4 @@ class LoadWorker {
 }
 
 const worker = new LoadWorker();
-process.on('message', ({ id, request }: { id?: number; request?: LoadRequest }) => {
-  // Messages without a `request` are for the resource usage probe, which shares the IPC channel.
-  if (id === undefined || request === undefined) return;
-  worker.handle(request).then(
-    (value) => process.send?.({ id, value }),
-    (error: unknown) => process.send?.({ id, error: String(error) }),
-  );
-});
-// node-probe.ts unrefs the IPC channel. Ref it again, because nothing else keeps this process alive
-// while it waits for requests.
-process.channel?.ref();
-process.once('disconnect', () => process.exit());
+serveRequests((request: LoadRequest) => worker.handle(request));

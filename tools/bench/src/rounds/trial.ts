@@ -1,6 +1,6 @@
 /** Measures a single run of a trial, which is one benchmark case on one system, such as Redis. */
 import type { ClusterProcess } from '../cluster/cluster-process.js';
-import type { LoadProcess } from '../load/load-process.js';
+import type { WorkerProcess } from '../load/worker-process.js';
 
 /** CPU time in microseconds. For Redis, the leader is the primary. */
 export interface ServerCpu {
@@ -25,7 +25,7 @@ export interface Trial {
   readonly system: string;
   readonly servers: Servers;
   /** Undefined if another program generates the load. */
-  readonly client?: LoadProcess;
+  readonly client?: WorkerProcess<never>;
   /** Runs before each run, and is not measured. */
   prepare?(seconds: number): Promise<unknown>;
   run(seconds: number): Promise<Work>;
