@@ -153,6 +153,7 @@ export interface DeadlineRules {
 interface BatchBounds {
   readonly limits: Limits;
   readonly bytesMax: number;
+  readonly opsMax?: number;
   /** The batch ends before the first call that must wait. */
   readonly mustWait?: (call: OpCall) => boolean;
   /** Lets commands and key-value writes share the batch. */
@@ -189,7 +190,7 @@ export class Batcher {
     bounds: BatchBounds,
     makeTag: (() => Uint8Array) | undefined,
   ): { readonly calls: readonly OpCall[]; readonly ops: Uint8Array } | undefined {
-    const { limits, bytesMax, mustWait, deadlines } = bounds;
+    const { limits, bytesMax, opsMax = Infinity, mustWait, deadlines } = bounds;
     const encoder = this.#encoderFor(limits);
     const calls: OpCall[] = [];
     let scans = 0;
@@ -197,7 +198,7 @@ export class Batcher {
     let hasCommand = false;
     let omittedBytes = 0;
     let latestMs = Infinity;
-    for (;;) {
+    while (calls.length < opsMax) {
       const call = queue.peek();
       if (call === undefined || mustWait?.(call) === true) break;
       if (deadlines !== undefined) {

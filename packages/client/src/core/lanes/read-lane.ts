@@ -1,5 +1,6 @@
 import { Code, Consistency, type ReadBatch, type ReadResponse } from '@cashe/codec';
 import { earliestDeadline, latestDeadline, ReadBatchCalls } from '../batching/batch.js';
+import { ResponseSizes } from '../batching/response-sizes.js';
 import { CallQueue } from '../calls/call-queue.js';
 import type { OpCall } from '../calls/op-call.js';
 import { ResendPause } from '../connections/backoff.js';
@@ -21,6 +22,7 @@ export class ReadLane implements TransmissionOwner {
   readonly #group: number;
   readonly #consistency: Consistency;
   readonly #queue = new CallQueue();
+  readonly #sizes = new ResponseSizes();
   readonly #pause: ResendPause;
   readonly #late: LateCalls;
   readonly #writes: Pick<WriteLane, 'rejection'>;
@@ -72,11 +74,13 @@ export class ReadLane implements TransmissionOwner {
     for (;;) {
       const first = this.#queue.peek();
       if (first === undefined) return;
+      const opsMax = this.#sizes.opsMax(this.#outstanding);
+      if (opsMax === 0) return;
       const link = this.#replicaFor(first.bytes) ?? fallback;
       if (!this.#context.hasRoom(this.#group, link, first.bytes)) return;
       const bytesMax = Math.min(this.#context.batchBytesMax(), link.roomBytes);
       const deadlines = this.#late.rulesFor(this.#queue, nowMs);
-      const bounds = { limits, bytesMax, deadlines };
+      const bounds = { limits, bytesMax, opsMax, deadlines };
       const sealed = this.#context.batcher.seal(this.#queue, bounds, undefined);
       if (sealed === undefined) return;
       const batch = new ReadBatchCalls(sealed.calls, sealed.ops, this.#consistency);
@@ -174,6 +178,7 @@ export class ReadLane implements TransmissionOwner {
     { results, ageMs }: ReadResponse,
   ): void {
     this.#outstanding.delete(batch);
+    this.#sizes.received(results);
     const { ledger } = this.#context;
     const again: OpCall[] = [];
     const redirects: Redirect[] = [];
@@ -219,7 +224,10 @@ export class ReadLane implements TransmissionOwner {
         if (call.caller.deadlineMs <= nowMs) this.#expire(call, batch.rejection);
       }
       batch.earliestMs = earliestDeadline(batch.calls);
-      if (batch.earliestMs === Infinity) this.#outstanding.delete(batch);
+      if (batch.earliestMs !== Infinity) continue;
+      this.#outstanding.delete(batch);
+      // Queued calls may have been waiting for this batch.
+      this.#wake();
     }
   }
 
