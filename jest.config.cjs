@@ -39,7 +39,6 @@ module.exports = {
     '^@cashe/host/(blocking|executor|quotas)$': '<rootDir>/packages/core/host/src/$1.ts',
     '^@cashe/execution/blocking$': '<rootDir>/packages/redis/execution/src/blocking.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
-    '^@cashe/client/locks$': '<rootDir>/packages/client/src/recipes/lock-parts.ts',
     '^@cashe/client/handlers$': '<rootDir>/packages/client/src/handlers/index.ts',
     '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',
     '^@cashe/server/config$': '<rootDir>/packages/server/src/config/index.ts',

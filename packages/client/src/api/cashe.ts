@@ -230,8 +230,17 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#createServices = () => {
       const { createServices, rpcs, startSpan } = settings;
       if (!createServices || !rpcs) throw invalid('this client has no gRPC services');
-      const commands = (): object => this.commands;
-      return createServices({ core, calls: this.#calls, rpcs, startSpan, commands });
+      return createServices({
+        core,
+        calls: this.#calls,
+        rpcs,
+        startSpan,
+        commands: () => this.commands,
+        watches: () => this.#watches,
+        subscriptions: this.#subscriptions,
+        waitQueues: this.#waitQueues,
+        onLockAcquired: () => this.#native?.caching.scopes.acquiredLock(),
+      });
     };
   }
 

@@ -65,7 +65,7 @@ function commandCallOf(rpc: Rpc, command: CommandCall, parts: ClientParts): Loca
   };
 }
 
-function decoded<Request>(
+export function decoded<Request>(
   rpc: Rpc,
   call: { decode(bytes: Uint8Array): Request },
   request: Message,
@@ -83,7 +83,7 @@ function readOptionsOf(request: object, options: CallOptions): ReadOptions {
 }
 
 /** Gives an op's result the form that the handlers take, with bytes that the caller may keep. */
-function settling<T>(then: (settled: SettledOp) => T): Conversion<T> {
+export function settling<T>(then: (settled: SettledOp) => T): Conversion<T> {
   return {
     written: (_key, revision, found, isApplied, payload) =>
       then({ kind: 'written', revision, found, isApplied, ...(payload && owned(payload)) }),

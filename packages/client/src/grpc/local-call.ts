@@ -5,8 +5,11 @@ import { CasheError, type CasheErrorCode } from '../core/error.js';
 import type { Core } from '../core/index.js';
 import { failureOf, reasonOf } from '../handlers/failure.js';
 import type { CallOptions } from '../options/options.js';
+import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import { CasheGrpcError } from '../rpc/error.js';
 import type { Rpcs } from '../rpc/types.js';
+import type { LazySubscriptions } from '../subscribe/lazy-subscriptions.js';
+import type { Watches } from '../watch/watch.js';
 import type { Rpc } from './rpc.js';
 import type { Message } from './schema.js';
 
@@ -18,6 +21,11 @@ export interface ClientParts {
   readonly startSpan?: StartSpan | undefined;
   /** Returns `cashe.commands`. */
   commands(): object;
+  watches(): Watches;
+  readonly subscriptions: LazySubscriptions;
+  readonly waitQueues: LockWaitQueues;
+  /** Makes the client-side caches show the writes of the lock's previous holder. */
+  onLockAcquired(): void;
 }
 
 /**

@@ -2,29 +2,42 @@
 import { endable, endingWith } from '../api/iterators.js';
 import { infoOf } from '../commands/command-info.js';
 import { CasheError } from '../core/error.js';
+import { realTimers } from '../core/real-timers.js';
 import { WAIT_MS_MAX } from '../handlers/waits.js';
 import type { GrpcCallOptions, MetadataValues, RpcOptions } from '../rpc/types.js';
 import type { ClientParts } from './local-call.js';
 import type { Rpc } from './rpc.js';
 import type { Message } from './schema.js';
+import { resumptionOf } from './stream-resumption.js';
 
-export type RemoteParts = Pick<ClientParts, 'rpcs' | 'startSpan'>;
+export type RemoteParts = Pick<ClientParts, 'rpcs' | 'startSpan'> &
+  Partial<Pick<ClientParts, 'onLockAcquired'>>;
 
-/** Each of its messages has the whole state, so it can go on at any node, and end with `close`. */
+/** Each of its messages has the whole state, so it can end with `close`. */
 const TOPOLOGY = 'cluster.watchTopology';
 
 export async function remoteUnary(
   rpc: Rpc,
-  { rpcs, startSpan }: RemoteParts,
+  { rpcs, startSpan, onLockAcquired }: RemoteParts,
   request: Message,
   options: GrpcCallOptions,
+  beganMs: number = realTimers.nowMs(),
 ): Promise<Message> {
+  let attemptMs = beganMs;
+  const onAttempt = (): void => {
+    attemptMs = realTimers.nowMs();
+  };
   const span = startSpan?.(rpc.name, 1);
   const metadata = span && { traceparent: span.traceparent, ...valuesOf(options.metadata) };
-  const routed = { ...options, ...routeOf(request), ...(metadata && { metadata }) };
+  const routed = { ...options, ...routeOf(request), onAttempt, ...(metadata && { metadata }) };
   try {
     const response = rpc.decode(await rpcs.unary(rpc.method, rpc.encode(request), routed));
     span?.ended(undefined);
+    if (rpc.name === 'locks.acquire') onLockAcquired?.();
+    // A node counts a lock's validity from the attempt, but the caller counts from the call.
+    if ('validMs' in response) {
+      response['validMs'] = Number(response['validMs']) + Math.floor(attemptMs - beganMs);
+    }
     return response;
   } catch (error) {
     span?.ended(error instanceof CasheError ? error : undefined);
@@ -38,16 +51,18 @@ export function remoteStream(
   request: Message,
   options: GrpcCallOptions,
 ): AsyncIterableIterator<object> {
-  const bytes = rpc.encode(request);
   const isTopology = rpc.name === TOPOLOGY;
   const settings = { ...options, timesEachMessage: rpc.name.startsWith('cluster.backup') };
   return endable(async function* (ended) {
-    const stream = rpcs.stream(rpc.method, isTopology ? () => bytes : bytes, settings);
+    const resumption = resumptionOf(rpc.name, request);
+    const again = resumption && (() => rpc.encode(resumption.request()));
+    const stream = rpcs.stream(rpc.method, again ?? rpc.encode(request), settings);
     let hasBegun = false;
     try {
       for await (const message of endingWith(ended, stream)) {
         hasBegun = true;
-        yield rpc.method.staysEncoded ? message : rpc.decode(message);
+        if (resumption !== undefined) yield resumption.received(rpc.decode(message));
+        else yield rpc.method.staysEncoded ? message : rpc.decode(message);
       }
     } catch (error) {
       const isClosed = error instanceof CasheError && error.code === 'CLOSED';

@@ -1,16 +1,21 @@
 /** The events of a subscription that the application has not consumed yet. */
 import type { SubscriptionEvent } from './types.js';
 
+export type Gap = Extract<SubscriptionEvent<never>, { kind: 'gap' }>;
+export interface MessageEvent {
+  readonly kind: 'message';
+}
+
 /**
  * Further messages are dropped and reported as a gap. Pausing the stream would only move them to
  * the node, whose memory all clients share.
  */
 const INBOX_BYTES_MAX = 64 * 1024 * 1024;
 
-type Result<V> = IteratorResult<SubscriptionEvent<V>, undefined>;
+type Result<V> = IteratorResult<V | Gap, undefined>;
 
 interface Waiting<V> {
-  readonly event: SubscriptionEvent<V>;
+  readonly event: V | Gap;
   readonly bytes: number;
   next: Waiting<V> | undefined;
 }
@@ -20,14 +25,14 @@ interface Taker<V> {
   reject(error: unknown): void;
 }
 
-export class Inbox<V> {
+export class Inbox<V extends MessageEvent> {
   readonly #takers: Taker<V>[] = [];
   #first: Waiting<V> | undefined;
   #last: Waiting<V> | undefined;
   #bytes = 0;
   #ending: { readonly error: unknown } | undefined;
 
-  pushMessage(event: SubscriptionEvent<V>, bytes: number): void {
+  pushMessage(event: V, bytes: number): void {
     if (this.#bytes < INBOX_BYTES_MAX) this.#push(event, bytes);
     else this.pushGap('overflow');
   }
@@ -53,7 +58,7 @@ export class Inbox<V> {
     });
   }
 
-  #push(event: SubscriptionEvent<V>, bytes: number): void {
+  #push(event: V | Gap, bytes: number): void {
     const waiting = { event, bytes, next: undefined };
     if (this.#last === undefined) this.#first = waiting;
     else this.#last.next = waiting;

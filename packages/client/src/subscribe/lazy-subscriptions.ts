@@ -1,9 +1,20 @@
 /** The part of subscriptions that every client has. The rest loads with the first subscription. */
+import { isUtf8 } from 'node:buffer';
+import { quoted } from '@cashe/codec/api';
 import { bytesOf, type ValueFormat, type ValueOf } from '../api/values.js';
 import { CasheError } from '../core/error.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
-import type { OpenSubscription, Subscriptions } from './subscriptions.js';
-import type { ChannelNames, SubscribeOptions, Subscription } from './types.js';
+import type { MessageEvent } from './inbox.js';
+import type {
+  ConvertMessage,
+  OpenSubscription,
+  ReceivedMessage,
+  SubscriptionQuery,
+  Subscriptions,
+} from './subscriptions.js';
+import type { ChannelNames, SubscribeOptions, Subscription, SubscriptionEvent } from './types.js';
+
+type Message<V> = Extract<SubscriptionEvent<V>, MessageEvent>;
 
 export type LoadSubscriptions = () => Promise<Subscriptions>;
 
@@ -35,14 +46,22 @@ export class LazySubscriptions {
     if (Object.values(query).every((names) => names.length === 0)) {
       throw invalid('subscribe needs at least one channel or pattern');
     }
+    const { as = defaultFormat, signal } = options;
+    return deferred(this.openQuery(query, (received) => eventOf(received, as), signal));
+  }
+
+  openQuery<Event extends MessageEvent>(
+    query: SubscriptionQuery,
+    convert: ConvertMessage<Event>,
+    signal: AbortSignal | undefined,
+  ): Promise<OpenSubscription<Event>> {
     if (this.#load === undefined) throw invalid('this client does not support subscriptions');
     if (this.#isClosed) {
       const error = new CasheError('CLOSED', 'the client was closed', { outcome: 'notCommitted' });
-      return deferred(Promise.reject(error));
+      return Promise.reject(error);
     }
-    const { as = defaultFormat, signal } = options;
     this.#loaded ??= this.#load();
-    return deferred(this.#loaded.then((all) => all.open(query, as, signal)));
+    return this.#loaded.then((all) => all.open(query, convert, signal));
   }
 
   end(): void {
@@ -61,7 +80,7 @@ function copyOf(names: ChannelNames = []): Uint8Array[] {
 }
 
 /** A subscription that stands in for one that is still loading. */
-function deferred<V>(opened: Promise<OpenSubscription<V>>): Subscription<V> {
+function deferred<V>(opened: Promise<OpenSubscription<Message<V>>>): Subscription<V> {
   const ready = opened.then((subscription) => subscription.ready);
   // Avoid an unhandled rejection if nobody awaits `ready`. The iterator reports the same error.
   ready.catch(() => undefined);
@@ -80,4 +99,25 @@ function deferred<V>(opened: Promise<OpenSubscription<V>>): Subscription<V> {
       return this;
     },
   };
+}
+
+/** Copies all bytes, because a view would keep its whole receive buffer in memory. */
+function eventOf(received: ReceivedMessage, format: ValueFormat): Message<ValueOf<ValueFormat>> {
+  const { channel, pattern, message, shard } = received;
+  if (format === 'string' && !isUtf8(message)) {
+    const cause = `a message to ${quoted(textOf(channel))} is not UTF-8 text`;
+    throw invalid(`${cause}: subscribe with { as: 'bytes' }`);
+  }
+  const event = {
+    kind: 'message',
+    channel: textOf(channel),
+    pattern: pattern && textOf(pattern),
+    shard,
+    message: format === 'string' ? textOf(message) : new Uint8Array(message),
+  } as const;
+  return isUtf8(channel) ? event : { ...event, binaryChannel: new Uint8Array(channel) };
+}
+
+function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, byteLength).toString();
 }

@@ -2,16 +2,12 @@
  * The SDK's subscriptions. They move to another node when theirs fails, and then report a gap,
  * because messages are not stored.
  */
-import { isUtf8 } from 'node:buffer';
-import { quoted } from '@cashe/codec';
-import type { ValueFormat, ValueOf } from '../api/values.js';
 import { Backoff } from '../core/connections/backoff.js';
 import { CasheError, type CasheErrorCode, type Core } from '../core/index.js';
 import { invalid } from '../core/option-check.js';
 import type { LinkFailure } from '../core/ports.js';
 import { type Time, watchSignal } from '../platform/time.js';
-import { Inbox } from './inbox.js';
-import type { SubscriptionEvent } from './types.js';
+import { type Gap, Inbox, type MessageEvent } from './inbox.js';
 
 export interface SubscriptionQuery {
   readonly channels: readonly Uint8Array[];
@@ -61,13 +57,16 @@ interface SubscriptionPorts {
   readonly fraction: () => number;
 }
 
-export interface OpenSubscription<V> {
+export interface OpenSubscription<Event> {
   readonly ready: Promise<void>;
-  next(): Promise<IteratorResult<SubscriptionEvent<V>, undefined>>;
+  /** `ready` also resolves if the subscription is ended before that. */
+  readonly wasConfirmed: boolean;
+  next(): Promise<IteratorResult<Event | Gap, undefined>>;
   end(): void;
 }
 
-type Message = ValueOf<ValueFormat>;
+/** It must copy the bytes. A CasheError that it throws ends the subscription. */
+export type ConvertMessage<Event> = (received: ReceivedMessage) => Event;
 
 const RECONNECT_MS_MIN = 50;
 const RECONNECT_MS_MAX = 2_000;
@@ -83,7 +82,11 @@ const UNSUPPORTED_ATTEMPTS_MIN = 4;
 const MESSAGE_OVERHEAD_BYTES = 160;
 
 /** Errors that end the subscription, because every node would return them. */
-const lasting: ReadonlySet<CasheErrorCode> = new Set(['INVALID_ARGUMENT', 'CLUSTER_MISMATCH']);
+const lasting: ReadonlySet<CasheErrorCode> = new Set([
+  'INVALID_ARGUMENT',
+  'TOO_LARGE',
+  'CLUSTER_MISMATCH',
+]);
 /**
  * Errors that end it only if they occur twice in a row. A single node may just not know a new token
  * or permission yet, or have reached its limit on subscriptions.
@@ -97,20 +100,21 @@ const repeated: ReadonlySet<CasheErrorCode> = new Set([
 /** All subscriptions of a client. */
 export class Subscriptions {
   readonly #ports: SubscriptionPorts;
-  readonly #open = new Set<ChannelSubscription>();
+  readonly #open = new Set<OpenSubscription<unknown>>();
   #lastAddress: string | undefined;
 
   constructor(ports: SubscriptionPorts) {
     this.#ports = ports;
   }
 
-  open(
+  /** Without a `clusterId` in the query, it subscribes in the client's cluster. */
+  open<Event extends MessageEvent>(
     query: SubscriptionQuery,
-    format: ValueFormat,
+    convert: ConvertMessage<Event>,
     signal: AbortSignal | undefined,
-  ): OpenSubscription<Message> {
+  ): OpenSubscription<Event> {
     const unwatch = signal && watchSignal(signal, () => subscription.end());
-    const subscription = new ChannelSubscription(query, format, {
+    const subscription = new ChannelSubscription(query, convert, {
       ...this.#ports,
       nextAddress: () => this.#nextAddress(),
       onEnded: () => {
@@ -145,12 +149,12 @@ interface SubscriptionOwner extends SubscriptionPorts {
   onEnded(): void;
 }
 
-class ChannelSubscription implements OpenSubscription<Message> {
+class ChannelSubscription<Event extends MessageEvent> implements OpenSubscription<Event> {
   readonly ready: Promise<void>;
   readonly #query: SubscriptionQuery;
-  readonly #format: ValueFormat;
+  readonly #convert: ConvertMessage<Event>;
   readonly #owner: SubscriptionOwner;
-  readonly #inbox = new Inbox<Message>();
+  readonly #inbox = new Inbox<Event>();
   readonly #backoff: Backoff;
   /** Undefined once the subscription has been in effect. */
   #settle: { resolve(): void; reject(error: CasheError): void } | undefined;
@@ -165,9 +169,9 @@ class ChannelSubscription implements OpenSubscription<Message> {
   readonly #unsupported: string[] = [];
   #isOver = false;
 
-  constructor(query: SubscriptionQuery, format: ValueFormat, owner: SubscriptionOwner) {
+  constructor(query: SubscriptionQuery, convert: ConvertMessage<Event>, owner: SubscriptionOwner) {
     this.#query = query;
-    this.#format = format;
+    this.#convert = convert;
     this.#owner = owner;
     this.#backoff = new Backoff(RECONNECT_MS_MIN, RECONNECT_MS_MAX, owner);
     this.ready = new Promise((resolve, reject) => {
@@ -175,12 +179,16 @@ class ChannelSubscription implements OpenSubscription<Message> {
     });
   }
 
+  get wasConfirmed(): boolean {
+    return this.#settle === undefined;
+  }
+
   start(): void {
     this.#scheduleCheck();
     this.#connectWhenReady();
   }
 
-  next(): Promise<IteratorResult<SubscriptionEvent<Message>, undefined>> {
+  next(): Promise<IteratorResult<Event | Gap, undefined>> {
     return this.#inbox.next();
   }
 
@@ -203,7 +211,7 @@ class ChannelSubscription implements OpenSubscription<Message> {
   #connect(): void {
     if (this.#isOver) return;
     const { connector, core, nextAddress } = this.#owner;
-    const query = { ...this.#query, clusterId: core.status().clusterId };
+    const query = { ...this.#query, clusterId: this.#query.clusterId || core.status().clusterId };
     this.#checks = 0;
     this.#stream = connector.open(nextAddress, query, {
       onPart: (part) => this.#onPart(part),
@@ -214,15 +222,14 @@ class ChannelSubscription implements OpenSubscription<Message> {
   #onPart({ gap, messages }: SubscriptionPart): void {
     if (this.#cancelCheck !== undefined) this.#onConfirmed();
     if (gap !== undefined) this.#inbox.pushGap(gap);
-    for (const received of messages) {
-      const { channel, message } = received;
-      if (this.#format === 'string' && !isUtf8(message)) {
-        const cause = `a message to ${quoted(textOf(channel))} is not UTF-8 text`;
-        this.end(invalid(`${cause}: subscribe with { as: 'bytes' }`));
-        return;
+    try {
+      for (const received of messages) {
+        const bytes = MESSAGE_OVERHEAD_BYTES + received.channel.length + received.message.length;
+        this.#inbox.pushMessage(this.#convert(received), bytes);
       }
-      const bytes = MESSAGE_OVERHEAD_BYTES + channel.length + message.length;
-      this.#inbox.pushMessage(eventOf(received, this.#format), bytes);
+    } catch (error) {
+      if (!(error instanceof CasheError)) throw error;
+      this.end(error);
     }
   }
 
@@ -275,21 +282,4 @@ class ChannelSubscription implements OpenSubscription<Message> {
     this.#stream.close(true);
     this.#onLost({ code: 'UNAVAILABLE', message: 'the node did not confirm the subscription' });
   }
-}
-
-/** Copies all bytes, because a view would keep its whole receive buffer in memory. */
-function eventOf(received: ReceivedMessage, format: ValueFormat): SubscriptionEvent<Message> {
-  const { channel, pattern, message, shard } = received;
-  const event = {
-    kind: 'message',
-    channel: textOf(channel),
-    pattern: pattern && textOf(pattern),
-    shard,
-    message: format === 'string' ? textOf(message) : new Uint8Array(message),
-  } as const;
-  return isUtf8(channel) ? event : { ...event, binaryChannel: new Uint8Array(channel) };
-}
-
-function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, byteLength).toString();
 }

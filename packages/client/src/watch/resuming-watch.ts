@@ -38,6 +38,7 @@ const SILENT_CHECKS_MAX = 2;
 /** Errors that end the watch, because every node would return them. */
 const lasting: ReadonlySet<CasheErrorCode> = new Set([
   'INVALID_ARGUMENT',
+  'TOO_LARGE',
   'PERMISSION_DENIED',
   'CLUSTER_MISMATCH',
 ]);

@@ -28,7 +28,8 @@ export class TestWatches implements WatchConnector {
 
   open(_address: () => string, query: WatchQuery, handler: WatchHandler): WatchStream {
     const { revision } = this.#store.stats();
-    const [position = { revision: revision + 1, ordinal: 0 }] = query.positions;
+    const given = query.positions.find(({ group }) => group === 0);
+    const position = given ?? { revision: revision + 1, ordinal: 0 };
     const watch = new TestWatch({ query, handler, position }, this.#changes, () => {
       this.#open.delete(watch);
     });
@@ -58,6 +59,7 @@ class TestWatch implements WatchStream {
   #isWoken = false;
   #isPaused = false;
   #isOver = false;
+  #hasBegun = false;
 
   constructor(watched: Watched, changes: readonly Change[], onEnd: () => void) {
     this.#watched = watched;
@@ -100,12 +102,16 @@ class TestWatch implements WatchStream {
       return !isBefore(change, position) && isIn(query, Buffer.from(change.key).toString());
     });
     const last = changes.at(-1);
+    if (last === undefined && this.#hasBegun) return;
+    this.#hasBegun = true;
     if (last !== undefined) {
       this.#watched.position = { revision: last.revision, ordinal: last.ordinal + 1 };
     }
-    const events = query.previousValues
-      ? changes
-      : changes.map((change) => ({ ...change, previousValue: undefined }));
+    const events = changes.map((change) => ({
+      ...change,
+      value: query.keysOnly ? change.value.subarray(0, 0) : change.value,
+      previousValue: query.previousValues && !query.keysOnly ? change.previousValue : undefined,
+    }));
     const positions = [{ group: 0, ...this.#watched.position }];
     handler.onPart({ changes: events, positions, gap: undefined });
   }

@@ -16,6 +16,9 @@ const streams: Record<string, Open> = {
   followElected: (cashe, options) => cashe.followElected('leader', options),
   subscribe: (cashe, options) => cashe.subscribe('news', options),
   consume: (cashe, options) => cashe.commands.consume('jobs', { ...member, ...options }),
+  'grpc.kv.watch': ({ grpc }, options) => grpc.kv.watch({ key: 'k' }, options),
+  'grpc.kv.subscribe': ({ grpc }, options) => grpc.kv.subscribe({ channels: ['news'] }, options),
+  'grpc.locks.observe': ({ grpc }, options) => grpc.locks.observe({ key: 'leader' }, options),
 };
 const scans: Record<string, Open> = {
   scan: (cashe, options) => cashe.scan(options),

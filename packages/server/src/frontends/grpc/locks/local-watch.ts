@@ -1,13 +1,11 @@
 /** A watch of a lock's key on this node, in the form that the SDK's lock recipes take. */
 
-import { CallError } from '@cashe/client/handlers';
-import type { LockEvent, LockWatch } from '@cashe/client/locks';
+import { CallError, holderIn, type LockEvent, type LockWatch } from '@cashe/client/handlers';
 import { decodeWatchPart } from '@cashe/codec';
 import { realClock } from '../../../system/real-time.js';
 import type { Authenticated } from '../../shared/authenticate.js';
 import type { Dispatcher } from '../../shared/dispatcher.js';
 import { watchKeys } from '../../shared/key-watch.js';
-import { holderIn } from './claim.js';
 
 export class LocalWatch implements LockWatch<string> {
   readonly ready: Promise<void>;

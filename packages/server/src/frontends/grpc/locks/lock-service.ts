@@ -1,20 +1,24 @@
 /** The gRPC Locks service. */
 
 import {
+  acquireLock,
   CallError,
   decodeAcquireRequest,
   decodeGetHolderRequest,
   decodeRenewRequest,
   failureOf,
-  invalidArgument,
-  rejectedCall,
-} from '@cashe/client/handlers';
-import {
-  candidateOf,
   followHolder,
+  getHolder,
   type HolderState,
-  VALIDITY_FRACTION,
-} from '@cashe/client/locks';
+  holderResponse,
+  type LockCall,
+  readHolder,
+  releaseLock,
+  renewLock,
+  requireLockKey,
+  waitMsWithin,
+} from '@cashe/client/handlers';
+import type { Origin } from '@cashe/codec';
 import {
   type AcquireRequest,
   type AcquireResponse,
@@ -36,7 +40,6 @@ import { type Received, receiving } from '../received.js';
 import { toStatus } from '../status.js';
 import type { StreamGuard } from '../stream-guard.js';
 import type { UnaryHandler, UnaryMethods } from '../unary-methods.js';
-import { Claim, readHolder, requireKey } from './claim.js';
 import { LocalWatch } from './local-watch.js';
 import { LockWaits } from './waits.js';
 
@@ -47,9 +50,6 @@ const definition = {
   getHolder: receiving(LocksService.getHolder, decodeGetHolderRequest),
   observe: receiving(LocksService.observe, decodeGetHolderRequest),
 };
-
-/** A wait ends this long before the deadline, so that its last attempt can finish. */
-const WAIT_MARGIN_MS = 500;
 
 type ObserveCall = ServerWritableStream<Received<ObserveRequest>, ObserveResponse>;
 
@@ -75,7 +75,7 @@ export class LockService {
     unary.add(definition.acquire, 'locks.acquire', retryable(this.#acquire));
     unary.add(definition.renew, 'locks.renew', retryable(renew));
     unary.add(definition.release, 'locks.release', retryable(release));
-    unary.add(definition.getHolder, 'locks.getHolder', getHolder);
+    unary.add(definition.getHolder, 'locks.getHolder', holder);
     const streams = { observe: definition.observe };
     server.addService(streams, {
       observe: (call: ObserveCall) => {
@@ -91,17 +91,10 @@ export class LockService {
     const { origin } = call;
     const signal = call.abortSignal();
     const { run, remainingMs } = call.inSteps(request.waitMs);
-    const claim = new Claim(request.claim, origin.principal, run);
-    const marginMs = Math.min(WAIT_MARGIN_MS, remainingMs / 2);
-    const waitMs = Math.min(request.waitMs, remainingMs - marginMs);
-    const startedMs = realClock.nowMs();
-    let waitedMs = 0;
-    const token = await this.#waits.contend({ origin, key: claim.key, waitMs, signal }, () => {
-      waitedMs = realClock.nowMs() - startedMs;
-      return claim.tryToAcquire();
-    });
-    if (token !== undefined) return { token, validMs: validMsOf(waitedMs + claim.ttlMs) };
-    throw rejectedCall('CONDITION_FAILED', 'another owner holds the lock', { reason: 'LOCK_HELD' });
+    const waitMs = Math.min(request.waitMs, waitMsWithin(remainingMs));
+    return acquireLock(request, lockCallOf(origin, run), (key, attempt) =>
+      this.#waits.contend({ origin, key, waitMs, signal }, attempt),
+    );
   };
 
   async #observe(call: ObserveCall): Promise<void> {
@@ -110,7 +103,7 @@ export class LockService {
     if (!caller.ok) throw new CallError(caller.failure);
     if (!call.request.ok) throw new CallError(call.request.failure);
     const { key } = call.request.value;
-    requireKey(key);
+    requireLockKey(key);
     if (!watches.take(call)) return;
     const changes = new LocalWatch(dispatcher, caller, key);
     const left = new AbortController();
@@ -135,29 +128,18 @@ export class LockService {
   }
 }
 
-const renew: UnaryHandler<RenewRequest, RenewResponse> = async (request, call) => {
-  const claim = new Claim(request.claim, call.origin.principal, call.inSteps().run);
-  if (request.token === 0) throw invalidArgument('token is missing: pass the one from Acquire');
-  if (await claim.renew(request.token)) return { validMs: validMsOf(claim.ttlMs) };
-  const message = 'the lock has expired or was removed, or the claim or token is not the same';
-  throw rejectedCall('CONDITION_FAILED', message, { reason: 'LOCK_LOST' });
-};
+const renew: UnaryHandler<RenewRequest, RenewResponse> = (request, call) =>
+  renewLock(request, lockCallOf(call.origin, call.inSteps().run));
 
-const release: UnaryHandler<ReleaseRequest, ReleaseResponse> = async (request, call) => {
-  const claim = new Claim(request.claim, call.origin.principal, call.inSteps().run);
-  await claim.release(request.token || undefined);
-  return {};
-};
+const release: UnaryHandler<ReleaseRequest, ReleaseResponse> = (request, call) =>
+  releaseLock(request, lockCallOf(call.origin, call.inSteps().run));
 
-const getHolder: UnaryHandler<GetHolderRequest, GetHolderResponse> = async ({ key }, call) =>
-  holderResponse(candidateOf((await readHolder(key, call.inSteps().run)).holder));
+const holder: UnaryHandler<GetHolderRequest, GetHolderResponse> = ({ key }, call) =>
+  getHolder(key, call.inSteps().run);
 
-function holderResponse(name: string | undefined): GetHolderResponse {
-  return { holder: name === undefined ? undefined : { name } };
-}
-
-function validMsOf(ms: number): number {
-  return Math.floor(ms * VALIDITY_FRACTION);
+function lockCallOf({ principal }: Origin, run: LockCall['run']): LockCall {
+  const beganMs = realClock.nowMs();
+  return { principal, run, elapsedMs: () => realClock.nowMs() - beganMs };
 }
 
 /** Reports an unknown outcome as UNAVAILABLE, the status that clients retry. */

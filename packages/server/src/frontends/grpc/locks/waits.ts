@@ -3,8 +3,7 @@
  * of one SDK client, so its calls for a lock share a watch, and a release wakes only the first.
  */
 import { realTimers } from '@cashe/client/core';
-import { rejectedCall } from '@cashe/client/handlers';
-import { LockWaitQueues } from '@cashe/client/locks';
+import { type Grant, LockWaitQueues, rejectedCall } from '@cashe/client/handlers';
 import type { Origin } from '@cashe/codec';
 import { callerName } from '@cashe/host';
 import type { Dispatcher } from '../../shared/dispatcher.js';
@@ -31,11 +30,11 @@ export class LockWaits {
     this.#dispatcher = dispatcher;
   }
 
-  /** Repeats `attempt` until it returns a token. Returns undefined if the wait ends first. */
+  /** See `Contend`. */
   async contend(
     { origin, key, waitMs, signal }: Wait,
-    attempt: () => Promise<number | undefined>,
-  ): Promise<number | undefined> {
+    attempt: (wasHeld: boolean) => Promise<Grant | undefined>,
+  ): Promise<Grant | undefined> {
     const { unblockers, blocking, reporters } = this.#dispatcher;
     const ended = new AbortController();
     const stop = (): void =>
@@ -48,9 +47,9 @@ export class LockWaits {
     try {
       return await waits.queues.contend(key, limits, (wasHeld) => {
         ended.signal.throwIfAborted();
-        if (!wasHeld) return attempt();
+        if (!wasHeld) return attempt(wasHeld);
         isCharged ||= blocking.quotas.take(origin, 1);
-        if (isCharged) return attempt();
+        if (isCharged) return attempt(wasHeld);
         reporters?.rejected('calls');
         throw rejectedCall('RESOURCE_EXHAUSTED', blocking.quotas.rejection);
       });

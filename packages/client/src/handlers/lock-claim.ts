@@ -7,28 +7,26 @@
  * frees a lock because its caller has left: that caller may have got it through another node.
  */
 import { createHash } from 'node:crypto';
-import {
-  CallError,
-  hostFailure,
-  invalidArgument,
-  opOf,
-  readOf,
-  type SettledOp,
-  transactionOp,
-  transactionResultOf,
-  writtenOf,
-} from '@cashe/client/handlers';
+import { type Op, Outcome, opFor, validateKey } from '@cashe/codec';
+import { LOCK_TTL_MS_DEFAULT } from '../recipes/lock.js';
 import {
   CANDIDATE_BYTES_MAX,
   HOLDER_ID_CHARACTERS,
   type HolderState,
   holderValue,
-  LOCK_TTL_MS_DEFAULT,
-} from '@cashe/client/locks';
-import { type Op, Outcome, opFor, validateKey } from '@cashe/codec';
-import type { LockClaim } from '@cashe/proto';
+} from '../recipes/lock-holder.js';
+import { CallError, hostFailure, invalidArgument } from './failure.js';
+import { opOf, readOf, type SettledOp, writtenOf } from './ops.js';
+import { transactionOp, transactionResultOf } from './transactions.js';
 
-type RunOp = (op: Op) => Promise<SettledOp>;
+export type RunOp = (op: Op) => Promise<SettledOp>;
+
+export interface LockClaim {
+  readonly key: string;
+  readonly owner: string;
+  readonly name: string;
+  readonly ttlMs: number;
+}
 
 const OWNER_BYTES_MAX = 256;
 const TTL_MS_MAX = 2 ** 31 - 1;
@@ -43,7 +41,7 @@ export class Claim {
   constructor(claim: LockClaim | undefined, principal: string, run: RunOp) {
     if (claim === undefined) throw invalidArgument('claim is missing');
     const { key, owner, name, ttlMs } = claim;
-    requireKey(key);
+    requireLockKey(key);
     if (owner === '' || Buffer.byteLength(owner) > OWNER_BYTES_MAX) {
       throw invalidArgument(`owner must be a unique id of 1 to ${OWNER_BYTES_MAX} bytes`);
     }
@@ -53,27 +51,31 @@ export class Claim {
     if (ttlMs > TTL_MS_MAX) throw invalidArgument(`ttl_ms is ${ttlMs}; up to 2^31 - 1 is allowed`);
     this.key = key;
     this.ttlMs = ttlMs || LOCK_TTL_MS_DEFAULT;
-    // Nodes of every release must derive the same id, or an upgrade would end the held locks.
+    // Nodes and clients of every release must derive the same id, or a held lock would be lost.
     const hash = createHash('sha256').update(JSON.stringify([principal, owner, this.ttlMs]));
     this.#holder = holderValue(hash.digest('hex').slice(0, HOLDER_ID_CHARACTERS), name);
     this.#run = run;
   }
 
   /**
-   * Returns the token, or undefined if the lock has another holder. It reads first, so waiters add
-   * nothing to the log. It repeats only if the key changed meanwhile, and ends at the deadline.
+   * Returns the token, or undefined if the lock has another holder. Unless `writesFirst` is set,
+   * it reads first, so waiters add nothing to the log. It repeats only if the key changed
+   * meanwhile, and ends at the deadline.
    */
-  async tryToAcquire(): Promise<number | undefined> {
+  async tryToAcquire(writesFirst: boolean): Promise<number | undefined> {
     const { key, ttlMs } = this;
-    for (;;) {
-      const { holder, revision } = await readHolder(key, this.#run);
-      if (holder === undefined) {
+    for (let isFree = writesFirst; ; ) {
+      if (isFree) {
         const value = Buffer.from(this.#holder);
         const op = opOf({ kind: 'set', key, value, ttlMs, ifAbsent: true, lock: true });
         const written = writtenOf(await this.#run(op));
         if (written.isApplied) return written.revision;
-      } else if (holder !== this.#holder) return undefined;
-      else if (await this.renew(revision)) return revision;
+      }
+      const { holder, revision } = await readHolder(key, this.#run);
+      isFree = holder === undefined;
+      if (isFree) continue;
+      if (holder !== this.#holder) return undefined;
+      if (await this.renew(revision)) return revision;
     }
   }
 
@@ -93,7 +95,7 @@ export class Claim {
   }
 }
 
-export function requireKey(key: string): void {
+export function requireLockKey(key: string): void {
   const error = validateKey(key);
   if (error) throw new CallError(hostFailure(error.code, Outcome.NOT_COMMITTED, error.message));
 }

@@ -1,0 +1,136 @@
+/** Runs the unary calls of Locks with a node's own handlers, on the client's core. */
+import { type Op, opFor } from '@cashe/codec';
+import { DELAY_MS_MAX, type OptionTable } from '../core/option-check.js';
+import { realTimers } from '../core/real-timers.js';
+import {
+  acquireLock,
+  type Contend,
+  getHolder,
+  type LockCall,
+  releaseLock,
+  renewLock,
+} from '../handlers/lock-calls.js';
+import { Claim, type LockClaim, type RunOp } from '../handlers/lock-claim.js';
+import type { SettledOp } from '../handlers/ops.js';
+import { WAIT_MS_MAX, waitMsWithin } from '../handlers/waits.js';
+import { optionTables } from '../options/known-options.js';
+import type { CallOptions } from '../options/options.js';
+import { settling } from './data-calls.js';
+import { type ClientParts, grpcErrorOf, type LocalCall } from './local-call.js';
+import { remoteUnary } from './remote-calls.js';
+import type { Rpc } from './rpc.js';
+import type { Message } from './schema.js';
+
+interface Request extends Message {
+  readonly claim?: LockClaim;
+  readonly token: number;
+  readonly waitMs?: number;
+}
+
+/** The principal that has acquired a lock, which has shown that it may also read its locks. */
+interface Permitted {
+  principal: string | undefined;
+}
+
+const asSettled = settling((settled) => settled);
+
+export function lockCallOf(rpc: Rpc, parts: ClientParts): LocalCall | undefined {
+  if (!/^locks\.(acquire|renew|release|getHolder)$/.test(rpc.name)) return undefined;
+  const table = stepTableOf(rpc);
+  const permitted: Permitted = { principal: undefined };
+  return async (request, options) => {
+    try {
+      const steps = new Steps(parts, table, options, Number(request['waitMs'] ?? 0));
+      return await (rpc.name === 'locks.getHolder'
+        ? getHolder(request['key'] as string, steps.run)
+        : claimCall(rpc, parts, request as Request, steps, permitted));
+    } catch (error) {
+      throw grpcErrorOf(error);
+    }
+  };
+}
+
+export function stepTableOf({ name }: Rpc): OptionTable {
+  return { ...optionTables.invalidateTag, name };
+}
+
+export function runStep(
+  { calls }: ClientParts,
+  table: OptionTable,
+  op: Op,
+  options: CallOptions,
+): Promise<SettledOp> {
+  return calls.single(table, op.key, () => op, asSettled, options);
+}
+
+/** A claim's id depends on the principal, which the nodes report when the client connects. */
+async function claimCall(
+  rpc: Rpc,
+  parts: ClientParts,
+  request: Request,
+  steps: Steps,
+  permitted: Permitted,
+): Promise<object> {
+  const { core, waitQueues } = parts;
+  const { run, elapsedMs, signal } = steps;
+  if (core.principal() === undefined && !core.status().nodes.some(isReady)) {
+    // This read waits for a connection, and fails as any call does without one.
+    const settled = await run(opFor.has(new Claim(request.claim, '', run).key));
+    if (settled.kind === 'failed' && core.principal() === undefined) throw settled.error;
+  }
+  const principal = core.principal();
+  if (principal === undefined) {
+    const options = { signal, timeoutMs: steps.leftMs() };
+    return remoteUnary(rpc, parts, request, options, realTimers.nowMs() - elapsedMs());
+  }
+  const call: LockCall = { principal, run, elapsedMs };
+  if (rpc.name === 'locks.renew') return renewLock(request, call);
+  if (rpc.name === 'locks.release') return releaseLock(request, call);
+  const waitMs = Math.min(steps.waitMs, waitMsWithin(steps.leftMs()));
+  const limits = { deadlineMs: waitQueues.time.nowMs() + waitMs, signal };
+  const contend: Contend = (key, attempt) => waitQueues.contend(key, limits, attempt);
+  const grant = await acquireLock(request, call, contend, permitted.principal === principal);
+  permitted.principal = principal;
+  parts.onLockAcquired();
+  return grant;
+}
+
+function isReady({ state }: { readonly state: string }): boolean {
+  return state === 'ready';
+}
+
+/** The ops of one call, which share its deadline. */
+class Steps {
+  readonly waitMs: number;
+  readonly signal: AbortSignal | undefined;
+  readonly #parts: ClientParts;
+  readonly #table: OptionTable;
+  readonly #beganMs: number;
+  readonly #deadlineMs: number;
+  /** The call's own options, so that an announced pause can extend a default timeout. */
+  #firstOptions: CallOptions | undefined;
+
+  constructor(parts: ClientParts, table: OptionTable, options: CallOptions, waitMs: number) {
+    this.#parts = parts;
+    this.#table = table;
+    this.#beganMs = parts.waitQueues.time.nowMs();
+    this.waitMs = Math.min(waitMs, WAIT_MS_MAX);
+    this.signal = options.signal;
+    const { deadlineMs } = parts.calls.policy(options, undefined, table);
+    this.#deadlineMs = deadlineMs + (options.timeoutMs === undefined ? this.waitMs : 0);
+    if (waitMs === 0) this.#firstOptions = options;
+  }
+
+  readonly run: RunOp = (op) => {
+    const options = this.#firstOptions ?? { signal: this.signal, timeoutMs: this.leftMs() };
+    this.#firstOptions = undefined;
+    return runStep(this.#parts, this.#table, op, options);
+  };
+
+  readonly elapsedMs = (): number => this.#parts.waitQueues.time.nowMs() - this.#beganMs;
+
+  leftMs(): number {
+    const leftMs = this.#deadlineMs - this.#parts.waitQueues.time.nowMs();
+    return Math.min(Math.max(1, leftMs), DELAY_MS_MAX);
+  }
+}

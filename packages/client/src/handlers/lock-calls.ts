@@ -1,0 +1,107 @@
+/** The unary calls of the Locks service. */
+import { VALIDITY_FRACTION } from '../recipes/lock.js';
+import { candidateOf } from '../recipes/lock-holder.js';
+import { invalidArgument, rejectedCall } from './failure.js';
+import { Claim, type LockClaim, type RunOp, readHolder } from './lock-claim.js';
+
+export interface LockCall {
+  readonly principal: string;
+  readonly run: RunOp;
+  /** The time since the call began. */
+  elapsedMs(): number;
+}
+
+/** Repeats `attempt` until it returns a grant. Returns undefined if the wait ends first. */
+export type Contend = (
+  key: string,
+  attempt: (wasHeld: boolean) => Promise<Grant | undefined>,
+) => Promise<Grant | undefined>;
+
+export interface Grant {
+  readonly token: number;
+  readonly validMs: number;
+}
+
+interface ClaimRequest {
+  readonly claim?: LockClaim | undefined;
+}
+
+type HeldRequest = ClaimRequest & { readonly token: number };
+
+interface HolderResponse {
+  readonly holder: { readonly name: string } | undefined;
+}
+
+/**
+ * With `writesFirst`, a free lock costs one write and no read. But the caller then gets it even
+ * without the read permission that its renewal and release need.
+ */
+export async function acquireLock(
+  request: ClaimRequest,
+  call: LockCall,
+  contend: Contend,
+  writesFirst = false,
+): Promise<Grant> {
+  const claim = new Claim(request.claim, call.principal, call.run);
+  const grant = await contend(claim.key, (wasHeld) =>
+    freshGrant(claim, call, call.elapsedMs(), (isFirst) =>
+      claim.tryToAcquire(writesFirst && isFirst && !wasHeld),
+    ),
+  );
+  if (grant !== undefined) return grant;
+  throw rejectedCall('CONDITION_FAILED', 'another owner holds the lock', { reason: 'LOCK_HELD' });
+}
+
+export async function renewLock(
+  { claim: given, token }: HeldRequest,
+  call: LockCall,
+): Promise<Pick<Grant, 'validMs'>> {
+  const claim = new Claim(given, call.principal, call.run);
+  if (token === 0) throw invalidArgument('token is missing: pass the one from Acquire');
+  const renew = async (): Promise<number | undefined> =>
+    (await claim.renew(token)) ? token : undefined;
+  const grant = await freshGrant(claim, call, 0, renew);
+  if (grant !== undefined) return { validMs: grant.validMs };
+  const message = 'the lock has expired or was removed, or the claim or token is not the same';
+  throw rejectedCall('CONDITION_FAILED', message, { reason: 'LOCK_LOST' });
+}
+
+export async function releaseLock(request: HeldRequest, call: LockCall): Promise<object> {
+  await new Claim(request.claim, call.principal, call.run).release(request.token || undefined);
+  return {};
+}
+
+export async function getHolder(key: string, run: RunOp): Promise<HolderResponse> {
+  return holderResponse(candidateOf((await readHolder(key, run)).holder));
+}
+
+export function holderResponse(name: string | undefined): HolderResponse {
+  return { holder: name === undefined ? undefined : { name } };
+}
+
+/** A faster attempt is never repeated, because the next one would be no faster. */
+const SLOW_MS_MIN = 100;
+
+/**
+ * The TTL may have started as soon as the attempt did, so one that has waited out a failover leaves
+ * little of it or nothing. Such an attempt is repeated once, which restarts the TTL.
+ */
+async function freshGrant(
+  { ttlMs }: Claim,
+  call: LockCall,
+  beganMs: number,
+  attempt: (isFirst: boolean) => Promise<number | undefined>,
+): Promise<Grant | undefined> {
+  const grantOf = (token: number | undefined, fromMs: number): Grant | undefined =>
+    token === undefined
+      ? undefined
+      : { token, validMs: Math.floor((fromMs + ttlMs) * VALIDITY_FRACTION) };
+  const first = grantOf(await attempt(true), beganMs);
+  const endedMs = call.elapsedMs();
+  if (first === undefined || endedMs - beganMs < Math.max(ttlMs / 3, SLOW_MS_MIN)) return first;
+  // An error would hide that the first attempt has taken the lock.
+  return attempt(false).then(
+    (token) => grantOf(token, endedMs),
+    () => first,
+  );
+}
