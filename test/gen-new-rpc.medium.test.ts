@@ -75,7 +75,7 @@ it('gives the generated client a new service, with its types, comments and retri
   run('./gen.sh', 'proto');
 
   const compiler = join(root, 'node_modules/.bin/tsc');
-  run(compiler, '-b', '--noCheck', 'packages/client');
+  run(compiler, '-b', '--noCheck', 'packages/client', 'packages/proto');
   writeFileSync(join(copy, 'packages/program.mts'), program);
   const flags = '--ignoreConfig --strict --skipLibCheck --module nodenext --types node'.split(' ');
   run(compiler, ...flags, 'packages/program.mts');

@@ -107,48 +107,11 @@ it('installs the SDK alone as three packages', async () => {
     );
     const loaded = await project.run('node', '-p', "typeof require('@cashe/client').connect");
     expect(loaded).toBe('function\n');
-    const connect =
-      "require('@cashe/client/grpc').connectGrpc().catch((e) => console.log(e.message))";
-    expect(await project.run('node', '-e', connect)).toContain('install cashe-proto-*.tgz');
+    const services =
+      "require('@cashe/client/grpc').connectGrpc({ lazy: true }).then(({ kv, close }) => " +
+      '(console.log(typeof kv.get), close()))';
+    expect(await project.run('node', '-e', services)).toBe('function\n');
   } finally {
-    project.remove();
-  }
-});
-
-it('runs the generated client beside another version of grpc-js', async () => {
-  const project = new Project();
-  const cluster = await ClusterProcess.start({ size: 1 });
-  try {
-    project.write('package.json', '{ "private": true }');
-    await project.pack();
-    const tarballs = ['codec', 'client', 'proto'].map((name) => `./tarballs/cashe-${name}-*.tgz`);
-    await project.run('sh', '-c', `npm install @grpc/grpc-js@1.12.6 ${tarballs.join(' ')}`);
-    const program = `(async () => {
-      const start = (metadata, listener, next) => next(metadata, listener);
-      const { kv, close } = await connectGrpc('${cluster.endpoints[0]}', {
-        lazy: true,
-        timeoutMs: 100_000,
-        interceptors: [(options, next) => new grpc.InterceptingCall(next(options), { start })],
-      });
-      const metadata = new grpc.Metadata();
-      metadata.set('idempotency-key', 'once');
-      console.log((await kv.increment({ key: 'n' }, { metadata })).count);
-      await close();
-    })();`;
-    project.write(
-      'a.mjs',
-      `import grpc from '@grpc/grpc-js';
-      import { connectGrpc } from '@cashe/client/grpc'; ${program}`,
-    );
-    project.write(
-      'b.cjs',
-      `const grpc = require('@grpc/grpc-js');
-      const { connectGrpc } = require('@cashe/client/grpc'); ${program}`,
-    );
-    for (const file of ['a.mjs', 'b.cjs']) expect(await project.run('node', file)).toBe('1\n');
-    await project.run('test', '-d', 'node_modules/@cashe/proto/node_modules/@grpc/grpc-js');
-  } finally {
-    await cluster.stop('kill');
     project.remove();
   }
 });
@@ -362,6 +325,8 @@ describe.each(installs)('installed from $route by $installer', (install) => {
         const { kv, hashes } = await connectGrpc();
         for await (const { changes } of kv.watch({ prefix: 'a' })) changes.at(0);
         await kv.transaction({ ops: [{ kind: { $case: 'get', value: { key: 'a' } } }] });
+        for await (const { count } of kv.countPages({ prefix: 'a' })) count.toFixed();
+        await kv.get({ key: 'a', consistency: 'stale' });
         // @ts-expect-error The field is ttlMs.
         await kv.set({ key: 'a', ttl: 1 });
         // @ts-expect-error A value is bytes.

@@ -70,19 +70,22 @@ describe.each(['cjs', 'esm'])('bundled by esbuild as %s', (format) => {
     expect(await bundled('plain')).toEqual({ value: 'välue', nodes: 1 });
   });
 
-  // An ESM bundle leaves @cashe/proto out.
+  it('runs the generated client', async () => {
+    expect(await bundled('generated')).toEqual({ count: 1 });
+  });
+
   if (format === 'cjs') {
-    it('loads the generated client beside the in-memory cluster', async () => {
+    it('loads the in-memory cluster', async () => {
       // Only scripts need `import.meta`, to find the Lua interpreter.
       const flag = '--log-override:empty-import-meta=silent';
-      expect(await bundled('grpc-and-testing', flag)).toEqual(['function', 'function']);
+      expect(await bundled('testing', flag)).toBe('function');
     });
   }
 
   it('creates client spans as children of the active span', async () => {
-    expect(await bundled('traced')).toEqual([
-      { name: 'cashe.set', isClient: true, isChild: true },
-      { name: 'cashe.get', isClient: true, isChild: true },
-    ]);
+    const names = ['set', 'get', 'kv.get', 'hashes.length', 'kv.has'];
+    expect(await bundled('traced')).toEqual(
+      names.map((name) => ({ name: `cashe.${name}`, isClient: true, isChild: true })),
+    );
   });
 });

@@ -8,7 +8,7 @@ import { connect } from '@cashe/client';
 import { status } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { dataCalls } from '../src/frontends/grpc/typed/gen/calls.js';
+import { dataCalls } from '../../client/test/grpc/support/schema.js';
 import { rawRaftService } from '../src/rpc/service.js';
 import { ApiFixture } from './support/api-fixture.js';
 

@@ -1,4 +1,4 @@
-// Input for a bundler: prints the spans of two requests. Argument: endpoint.
+// Input for a bundler: prints the spans of a few requests. Argument: endpoint.
 import { connect } from '@cashe/client';
 import { context, ROOT_CONTEXT, SpanKind, trace } from '@opentelemetry/api';
 import {
@@ -23,6 +23,9 @@ async function main(endpoint) {
   });
   await cashe.set('traced', 'value');
   await cashe.get('traced');
+  await cashe.grpc.kv.get({ key: 'traced' });
+  await cashe.grpc.hashes.length({ key: 'fields' });
+  await cashe.grpc.kv.has({ key: 'traced' }, { metadata: { tenant: 'a' } });
   await cashe.close();
   await provider.forceFlush();
   const spans = exporter.getFinishedSpans().map(({ name, kind, parentSpanContext }) => ({

@@ -23,9 +23,9 @@ it('describes its node and its keys', async () => {
   expect(members.map(({ roleName, leader }) => [roleName, leader])).toEqual([['voter', true]]);
   const topology = cashe.admin.watchTopology();
   expect((await topology.next()).value.members).toEqual(members);
-  const next = topology.next().catch(({ code }) => code);
+  const next = topology.next();
   await cashe.close();
-  expect(await next).toBe('CLOSED');
+  expect((await next).done).toBe(true);
 });
 
 it('applies changed settings', async () => {

@@ -3,6 +3,8 @@ import { connectGrpc } from '@cashe/client/grpc';
 import { afterEach, expect, it } from '@jest/globals';
 import { startRedisNodes } from '../../support/redis-nodes.js';
 
+/** Such a call is a unary RPC, instead of an op on the Session stream. */
+const alone = { metadata: {} };
 const stops = [];
 afterEach(async () => {
   for (const stop of stops.splice(0).reverse()) await stop();
@@ -39,9 +41,9 @@ it('accepts more clients than its quota of watches', async () => {
 it('has calls over its quota retried, but not those that a full cache rejects', async () => {
   const cache = { capacity: 1, eviction: 'noeviction' };
   const { kv } = await (await start({ cache, limits: { unary_calls_max: 2 } }))();
-  await Promise.all(Array.from({ length: 20 }, () => kv.increment({ key: 'n' })));
+  await Promise.all(Array.from({ length: 20 }, () => kv.increment({ key: 'n' }, alone)));
   expect((await kv.increment({ key: 'n' })).count).toBe(21);
-  await expect(kv.set({ key: 'other' }, { timeoutMs: 2 ** 30 })).rejects.toMatchObject({
+  await expect(kv.set({ key: 'other' }, { ...alone, timeoutMs: 2 ** 30 })).rejects.toMatchObject({
     code: 'RESOURCE_EXHAUSTED',
     outcome: 'notCommitted',
   });

@@ -1,11 +1,11 @@
 import { CallError } from '@cashe/client/handlers';
 import { CodecError, createWriter } from '@cashe/codec';
 import fc from 'fast-check';
-import { argumentsOf, complete } from '../../../../src/frontends/grpc/typed/arguments.js';
-import type { DataCall } from '../../../../src/frontends/grpc/typed/data-call.js';
-import { dataCalls } from '../../../../src/frontends/grpc/typed/gen/calls.js';
-import { openPage } from '../../../../src/frontends/grpc/typed/pages.js';
-import { decodeRequest } from '../../../../src/frontends/grpc/typed/requests.js';
+import { argumentsOf, complete } from '../../src/handlers/typed/arguments.js';
+import type { DataCall } from '../../src/handlers/typed/data-call.js';
+import { dataCalls } from '../../src/handlers/typed/gen/calls.js';
+import { openPage } from '../../src/handlers/typed/pages.js';
+import { decodeRequest } from '../../src/handlers/typed/requests.js';
 
 type Fields = readonly (readonly [number: number, value: string | number | Uint8Array])[];
 

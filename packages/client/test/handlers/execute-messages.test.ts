@@ -1,7 +1,7 @@
 import { binaryOfText, decodeReply } from '@cashe/codec';
 import { ExecuteResponse } from '@cashe/proto';
 import { expect, it } from '@jest/globals';
-import { encodeExecuteResponse } from '../../../src/frontends/grpc/execute-messages.js';
+import { encodeExecuteResponse } from '../../src/handlers/execute-messages.js';
 
 const long = 'x'.repeat(20_000);
 

@@ -1,0 +1,2 @@
+export { fields, methods } from '../../../src/grpc/gen/schema.js';
+export { dataCalls } from '../../../src/handlers/typed/gen/calls.js';

@@ -1,0 +1,112 @@
+// The generated calls share the engine of their client. What they return is compared with a node's
+// responses in the server's tests.
+import { CasheGrpcError } from '@cashe/client/grpc';
+import { TestCluster } from '@cashe/testing';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+
+let cluster;
+let cashe;
+beforeEach(() => {
+  cluster = new TestCluster();
+  cashe = cluster.connect();
+});
+afterEach(() => cluster.close());
+
+const bytes = (text) => Buffer.from(String(text));
+
+async function all(iterator) {
+  const pages = [];
+  for await (const page of iterator) pages.push(page);
+  return pages;
+}
+
+it('keeps the order of calls among both APIs', async () => {
+  const { kv, scripts } = cashe.grpc;
+  const set = (key, value) => ({ kind: { $case: 'set', value: { key, value: bytes(value) } } });
+  const script = 'redis.call("SET", KEYS[1], ARGV[1])';
+  const writes = [
+    (key, value) => cashe.set(key, `${value}`),
+    (key, value) => kv.set({ key, value: bytes(value) }),
+    (key, value) => kv.setMany({ entries: [{ key, value: bytes(value) }] }),
+    (key, value) => kv.transaction({ ops: [set('{k}other', 0), set(key, value)] }),
+    (key, value) => kv.execute({ args: ['SET', key, `${value}`] }),
+    (key, value) => scripts.eval({ script, keys: [key], args: [bytes(value)] }),
+  ];
+  let last = 0;
+  const isOrdered = async (chosen) => {
+    const pending = chosen.map((write) => write('{k}ey', ++last));
+    const reads = [cashe.get('{k}ey'), kv.get({ key: '{k}ey' }).then(({ value }) => `${value}`)];
+    await Promise.all(pending);
+    expect(await Promise.all(reads)).toEqual([`${last}`, `${last}`]);
+  };
+  const calls = fc.array(fc.constantFrom(...writes), { minLength: 1 });
+  await fc.assert(fc.asyncProperty(calls, isOrdered), { numRuns: 30 });
+});
+
+it.each([
+  ['delete', { key: 'k' }],
+  ['deleteMany', { keys: ['k'] }],
+  ['transaction', { ops: [{ kind: { $case: 'delete', value: { key: 'k' } } }] }],
+])('lets no later call join a load from before its %s', async (name, request) => {
+  let finish;
+  let first;
+  await new Promise((started) => {
+    first = cashe.getOrSet('k', () => new Promise((resolve) => started((finish = resolve))), {
+      ttlMs: 1e6,
+    });
+  });
+  await cashe.grpc.kv[name](request);
+  const second = cashe.getOrSet('k', async () => 'new', { ttlMs: 1e6 });
+  finish('old');
+  expect([await first, await second]).toEqual(['old', 'new']);
+});
+
+it('iterates over all pages of each kind of token', async () => {
+  const { kv, lists } = cashe.grpc;
+  const keys = Array.from({ length: 2_500 }, (_, at) => `n:${1000 + at}`);
+  await cashe.setMany(keys.map((key) => [key, 'v']));
+  const range = { end: 'n:1005', limit: 2 };
+  const scanned = await all(kv.scanPages({ prefix: 'n:', range }));
+  expect(scanned.flatMap((page) => page.keys.map(({ key }) => key))).toEqual(keys.slice(0, 5));
+
+  const counts = await all(kv.countPages({ prefix: 'n:', range: { limit: 1_000 } }));
+  expect(counts.map(({ count }) => count)).toEqual([1_000, 1_000, 500]);
+
+  const cleared = await all(kv.clearPages({ prefix: 'n:' }));
+  expect([cleared.length > 1, await cashe.count({ prefix: 'n:' })]).toEqual([true, 0]);
+
+  await lists.push({ key: 'list', elements: [1, 2, 3].map(bytes) });
+  const pages = await all(lists.rangePages({ key: 'list', pageSize: 2 }));
+  expect(pages.map(({ elements }) => elements.map(String))).toEqual([['1', '2'], ['3']]);
+});
+
+it('ends a wait before the timeout of its call, and after a minute at most', async () => {
+  const { lists } = cashe.grpc;
+  const request = { keys: ['jobs'], waitMs: 10 ** 8 };
+  const [short, long] = [lists.pop(request, { timeoutMs: 30_000 }), lists.pop(request)];
+  await cluster.advance(30_000);
+  expect((await short).elements).toEqual([]);
+  await cluster.advance(31_000);
+  expect((await long).elements).toEqual([]);
+});
+
+it('fails in an outage, also on a client that fails open', async () => {
+  const { kv } = cluster.connect({ failOpen: true }).grpc;
+  cluster.stop();
+  const calls = [kv.get({ key: 'k' }), kv.getMany({ keys: ['k'] }), kv.has({ key: 'k' })];
+  const results = Promise.all(calls.map((call) => call.catch((error) => error)));
+  await cluster.advance(6_000);
+  for (const error of await results) expect(error).toBeInstanceOf(CasheGrpcError);
+});
+
+it('rejects a bad call without throwing, and one that needs a network', async () => {
+  const { kv } = cashe.grpc;
+  await expect(kv.get({ key: 'k' }, { deadline: 5 })).rejects.toThrow('no option "deadline"');
+  await expect(kv.watch({ key: 1 }).next()).rejects.toThrow('WatchRequest.key must be a string');
+  await expect(kv.scanPages({}, { timeoutMs: 0 }).next()).rejects.toThrow('timeoutMs');
+  await expect(kv.get({ key: 'k' }, { metadata: {} })).rejects.toThrow('need a real cluster');
+  await expect(kv.get({ key: 'k' }, { signal: AbortSignal.abort() })).rejects.toMatchObject({
+    code: 'ABORTED',
+  });
+});

@@ -1,0 +1,91 @@
+// The generated client runs most calls itself. Whatever the request, it must get what the plain
+// stubs get from a node. Each side has a cluster of its own, and both receive the same requests.
+import { promisify } from 'node:util';
+import { connectGrpc } from '@cashe/client/grpc';
+import * as main from '@cashe/proto';
+import * as data from '@cashe/proto/data';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { startRedisNodes } from '../../support/redis-nodes.js';
+import { requestsOf, unaryMethods } from './support/random-requests.js';
+
+const stubs = { ...main, ...data };
+const stops = [];
+afterAll(async () => {
+  for (const stop of stops.reverse()) await stop();
+});
+
+async function start() {
+  const cluster = await startRedisNodes(1, {}, { cluster: { groups: 2 } });
+  stops.push(() => cluster.stop());
+  return cluster.nodes[0].clientAddress;
+}
+
+let generated;
+let channel;
+beforeAll(async () => {
+  const [one, other] = [await start(), await start()];
+  generated = await connectGrpc(one, { timeoutMs: 60_000, connectTimeoutMs: 60_000 });
+  channel = new main.KVClient(other, main.credentials.createInsecure());
+  stops.push(generated.close, () => channel.close());
+});
+
+/** These differ between any two clusters, so only their presence is compared. */
+const VARYING = /^(revision|ttlMs|idleMs|loadToken|next)$/;
+
+function comparable(value, name = '') {
+  if (VARYING.test(name) && value !== undefined) return value === 0 ? 0 : 'set';
+  if (ArrayBuffer.isView(value)) return `bytes ${Buffer.from(value).toString('hex')}`;
+  if (Array.isArray(value)) return value.map((item) => comparable(item));
+  if (typeof value !== 'object') return value;
+  const entries = Object.entries(value).filter(([, item]) => item !== undefined);
+  return Object.fromEntries(entries.map(([key, item]) => [key, comparable(item, key)]));
+}
+
+const viaClient = ({ service, name }, request, options) =>
+  generated[service][name](request, options).then(comparable, (error) => ({
+    failed: error.reason,
+    code: error.code,
+    outcome: error.outcome,
+    message: error.message.replace(`${error.code}: `, '').replace(/ \(127\.0\.0\.1:\d+\)$/, ''),
+  }));
+
+function viaStubs({ path, name, request: type }, request, { metadata = {} } = {}) {
+  const { requestSerialize, responseDeserialize } = stubs[`${path.split(/[./]/)[3]}Service`][name];
+  const send = promisify(channel.makeUnaryRequest).bind(channel);
+  const limits = { deadline: Date.now() + 60_000 };
+  const message = stubs[type].fromPartial(request);
+  return send(
+    path,
+    requestSerialize,
+    responseDeserialize,
+    message,
+    main.Metadata.fromHttp2Headers(metadata),
+    limits,
+  ).then(comparable, ({ details, metadata }) => ({
+    failed: metadata.get('cashe-reason')[0],
+    code: metadata.get('cashe-code')[0],
+    outcome: metadata.get('cashe-outcome')[0].replace('_c', 'C'),
+    message: details,
+  }));
+}
+
+it('gets the responses and errors of the stubs, for every RPC', async () => {
+  const seen = new Map(unaryMethods.map(({ path }) => [path, new Set()]));
+  const unanswered = () => [...seen].filter(([, kinds]) => !kinds.has('response'));
+  const calls = fc.sample(requestsOf(unaryMethods), 12_000);
+  for (const [at, [method, request]] of calls.entries()) {
+    if (at > 2_500 && unanswered().length === 0) break;
+    // A call with metadata is sent on its own.
+    const options = at % 10 === 0 ? { metadata: { 'idempotency-key': `${at}` } } : undefined;
+    const [own, stock] = await Promise.all([
+      viaClient(method, request, options),
+      viaStubs(method, request, options),
+    ]);
+    const call = { rpc: method.path, request: comparable(request) };
+    expect({ ...call, result: own }).toEqual({ ...call, result: stock });
+    seen.get(method.path).add('failed' in own ? 'error' : 'response');
+  }
+  expect(unanswered()).toEqual([]);
+  expect([...seen.values()].filter((kinds) => kinds.has('error')).length).toBeGreaterThan(60);
+}, 240_000);
