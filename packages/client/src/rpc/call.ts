@@ -22,6 +22,8 @@ import type { Window } from './window.js';
 const SENDING_SHARE = 1 / 5;
 /** The first wait for a connection before the next address is tried. Each pass doubles it. */
 const CONNECT_MS = 1_000;
+/** A call that has timed out is not repeated with less time than this. */
+const LAST_MS = 1_000;
 /** The pause after a pass over all addresses. */
 const PAUSE_MS = { min: 20, max: 1_000 };
 
@@ -171,7 +173,7 @@ export class Call {
         failure = channel;
       } else {
         // Other calls may have taken the room, or this process may have been busy for long.
-        if (!channel.hasRoom || this.#leftMs <= 0) continue;
+        if (!(channel.hasRoom || channel.rejection) || this.#leftMs <= 0) continue;
         if (reported && this.#mayHaveApplied && !this.#isRepeatableOn(channel))
           throw this.#errorOf(reported);
         const result =
@@ -198,6 +200,9 @@ export class Call {
       ) {
         throw this.#errorOf(reported);
       }
+      // A node responds just before the deadline, unless it has shortened a long one.
+      const isLate = this.#leftMs < Math.min(LAST_MS, this.#timeoutMs / 4);
+      if (failure.status === 'DEADLINE_EXCEEDED' && isLate) throw this.#errorOf(reported);
       if (isTransient(failure)) tried.add(address);
       else if (this.#isWorthWaiting(failure)) for (const one of addresses) tried.add(one);
       else throw this.#errorOf(failure);
@@ -241,6 +246,7 @@ export class Call {
     limitMs: number,
     isStream: boolean,
   ): Promise<Exchange | RpcError> {
+    if (channel.rejection !== undefined) return channel.rejection;
     const { path, effect } = this.#method;
     const { address, identity, openedMs } = channel;
     const { endpoint, retry = true, onAttempt } = this.#options;

@@ -26,6 +26,7 @@ const CHECKS_PER_CALL = 10;
 const IDLE_CHECKS_MAX = 30;
 /** A node serves 1,024 calls on each connection. */
 const CALLS_MAX = 1_000;
+const REJECTIONS = /^(UNAUTHENTICATED|PERMISSION_DENIED|FAILED_PRECONDITION)$/;
 const healthPath = '/grpc.health.v1.Health/Check';
 const noBytes = new Uint8Array(0);
 
@@ -49,6 +50,8 @@ export class Channel {
   identity: ReturnType<typeof decodeTopology> | undefined;
   /** The node has responded, so calls need not wait for a probe. */
   isReady = false;
+  /** Why the node serves no call on this connection, as with a wrong certificate. */
+  rejection: RpcError | undefined;
   /** A call has timed out since anything last arrived. */
   isSuspect = false;
   readonly #settings: ChannelSettings;
@@ -128,14 +131,13 @@ export class Channel {
     try {
       this.#connection ??= await this.#connect();
       const identifies = this.#settings.identifies && !this.isReady;
-      const exchange = this.#open({ path: identifies ? watchTopologyPath : healthPath }, noBytes);
-      this.#probing = exchange;
-      await new Promise<void>((resolve) => {
-        exchange.onChange = () => (identifies || exchange.isEnded) && resolve();
-      });
-      exchange.cancel();
-      const { messages, hasResponse, failure } = exchange;
+      const { messages, hasResponse, failure } = await this.#query(identifies);
       if (!hasResponse) throw failure;
+      // A node that rejects the whole connection says why to its first call only.
+      if (REJECTIONS.test(failure?.status ?? '') && !(await this.#query(false)).hasResponse) {
+        this.rejection = failure;
+        return this.retire();
+      }
       if (identifies && messages[0]) this.identity = decodeTopology(messages[0]);
       // A node that is starting or busy is asked again before the next call.
       this.isReady =
@@ -149,6 +151,16 @@ export class Channel {
       if (error instanceof RouteError || (error as Error).name === 'CasheError') throw error;
       throw new RouteError(this.address, 'UNAVAILABLE', explained(error, this.address, false));
     }
+  }
+
+  async #query(identifies: boolean): Promise<Exchange> {
+    const exchange = this.#open({ path: identifies ? watchTopologyPath : healthPath }, noBytes);
+    this.#probing = exchange;
+    await new Promise<void>((resolve) => {
+      exchange.onChange = () => (identifies || exchange.isEnded) && resolve();
+    });
+    exchange.cancel();
+    return exchange;
   }
 
   async #connect(): Promise<Connection> {

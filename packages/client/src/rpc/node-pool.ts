@@ -1,5 +1,6 @@
 /** Runs every call that does not travel on a `Session` stream, and limits how many are open. */
 import { transferMs } from '@cashe/codec';
+import { endable } from '../api/iterators.js';
 import { CasheError } from '../core/error.js';
 import { coreDefaults } from '../core/options.js';
 import { realTimers } from '../core/real-timers.js';
@@ -58,35 +59,12 @@ export class NodePool implements Rpcs {
     request: Uint8Array | (() => Uint8Array),
     options: RpcOptions,
   ): AsyncIterableIterator<Uint8Array> {
-    let call: Call | undefined;
-    let hasReturned = false;
-    const begin = (): Call => {
-      call = this.#begin(method, options, 0);
+    return endable((ended) => {
+      const call = this.#begin(method, options, 0);
       this.#streams.add(call);
-      return call;
-    };
-    const release = (): void => call && this.#cancel(call, 'ABORTED');
-    const messages = (async function* () {
-      try {
-        yield* begin().stream(request);
-      } catch (error) {
-        if (!hasReturned) throw error;
-      } finally {
-        release();
-      }
-    })();
-    return {
-      next: () => messages.next(),
-      // A generator's own `return` would wait behind a pending `next`.
-      return: () => {
-        hasReturned = true;
-        release();
-        return messages.return();
-      },
-      [Symbol.asyncIterator]() {
-        return this;
-      },
-    };
+      watchSignal(ended.signal, () => this.#cancel(call, 'ABORTED'));
+      return call.stream(request);
+    });
   }
 
   /** Resolves when a node has responded. */

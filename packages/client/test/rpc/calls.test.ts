@@ -27,7 +27,10 @@ it.each([
   ['a blank key', { 'idempotency-key': ' ' }, 'not empty'],
   ['too many bytes', { a: 'secret'.repeat(20_000) }, 'at most'],
 ])('rejects metadata with %s before it connects', async (_, metadata, message) => {
-  const error = await cluster.pool().unary(KEYED, noBytes, { metadata }).catch((error) => error);
+  const error = await cluster
+    .pool()
+    .unary(KEYED, noBytes, { metadata })
+    .catch((error) => error);
   expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'notCommitted' });
   expect(error.message).toContain(message);
   expect([error.message.includes('secret'), cluster.nodes[0].sessions]).toEqual([false, []]);
@@ -35,9 +38,15 @@ it.each([
 
 it('sends metadata in a form that arrives', async () => {
   const pool = cluster.pool({ token: 'secret' });
-  const metadata = { 'Idempotency-Key': ' k7 ', 'if-match': ['a', 'b'], 'a-bin': Uint8Array.of(255) };
+  const metadata = {
+    'Idempotency-Key': ' k7 ',
+    'if-match': ['a', 'b'],
+    'a-bin': Uint8Array.of(255),
+  };
   await pool.unary(KEYED, noBytes, { metadata });
-  await pool.unary(KEYED, noBytes, { metadata: Metadata.fromHttp2Headers({ authorization: 'own' }) });
+  await pool.unary(KEYED, noBytes, {
+    metadata: Metadata.fromHttp2Headers({ authorization: 'own' }),
+  });
   const [first, second] = cluster.received.map(({ headers }) => headers);
   expect(first).toMatchObject({ 'idempotency-key': 'k7', 'if-match': 'a,b', 'a-bin': '/w==' });
   expect([first.authorization, first['cashe-unique-key']]).toEqual(['Bearer secret', undefined]);
@@ -61,7 +70,10 @@ it.each([
   [8, {}, { code: 'RESOURCE_EXHAUSTED' }],
 ])('reports the status %d with %j', async (status, trailers, expected) => {
   cluster.handle = ({ end }) => end(status, 'not_committed', trailers);
-  const error = await cluster.pool().unary(KEYED, noBytes, { key: '0' }).catch((error) => error);
+  const error = await cluster
+    .pool()
+    .unary(KEYED, noBytes, { key: '0' })
+    .catch((error) => error);
   expect(error).toMatchObject({ ...expected, outcome: 'notCommitted', key: '0' });
   expect([error, error.cause]).toEqual([expect.any(CasheGrpcError), expect.any(RpcError)]);
   // Programs may give CasheError a `reason` of their own.
@@ -70,7 +82,9 @@ it.each([
 
 it('waits out a quota that is only exceeded for now', async () => {
   cluster.handle = ({ end, respond }) =>
-    cluster.received.length < 3 ? end(8, 'not_committed', { 'cashe-temporary': 'true' }) : respond();
+    cluster.received.length < 3
+      ? end(8, 'not_committed', { 'cashe-temporary': 'true' })
+      : respond();
   await cluster.pool().unary(KEYED, noBytes, {});
 });
 
@@ -130,16 +144,19 @@ it('slows a stream down to its consumer, and delivers all of it', async () => {
   expect(count).toBe(200);
 });
 
-it.each([14, 16])('retries a stream until its first message, then reports %d as a loss', async (status) => {
-  cluster.handle = ({ end, send }) => (cluster.received.length < 3 ? end(14) : send());
-  const stream = cluster.pool().stream(READ, noBytes, {});
-  await stream.next();
-  cluster.received[2].send();
-  cluster.received[2].end(status);
-  expect((await stream.next()).done).toBe(false);
-  await expect(stream.next()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
-  expect(cluster.received).toHaveLength(3);
-});
+it.each([14, 16])(
+  'retries a stream until its first message, then reports %d as a loss',
+  async (status) => {
+    cluster.handle = ({ end, send }) => (cluster.received.length < 3 ? end(14) : send());
+    const stream = cluster.pool().stream(READ, noBytes, {});
+    await stream.next();
+    cluster.received[2].send();
+    cluster.received[2].end(status);
+    expect((await stream.next()).done).toBe(false);
+    await expect(stream.next()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    expect(cluster.received).toHaveLength(3);
+  },
+);
 
 it('resumes a stream whose request is a function, until a node rejects it', async () => {
   cluster.handle = ({ request, send, end }) => {
@@ -169,4 +186,18 @@ it('ends streams on close, and lets other calls finish', async () => {
   cluster.received[1].respond();
   await Promise.all([written, closed]);
   await until(() => cluster.nodes[0].sessions.every(({ destroyed }) => destroyed));
+});
+
+it('reports why a node rejects the whole connection, which it says only once', async () => {
+  const { server } = cluster.nodes[0];
+  server.removeAllListeners('stream').on('stream', (stream) => {
+    stream.on('error', () => undefined);
+    stream.respond({ 'grpc-status': 16, 'grpc-message': 'no certificate' }, { endStream: true });
+    stream.session.close();
+  });
+  await expect(cluster.pool().unary(KEYED, noBytes, {})).rejects.toMatchObject({
+    code: 'UNAUTHENTICATED',
+    outcome: 'notCommitted',
+    message: expect.stringContaining('no certificate'),
+  });
 });

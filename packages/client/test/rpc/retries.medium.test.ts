@@ -92,7 +92,9 @@ it('sends no call whose deadline has passed while this process was busy', async 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
   await written;
   // This one has its connection, but waits for the window.
-  const large = pool.unary(KEYED, new Uint8Array(16 * 1024 * 1024), { signal: AbortSignal.timeout(1) });
+  const large = pool.unary(KEYED, new Uint8Array(16 * 1024 * 1024), {
+    signal: AbortSignal.timeout(1),
+  });
   const queued = pool.unary(KEYED, noBytes, { timeoutMs: 5 }).catch((error) => error);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
   await large.catch(() => undefined);
@@ -107,7 +109,10 @@ it("lets a call pass while waits and streams exceed a proxy's limit for a connec
   cluster.handle = ({ method, respond }) => method === 'keyed' && respond();
   for (let count = 0; count < 30; count++) {
     pool.unary(READ, noBytes, { waitMs: 60_000 }).catch(() => undefined);
-    pool.stream(READ, noBytes, {}).next().catch(() => undefined);
+    pool
+      .stream(READ, noBytes, {})
+      .next()
+      .catch(() => undefined);
   }
   await until(() => cluster.received.length === 60);
   await pool.unary(KEYED, noBytes, {});

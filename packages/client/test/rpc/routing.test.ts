@@ -47,15 +47,18 @@ it('ends the streams to a node that the core leaves for its history', async () =
   await expect(stream.next()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
 });
 
-it.each([READ, IDEMPOTENT, KEYED])('moves $path from a silent leader to its successor', async (method) => {
-  cluster.handle = ({ node, respond }) => node === 'n2' && respond();
-  const sent = cluster.pool().unary(method, noBytes, {});
-  await until(() => cluster.received.length === 1);
-  cluster.elect(0, 2);
-  await sent;
-  const keys = new Set(cluster.received.map(({ headers }) => headers['idempotency-key']));
-  expect([visited(), keys.size]).toEqual([['n0', 'n2'], 1]);
-});
+it.each([READ, IDEMPOTENT, KEYED])(
+  'moves $path from a silent leader to its successor',
+  async (method) => {
+    cluster.handle = ({ node, respond }) => node === 'n2' && respond();
+    const sent = cluster.pool().unary(method, noBytes, {});
+    await until(() => cluster.received.length === 1);
+    cluster.elect(0, 2);
+    await sent;
+    const keys = new Set(cluster.received.map(({ headers }) => headers['idempotency-key']));
+    expect([visited(), keys.size]).toEqual([['n0', 'n2'], 1]);
+  },
+);
 
 it.each([
   ['a plain write', 120_000, WRITE],

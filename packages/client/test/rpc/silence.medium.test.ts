@@ -15,7 +15,10 @@ function scenario(name: string, run: (cluster: FakeCluster) => Promise<void>): v
 async function outlastSilence(): Promise<void> {
   const cluster = await FakeCluster.start(1);
   cluster.handle = () => undefined;
-  cluster.pool().unary(READ, noBytes, {}).catch(() => undefined);
+  cluster
+    .pool()
+    .unary(READ, noBytes, {})
+    .catch(() => undefined);
   await until(() => cluster.nodes[0].probes > 6).finally(() => cluster.stop());
 }
 

@@ -98,7 +98,8 @@ export class FakeCluster {
     };
     const end = (status: number, outcome?: string, more = {}) => {
       const trailers = { 'grpc-status': status, 'cashe-outcome': outcome, ...more };
-      if (stream.headersSent) stream.once('wantTrailers', () => stream.sendTrailers(trailers)).end();
+      if (stream.headersSent)
+        stream.once('wantTrailers', () => stream.sendTrailers(trailers)).end();
       else stream.respond(trailers, { endStream: true });
     };
     const respond = (message = noBytes) => {
@@ -112,7 +113,9 @@ export class FakeCluster {
       if (stream.closed || stream.destroyed || node.hung.has(stream.session)) return;
       if (method === 'Check') return respond();
       if (method === 'WatchTopology') {
-        return send(WatchTopologyResponse.encode(WatchTopologyResponse.create(node.topology)).finish());
+        return send(
+          WatchTopologyResponse.encode(WatchTopologyResponse.create(node.topology)).finish(),
+        );
       }
       const request = Buffer.concat(chunks).subarray(5);
       const call = { node: node.nodeId, method, headers, request, stream, send, end, respond };
