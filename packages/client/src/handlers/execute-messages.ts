@@ -91,6 +91,10 @@ export function encodeExecuteResponse(
 const [NIL, STATUS, TEXT, BINARY, INTEGER] = [1, 2, 3, 4, 5];
 const [NUMBER, BOOLEAN, ARRAY, MAP, ERROR] = [6, 7, 8, 9, 10];
 
+const FIXED64 = 1;
+/** Room for a tag and a double. */
+const doubleField = Buffer.alloc(9);
+
 /** Collects a response as pieces, and copies each piece once. Field numbers are at most 15. */
 export class ReplyWriter {
   readonly #isBinary: boolean;
@@ -108,6 +112,12 @@ export class ReplyWriter {
   bytes(field: number, value: Bytes): void {
     this.add(fieldHead(field, value.length));
     this.add(value);
+  }
+
+  double(field: number, text: Bytes): void {
+    doubleField[0] = field * 8 + FIXED64;
+    doubleField.writeDoubleLE(numberOfDouble(text), 1);
+    this.add(binaryOf(doubleField));
   }
 
   finish(): Uint8Array {
@@ -142,7 +152,7 @@ export class ReplyWriter {
         this.scalar((writer) => writer.string(2, message));
       });
     } else if (reply.kind === 'double') {
-      this.scalar((writer) => writer.doubleAlways(NUMBER, numberOfDouble(reply.text)));
+      this.double(NUMBER, reply.text);
     } else if (reply.kind === 'bigNumber') this.#kind(reply.text);
     else if (reply.kind === 'verbatim') this.#kind(reply.text.slice(4));
     else if (reply.kind === 'map') this.nested(MAP, () => this.#entries(reply.items));

@@ -134,8 +134,7 @@ class Encoder {
         return;
       case 'scalar':
       case 'keyword': {
-        const isScalar = ['string', 'number', 'bigint'].includes(typeof value);
-        if (!isScalar && !ArrayBuffer.isView(value)) {
+        if (!isScalar(value)) {
           throw this.#invalid(name, 'a string, a number, a bigint or a Uint8Array');
         }
         this.args.push(value);
@@ -180,11 +179,18 @@ class Encoder {
     if (isColumns) for (const [field] of pairs) this.#add(`a name in ${name}`, scalar, field);
     for (const [field, item] of pairs) {
       if (!isColumns) this.#add(`a name in ${name}`, scalar, field);
-      this.#add(typeof field === 'string' ? quoted(field) : `a value in ${name}`, scalar, item);
+      if (isScalar(item)) this.args.push(item);
+      else
+        this.#add(typeof field === 'string' ? quoted(field) : `a value in ${name}`, scalar, item);
     }
   }
 
   #invalid(name: string, expected: string): Error {
     return invalid(`${name} of ${this.#method} must be ${expected}`);
   }
+}
+
+function isScalar(value: unknown): boolean {
+  const type = typeof value;
+  return type === 'string' || type === 'number' || type === 'bigint' || ArrayBuffer.isView(value);
 }

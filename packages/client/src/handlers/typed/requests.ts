@@ -26,30 +26,44 @@ function wireTypeOf({ type }: RequestField): number {
 function readFields(fields: readonly RequestField[], reader: WireReader): RequestValues {
   const values: RequestValues = new Map();
   let count = 0;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    const field = fields.find(({ number }) => number === tag >>> 3);
-    if (field === undefined) {
-      reader.skip(tag);
-      continue;
-    }
+  for (let at = nextField(fields, reader); at >= 0; at = nextField(fields, reader)) {
+    const field = fields[at]!;
     const { name, type, label } = field;
-    if (tag % 8 !== wireTypeOf(field)) throw new CodecError(`${name} has the wrong wire type`);
-    const args =
-      typeof type === 'string' ? [readScalar(name, type, reader)] : readMessage(type, reader);
-    count += args.length;
+    const args = (label === 'repeated' && values.get(name)) || [];
+    count += typeof type === 'string' ? 1 : type.length;
+    if (typeof type === 'string') args.push(readScalar(name, type, reader));
+    else readMessage(type, reader, args);
     if (count > ARGS_MAX) throw new CodecError(`it has more than ${ARGS_MAX} values`);
-    if (label === 'repeated' && values.has(name)) values.get(name)!.push(...args);
-    else if (label === undefined && args[0] === zeroOf(field)) values.delete(name);
+    if (label === undefined && args[0] === zeroOf(field)) values.delete(name);
     else values.set(name, args);
   }
   return values;
 }
 
-function readMessage(fields: readonly RequestField[], reader: WireReader): Bytes[] {
+/** Skips unknown fields. Returns the index of the next known one, or -1 at the message's end. */
+function nextField(fields: readonly RequestField[], reader: WireReader): number {
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    for (let at = 0; at < fields.length; at++) {
+      const field = fields[at]!;
+      if (field.number !== tag >>> 3) continue;
+      if (tag % 8 === wireTypeOf(field)) return at;
+      throw new CodecError(`${field.name} has the wrong wire type`);
+    }
+    reader.skip(tag);
+  }
+  return -1;
+}
+
+/** Appends one argument for each field. A nested message has only singular scalars. */
+function readMessage(fields: readonly RequestField[], reader: WireReader, args: Bytes[]): void {
+  const first = args.length;
+  for (const field of fields) args.push(zeroOf(field));
   const outer = reader.enter();
-  const values = readFields(fields, reader);
+  for (let at = nextField(fields, reader); at >= 0; at = nextField(fields, reader)) {
+    const { name, type } = fields[at]!;
+    args[first + at] = readScalar(name, type as RequestScalar, reader);
+  }
   reader.leave(outer);
-  return fields.map((field) => values.get(field.name)?.[0] ?? zeroOf(field));
 }
 
 function readScalar(name: string, type: RequestScalar, reader: WireReader): Bytes {
@@ -88,7 +102,9 @@ function readNumber(
     case 'int64':
     case 'long':
       return String(reader.int64());
-    case 'double':
-      return String(reader.double()).replace('Infinity', 'inf');
+    case 'double': {
+      const value = reader.double();
+      return Number.isFinite(value) ? String(value) : String(value).replace('Infinity', 'inf');
+    }
   }
 }

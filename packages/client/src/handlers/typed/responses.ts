@@ -9,7 +9,7 @@ import {
   type Reply,
   textOfBinary,
 } from '@cashe/codec';
-import { numberOfDouble, pairsOf } from '../../commands/reply-json.js';
+import { pairsOf } from '../../commands/reply-json.js';
 import { ReplyWriter } from '../execute-messages.js';
 import type { ResponseField } from './data-call.js';
 
@@ -50,10 +50,8 @@ function write(writer: ReplyWriter, { number, type }: ResponseField, reply: Repl
   else if (type === 'reply') writer.field(number, reply);
   else if (type === 'bytes') writer.bytes(number, reply as Bytes);
   else if (type === 'string') writer.bytes(number, validText(reply as Bytes));
-  else if (type === 'double') {
-    const value = numberOfDouble((reply as { text: Bytes }).text);
-    writer.scalar((wire) => wire.doubleAlways(number, value));
-  } else writer.add(integerField(number, integerOf(type, reply as number | bigint)));
+  else if (type === 'double') writer.double(number, (reply as { text: Bytes }).text);
+  else writer.add(integerField(number, integerOf(type, reply as number | bigint)));
 }
 
 function integerOf(type: ResponseField['type'], reply: number | bigint): number | bigint {

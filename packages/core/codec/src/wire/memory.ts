@@ -8,6 +8,9 @@ export function allocate(bytes: number): Uint8Array {
   return nativeBuffer.allocUnsafe(bytes);
 }
 
+/** Converts a double to and from its bytes. A new view for each would cost several times as much. */
+export const doubleView: DataView = new DataView(new ArrayBuffer(8));
+
 /**
  * Copies the view unless it covers at least half of its buffer. Use this for long-lived data: a
  * small view would pin a whole pool slab or received message in memory.

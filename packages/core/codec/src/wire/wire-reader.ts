@@ -1,6 +1,7 @@
 import { CodecError } from '../errors.js';
 import type { Count } from '../ops/counter.js';
 import type { KeySpan } from '../ops/key-span.js';
+import { doubleView } from './memory.js';
 import { isUtf8, textAt } from './utf8.js';
 import { type Cursor, readInt64, readLength, readVarint } from './varint.js';
 
@@ -68,7 +69,8 @@ export class WireReader implements Cursor {
   double(): number {
     const { bytes, pos } = this;
     this.#advance(8);
-    return new DataView(bytes.buffer, bytes.byteOffset + pos, 8).getFloat64(0, true);
+    for (let at = 0; at < 8; at++) doubleView.setUint8(at, bytes[pos + at]!);
+    return doubleView.getFloat64(0, true);
   }
 
   /** Reads a `bytes` field as a view, without copying. */

@@ -2,7 +2,7 @@ import { CodecError } from '../errors.js';
 import { INTEGER_MAX, LARGE_VALUE_BYTES_MIN } from '../limits.js';
 import type { Count } from '../ops/counter.js';
 import type { KeySpan } from '../ops/key-span.js';
-import { allocate } from './memory.js';
+import { allocate, doubleView } from './memory.js';
 import { joinPieces, type Pieces } from './pieces.js';
 import { utf8Bytes, writeUtf8 } from './utf8.js';
 import { varintBytes, writeInt64, writeVarint } from './varint.js';
@@ -73,9 +73,8 @@ export class WireWriter {
   doubleAlways(field: number, value: number): void {
     this.#reserve(SCALAR_BYTES_MAX);
     this.#tag(field, FIXED64);
-    const { buffer, byteOffset } = this.#bytes;
-    new DataView(buffer, byteOffset + this.#pos, 8).setFloat64(0, value, true);
-    this.#pos += 8;
+    doubleView.setFloat64(0, value, true);
+    for (let at = 0; at < 8; at++) this.#bytes[this.#pos++] = doubleView.getUint8(at);
   }
 
   bool(field: number, value: boolean): void {
