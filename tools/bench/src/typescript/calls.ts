@@ -4,7 +4,8 @@ export type Bytes = Uint8Array | undefined;
 
 export interface KeyCalls {
   set(key: string, value: Buffer): Promise<unknown>;
-  get(key: string): Promise<Bytes>;
+  /** A response is returned as it is, because a second promise would add to the peak memory. */
+  get(key: string): Promise<Bytes | { readonly value: Bytes }>;
   /** Returns the values of all keys with the prefix. */
   scan(prefix: string): Promise<readonly Bytes[]>;
   /** Acquires a free lock, and returns the function that releases it. */

@@ -18,7 +18,7 @@ export async function generatedCalls(endpoints: readonly string[]): Promise<Call
   const { kv, locks } = services;
   return {
     set: (key, value) => kv.set({ key, value }),
-    get: async (key) => (await kv.get({ key })).value,
+    get: (key) => kv.get({ key }),
     scan: async (prefix) => {
       const values: Bytes[] = [];
       for (let start: string | undefined = ''; start !== undefined; ) {

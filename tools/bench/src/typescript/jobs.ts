@@ -48,8 +48,11 @@ export function jobOf(calls: Calls, one: Case, prefix: string): Job {
   switch (job) {
     case 'set':
       return { keys, op: (key) => calls.set(key, value) };
-    case 'get':
-      return { keys, fill, op: async (key) => checkCount(Number(isValue(await calls.get(key)))) };
+    case 'get': {
+      const check = (found: Awaited<ReturnType<KeyCalls['get']>>): void =>
+        checkCount(Number(isValue(found && 'value' in found ? found.value : found)));
+      return { keys, fill, op: (key) => calls.get(key).then(check) };
+    }
     case 'scan':
       return { keys, fill, op: async () => checkCount(countOf(await calls.scan(prefix), isValue)) };
     case 'lock':
