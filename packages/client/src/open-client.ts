@@ -17,7 +17,7 @@ import { StreamConnector, watchMethod } from './rpc/stream-connector.js';
 import { AddressOrder } from './transport/address-order.js';
 import { GrpcConnector } from './transport/session-connector.js';
 import { TlsSource } from './transport/tls-source.js';
-import { Watches } from './watch/watch.js';
+import { soleLeaderOf, Watches } from './watch/watch.js';
 
 export async function openClient(
   options: AnyConnectOptions,
@@ -68,11 +68,13 @@ export async function openClient(
     time: { ...realTimers, wallMs, fraction: randomFraction },
     startSpan: spanStarter(),
     createWatches: (ownWrites) => {
-      const ports = { core, time: realTimers, fraction: randomFraction };
-      return new Watches(
-        { ...ports, connector: new StreamConnector(watchMethod, pool) },
-        ownWrites,
-      );
+      const { readFrom = 'leader' } = options;
+      const preferred = () => (readFrom === 'leader' ? soleLeaderOf(core.status()) : undefined);
+      const ports = { core, preferred, time: realTimers, fraction: randomFraction };
+      const connector = new StreamConnector(watchMethod, pool);
+      const watches = new Watches({ ...ports, connector }, ownWrites);
+      core.onStatus(() => watches.reconsider());
+      return watches;
     },
     loadSubscriptions: async () => {
       const { grpcSubscriptions } = await import('./subscribe/grpc-subscriptions.js');

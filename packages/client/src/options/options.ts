@@ -48,7 +48,8 @@ export interface ConnectOptions<
   /**
    * The replicas that serve this client's reads, which are linearizable on all of them. `'any'`
    * spreads reads over all replicas. `{ zone }` uses those on nodes with that `node.zone`, and the
-   * leader if none is available. Default: `'leader'`, which has the lowest latency.
+   * leader if none is available. Default: `'leader'`, which has the lowest latency. With any other
+   * value, watches use a random node.
    */
   readonly readFrom?: 'leader' | 'any' | { readonly zone: string } | undefined;
   /**

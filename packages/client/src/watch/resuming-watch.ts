@@ -14,6 +14,8 @@ export interface WatchPorts {
   readonly connector: WatchConnector;
   readonly fraction: () => number;
   readonly time: Time;
+  /** The address to try first. */
+  preferred?(): string | undefined;
 }
 
 export interface WatchReceiver {
@@ -68,6 +70,8 @@ export class ResumingWatch {
   #owesGap = false;
   #silentChecks = 0;
   #rejections = 0;
+  /** The preferred address that the watch has tried last. It tries the others after that one. */
+  #tried: string | undefined;
   /** Selects the node for the next connection, round robin. */
   #node: number;
 
@@ -116,6 +120,14 @@ export class ResumingWatch {
     this.#connectWhenReady();
   }
 
+  /** Moves to the preferred node if that is a new one, so that a hung leader is left at once. */
+  reconsider(preferred: string | undefined): void {
+    if (this.#stream === undefined || preferred === undefined || preferred === this.#tried) return;
+    this.#stream.close(true);
+    this.#stream = undefined;
+    this.#connectWhenReady();
+  }
+
   #connectWhenReady(): void {
     this.#cancelReconnect = this.#ports.core.onceReady(() => this.#connect());
   }
@@ -126,16 +138,20 @@ export class ResumingWatch {
     const clusterId = this.#query.clusterId || (core.status().clusterId ?? '');
     const query = { ...this.#query, positions: [...this.#positions.values()], clusterId };
     this.#silentChecks = 0;
-    this.#stream = connector.open(() => this.#nextAddress(), query, {
+    const preferred = this.#ports.preferred?.();
+    const first = preferred === this.#tried ? undefined : preferred;
+    this.#tried = preferred ?? this.#tried;
+    this.#stream = connector.open(() => this.#nextAddress(first), query, {
       onPart: (part) => this.#onPart(part, clusterId),
       onEnded: (failure) => this.#onLost(failure),
     });
     if (this.#isPaused) this.#stream.pause();
   }
 
-  #nextAddress(): string {
+  #nextAddress(first: string | undefined): string {
     const nodes = this.#ports.core.status().nodes.filter(({ state }) => state === 'ready');
-    this.#node += 1;
+    const index = nodes.findIndex(({ address }) => address === first);
+    this.#node = index < 0 ? this.#node + 1 : index;
     return nodes[this.#node % nodes.length]?.address ?? '';
   }
 

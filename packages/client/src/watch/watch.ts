@@ -14,7 +14,7 @@ import type { Convert } from '../api/conversions.js';
 import { over } from '../api/iterators.js';
 import type { ValueFormat } from '../api/values.js';
 import { CasheError } from '../core/error.js';
-import type { Core } from '../core/index.js';
+import type { ClientStatus, Core } from '../core/index.js';
 import { invalid } from '../options/known-options.js';
 import type { WatchEvent, Watching, WatchOptions } from '../options/options.js';
 import { type Time, watchSignal } from '../platform/time.js';
@@ -222,6 +222,12 @@ export class Watches {
     });
   }
 
+  /** Call it when the preferred node may have changed. */
+  reconsider(): void {
+    const preferred = this.#open.size > 0 ? this.#ports.preferred?.() : undefined;
+    for (const watch of this.#open) watch.reconsider(preferred);
+  }
+
   /** Starts a watch that reports the nodes' responses as they are. It may end synchronously. */
   openParts(
     query: WatchQuery,
@@ -264,4 +270,14 @@ function queryOf(options: WatchOptions<ValueFormat>): WatchQuery {
   if (positions === undefined) throw invalid('after must be the position of an earlier watch');
   const isKey = key !== undefined;
   return { isKey, prefix: key ?? prefix ?? '', start, end, previousValues, positions };
+}
+
+/**
+ * The leader's address, if the cluster has one shard and the client is connected to it. A follower
+ * learns of a change one network hop later.
+ */
+export function soleLeaderOf({ leaders, nodes }: ClientStatus): string | undefined {
+  const nodeId = leaders[0]?.nodeId;
+  if (nodeId === undefined || leaders.length > 1) return undefined;
+  return nodes.find((node) => node.nodeId === nodeId)?.address;
 }

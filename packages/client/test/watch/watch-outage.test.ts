@@ -2,7 +2,7 @@
 // The cluster is a double that runs on virtual time.
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { Watches } from '../../src/watch/watch.js';
+import { soleLeaderOf, Watches } from '../../src/watch/watch.js';
 import { ManualTime } from '../support/virtual-time.js';
 
 /** A fake that stands in for both the client core and the watch's connections. */
@@ -105,6 +105,34 @@ it('leaves no stream, timer or callback behind, whenever it is closed', () => {
     expect([streams.size, time.timerCount, waiters.size]).toEqual([0, 0, 0]);
   });
   fc.assert(property);
+});
+
+it('tries the leader first, the other nodes after it, and a new leader at once', async () => {
+  const cluster = new Cluster();
+  const nodes = ['a', 'b', 'c'].map((nodeId) => ({ nodeId, address: nodeId, state: 'ready' }));
+  let leader = 'b';
+  cluster.status = () => ({ clusterId: 'c', nodes, leaders: [{ nodeId: leader }] });
+  const addresses = [];
+  const open = (address, ...rest) => {
+    addresses.push(address());
+    return cluster.open(address, ...rest);
+  };
+  const preferred = () => soleLeaderOf(cluster.status());
+  const ports = { core: cluster, connector: { open }, fraction: () => 0, time: cluster.time };
+  const watches = new Watches({ ...ports, preferred });
+  const watch = watches.open({ key: 'k' }, String);
+  cluster.run('up', 1);
+  cluster.run('rejecting', 1);
+  cluster.run('up', 1_000);
+  watches.reconsider();
+  expect(addresses).toEqual(['b', 'c']);
+  cluster.revision += 1;
+  leader = 'a';
+  watches.reconsider();
+  expect([addresses, cluster.streams.size]).toEqual([['b', 'c', 'a'], 1]);
+  cluster.run('up', 1);
+  expect((await watch.next()).value.revision).toBe(1);
+  watches.end();
 });
 
 it('reports a silent node as failed', () => {

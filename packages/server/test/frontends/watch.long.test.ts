@@ -99,7 +99,7 @@ describe('a watch by the SDK', () => {
     expect(await next).toEqual({ done: true, value: undefined });
     expect(() => cashe.watch({ key: 'a', prefix: 'b' })).toThrow('key cannot be combined');
     const tooLong = cashe.watch({ prefix: 'x'.repeat(20_000) });
-    await expect(tooLong.next()).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+    await expect(tooLong.next()).rejects.toMatchObject({ code: 'TOO_LARGE' });
   });
 
   it('returns keys and values in the form of its namespace', async () => {
