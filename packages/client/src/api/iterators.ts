@@ -52,16 +52,20 @@ export function paged<T, Cursor = string>(
     signal: AbortSignal,
   ) => Promise<{ readonly entries: readonly T[]; readonly cursor: Cursor | undefined }>,
 ): AsyncGenerator<T, void> {
-  return endable(async function* (ended) {
+  let items: Iterator<T> | undefined;
+  const generate = async function* (ended: AbortController): AsyncGenerator<T, void> {
     let cursor: Cursor | undefined;
     do {
       // Between pages there is nothing to release, and a long-lived signal must not keep the scan.
       const unlink = abortWith(ended, signalOf());
       const page = await fetchPage(cursor, ended.signal).finally(unlink);
-      for (const entry of page.entries) yield entry;
+      const rest = page.entries.values();
+      items = rest;
+      for (const item of rest) yield item;
       cursor = page.cursor;
     } while (cursor !== undefined);
-  });
+  };
+  return new Endable(generate, () => items?.next());
 }
 
 export const over: IteratorReturnResult<undefined> = { value: undefined, done: true };
@@ -69,17 +73,25 @@ export const over: IteratorReturnResult<undefined> = { value: undefined, done: t
 class Endable<T> implements AsyncGenerator<T, void> {
   readonly #ended = new AbortController();
   readonly #generate: (ended: AbortController) => AsyncIterator<T>;
+  /** Takes the item that the source would yield next, which saves several promises for each. */
+  readonly #takeReady: (() => IteratorResult<T> | undefined) | undefined;
   #source: AsyncIterator<T> | undefined;
   /** Resolves the pending calls of `next`, which the source settles in order. */
   readonly #pending: ((result: IteratorResult<T, void>) => void)[] = [];
   #isOver = false;
 
-  constructor(generate: (ended: AbortController) => AsyncIterator<T>) {
+  constructor(
+    generate: (ended: AbortController) => AsyncIterator<T>,
+    takeReady?: () => IteratorResult<T> | undefined,
+  ) {
     this.#generate = generate;
+    this.#takeReady = takeReady;
   }
 
   next(): Promise<IteratorResult<T, void>> {
     if (this.#isOver) return Promise.resolve(over);
+    const ready = this.#pending.length === 0 ? this.#takeReady?.() : undefined;
+    if (ready?.done === false) return Promise.resolve(ready);
     return new Promise((resolve, reject) => {
       this.#pending.push(resolve);
       (this.#source?.next() ?? this.#start()).then(

@@ -23,9 +23,12 @@ export function pageOf<V>(
   convert: (key: string, value: Uint8Array) => V,
 ): Page<V> {
   const { cursor, keys } = decodeScanPage(bytes);
-  const entries = keys.map(({ key: keyBytes, value, ...rest }) => {
-    const key = textOf('', keyBytes);
-    return { key, ...rest, value: convert(key, value) };
+  const entries = keys.map((one): ScannedEntry<V> => {
+    // Spreading the other fields would take several times as long.
+    const { isFolder, revision, version, ttlMs, type } = one;
+    const key = textOf('', one.key);
+    const entry = { key, isFolder, revision, version, ttlMs, value: convert(key, one.value) };
+    return type === undefined ? entry : { ...entry, type };
   });
   return { entries, cursor: cursor && textOf('', cursor) };
 }
