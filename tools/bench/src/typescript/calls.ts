@@ -38,10 +38,7 @@ export const GROUP_JOBS = [
 ] as const;
 export type GroupJob = (typeof GROUP_JOBS)[number];
 
-/**
- * A read returns how many correct elements it has received. A write returns how many the response
- * confirms, and is also checked by the read that follows it in the list.
- */
+/** Each returns its number of correct results, or of elements if its response has no count. */
 export type GroupCalls = Readonly<Record<GroupJob, (group: Group) => Promise<number>>>;
 
 export interface Calls extends KeyCalls {

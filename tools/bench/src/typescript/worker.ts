@@ -35,20 +35,26 @@ async function open({ kind, endpoints, checkout }: ClientChoice): Promise<Calls>
   }
 }
 
-let calls: Calls | undefined;
-const jobs = new Map<string, Job>();
+class JobWorker {
+  readonly #jobs = new Map<string, Job>();
+  #calls: Calls | undefined;
 
-// The first run of a case connects and fills, so it must be a warm-up.
-serveRequests(async ({ client, one, seconds }: JobRequest): Promise<JobResult> => {
-  calls ??= await open(client);
-  let job = jobs.get(one.name);
-  if (job === undefined) {
-    job = jobOf(calls, one, `${client.kind.slice(0, 3)}/${one.name}/`);
-    jobs.set(one.name, job);
-    await job.fill?.();
+  /** The first run of a case also connects and fills, so it must be a warm-up. */
+  async run({ client, one, seconds }: JobRequest): Promise<JobResult> {
+    this.#calls ??= await open(client);
+    let job = this.#jobs.get(one.name);
+    if (job === undefined) {
+      // The prefixes have one length, so that every client sends as many bytes.
+      job = jobOf(this.#calls, one, `${client.kind.slice(0, 3)}/${one.name}/`);
+      this.#jobs.set(one.name, job);
+      await job.fill?.();
+    }
+    const end = await job.begin?.();
+    const result = await runLoad({ callers: one.callers, seconds, keys: job.keys }, job.op);
+    await end?.();
+    return { ...result, peakBytes: peakResidentBytes(process) };
   }
-  const end = await job.begin?.();
-  const result = await runLoad({ callers: one.callers, seconds, keys: job.keys }, job.op);
-  await end?.();
-  return { ...result, peakBytes: peakResidentBytes(process) };
-});
+}
+
+const worker = new JobWorker();
+serveRequests((request: JobRequest) => worker.run(request));
