@@ -70,6 +70,15 @@ it('encodes and decodes every message as the stubs do', () => {
   fc.assert(fc.property(fc.gen(), agrees), { numRuns: 5, endOnFailure: true });
 });
 
+it('encodes and decodes each integer of a reply as the stubs do', () => {
+  const agrees = (value) => {
+    const reply = { kind: { $case: 'integer', value } };
+    expect(decode('Reply', main.Reply.encode(reply).finish())).toEqual(reply);
+    expect(main.Reply.decode(encode('Reply', reply))).toEqual(reply);
+  };
+  fc.assert(fc.property(scalars.decimal, agrees));
+});
+
 it('throws only a CodecError for a malformed response', () => {
   const names = fc.constantFrom(...Object.keys(fields));
   const bytes = fc.uint8Array({ max: 40 });

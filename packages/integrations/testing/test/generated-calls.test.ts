@@ -84,11 +84,14 @@ it('iterates over all pages of each kind of token', async () => {
 it('ends a wait before the timeout of its call, and after a minute at most', async () => {
   const { lists } = cashe.grpc;
   const request = { keys: ['jobs'], waitMs: 10 ** 8 };
-  const [short, long] = [lists.pop(request, { timeoutMs: 30_000 }), lists.pop(request)];
-  await cluster.advance(30_000);
-  expect((await short).elements).toEqual([]);
-  await cluster.advance(31_000);
-  expect((await long).elements).toEqual([]);
+  const long = lists.pop(request).then(({ elements }) => ['long', elements]);
+  const short = lists
+    .pop(request, { timeoutMs: 2_000 })
+    .then(({ elements }) => ['short', elements]);
+  await cluster.advance(2_000);
+  await cluster.advance(59_000);
+  expect(await Promise.race([long, short])).toEqual(['short', []]);
+  expect(await long).toEqual(['long', []]);
 });
 
 it('fails in an outage, also on a client that fails open', async () => {
