@@ -146,7 +146,7 @@ describe('on the cluster of npm start', () => {
     await leaderId();
     // The watch begins on the given node or on the leader, which are then the same.
     await shell('cashe transfer raft0 --timeout 60000');
-    const watcher = startProgram(section(GUIDE, 'Resume a watch').blocks[0]);
+    const watcher = startProgram(section(GUIDE, 'Watch keys').blocks[0]);
     const url = adapted('cashe://localhost:3000');
     await using cashe = await connect(url, { timeoutMs: 60_000, connectTimeoutMs: 60_000 });
     await watcher.lines(1);

@@ -88,9 +88,10 @@ it('ends a wait before the timeout of its call, and after a minute at most', asy
   const short = lists
     .pop(request, { timeoutMs: 2_000 })
     .then(({ elements }) => ['short', elements]);
+  const first = Promise.race([long, short]);
   await cluster.advance(2_000);
   await cluster.advance(59_000);
-  expect(await Promise.race([long, short])).toEqual(['short', []]);
+  expect(await first).toEqual(['short', []]);
   expect(await long).toEqual(['long', []]);
 });
 
