@@ -77,11 +77,10 @@ function valuesOf(metadata: GrpcCallOptions['metadata'] = {}): MetadataValues {
 
 /** Any node forwards, so a request without a key here, or with several shards, only takes longer. */
 function routeOf(request: Message): Pick<RpcOptions, 'key' | 'waitMs'> {
-  const { args, keys, claim, source, key = source, waitMs = 0 } = request;
-  const first =
-    key ?? (keys as string[] | undefined)?.[0] ?? (claim as Message | undefined)?.['key'];
-  if (first !== undefined || !Array.isArray(args) || typeof args[0] !== 'string') {
-    return { key: first as string | undefined, waitMs: Math.min(Number(waitMs), WAIT_MS_MAX) };
+  const { args, waitMs = 0 } = request;
+  const key = firstKeyOf(request);
+  if (key !== undefined || !Array.isArray(args) || typeof args[0] !== 'string') {
+    return { key, waitMs: Math.min(Number(waitMs), WAIT_MS_MAX) };
   }
   const command = infoOf(args);
   const wait = command.waitOf(args);
@@ -90,4 +89,14 @@ function routeOf(request: Message): Pick<RpcOptions, 'key' | 'waitMs'> {
     key: command.keysOf(args)[0],
     waitMs: wait && Math.min(wait.timeoutMs || Infinity, WAIT_MS_MAX),
   };
+}
+
+function firstKeyOf(part: unknown): string | undefined {
+  if (typeof part !== 'object' || ArrayBuffer.isView(part)) return undefined;
+  for (const [name, value] of Object.entries(part as object)) {
+    const first: unknown = Array.isArray(value) ? value[0] : value;
+    const key = /^(keys?|source)$/.test(name) ? (first as string) : firstKeyOf(first);
+    if (key) return key;
+  }
+  return undefined;
 }
