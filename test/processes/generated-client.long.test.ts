@@ -8,8 +8,9 @@ import { promisify } from 'node:util';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { ProxiedMembers } from '@cashe/chaos';
 import { connectGrpc } from '@cashe/client/grpc';
-import { credentials, IncrementRequest, InterceptingCall, KVClient, Metadata } from '@cashe/proto';
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { credentials, IncrementRequest, KVClient, Metadata } from '@cashe/proto';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { Channel } from '../../packages/client/src/rpc/channel.js';
 import { TestCa, TestPairFiles } from '../../packages/server/test/support/certificates.js';
 import { until } from '../../packages/server/test/support/until.js';
 import { repositoryRoot } from './support/server-process.js';
@@ -22,6 +23,8 @@ const ca = new TestCa();
 const files = new TestPairFiles(directory, 'admin', ca.cert, ca.admin('root'));
 const tls = { ca: files.caFile, cert: files.certFile, key: files.keyFile };
 const patient = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
+/** A call with metadata travels on its own, and any other in a batch. */
+const metadata = { tenant: 'a' };
 const proxies = new ProxiedMembers();
 let cluster: ClusterProcess;
 let client: Awaited<ReturnType<typeof connectGrpc>>;
@@ -72,9 +75,9 @@ async function counting(fault: (progress: () => Promise<void>) => Promise<void>,
   }));
   const errors = [];
   let isRunning = true;
-  const callers = counters.map(async (counter) => {
+  const callers = counters.map(async (counter, at) => {
     while (isRunning) {
-      const { count } = await kv.increment({ key: counter.key });
+      const { count } = await kv.increment({ key: counter.key }, at % 2 ? { metadata } : {});
       expect(count).toBe(++counter.count);
     }
   });
@@ -101,21 +104,9 @@ async function counting(fault: (progress: () => Promise<void>) => Promise<void>,
 }
 
 it('sends writes to the leaders of three shards, which it finds from one address', async () => {
-  const peers = new Set();
-  const record = (options, next) => {
-    const call = new InterceptingCall(next(options), {
-      start: (metadata, _, start) =>
-        start(metadata, {
-          onReceiveMessage: (message, pass) => {
-            if (options.method_definition.path.endsWith('/Set')) peers.add(call.getPeer());
-            pass(message);
-          },
-        }),
-    });
-    return call;
-  };
+  const sent = jest.spyOn(Channel.prototype, 'send');
   const endpoints = [proxies.network.address('clients', 0)];
-  const { kv, close } = await connectGrpc({ endpoints, tls, ...patient, interceptors: [record] });
+  const { kv, close } = await connectGrpc({ endpoints, tls, ...patient });
   // The test vectors of proto/README.md place the outer two of these keys.
   for (const [key, group] of [
     ['user:1', 1],
@@ -124,12 +115,13 @@ it('sends writes to the leaders of three shards, which it finds from one address
     for (const nodeId of ['n1', 'n2']) {
       await waitUntil(`a write to ${nodeId}`, WAIT_MS, async () => {
         await client.cluster.transferLeadership({ group, nodeId });
-        peers.clear();
-        await kv.set({ key });
-        return peers.has(proxies.network.address('clients', Number(nodeId[1]))) || undefined;
+        await kv.set({ key }, { metadata });
+        const address = proxies.network.address('clients', Number(nodeId[1]));
+        return sent.mock.contexts.at(-1).address === address || undefined;
       });
     }
   }
+  sent.mockRestore();
   expect(new Set((await topology()).slots.filter((_, at) => at % 2)).size).toBe(3);
   await close();
 });
@@ -196,28 +188,24 @@ it('counts through a failover if only one given address can be reached', async (
   }
 });
 
-it('ends a watch on a hung node, and resumes it without a gap', async () => {
+it('moves a watch from a hung node to another, without a gap', async () => {
   const node = cluster.node(0);
   for (const at of [0, 1, 2]) proxies.network.wire('clients', at).hold();
   const own = await connectGrpc({ endpoints: [node.clientAddress], tls, ...patient });
   const watch = own.kv.watch({ key: 'watched' });
-  const { positions } = (await watch.next()).value;
+  await watch.next();
   node.pause();
   try {
-    await expect(async () => {
-      for await (const { changes } of watch) expect(changes).toEqual([]);
-    }).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     await proxies.network.heal();
     await client.kv.set({ key: 'watched' });
+    for await (const { changes, gap } of watch) {
+      expect(gap).toBeUndefined();
+      if (changes.some(({ key }) => key === 'watched')) break;
+    }
   } finally {
     node.resume();
-    await proxies.network.heal();
+    await own.close();
   }
-  for await (const { changes, gap } of own.kv.watch({ key: 'watched', positions })) {
-    expect(gap).toBeUndefined();
-    if (changes.some(({ key }) => key === 'watched')) break;
-  }
-  await own.close();
 });
 
 it('drops a write that has waited in a hung node for longer than its key lasts', async () => {
@@ -238,9 +226,9 @@ it('drops a write that has waited in a hung node for longer than its key lasts',
   try {
     await increment('warm');
     hung.pause();
-    const metadata = { 'idempotency-key': 'late' };
-    await expect(increment('n', metadata)).rejects.toThrow('UNAVAILABLE');
-    await kv.increment({ key: 'n' }, { metadata });
+    const late = { 'idempotency-key': 'late' };
+    await expect(increment('n', late)).rejects.toThrow('UNAVAILABLE');
+    await kv.increment({ key: 'n' }, { metadata: late });
     // This key is younger, so the other one has expired once a repeat of this one counts again.
     const clock = { metadata: { 'idempotency-key': 'clock' } };
     await waitUntil('the keys to expire', WAIT_MS, async () => {
