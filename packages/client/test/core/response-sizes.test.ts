@@ -1,4 +1,4 @@
-// Read batches are sized by recent responses. The core runs against a scripted node in virtual time.
+// Read batches are sized by recent responses. The node is scripted, and time is virtual.
 import { Code, missedRead, type ReadBatch } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { Harness } from '../support/harness.js';

@@ -8,7 +8,7 @@ type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
 
 export class LoadProcess extends WorkerProcess<LoadRequest> {
   constructor() {
-    super('load/load-worker.js');
+    super(new URL('../../dist/load/load-worker.js', import.meta.url));
   }
 
   /** Replaces the process's clients with new ones. */

@@ -14,8 +14,8 @@ export function serveRequests<Request>(handle: (request: Request) => Promise<unk
       (error: unknown) => process.send?.({ id, error: String(error) }),
     );
   });
-  // node-probe.ts unrefs the IPC channel. Ref it again, because nothing else keeps this process alive
-  // while it waits for requests.
+  // node-probe.ts unrefs the IPC channel. Ref it again, because nothing else keeps this process
+  // alive while it waits for requests.
   process.channel?.ref();
   process.once('disconnect', () => process.exit());
 }

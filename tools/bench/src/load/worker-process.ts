@@ -10,11 +10,8 @@ export class WorkerProcess<Request> {
   readonly #process: Subprocess;
   readonly #calls: ProcessCalls;
 
-  /** `file` is relative to the compiled sources. */
-  constructor(file: string) {
-    this.#process = Subprocess.node([
-      fileURLToPath(new URL(`../../dist/${file}`, import.meta.url)),
-    ]);
+  constructor(file: URL) {
+    this.#process = Subprocess.node([fileURLToPath(file)]);
     this.#calls = new ProcessCalls(this.#process.child, 'load process');
   }
 

@@ -1,7 +1,7 @@
 /** The cases of `npm run bench -- typescript`. */
 import { GROUP_JOBS, type GroupJob } from './calls.js';
 
-export type KeyJob = 'set' | 'get' | 'scan' | 'lock' | 'watch';
+type KeyJob = 'set' | 'get' | 'scan' | 'lock' | 'watch';
 
 export interface Case {
   readonly name: string;

@@ -58,7 +58,7 @@ function takesPart({ client }: System, one: Case): boolean {
 }
 
 function startWorker(): WorkerProcess<JobRequest> {
-  return new WorkerProcess('typescript/worker.js');
+  return new WorkerProcess(new URL('../../dist/typescript/worker.js', import.meta.url));
 }
 
 function compareRates(

@@ -8,7 +8,7 @@ export function allocate(bytes: number): Uint8Array {
   return nativeBuffer.allocUnsafe(bytes);
 }
 
-/** Converts a double to and from its bytes. A new view for each would cost several times as much. */
+/** Converts a double to and from its bytes. A new view for each would be much slower. */
 export const doubleView: DataView = new DataView(new ArrayBuffer(8));
 
 /**
