@@ -51,7 +51,6 @@ function groupCalls(cashe: Cashe<'bytes'>): GroupCalls {
     transaction: async ({ key, names, value }) => {
       const { succeeded, results } = await cashe.transaction({
         if: [{ key, exists: false }],
-        // biome-ignore lint/suspicious/noThenProperty: this is the name of a transaction's branch.
         then: names.map((name) => ({ set: name, value })),
       });
       return succeeded ? results.length : 0;

@@ -225,9 +225,9 @@ export class ReadLane implements TransmissionOwner {
       }
       batch.earliestMs = earliestDeadline(batch.calls);
       if (batch.earliestMs !== Infinity) continue;
-      this.#outstanding.delete(batch);
       // Queued calls may have been waiting for this batch.
-      this.#wake();
+      if (this.#sizes.opsMax(this.#outstanding) === 0) this.#wake();
+      this.#outstanding.delete(batch);
     }
   }
 
