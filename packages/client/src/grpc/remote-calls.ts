@@ -75,7 +75,7 @@ function valuesOf(metadata: GrpcCallOptions['metadata'] = {}): MetadataValues {
   return (typeof metadata.toJSON === 'function' ? metadata.toJSON() : metadata) as MetadataValues;
 }
 
-/** Any node forwards, so a request without a key here, or with several shards, only takes longer. */
+/** Any node forwards, so a request whose keys are in several shards only takes longer. */
 function routeOf(request: Message): Pick<RpcOptions, 'key' | 'waitMs'> {
   const { args, waitMs = 0 } = request;
   const key = firstKeyOf(request);

@@ -8,14 +8,48 @@ export {
   type LockWatch,
 } from '../recipes/lock-holder.js';
 export { LockWaitQueues } from '../recipes/lock-wait-queue.js';
-export * from './command-calls.js';
+export { commandCalls, unitFrom } from './command-calls.js';
 export type { ExecuteInput } from './execute-messages.js';
-export * from './failure.js';
-export * from './gen/requests.js';
-export * from './kv-calls.js';
+export {
+  CallError,
+  type CallFailure,
+  type FailureCode,
+  failureOf,
+  failureOfOp,
+  hostFailure,
+  invalidArgument,
+  reasonOf,
+  rejectedCall,
+} from './failure.js';
+export {
+  decodeAcquireRequest,
+  decodeGetHolderRequest,
+  decodeRenewRequest,
+} from './gen/requests.js';
+export { isStale, type KvCall, kvCalls } from './kv-calls.js';
 export { encodeGetManyResponse, encodeGetResponse } from './kv-results.js';
-export * from './lock-calls.js';
+export {
+  acquireLock,
+  type Grant,
+  getHolder,
+  holderResponse,
+  type LockCall,
+  releaseLock,
+  renewLock,
+} from './lock-calls.js';
 export { holderIn, readHolder, requireLockKey } from './lock-claim.js';
-export * from './ops.js';
-export * from './transactions.js';
-export * from './waits.js';
+export {
+  clearOf,
+  countedOf,
+  incrementOf,
+  loadingGetOf,
+  opOf,
+  orderedRunsOf,
+  RESULT_BYTES,
+  readOf,
+  resultsOf,
+  type SettledOp,
+  writtenOf,
+} from './ops.js';
+export { invalidationOp, transactionOp, transactionResultOf } from './transactions.js';
+export { waitMsWithin } from './waits.js';

@@ -15,7 +15,7 @@ import { responseStreamOf } from './response-stream.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 
-export type SubscribeCall = ServerWritableStream<Received<SubscriptionQuery>, Uint8Array>;
+type SubscribeCall = ServerWritableStream<Received<SubscriptionQuery>, Uint8Array>;
 
 export const subscribeMethod: MethodDefinition<Received<SubscriptionQuery>, Uint8Array> = {
   ...receivingBytes(KVService.subscribe, decodeQuery, (response: Uint8Array) => response),

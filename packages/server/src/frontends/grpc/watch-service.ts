@@ -17,7 +17,7 @@ import { type Received, receivingBytes } from './received.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 
-export type WatchCall = ServerWritableStream<Received<WatchQuery>, Uint8Array>;
+type WatchCall = ServerWritableStream<Received<WatchQuery>, Uint8Array>;
 
 /** The method definition passes responses through as bytes, because they are already encoded. */
 export const watchMethod: MethodDefinition<Received<WatchQuery>, Uint8Array> = {

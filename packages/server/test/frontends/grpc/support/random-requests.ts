@@ -95,8 +95,10 @@ function valueOf(field, service, depth) {
 }
 
 /** Without these, most requests would be invalid. A stream's `id` would come from the clock. */
-const USUAL =
-  /^(keys?|source|destination|ids?|group|consumer|fields|members?|values?|names?|script|code|entries|ops|tag|channel|kind)$/;
+const USUAL = new RegExp(
+  '^(keys?|source|destination|ids?|group|consumer|fields|' +
+    'members?|values?|names?|script|code|entries|ops|tag|channel|kind)$',
+);
 
 function messageOf(type, service, depth = 0) {
   const model = {};
