@@ -1,5 +1,6 @@
 export { wildcardTag } from '@cashe/codec/api';
-// Through that entry point, so that a program's declarations can name the messages of `Admin`.
+// Through the entry points, so that a program's declarations can name the services' messages.
+export type { GrpcServices } from './grpc/gen/index.js';
 export type { Admin, AdminCallOptions } from './admin/gen/index.js';
 export { Cashe } from './api/cashe.js';
 export type { Namespace } from './api/namespace.js';

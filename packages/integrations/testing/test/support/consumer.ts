@@ -86,6 +86,8 @@ export async function together(cashe: Cashe): Promise<readonly (string | undefin
   (await cashe.setLoaded('l', 'v', (await cashe.getForLoad('l')).loadToken)) satisfies boolean;
   await cashe.delete('l');
   (await cashe.commands.hset('h', 'field', 1)) satisfies number | bigint;
+  (await cashe.grpc.hashes.length({ key: 'h' })).length satisfies number;
+  (await cashe.admin.status()).nodeId satisfies string;
   const removed: number = await cashe.clear({ prefix: 'k', onProgress: (all) => void all });
   const present: boolean = await cashe.has('k', { consistency: 'stale' });
   const leader: string | undefined = await cashe.elected('e');
