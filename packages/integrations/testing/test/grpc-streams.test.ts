@@ -52,20 +52,22 @@ describe('locks', () => {
     expect(handle.mock.calls.map(([{ kind }]) => kind)).toEqual(['write']);
   });
 
-  it('returns a lock with time left after an outage longer than its TTL', async () => {
-    const { locks } = cashe.grpc;
-    await locks.acquire({ claim: claimOf('a', 'first') });
-    let acquired;
-    const beganMs = performance.now();
-    await outage(() => {
-      acquired = locks.acquire({ claim: claimOf('a') });
-    });
-    const { validMs } = await acquired;
-    expect(validMs).toBeGreaterThan(65_000);
-    const { ttlMs } = await cashe.getEntry('job');
-    const passedMs = 45_000 + performance.now() - beganMs;
-    expect(validMs).toBeLessThanOrEqual(passedMs + ttlMs);
-  });
+  it.each(['before', 'in'])(
+    'returns a lock with time left if it was called %s a long outage',
+    async (when) => {
+      const { locks } = cashe.grpc;
+      await locks.acquire({ claim: claimOf('a', 'first') });
+      const beganMs = performance.now();
+      if (when === 'in') cluster.stop();
+      const acquired = locks.acquire({ claim: claimOf('a') });
+      await outage();
+      const { validMs } = await acquired;
+      expect(validMs).toBeGreaterThan(65_000);
+      const { ttlMs } = await cashe.getEntry('job');
+      const passedMs = 45_000 + performance.now() - beganMs;
+      expect(validMs).toBeLessThanOrEqual(passedMs + ttlMs);
+    },
+  );
 
   it('ends a wait at an abort, and at the close of the client', async () => {
     const { locks } = cashe.grpc;
