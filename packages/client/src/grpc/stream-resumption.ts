@@ -2,7 +2,7 @@
 import type { GroupPosition } from '@cashe/codec';
 import type { Message } from './schema.js';
 
-export interface Resumption {
+interface Resumption {
   /** The request for the next attempt. */
   request(): Message;
   /** Returns the response as the application gets it. */

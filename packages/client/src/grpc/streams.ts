@@ -138,7 +138,7 @@ async function* subscribe(
   request: Message,
   stop: AbortSignal,
 ): AsyncGenerator<object> {
-  const given = request as unknown as SubscribeRequest;
+  const given = request as Message & SubscribeRequest;
   // The names are copied, because they are sent again on every reconnection.
   const names = (...lists: readonly (readonly (string | Uint8Array)[])[]): Uint8Array[] =>
     lists.flat().map((name) => Buffer.from(name));

@@ -18,9 +18,8 @@ afterEach(async () => {
 const claimOf = (owner: string, key = 'job') => ({ key, owner, name: owner, ttlMs: 30_000 });
 const take = async (stream) => (await stream.next()).value;
 
-async function outage(meanwhile?: () => void): Promise<void> {
+async function outage(): Promise<void> {
   cluster.stop();
-  meanwhile?.();
   await cluster.advance(40_000);
   cluster.start();
   await cluster.advance(5_000);
@@ -134,10 +133,9 @@ describe('streams', () => {
   it('the timeout limits the wait for the first response only, and a close ends them', async () => {
     const begun = opened(cashe, { timeoutMs: 20_000 });
     await codesOf(begun);
-    let late;
-    await outage(() => {
-      late = codesOf(opened(cashe, { timeoutMs: 20_000 }));
-    });
+    cluster.stop();
+    const late = codesOf(opened(cashe, { timeoutMs: 20_000 }));
+    await outage();
     expect(await late).toEqual(['UNAVAILABLE', 'UNAVAILABLE', 'UNAVAILABLE']);
     await cashe.close();
     expect(await codesOf(begun)).toEqual(['CLOSED', 'CLOSED', 'CLOSED']);

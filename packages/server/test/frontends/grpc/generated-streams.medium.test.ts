@@ -38,7 +38,7 @@ const methods = { ...LocksService, watch: KVService.watch, subscribe: KVService.
 
 function stubArguments(name: string, request: object, principal: string) {
   const { path, requestSerialize, responseDeserialize } = methods[name];
-  const message = proto[`${path.split('/')[2]}Request`].fromPartial(request);
+  const message = Reflect.get(proto, `${path.split('/')[2]}Request`).fromPartial(request);
   return [path, requestSerialize, responseDeserialize, message, place.metadata(principal)];
 }
 
