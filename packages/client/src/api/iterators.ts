@@ -5,9 +5,9 @@
 import { watchSignal } from '../platform/time.js';
 
 /**
- * Runs a generator whose `ended` is aborted as soon as the iterator's `return` or `throw` is called,
- * or the generator has finished. The generator must tie its resources and its waits to that signal.
- * It starts with the first `next`.
+ * Runs a generator whose `ended` is aborted as soon as the iterator's `return` or `throw` is
+ * called, or the generator has finished. The generator must tie its resources and its waits to that
+ * signal. It starts with the first `next`.
  */
 export function endable<T>(
   generate: (ended: AbortController) => AsyncIterator<T>,

@@ -125,7 +125,7 @@ it.each(Object.entries(streams))('%s is released on abort without a reader', asy
   expect(consumers).toEqual([]);
 });
 
-it('consume hands back the entries that it has fetched ahead as soon as it is aborted', async () => {
+it('consume hands back the entries that it has fetched ahead when it is aborted', async () => {
   for (const n of ['1', '2']) await cashe.commands.xadd('jobs', '*', { n });
   const { signal } = controller;
   const jobs = cashe.commands.consume('jobs', { ...member, claimAfterMs: 1_000, signal });

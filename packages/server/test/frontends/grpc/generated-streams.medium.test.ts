@@ -120,7 +120,7 @@ function openBoth(name: string, request: object, principal: string) {
   return { readers: [reader(own, ownError), reader(stock, stockError)], end };
 }
 
-/** Reads until `isLast`, and returns the items with their bytes as hex. Responses may group them freely. */
+/** Reads until `isLast`, however responses group the items. Returns their bytes as hex. */
 async function readUntil(read, itemsOf, isLast): Promise<unknown[]> {
   const items = [];
   while (!items.some(isLast)) items.push(...itemsOf(await read()));
