@@ -2,6 +2,7 @@
 // counters through each fault. Every count must be returned exactly once, and no call may fail.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect as connectHttp2 } from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,7 +11,6 @@ import { ProxiedMembers } from '@cashe/chaos';
 import { connectGrpc } from '@cashe/client/grpc';
 import { credentials, IncrementRequest, KVClient, Metadata } from '@cashe/proto';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { Channel } from '../../packages/client/src/rpc/channel.js';
 import { TestCa, TestPairFiles } from '../../packages/server/test/support/certificates.js';
 import { until } from '../../packages/server/test/support/until.js';
 import { repositoryRoot } from './support/server-process.js';
@@ -104,7 +104,9 @@ async function counting(fault: (progress: () => Promise<void>) => Promise<void>,
 }
 
 it('sends writes to the leaders of three shards, which it finds from one address', async () => {
-  const sent = jest.spyOn(Channel.prototype, 'send');
+  const session = connectHttp2(`http://${cluster.endpoints[0]}`).on('error', () => undefined);
+  const sent = jest.spyOn(Object.getPrototypeOf(session), 'request');
+  session.destroy();
   const endpoints = [proxies.network.address('clients', 0)];
   const { kv, close } = await connectGrpc({ endpoints, tls, ...patient });
   // The test vectors of proto/README.md place the outer two of these keys.
@@ -117,7 +119,8 @@ it('sends writes to the leaders of three shards, which it finds from one address
         await client.cluster.transferLeadership({ group, nodeId });
         await kv.set({ key }, { metadata });
         const address = proxies.network.address('clients', Number(nodeId[1]));
-        return sent.mock.contexts.at(-1).address === address || undefined;
+        const [headers] = sent.mock.calls.findLast(([one]) => one[':path'].endsWith('/Set'));
+        return headers[':authority'] === address || undefined;
       });
     }
   }

@@ -96,7 +96,7 @@ export class Call {
         }
       }
       return await this.#run(async (channel, hasAlternatives) => {
-        // Without a core, nothing reveals that this node is cut off, so a read leaves time for others.
+        // Without a core, nothing reveals a node that is cut off, so a read leaves others time.
         const isBlind = !this.#nodes.core && hasAlternatives && this.#method.effect === 'read';
         const sent = await this.#attempt(channel, request, this.#leftMs / (isBlind ? 2 : 1), false);
         return sent instanceof RpcError ? sent : sent.messages[0]!;

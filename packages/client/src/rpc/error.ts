@@ -73,7 +73,7 @@ export class RpcError extends Error {
   }
 }
 
-/** No node has rejected the call: a connection or a proxy has failed it, so another one may work. */
+/** A connection or a proxy has failed the call, not a node, so another route may work. */
 export class RouteError extends RpcError {}
 
 export function statusName(status: number): string {

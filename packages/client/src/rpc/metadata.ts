@@ -5,8 +5,21 @@ import { invalid } from '../core/option-check.js';
 import type { GrpcCallOptions, MetadataValues } from './types.js';
 
 /** The headers that the transport sets, and those of HTTP/1.1 that HTTP/2 forbids. */
-const RESERVED =
-  /^(content-(length|type)|grpc-(timeout|(accept-)?encoding)|te|(proxy-)?connection|host|http2-settings|keep-alive|transfer-encoding|upgrade)$/;
+const RESERVED: readonly string[] = [
+  'content-length',
+  'content-type',
+  'grpc-timeout',
+  'grpc-encoding',
+  'grpc-accept-encoding',
+  'te',
+  'connection',
+  'proxy-connection',
+  'host',
+  'http2-settings',
+  'keep-alive',
+  'transfer-encoding',
+  'upgrade',
+];
 const SINGLE: readonly string[] = ['authorization', 'idempotency-key'];
 /** Node.js closes the whole connection at 64 KiB, and resets a stream with over 128 headers. */
 const BYTES_MAX = 32 * 1024;
@@ -19,7 +32,7 @@ export function headersOf(given: GrpcCallOptions['metadata'] = {}): Record<strin
   let bytes = 0;
   for (const [spelling, values = []] of Object.entries(all)) {
     const name = spelling.toLowerCase();
-    if (RESERVED.test(name)) throw invalid(`the metadata ${spelling} is reserved`);
+    if (RESERVED.includes(name)) throw invalid(`the metadata ${spelling} is reserved`);
     for (const value of [values].flat()) {
       const [earlier, text] = [headers.get(name), textOf(spelling, value)];
       if (SINGLE.includes(name) && (earlier !== undefined || text === '')) {

@@ -16,7 +16,7 @@ const WEIGHT_BYTES = 64 * 1024;
 /** The calls in flight that wait at a node, such as blocking pops. */
 const WAITS_MAX = 1_536;
 
-export interface PoolSettings extends NodeSettings {
+interface PoolSettings extends NodeSettings {
   readonly timeoutMs: number;
   readonly closeTimeoutMs: number;
 }

@@ -104,7 +104,7 @@ const deadLink: Link = {
   close: () => {},
 };
 
-export interface Peer {
+interface Peer {
   readonly address: string;
   readonly authorization: string | undefined;
   readonly isTls: boolean;
@@ -198,7 +198,7 @@ class GrpcLink implements Link {
 }
 
 /** Converts the end of a call into an SDK error code and message. */
-export function failureOf(end: CallEnd, { address, isTls }: Peer): LinkFailure {
+function failureOf(end: CallEnd, { address, isTls }: Peer): LinkFailure {
   if ('error' in end) {
     const httpCode = end.error instanceof HttpError ? end.error.code : undefined;
     return { code: 'UNAVAILABLE', message: explained(end.error, address, isTls), httpCode };

@@ -92,11 +92,7 @@ export class KnownKeyGroups {
 }
 
 /** Uses `fallback` if the text has a kind of pattern that only a newer release knows. */
-export function keyGroupsOf(
-  text: string,
-  hash: SlotHash,
-  fallback: KeyGroups = noKeyGroups,
-): KeyGroups {
+function keyGroupsOf(text: string, hash: SlotHash, fallback: KeyGroups = noKeyGroups): KeyGroups {
   try {
     return KeyGroups.parse(text).withHash(hash);
   } catch (error) {
