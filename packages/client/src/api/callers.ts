@@ -130,6 +130,6 @@ export class SingleCaller<T> implements Caller {
 
 export function abortedError(signal: AbortSignal, key: string | undefined): CasheError {
   const cause: unknown = signal.reason;
-  const message = 'the signal was aborted before the call';
+  const message = 'the signal was aborted before the request was sent';
   return new CasheError('ABORTED', message, { outcome: 'notCommitted', key, cause });
 }

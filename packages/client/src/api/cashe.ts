@@ -233,6 +233,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       return createServices({
         core,
         calls: this.#calls,
+        ownWrites,
         rpcs,
         startSpan,
         commands: () => this.commands,

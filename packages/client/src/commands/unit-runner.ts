@@ -167,8 +167,7 @@ export class UnitRunner {
     const infos = unit.commands.map(infoOf);
     const isWrite = infos.some((info, at) => info.isWrite(unit.commands[at]!));
     const isGlobal = infos.some((info) => info.isGlobal);
-    const keys = keysOf(unit);
-    const written = isWrite ? writesOf(keys, isGlobal) : [];
+    const written = isWrite ? writesOf(unit, isGlobal) : [];
     for (const op of written) ownWrites.started(op);
     const usesOthers = infos.some((info, at) => info.usesOtherKeys(unit.commands[at]!));
     if (isWrite && usesOthers) ownWrites.onUnknownKeys?.();
@@ -328,13 +327,10 @@ function ownersIn(ranges: readonly SlotRange[]): KnownOwners {
  * Describes a write command as stand-in ops on the same keys. They are never sent, and only serve
  * to invalidate this client's near caches and running `getOrSet` loads.
  */
-function writesOf(keys: readonly Bytes[], isGlobal: boolean): Op[] {
+export function writesOf({ commands }: CommandUnit, isGlobal: boolean): Op[] {
   if (isGlobal) return [opFor.clear('')];
+  const keys = commands.flatMap((args) => infoOf(args).keysOf(args));
   return keys.flatMap((key) => textOfBinary(key) ?? []).map((key) => opFor.delete(key));
-}
-
-function keysOf({ commands }: CommandUnit): Bytes[] {
-  return commands.flatMap((args) => infoOf(args).keysOf(args));
 }
 
 function bytesOf({ commands }: CommandUnit): number {

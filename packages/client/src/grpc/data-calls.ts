@@ -1,7 +1,9 @@
 /** Runs the calls of KV and of data.proto with a node's own handlers, on the client's core. */
-import { CodecError, type OpPayload, type ReadResult } from '@cashe/codec';
+import { CodecError, type Op, type OpPayload, type ReadResult } from '@cashe/codec';
 import type { Conversion } from '../api/callers.js';
+import { infoOf } from '../commands/command-info.js';
 import { replyTo } from '../commands/commands.js';
+import { writesOf } from '../commands/unit-runner.js';
 import { type OptionTable, oneOf } from '../core/option-check.js';
 import { type CommandCall, commandCalls, unitFrom } from '../handlers/command-calls.js';
 import { invalidArgument } from '../handlers/failure.js';
@@ -16,10 +18,33 @@ import { ownBuffer, type Rpc } from './rpc.js';
 import type { Message } from './schema.js';
 
 export function dataCallOf(rpc: Rpc, parts: ClientParts): LocalCall | undefined {
-  const [, kv] = Object.entries(kvCalls).find(([name]) => rpc.name === `kv.${name}`) ?? [];
-  if (kv !== undefined) return kvCallOf(rpc, kv, parts);
-  const command = commandCalls.find(({ path }) => path === rpc.method.path);
-  return command && commandCallOf(rpc, command, parts);
+  const { kv, command } = handlersOf(rpc);
+  return kv ? kvCallOf(rpc, kv, parts) : command && commandCallOf(rpc, command, parts);
+}
+
+/** Returns a function that describes a request's writes as ops, for the client's own caches. */
+export function writesIn(rpc: Rpc): ((request: Message) => Op[]) | undefined {
+  if (rpc.method.effect === 'read') return undefined;
+  const { kv, command } = handlersOf(rpc);
+  if (kv !== undefined) {
+    return (given) => {
+      const request = kv.needsBytes ? decoded(rpc, kv, given) : given;
+      return 'op' in kv ? [kv.op(request)] : kv.ops(request);
+    };
+  }
+  if (command === undefined) return undefined;
+  return (request) => {
+    const unit = unitFrom(command.begin(decoded(rpc, command, request)).input);
+    const writes = unit.commands.filter((args) => infoOf(args).isWrite(args));
+    const isGlobal = writes.some((args) => infoOf(args).isGlobal);
+    return writesOf({ ...unit, commands: writes }, isGlobal);
+  };
+}
+
+function handlersOf({ name, method }: Rpc): { kv?: KvCall; command?: CommandCall } {
+  const [, kv] = Object.entries(kvCalls).find(([own]) => name === `kv.${own}`) ?? [];
+  const command = commandCalls.find(({ path }) => path === method.path);
+  return kv ? { kv } : command ? { command } : {};
 }
 
 function kvCallOf(rpc: Rpc, kv: KvCall, { calls }: ClientParts): LocalCall {

@@ -6,6 +6,7 @@ import type { Core } from '../core/index.js';
 import { failureOf, reasonOf } from '../handlers/failure.js';
 import type { CallOptions } from '../options/options.js';
 import type { LockWaitQueues } from '../recipes/lock-wait-queue.js';
+import type { OwnWrites } from '../recipes/own-writes.js';
 import { CasheGrpcError } from '../rpc/error.js';
 import type { Rpcs } from '../rpc/types.js';
 import type { LazySubscriptions } from '../subscribe/lazy-subscriptions.js';
@@ -17,6 +18,7 @@ import type { Message } from './schema.js';
 export interface ClientParts {
   readonly core: Core;
   readonly calls: Calls;
+  readonly ownWrites: OwnWrites;
   readonly rpcs: Rpcs;
   readonly startSpan?: StartSpan | undefined;
   /** Returns `cashe.commands`. */

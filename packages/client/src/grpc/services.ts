@@ -12,19 +12,25 @@ import { grpcErrorOf, type LocalCall } from './local-call.js';
 import { pagesOf } from './pages.js';
 import { type RemoteParts, remoteStream, remoteUnary } from './remote-calls.js';
 import { Rpc } from './rpc.js';
-import type { Method, Methods } from './schema.js';
+import type { Message, Method, Methods } from './schema.js';
 
 type Call = (request?: unknown, options?: GrpcCallOptions) => unknown;
+
+export interface CallForms {
+  readonly local?: LocalCall | undefined;
+  /** Surrounds a unary call that is sent on its own. */
+  around?(request: Message, send: () => Promise<object>): Promise<object>;
+}
 
 export function serviceOf(
   service: string,
   methods: Methods[string],
   parts: RemoteParts,
-  localCallOf?: (rpc: Rpc) => LocalCall | undefined,
+  formsOf?: (rpc: Rpc) => CallForms,
 ): object {
   const calls: Record<string, Call> = {};
   for (const [name, method] of Object.entries(methods)) {
-    const call = callOf(`${service}.${name}`, method, parts, localCallOf);
+    const call = callOf(`${service}.${name}`, method, parts, formsOf);
     const { paging } = method;
     calls[name] = call;
     if (paging === undefined) continue;
@@ -38,24 +44,27 @@ function callOf(
   name: string,
   method: Method,
   parts: RemoteParts,
-  localCallOf?: (rpc: Rpc) => LocalCall | undefined,
+  formsOf?: (rpc: Rpc) => CallForms,
 ): Call {
-  const remote = method.isStream ? remoteStream : remoteUnary;
   // Most programs call few of the RPCs, so each is prepared by its first call.
   let rpc: Rpc | undefined;
-  let local: LocalCall | undefined;
+  let forms: CallForms = {};
   const start: Call = (given, givenOptions = noOptions) => {
     if (rpc === undefined) {
       rpc = new Rpc(name, method, fields);
-      local = localCallOf?.(rpc);
+      forms = formsOf?.(rpc) ?? forms;
     }
     const options: GrpcCallOptions =
       givenOptions === noOptions ? noOptions : checkedOptions(givenOptions, callTable);
     const request = rpc.checked(given);
     const isAlone = options.metadata ?? options.endpoint ?? options.retry === false;
-    if (isAlone || local === undefined) return remote(rpc, parts, request, options);
-    const { signal, timeoutMs } = options;
-    return local(request, options === noOptions ? options : { signal, timeoutMs });
+    if (forms.local !== undefined && !isAlone) {
+      const { signal, timeoutMs } = options;
+      return forms.local(request, options === noOptions ? options : { signal, timeoutMs });
+    }
+    if (method.isStream) return remoteStream(rpc, parts, request, options);
+    const send = remoteUnary.bind(undefined, rpc, parts, request, options);
+    return forms.around?.(request, send) ?? send();
   };
   if (method.isStream) {
     return (request, options) =>

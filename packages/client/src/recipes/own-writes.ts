@@ -59,6 +59,25 @@ export class OwnWrites {
     }
   }
 
+  /**
+   * Reports writes that keep no order with the client's reads. A load or a near cache may get an old
+   * value at any time until they have settled, so they are then reported once more.
+   */
+  async around<T>(ops: readonly SubmittedOp[], write: () => Promise<T>): Promise<T> {
+    const report = (): void => {
+      for (const op of ops) this.started(op);
+      this.onUnknownKeys?.();
+    };
+    report();
+    try {
+      return await write();
+    } finally {
+      this.settled(ops);
+      report();
+      this.settled(ops);
+    }
+  }
+
   #report(scope: WriteScope, name: string): void {
     this.#loads(scope, name);
     this.#reportToCaches(scope, name);

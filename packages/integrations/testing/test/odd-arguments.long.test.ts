@@ -35,7 +35,9 @@ const odd: readonly unknown[] = [
 ];
 /** Skipped, because these methods block, run a callback or close the client. */
 const left = [
+  'admin',
   'commands',
+  'grpc',
   'constructor',
   'close',
   'elect',

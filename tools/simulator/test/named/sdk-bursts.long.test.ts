@@ -108,7 +108,7 @@ const exemptMethods = ['clear', 'lock', 'withLock', 'elect'];
 const isExempt = (flags: string): boolean => /t/i.test(flags);
 const withoutBatches =
   'constructor commands watch subscribe followElected scope stats status onStatus close ' +
-  'cached dependOn doNotCache addSource';
+  'cached dependOn doNotCache addSource grpc admin';
 
 /** Only the keys are valid arguments, but an error reply takes the same way as any other. */
 const tableCommands: Calls = Object.fromEntries(

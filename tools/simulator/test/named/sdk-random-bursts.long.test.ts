@@ -25,7 +25,7 @@ const SEED_MS = 120_000;
 const waiting = 'lock withLock elect followElected watch subscribe commands.consume commands.work';
 const withoutData =
   'constructor commands stats status onStatus close commands.constructor commands.with ' +
-  'cached dependOn doNotCache addSource';
+  'cached dependOn doNotCache addSource grpc admin';
 /** The CLI's form of `execute`. */
 const internal = 'commands.runUnit';
 

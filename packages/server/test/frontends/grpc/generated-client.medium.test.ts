@@ -1,4 +1,5 @@
 // What a node does for the generated client.
+import { connect } from '@cashe/client';
 import { connectGrpc } from '@cashe/client/grpc';
 import { afterEach, expect, it } from '@jest/globals';
 import { startRedisNodes } from '../../support/redis-nodes.js';
@@ -66,4 +67,35 @@ it('applies a write with a unique key once, without a commit in another shard', 
   // A shard also commits a few entries of its own.
   expect(await entriesOf({ 'cashe-unique-key': 'true' })).toBeLessThan((await entriesOf({})) / 2);
   expect((await increment()).count).toBe(81);
+});
+
+it('shows the near cache each awaited write, whichever way it has travelled', async () => {
+  const cluster = await startRedisNodes(1);
+  stops.push(() => cluster.stop());
+  const cashe = await connect(cluster.nodes[0].clientAddress, { timeoutMs: 60_000 });
+  stops.push(() => cashe.close());
+  const near = cashe.namespace('n', { near: { maxStaleMs: 60_000 } });
+  const [key, value] = ['n:k', Buffer.from('2')];
+  const writes = {
+    set: { key, value },
+    delete: { key },
+    increment: { key },
+    setMany: { entries: [{ key, value }] },
+    deleteMany: { keys: [key] },
+    transaction: { ops: [{ kind: { $case: 'delete', value: { key } } }] },
+    execute: { args: ['DEL', key] },
+    invalidateTag: { tag: 't' },
+    clear: { prefix: 'n:' },
+  };
+  for (const options of [undefined, alone]) {
+    for (const [name, request] of Object.entries(writes)) {
+      await cashe.set(key, '1', { tags: ['t'] });
+      const seen = await cashe.scope(async () => {
+        const before = [await near.get('k'), await near.get('k')];
+        await cashe.grpc.kv[name](request, options);
+        return [...before, (await near.get('k')) ?? 2];
+      });
+      expect([name, options, ...seen]).toEqual([name, options, 1, 1, 2]);
+    }
+  }
 });
