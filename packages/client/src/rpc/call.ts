@@ -174,8 +174,11 @@ export class Call {
       } else {
         // Other calls may have taken the room, or this process may have been busy for long.
         if (!(channel.hasRoom || channel.rejection) || this.#leftMs <= 0) continue;
-        if (reported && this.#mayHaveApplied && !this.#isRepeatableOn(channel))
-          throw this.#errorOf(reported);
+        if (this.#mayHaveApplied && !this.#isRepeatableOn(channel)) {
+          // This node ignores keys, or has not said yet that it honours them. Another one may.
+          tried.add(address);
+          continue;
+        }
         const result =
           this.#nodes.mismatchOf(channel, endpoint !== undefined) ??
           (await step(channel, hasAlternatives));

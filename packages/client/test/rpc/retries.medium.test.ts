@@ -117,3 +117,12 @@ it("lets a call pass while waits and streams exceed a proxy's limit for a connec
   await until(() => cluster.received.length === 60);
   await pool.unary(KEYED, noBytes, {});
 });
+
+it('passes over a node that ignores keys, to repeat a write that is in doubt', async () => {
+  cluster.nodes[1].topology.idempotencyTtlMs = 0;
+  const served = [];
+  cluster.handle = ({ node, end, respond }) =>
+    served.push(node) > 1 ? respond() : end(14, 'unknown');
+  await cluster.pool().unary(KEYED, noBytes, {});
+  expect(served).toEqual(['n0', 'n0']);
+});
