@@ -1,6 +1,5 @@
 /** Adapts the SDK's admin client to the commands: one node per client, errors with exit codes. */
 
-import { isIP } from 'node:net';
 import { CasheError } from '@cashe/client';
 import { type AdminConnection, connectAdmin, RpcError } from '@cashe/client/admin';
 import { ignoredVariableHint } from '@cashe/client/url';
@@ -84,7 +83,7 @@ export type OpenCluster = (endpoint: string, options: ConnectionOptions) => Clus
  * Disables SDK retries, because the commands fail over between nodes themselves; see `withNode`.
  */
 const once = { retry: false } as const;
-/** How long a name's first address has to respond before its others are tried too. */
+/** After this silence, new connections race the first, as a name or proxy has other nodes. */
 const FIRST_ADDRESS_MS = 1_000;
 const emptyPolicy = { roles: [], bindings: [], tokens: [] };
 
@@ -166,8 +165,7 @@ async function waitForConnection(
   timeoutMs: number,
 ): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
-  const isName = isIP(endpoint.replace(/^\[|\]?:\d+$/g, '')) === 0;
-  const firstMs = isName ? Math.min(FIRST_ADDRESS_MS, Math.ceil(timeoutMs / 2)) : timeoutMs;
+  const firstMs = Math.min(FIRST_ADDRESS_MS, Math.ceil(timeoutMs / 2));
   try {
     await admin.ready({ ...once, timeoutMs: firstMs }).catch((error: Error) => {
       const remainingMs = deadlineMs - performance.now();
