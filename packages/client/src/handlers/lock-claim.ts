@@ -6,7 +6,7 @@
  * The TTL is part of the contender's identity, so a late copy cannot shorten it. And a node never
  * frees a lock because its caller has left: that caller may have got it through another node.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type Op, Outcome, opFor, validateKey } from '@cashe/codec';
 import { LOCK_TTL_MS_DEFAULT } from '../recipes/lock.js';
 import {
@@ -52,8 +52,8 @@ export class Claim {
     this.key = key;
     this.ttlMs = ttlMs || LOCK_TTL_MS_DEFAULT;
     // Nodes and clients of every release must derive the same id, or a held lock would be lost.
-    const hash = createHash('sha256').update(JSON.stringify([principal, owner, this.ttlMs]));
-    this.#holder = holderValue(hash.digest('hex').slice(0, HOLDER_ID_CHARACTERS), name);
+    const id = hash('sha256', JSON.stringify([principal, owner, this.ttlMs]));
+    this.#holder = holderValue(id.slice(0, HOLDER_ID_CHARACTERS), name);
     this.#run = run;
   }
 

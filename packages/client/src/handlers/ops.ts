@@ -13,6 +13,7 @@ import {
   type OpPayload,
   opFields,
   opFor,
+  opKinds,
   opRule,
   opWith,
   type ProvidedFields,
@@ -39,42 +40,48 @@ interface Place {
   readonly ttlName?: string;
 }
 
+const LOAD_TOKEN = /^[\w.]{1,128}$/;
 const fields = Object.keys(opFields) as OpField[];
+const fieldsNotOf = Object.fromEntries(
+  opKinds.map((kind) => [kind, fields.filter((field) => !opRule(kind).takes.includes(field))]),
+) as Record<OpKind, OpField[]>;
 const expiries: readonly OpField[] = ['ttlMs', 'keepTtl', 'noTtl'];
 const conditionFields: readonly OpField[] = ['ifAbsent', 'ifPresent', 'ifRevision'];
 
 export function opOf(input: OpInput, place: Place = {}): Op {
-  const { kind, key, value, ttlMs } = input;
-  const { prefix = '', details, ttlName = 'ttl_ms' } = place;
-  const bad = (message: string): Error => invalidArgument(`${prefix}${message}`, details);
+  const { kind, key, ifRevision } = input;
+  // Reads report revision 0 for a missing key, so ifRevision 0 means "only if absent".
+  const isNew = ifRevision === 0 && opRule(kind).takes.includes('ifAbsent');
+  const error = inputError(input, isNew, place.ttlName ?? 'ttl_ms');
+  if (error !== undefined) throw invalidArgument(`${place.prefix ?? ''}${error}`, place.details);
+  return opWith(kind, key, isNew ? { ...input, ifAbsent: true } : input);
+}
+
+function inputError(input: OpInput, isNew: boolean, ttlName: string): string | undefined {
+  const { kind, value, ttlMs, ifRevision, loadToken, tags } = input;
   const nameOf = (field: OpField): string => (field === 'ttlMs' ? ttlName : opFields[field].name);
   const { takes } = opRule(kind);
-  const extra = fields.find((field) => input[field] !== undefined && !takes.includes(field));
-  if (extra !== undefined) throw bad(`${kind} does not take ${nameOf(extra)}`);
-  if (value === undefined && takes.includes('value')) throw bad(`${kind} needs a value`);
+  for (const field of fieldsNotOf[kind]) {
+    if (input[field] !== undefined) return `${kind} does not take ${nameOf(field)}`;
+  }
+  if (value === undefined && takes.includes('value')) return `${kind} needs a value`;
   // Internally a TTL of 0 means "unset", so callers may not pass it.
-  if (ttlMs !== undefined && ttlMs < 1) {
-    throw bad(`${ttlName} is ${ttlMs}; 1 to 2^53 - 1 is allowed`);
+  if (ttlMs !== undefined && ttlMs < 1) return `${ttlName} is ${ttlMs}; 1 to 2^53 - 1 is allowed`;
+  if (Number(!!ttlMs) + Number(!!input.keepTtl) + Number(!!input.noTtl) > 1) {
+    const given = expiries.filter((field) => input[field]).slice(0, 2);
+    return `${given.map(nameOf).join(' and ')} cannot be combined`;
   }
-  const [first, second] = expiries.filter((field) => input[field]);
-  if (first !== undefined && second !== undefined) {
-    throw bad(`${nameOf(first)} and ${nameOf(second)} cannot be combined`);
+  if (Number(!!input.ifAbsent) + Number(!!input.ifPresent) + Number(ifRevision !== undefined) > 1) {
+    const given = conditionFields.filter((field) => input[field] || input[field] === 0);
+    return `${given.map(nameOf).join(' and ')} cannot be combined`;
   }
-  const conditions = conditionFields.filter((field) => input[field] || input[field] === 0);
-  if (conditions.length > 1) {
-    throw bad(`${conditions.map(nameOf).join(' and ')} cannot be combined`);
+  if (ifRevision !== undefined && ifRevision < 1 && !isNew) {
+    return `if_revision is ${ifRevision}; 1 to 2^53 - 1 is allowed`;
   }
-  // Reads report revision 0 for a missing key, so ifRevision 0 means "only if absent".
-  const isNew = input.ifRevision === 0 && takes.includes('ifAbsent');
-  if (input.ifRevision !== undefined && input.ifRevision < 1 && !isNew) {
-    throw bad(`if_revision is ${input.ifRevision}; 1 to 2^53 - 1 is allowed`);
-  }
-  const tagError = tagsError(input.tags ?? []);
-  if (tagError !== undefined) throw bad(tagError);
-  if (input.loadToken !== undefined && !/^[\w.]{1,128}$/.test(input.loadToken)) {
-    throw bad('the load token is malformed: pass the one that the miss has returned');
-  }
-  return opWith(kind, key, isNew ? { ...input, ifAbsent: true } : input);
+  const tagError = tags && tagsError(tags);
+  if (tagError !== undefined || loadToken === undefined || LOAD_TOKEN.test(loadToken))
+    return tagError;
+  return 'the load token is malformed: pass the one that the miss has returned';
 }
 
 /** Builds a get whose miss returns a load token for a value with these tags. */
