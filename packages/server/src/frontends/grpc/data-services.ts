@@ -14,14 +14,14 @@ import {
 import type { Pieces } from '@cashe/codec';
 import { KVService } from '@cashe/proto';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
-import type { CommandExecutor } from '../shared/commands/execute.js';
+import type { CommandRunner } from '../shared/commands/execute.js';
 import { receive, type UnaryDefinition } from './received.js';
 import type { UnaryHandler, UnaryMethods } from './unary-methods.js';
 
 interface DataServicesOptions {
   readonly limits: Pick<GrpcLimits, 'answerBytesMax'>;
   readonly unary: UnaryMethods;
-  readonly commands: CommandExecutor;
+  readonly commands: CommandRunner;
 }
 
 type Encoder = (response: never) => Uint8Array | Pieces;

@@ -21,7 +21,7 @@ import { realScheduler } from '../../system/real-time.js';
 import { packageVersion } from '../../system/version.js';
 import type { FrontendLoad } from '../../telemetry/metrics/sources.js';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
-import { CommandExecutor } from '../shared/commands/execute.js';
+import { CommandRunner } from '../shared/commands/execute.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { Overview } from '../shared/overview/overview.js';
 import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
@@ -135,7 +135,7 @@ export class GrpcServer {
     // The quotas on channels and on the port's streams already limit subscriptions.
     const subscribers = new StreamGuard('subscribe', () => Number.POSITIVE_INFINITY, originOf);
     this.#guards = [watches, subscribers, topology, backups, health, reflection];
-    const commands = new CommandExecutor(dispatcher);
+    const commands = new CommandRunner(dispatcher);
     this.#server.addService(
       { watch: watchMethod, subscribe: subscribeMethod },
       {

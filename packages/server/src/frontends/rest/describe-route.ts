@@ -3,7 +3,7 @@
 import { rejectedCall } from '@cashe/client/handlers';
 import { binaryOfText, textOfBinary } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
-import { CommandExecutor } from '../shared/commands/execute.js';
+import { CommandRunner } from '../shared/commands/execute.js';
 import type { RouteParts } from './parts.js';
 import {
   errorResponse,
@@ -18,11 +18,11 @@ import {
 type Description = readonly [string, number, number, number, ...string[]];
 
 export function addDescribeRoute(scope: FastifyInstance, { node, served }: RouteParts): void {
-  const executor = new CommandExecutor(node.dispatcher);
+  const runner = new CommandRunner(node.dispatcher);
   const describe = served.handle('describe', async (request, _reply, call) => {
     const { key } = request.query as { readonly key: string };
     const args = ['cashe.describe', binaryOfText(key)];
-    const { reply } = await executor.run({ args, transaction: [], watches: [], database: 0 }, call);
+    const { reply } = await runner.run({ args, transaction: [], watches: [], database: 0 }, call);
     if (reply === null) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
     const [type, revision, bytes, ttlMs, ...tags] = reply as Description;
     return {

@@ -3,7 +3,7 @@ import { replyJson } from '@cashe/client/commands';
 import { invalidArgument } from '@cashe/client/handlers';
 import { type Bytes, binaryOf, binaryOfText, DATABASE_COUNT, isWellFormed } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
-import { CommandExecutor } from '../shared/commands/execute.js';
+import { CommandRunner } from '../shared/commands/execute.js';
 import { bytesOf } from './batch-route.js';
 import { acceptJsonBodies } from './body.js';
 import type { RouteParts } from './parts.js';
@@ -28,7 +28,7 @@ interface JsonExecute {
 
 export function addExecuteRoute(scope: FastifyInstance, parts: RouteParts): void {
   const { node, served, limits, budget } = parts;
-  const executor = new CommandExecutor(node.dispatcher);
+  const runner = new CommandRunner(node.dispatcher);
   acceptJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   const execute = served.handle('execute', async (request, reply, call) => {
     const { args = [], transaction = [], watches = [], database = 0 } = request.body as JsonExecute;
@@ -38,7 +38,7 @@ export function addExecuteRoute(scope: FastifyInstance, parts: RouteParts): void
       watches: argsOf(watches, 'watches'),
       database,
     };
-    const executed = await executor.run(input, call);
+    const executed = await runner.run(input, call);
     if (executed.isWrite) reply.header('cashe-outcome', 'committed');
     return { reply: replyJson(executed.reply) };
   });

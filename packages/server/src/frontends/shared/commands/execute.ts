@@ -38,7 +38,7 @@ const FAILED_ATTEMPT = '-ERR the attempt failed\r\n';
 const RESULT_POLL_MS = 1000;
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED)$/;
 
-export class CommandExecutor {
+export class CommandRunner {
   readonly #dispatcher: Pick<Dispatcher, 'blocking' | 'makeRoom' | 'unblockers'>;
   readonly #shards: NodeShards;
 
