@@ -34,9 +34,9 @@ FROM manifests AS build
 RUN npm ci --no-progress
 COPY tsconfig.base.json ./
 COPY packages packages
-RUN node_modules/.bin/tsc -b packages/server
+RUN node_modules/.bin/tsc -b packages/cli
 
-# What a node loads at run time: the server's dependencies, without tools or install scripts.
+# What a node loads at run time: the command's dependencies, without tools or install scripts.
 FROM manifests AS dependencies
 RUN npm ci --no-progress --omit=dev --workspace=@cashe/cli \
   && rm -rf tools packages/integrations package.json package-lock.json .npmrc
@@ -66,12 +66,12 @@ COPY --from=build /build/packages/redis/migration/dist packages/redis/migration/
 COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/console/dist packages/console/dist
 COPY --from=build /build/packages/server/dist packages/server/dist
+COPY --from=build /build/packages/cli/dist packages/cli/dist
 COPY packages/cli/bin packages/cli/bin
 COPY packages/console/static packages/console/static
-COPY packages/server/bin packages/server/bin
-COPY deploy/alerts.yaml deploy/helm/cashe/files/backup.sh packages/server/deploy/install.sh \
-  packages/server/deploy/
-COPY deploy/systemd packages/server/deploy/systemd
+COPY deploy/alerts.yaml deploy/helm/cashe/files/backup.sh packages/cli/deploy/install.sh \
+  packages/cli/deploy/
+COPY deploy/systemd packages/cli/deploy/systemd
 COPY deploy/healthcheck.mjs LICENSE ./
 
 # Data is stored in ./data/<id> under the working directory. The uid is fixed, so that existing

@@ -1,7 +1,7 @@
 // Regenerates the command reference in docs/reference/cli.md from the built CLI. With --check it
 // changes nothing and exits with 1 if the page is outdated.
 import { readFileSync, writeFileSync } from 'node:fs';
-import { commandTree } from '../packages/server/dist/cli/main.js';
+import { commandTree } from '../packages/cli/dist/main.js';
 
 const path = new URL('../docs/reference/cli.md', import.meta.url);
 const generated = /(<!-- commands: .*\n)[\s\S]*?(<!-- end of commands -->)/;

@@ -114,7 +114,7 @@ describe('sources', () => {
   });
 
   it('print only from the command line, a main file or the log', () => {
-    const printers = /^packages\/server\/src\/cli\/|\/src\/(.*\/)?(main|log)\.ts$/;
+    const printers = /^packages\/cli\/src\/|\/src\/(.*\/)?(main|log)\.ts$/;
     const silent = inArea('src').filter(({ file }) => !printers.test(file));
     expect(silent.flatMap(consoleUses)).toEqual([]);
   });
@@ -136,9 +136,9 @@ describe('sources', () => {
 
 describe('builds', () => {
   it('keep what the compiler remembers in dist, so that a deleted one is made again', () => {
-    const configs = [...repository.manifests.keys()]
-      .filter((name) => name !== 'cli')
-      .map((name) => join(__dirname, '..', folderOf(name), 'tsconfig.json'));
+    const configs = [...repository.manifests.keys()].map((name) =>
+      join(__dirname, '..', folderOf(name), 'tsconfig.json'),
+    );
     const elsewhere = configs.filter(
       (config) => !readFileSync(config, 'utf8').includes('"tsBuildInfoFile": "dist/.tsbuildinfo"'),
     );

@@ -19,7 +19,7 @@ for program in etcd kube-apiserver kube-controller-manager kubectl helm runc ip 
   celery php ruby; do
   command -v "$program" >/dev/null || not_run "there is no $program"
 done
-[[ -e packages/server/dist/cli/main.js ]] || not_run 'there is no build: run npm run build'
+[[ -e packages/cli/dist/main.js ]] || not_run 'there is no build: run npm run build'
 
 export APPLICATIONS=$PWD/.tsbuild/applications
 cp -rT test/system/redis-libraries "$APPLICATIONS"

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { cashe } from '../../packages/server/test/cli/support/command.js';
+import { cashe } from '../../packages/cli/test/support/command.js';
 import {
   examplesOf,
   expectRuns,

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { contentsOf } from './contents.js';
 import { pack, unpack, withNode } from './fixtures.js';
 import { migrated } from './grouped-keys.js';

@@ -12,7 +12,7 @@ import { type Cashe, connect } from '@cashe/client';
 import { FORMAT_VERSION } from '@cashe/codec';
 import { AutoSplit } from '@cashe/proto';
 import { afterEach, expect, it } from '@jest/globals';
-import { cashe } from '../../packages/server/test/cli/support/command.js';
+import { cashe } from '../../packages/cli/test/support/command.js';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';

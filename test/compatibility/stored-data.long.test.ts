@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { expectBulk, expectRounds } from './collection-rounds.js';
 import { unpack, withNode } from './fixtures.js';
 

@@ -53,7 +53,7 @@ function addPackages(add) {
 }
 
 async function addCommandLine(add) {
-  const { Command } = requireFrom('server', 'commander');
+  const { Command } = requireFrom('cli', 'commander');
   const visit = (command, path) => {
     add(
       `flags ${path}`,
@@ -69,9 +69,9 @@ async function addCommandLine(add) {
   Command.prototype.parseAsync = async function () {
     visit(this, 'cashe');
   };
-  const { runHere } = requireFrom('server', './dist/cli/main.js');
+  const { runHere } = requireFrom('cli', './dist/main.js');
   await runHere(['--help'], {});
-  const { exitCodes } = requireFrom('server', './dist/cli/program/exit-codes.js');
+  const { exitCodes } = requireFrom('cli', './dist/program/exit-codes.js');
   add(
     'exit-codes cashe',
     Object.entries(exitCodes).map(([name, code]) => `${name}=${code}`),

@@ -12,7 +12,7 @@ it.each([
   ['test/gen.medium.test.ts', 'medium'],
   ['test/genesis.test.ts', 'quick'],
   ['tools/chaos/test/chaos.heavy.long.test.ts', 'long'],
-  ['packages/server/test/cli/system/import.test.ts', 'system'],
+  ['packages/cli/test/system/import.test.ts', 'system'],
 ])('%s is a %s test', (file, suite) => {
   expect(suiteOf(file)).toBe(suite);
 });

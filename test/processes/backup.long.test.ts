@@ -5,7 +5,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 
 const KEYS = Number(process.env['BACKUP_KEYS'] ?? 5_000);
 const HOUR_MS = 3_600_000;

@@ -11,7 +11,7 @@ import { type CasheError, connect } from '@cashe/client';
 import { HealthClient, KVClient, HealthCheckResponse_ServingStatus as Serving } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { servedMethods } from '../../packages/server/test/support/served-methods.js';
 import { bufCurl, type ReflectionVersion } from './support/buf-curl.js';
 import { call, failure, openClient } from './support/calls.js';

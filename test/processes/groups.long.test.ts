@@ -5,7 +5,7 @@ import { type ClusterTopology, connect } from '@cashe/client';
 import { groupOfKey } from '@cashe/codec';
 import { Role } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 
 const caseMs = 120_000;
 const GROUPS = 4;

@@ -11,7 +11,7 @@ import {
 } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { Writer } from './support/writer.js';
 

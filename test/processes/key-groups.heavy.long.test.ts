@@ -4,7 +4,7 @@ import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { slotOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { current, previousRelease, sdkOf } from '../compatibility/releases.js';
 
 const timeoutMs = 100_000;

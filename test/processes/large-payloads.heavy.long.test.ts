@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { freePorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { ByHand } from './support/by-hand.js';
 import type { ServerProcess } from './support/server-process.js';
 

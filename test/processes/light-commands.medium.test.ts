@@ -42,6 +42,6 @@ it.each([
   [['status'], ofNodes],
 ])('%j loads no server code', async (words, neither) => {
   const loaded = await loadedBy(...words, '--endpoint=127.0.0.1:1');
-  expect(loaded).toEqual(expect.arrayContaining(['commander', 'server/dist/cli']));
+  expect(loaded).toEqual(expect.arrayContaining(['commander', 'cli/dist']));
   expect(loaded.filter((name) => ofNodes.test(name) || neither.test(name))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { waitUntil } from '@cashe/bench';
 import { MemberRole } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe, type Ran } from '../../packages/server/test/cli/support/command.js';
+import { cashe, type Ran } from '../../packages/cli/test/support/command.js';
 import { ByHand, votersOf } from './support/by-hand.js';
 import type { ServerProcess } from './support/server-process.js';
 import { Writer } from './support/writer.js';

@@ -7,7 +7,7 @@ import { brotliDecompressSync } from 'node:zlib';
 import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { repositoryRoot, ServerProcess } from './support/server-process.js';
 
 const packed = join(repositoryRoot, 'test/fixtures/directory-2026-11');

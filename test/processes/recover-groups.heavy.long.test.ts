@@ -7,7 +7,7 @@ import { connect } from '@cashe/client';
 import { groupOfKey } from '@cashe/codec';
 import { MemberRole } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe as command, type Ran } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command, type Ran } from '../../packages/cli/test/support/command.js';
 import { ByHand } from './support/by-hand.js';
 import type { ServerProcess } from './support/server-process.js';
 

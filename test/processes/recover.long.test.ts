@@ -3,7 +3,7 @@
 import { renameSync, rmSync } from 'node:fs';
 import { waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe, type Ran } from '../../packages/server/test/cli/support/command.js';
+import { cashe, type Ran } from '../../packages/cli/test/support/command.js';
 import { ByHand } from './support/by-hand.js';
 import type { LogLine, ServerProcess } from './support/server-process.js';
 import { Writer } from './support/writer.js';

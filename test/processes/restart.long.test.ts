@@ -3,7 +3,7 @@
 // was acknowledged.
 import { ClusterProcess, type NodeProcess } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { report } from './support/report.js';
 import { Writer } from './support/writer.js';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { ClusterProcess, ExtraPorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 
 const caseMs = 300_000;

@@ -2,8 +2,8 @@
 // them. The heavy files have their faults and edge cases. The tests run in order on one cluster.
 import { freePorts, waitUntil } from '@cashe/bench';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import { cashe } from '../../packages/server/test/cli/support/command.js';
-import { startRedis } from '../../packages/server/test/cli/support/redis-server.js';
+import { cashe } from '../../packages/cli/test/support/command.js';
+import { startRedis } from '../../packages/cli/test/support/redis-server.js';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import type { ServerProcess } from '../processes/support/server-process.js';

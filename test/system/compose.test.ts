@@ -31,7 +31,7 @@ function commandPackages(): string[] {
       if (dependency.startsWith('@cashe/')) visit(dependency.slice('@cashe/'.length));
     }
   };
-  visit('server');
+  visit('cli');
   return [...found].sort();
 }
 

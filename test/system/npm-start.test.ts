@@ -17,11 +17,11 @@ beforeAll(() => {
     compilerOptions: { types: [], outDir: 'dist' },
   };
   project.write('package.json', JSON.stringify({ type: 'module', scripts }));
-  project.write('tsconfig.json', '{ "files": [], "references": [{ "path": "packages/server" }] }');
-  project.write('packages/server/tsconfig.json', JSON.stringify(config));
-  project.write('packages/server/wrong.ts', "export const count: number = 'one';");
+  project.write('tsconfig.json', '{ "files": [], "references": [{ "path": "packages/cli" }] }');
+  project.write('packages/cli/tsconfig.json', JSON.stringify(config));
+  project.write('packages/cli/wrong.ts', "export const count: number = 'one';");
   cpSync(join(repository, 'scripts/start.mjs'), project.path('scripts/start.mjs'));
-  for (const path of ['node_modules', 'packages/cli']) {
+  for (const path of ['node_modules', 'packages/cli/bin']) {
     symlinkSync(join(repository, path), project.path(path));
   }
 });
@@ -31,7 +31,7 @@ it('needs no POSIX shell, and leaves the type check to the next build', async ()
   // For cmd, `set` takes everything up to the next operator as a value.
   const command = scripts.start.replace(/^set \w+=[^&|<>^%]*&& /, '');
   expect(await project.run(...command.split(' '), '--help')).toContain('--base-port');
-  expect(existsSync(project.path('packages/server/dist/wrong.js'))).toBe(true);
+  expect(existsSync(project.path('packages/cli/dist/wrong.js'))).toBe(true);
   await expect(project.run('npm', 'run', 'typecheck')).rejects.toThrow('TS2322');
 });
 

@@ -1,6 +1,6 @@
 import { balanced, ClusterProcess, nodeStatus, shrinkTo } from '@cashe/bench';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/server/test/cli/support/command.js';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { Project } from './support/projects.js';
 import { Scenario } from './support/scenario.js';
 

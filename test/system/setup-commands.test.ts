@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, it } from '@jest/globals';
 
-const program = join(__dirname, '../../packages/server/test/cli/support/command-runner.mjs');
+const program = join(__dirname, '../../packages/cli/test/support/command-runner.mjs');
 const runner = fork(program, { execArgv: [] });
 const exited = once(runner, 'exit').then(() => [{ status: 'the runner has exited' }]);
 afterAll(() => Promise.all([runner.kill(), exited]));

@@ -37,11 +37,6 @@ function describeEdge(edge: Edge): string {
   return `${edge.source.file}:${edge.import.line} imports ${edge.import.specifier}`;
 }
 
-/** What the command line may import: its own files, some entries of the server, some packages. */
-const cliEntries = 'calls|config/index|files|operator|process|runtime';
-const cliFiles = new RegExp(`^packages/server/(src/(cli/|(${cliEntries})\\.ts$)|(?!src))`);
-const cliPackages = /^(?!@cashe\/(?!client|codec|migration|(commands|host|proto|store)$))/;
-
 /** What each package's sources may import besides their own files. */
 const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['raft', /^(?!)/],
@@ -65,6 +60,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
         'client(/core|/commands|/handlers|/locks)?)$))',
     ),
   ],
+  ['cli', /^(?!@cashe\/(?!client|codec|migration|server\/|(commands|host|proto|store)$))/],
   [
     'bench',
     new RegExp(
@@ -95,11 +91,6 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
 export function forbiddenImports(repository: Repository): string[] {
   const isForbidden = ({ source, import: { specifier }, target }: Edge): boolean => {
     if (source.area !== 'src') return false;
-    if (source.file.startsWith('packages/server/src/cli/')) {
-      return !(specifier.startsWith('.')
-        ? cliFiles.test(target ?? '')
-        : cliPackages.test(specifier));
-    }
     const allowed = allowedImports.get(source.pkg);
     if (!specifier.startsWith('.') && allowed?.test(specifier) === false) return true;
     // What the server's layers alone would allow.

@@ -15,7 +15,7 @@ export function layersOf(markdown: string, pkg: string): Layers {
 
 /**
  * Finds imports that do not point to a lower layer, and files in unlisted folders. The package's
- * entries lie above all layers but cli/, and the other files at the top of src/ below them.
+ * entries lie above all layers, and the other files at the top of src/ below them.
  */
 export function upwardImports(repository: Repository, pkg: string, layers: Layers): string[] {
   const [name = '', part = ''] = pkg.split('/');
@@ -29,7 +29,6 @@ export function upwardImports(repository: Repository, pkg: string, layers: Layer
     }
     const folder = layers.flat().find((one) => path.startsWith(one));
     if (folder === undefined) return undefined;
-    if (folder === 'cli/') return { folder, depth: -2 };
     return { folder, depth: layers.findIndex((layer) => layer.includes(folder)) };
   };
   return repository.sources

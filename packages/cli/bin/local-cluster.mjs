@@ -1,2 +1,9 @@
 #!/usr/bin/env node
-import '@cashe/server/bin/local-cluster.mjs';
+// `npm start`: the same as `cashe dev`.
+import { ensureBuild } from './build.mjs';
+
+// As in cashe.mjs, the listener keeps the debugger closed.
+process.on('SIGUSR1', () => undefined);
+ensureBuild();
+const { main } = await import('../dist/main.js');
+await main(['dev', ...process.argv.slice(2)]);

@@ -266,16 +266,16 @@ function bytesOf(folders: readonly string[]): number {
   return folders.map(add).reduce((sum, bytes) => sum + bytes, 0);
 }
 
-describe.each(['server', 'cli'])('the packed %s', (installed) => {
+describe('the packed command line', () => {
   it('has the cashe command with only its declared dependencies', async () => {
-    const needed = new Set([installed]);
+    const needed = new Set(['cli']);
     for (const name of needed) {
       const manifest = readFileSync(join(homeOf(name), 'package.json'), 'utf8');
       for (const dependency of Object.keys(JSON.parse(manifest).dependencies ?? {})) {
         if (dependency.startsWith('@cashe/')) needed.add(dependency.slice('@cashe/'.length));
       }
     }
-    const home = join(await makeProject([...needed]), 'node_modules/@cashe', installed);
+    const home = join(await makeProject([...needed]), 'node_modules/@cashe/cli');
     const { bin } = JSON.parse(readFileSync(join(home, 'package.json'), 'utf8'));
     const { stdout } = await run(process.execPath, [join(home, bin.cashe), 'serve', '--help']);
     expect(stdout).toContain('--listenaddr');

@@ -1,5 +1,5 @@
 /**
- * @cashe/server: the API for embedding nodes in a program. The `cashe` command is `bin/cashe.mjs`.
+ * @cashe/server: the API for embedding nodes in a program.
  */
 
 export type { HostConfig, Logger } from '@cashe/host';

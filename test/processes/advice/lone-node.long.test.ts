@@ -1,7 +1,7 @@
 // The advice for nodes that run alone, or on a copy of a directory, loses no acknowledged write.
 import { cpSync, rmSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
-import { cashe } from '../../../packages/server/test/cli/support/command.js';
+import { cashe } from '../../../packages/cli/test/support/command.js';
 import { flagIn, Operator, THREE } from '../support/operator.js';
 
 it('keeps the writes of a first node that bootstrapped while its peers were down', async () => {

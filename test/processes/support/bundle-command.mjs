@@ -33,7 +33,7 @@ function setup({ onLoad }) {
 
 rmSync(outdir, { recursive: true, force: true });
 await build({
-  entryPoints: [join(checkout, 'packages/server/bin/cashe.mjs')],
+  entryPoints: [join(checkout, 'packages/cli/bin/cashe.mjs')],
   outdir,
   bundle: true,
   splitting: true,

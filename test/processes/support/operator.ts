@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { freePorts, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { expect } from '@jest/globals';
-import { cashe } from '../../../packages/server/test/cli/support/command.js';
+import { cashe } from '../../../packages/cli/test/support/command.js';
 import { TestCa, TestPairFiles } from '../../../packages/server/test/support/certificates.js';
 import { RespClient } from '../../../packages/server/test/support/resp-client.js';
 import { ByHand } from './by-hand.js';

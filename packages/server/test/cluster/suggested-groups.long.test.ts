@@ -1,6 +1,6 @@
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { cashe } from '../cli/support/command.js';
+import { cashe } from '../../../cli/test/support/command.js';
 import { consolePolicy, eventually } from '../support/console-cluster.js';
 import { type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
 

@@ -1,6 +1,6 @@
 import { FORMAT_VERSION } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { cashe } from '../cli/support/command.js';
+import { cashe } from '../../../cli/test/support/command.js';
 import { startRedisNodes } from '../support/redis-nodes.js';
 import { until } from '../support/until.js';
 

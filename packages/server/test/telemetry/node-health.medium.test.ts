@@ -2,12 +2,11 @@
 import { packSlots } from '@cashe/codec';
 import { Role, StatusResponse } from '@cashe/proto';
 import { expect, it } from '@jest/globals';
-import { clusterActions } from '../../src/cli/commands/cluster/cluster-commands.js';
+import { statusOf } from '../../../cli/test/support/command.js';
 import { infoWithoutPort } from '../../src/frontends/redis/commands/info/text.js';
 import { checksText, degradations, readinessChecks } from '../../src/telemetry/metrics/health.js';
 import { NodeHealth } from '../../src/telemetry/node-health.js';
 import { healthMessage } from '../../src/wire/cluster-views.js';
-import { fakeIo } from '../cli/support/io.js';
 
 /** Node a, which leads, in a healthy cluster with b. */
 function healthyNode() {
@@ -70,12 +69,11 @@ async function reportsOf(state, ms = 10_000) {
       return StatusResponse.create({ nodeId, members, groups, health: own });
     },
   });
-  const io = fakeIo();
-  const code = await clusterActions(open, io).status({ endpoints: ['a'], timeoutMs: 60_000 });
+  const status = await statusOf(open);
   return {
     readyz: checksText('readyz', readinessChecks(sources, 0), true, degradations(node)),
     info: infoWithoutPort(calls, sources, ['health', 'persistence']),
-    status: { code, text: io.out.join('') },
+    status,
   };
 }
 

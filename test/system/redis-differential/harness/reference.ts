@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '@cashe/bench';
-import { redis8, startRedis } from '../../../../packages/server/test/cli/support/redis-server.js';
+import { redis8, startRedis } from '../../../../packages/cli/test/support/redis-server.js';
 import { RespConnection, type Subject } from './subject.js';
 
 export async function startReference(): Promise<Required<Subject>> {

@@ -1,8 +1,7 @@
 // The health of real nodes, as INFO, /readyz, the console and `cashe status` report it.
 import { waitUntil } from '@cashe/bench';
 import { expect, it } from '@jest/globals';
-import { runHere } from '../../../src/cli/main.js';
-import { fakeIo } from '../../cli/support/io.js';
+import { cashe } from '../../../../cli/test/support/command.js';
 import { startRedisNodes } from '../../support/redis-nodes.js';
 
 it('all agree on a full cache and on a lost member, and INFO follows the snapshots', async () => {
@@ -17,13 +16,12 @@ it('all agree on a full cache and on a lost member, and INFO follows the snapsho
     });
   const allSay = (code, cause) =>
     waitUntil(`all to say "${cause}"`, 60_000, async () => {
-      const io = fakeIo();
-      const exit = await runHere(['status', `--endpoint=${node.clientAddress}`], io);
+      const status = await cashe(['status', `--endpoint=${node.clientAddress}`]);
       const pages = ['readyz?verbose', 'v1/cluster/overview'].map(async (path) =>
         (await fetch(`http://${node.restAddress}/${path}`)).text(),
       );
-      const texts = [io.out.join(''), await client.call('INFO'), ...(await Promise.all(pages))];
-      return (exit === code && texts.every((text) => text.includes(cause))) || undefined;
+      const texts = [status.text, await client.call('INFO'), ...(await Promise.all(pages))];
+      return (status.code === code && texts.every((text) => text.includes(cause))) || undefined;
     });
   try {
     await infoHas(/rdb_saves:0.*connected_slaves:1.*cashe_status:ok/s);
