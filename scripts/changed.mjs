@@ -1,4 +1,5 @@
-// Chooses what `.ci/run --changed` runs, by the rules in docs/contributing/ci.md.
+// Chooses what `.ci/run --changed` runs, by the rules in
+// docs/contributing/tests.md#continuous-integration.
 //
 //   node scripts/changed.mjs [BASE]   default: origin/main, or else main
 //

@@ -1,5 +1,5 @@
 // Writes the module of @cashe/postgres that holds PostgreSQL's parser, because bundlers do not copy
-// a file that a package reads. See docs/internals/postgres-queries.md#the-parser.
+// a file that a package reads. See docs/internals/postgres.md#the-parser.
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -5,7 +5,7 @@
 # The pattern selects scenarios by title; the first and the last always run.
 # Prints one line per scenario and `N passed, N failed`. It stops at the first failure and names the
 # directory with the logs. Exit codes: 0 passed, 1 failed, 3 not run.
-# docs/contributing/deployments.md describes the setup.
+# docs/contributing/tests.md#deployments describes the setup.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

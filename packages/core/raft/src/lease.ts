@@ -10,7 +10,7 @@
  * - A voter forgets its grant when it restarts, and only its log shows that it may have made one.
  *   So a grant counts only if the voter has durably stored the entry that enabled leases.
  *
- * See docs/internals/reads.md#leader-leases.
+ * See docs/internals/consensus.md#leader-leases.
  */
 import { quorumReached } from './quorum.js';
 import type { RaftState } from './state.js';

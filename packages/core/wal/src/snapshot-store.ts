@@ -1,7 +1,7 @@
 /**
  * Stores the snapshot files of all groups in one directory. A file name holds the group, the log
  * index and a random suffix, so no file is ever overwritten. The snapshot marker in the WAL says
- * which file is current. See docs/internals/snapshots.md.
+ * which file is current. See docs/internals/store.md#snapshots.
  */
 
 import type {

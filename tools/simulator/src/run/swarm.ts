@@ -306,7 +306,7 @@ type Timed = Pick<Swarm, 'reads' | 'faults' | 'driftMax'>;
 /**
  * Enables lease reads in half of all runs. Leases rely on clocks, so those runs keep drift within
  * the supported bound, and suspend a node only if its wall clock goes on meanwhile. See
- * docs/internals/reads.md#leader-leases.
+ * docs/internals/consensus.md#leader-leases.
  */
 function readsOf(random: SeededRandom, { faults, driftMax }: Omit<Timed, 'reads'>): Timed {
   const reads = random.pick<Timed['reads']>([

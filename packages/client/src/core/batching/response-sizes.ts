@@ -1,7 +1,7 @@
 /**
  * Sizes a lane's read batches by its recent responses. Without that, a batch of large values would
  * exceed the node's response limit and be resent several times, and each value would have to be
- * copied out of the shared response. See docs/internals/large-values.md#reads.
+ * copied out of the shared response. See docs/internals/runtime.md#large-values.
  */
 import { Code, type ReadResult } from '@cashe/codec';
 import type { ReadBatchCalls } from './batch.js';

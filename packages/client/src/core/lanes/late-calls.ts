@@ -1,6 +1,6 @@
 /**
  * A lane's part in load shedding: it fails calls that have too little time left, instead of sending
- * them. See docs/internals/overload.md#in-the-client.
+ * them. See docs/internals/requests.md#overload.
  */
 import { Code, LoadMeter, RESERVE_SHARE_MAX } from '@cashe/codec';
 import { type DeadlineRules, latestDeadline } from '../batching/batch.js';

@@ -1,7 +1,7 @@
 /**
  * Encodes a read's reply with large values straight into bytes. As a string, it would be copied
  * three times, and from 128 KiB on V8 would map fresh memory for each copy. See
- * docs/internals/large-values.md.
+ * docs/internals/runtime.md#large-values.
  *
  * Nothing is lent to a script, because Lua needs strings. Nor is anything lent to a transaction in
  * a request that writes, because a later write could change the view. In such a request only a

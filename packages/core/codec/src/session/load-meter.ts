@@ -1,6 +1,7 @@
 /**
  * Measures how long a queue's requests take once they have started, and what share of them misses
- * its deadline. Nodes and clients shed load by these two values. See docs/internals/overload.md.
+ * its deadline. Nodes and clients shed load by these two values.
+ * See docs/internals/requests.md#overload.
  */
 
 /** A request is never shed while it has more than this share of its time left. */

@@ -8,7 +8,7 @@
  *    on a prepared transaction that changes one.
  *
  * Every wait ends at the read's deadline, or earlier under overload. See
- * docs/internals/reads.md#linearizable-reads.
+ * docs/internals/consensus.md#linearizable-reads.
  */
 
 import { Code, type Origin } from '@cashe/codec';

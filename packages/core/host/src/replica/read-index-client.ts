@@ -1,6 +1,6 @@
 /**
  * A follower's side of a forwarded ReadIndex: requests read indexes from the leader, and reports
- * the keys that reads have found. See docs/internals/reads.md#reads-on-followers.
+ * the keys that reads have found. See docs/internals/consensus.md#reads-on-followers.
  */
 import { type Bytes, binaryOf, RECENCY_HINTS_MAX } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';

@@ -2,7 +2,7 @@
  * Slows a leader's writes just enough that a follower under repair catches up. A repair begins when
  * a follower is new to this leader, returns from silence or needs a snapshot, and ends once it has
  * caught up. A follower that merely lags does not slow the group. See
- * docs/internals/snapshots.md#repair.
+ * docs/internals/store.md#repair.
  */
 import type { LogIndex, ProgressStatus, ReplicaId } from '@cashe/raft';
 import type { HostConfig } from '../host-config.js';

@@ -1,7 +1,7 @@
 /**
  * One replica's linearizable reads: obtains a read index for each, from its own Raft core or from
  * the leader, and serves it against the applied state. See
- * docs/internals/reads.md#linearizable-reads.
+ * docs/internals/consensus.md#linearizable-reads.
  */
 
 import { type Bytes, Code, type Origin } from '@cashe/codec';

@@ -1,6 +1,6 @@
 /**
  * Builds the read batches of this node's own frontends, whose ops are not encoded. The local
- * replica serves or declines them. See docs/internals/reads.md#linearizable-reads.
+ * replica serves or declines them. See docs/internals/consensus.md#linearizable-reads.
  *
  * They need no session, because a Redis connection reads only after its earlier writes have their
  * replies. A declined read goes through an SDK core that carries no writes, so one client's read

@@ -1,6 +1,6 @@
 /**
  * Bounds the memory that a snapshot keeps of changed keys. A node writes one snapshot at a time, so
- * this is the node's budget. See docs/internals/snapshots.md.
+ * this is the node's budget. See docs/internals/store.md#snapshots.
  */
 import { FeatureFormat } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';

@@ -2,7 +2,7 @@
  * Installs a leader's snapshot without a second copy of the state. The replica receives the file,
  * drops its keys and restores the new ones. Only then does the Raft core see the message, because
  * installing is irreversible. Until then the old snapshot and the log stay as they are, so after a
- * crash or a failed restore they give the old state again. See docs/internals/snapshots.md.
+ * crash or a failed restore they give the old state again. See docs/internals/store.md#snapshots.
  */
 import type { InstallSnapshotRequest, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';

@@ -1,6 +1,6 @@
 /**
  * Manages one replica's snapshots: when to take one, receiving one from the leader, and compacting
- * the log and deleting old files afterwards. See docs/internals/snapshots.md.
+ * the log and deleting old files afterwards. See docs/internals/store.md#snapshots.
  */
 
 import type { Entry, InstallSnapshotRequest, LogIndex, ReplicaId, SnapshotMeta } from '@cashe/raft';

@@ -1,6 +1,7 @@
 /**
  * Writes a state machine's point-in-time (copy-on-write) view to a snapshot file, in bounded steps,
- * and makes `apply` wait while the view keeps too much memory. See docs/internals/snapshots.md.
+ * and makes `apply` wait while the view keeps too much memory.
+ * See docs/internals/store.md#snapshots.
  */
 import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';

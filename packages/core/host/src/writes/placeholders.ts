@@ -1,7 +1,7 @@
 /**
  * A placeholder uses up the sequence number of a batch that was rejected in the queue. Otherwise
  * its session's later batches would wait through the whole queue only to get OUT_OF_ORDER. A round
- * logs it as a batch of which no op has run. See docs/internals/overload.md#placeholders.
+ * logs it as a batch of which no op has run. See docs/internals/requests.md#placeholders.
  */
 import { COMMANDS_FORMAT, Code } from '@cashe/codec';
 import type { QueuedWrite } from './queued-write.js';

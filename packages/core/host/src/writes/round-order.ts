@@ -1,4 +1,4 @@
-/** Which queued batches a round takes first. See docs/internals/overload.md#serving-a-backlog. */
+/** Which queued batches a round takes first. See docs/internals/requests.md#serving-a-backlog. */
 import type { QueuedWrite } from './queued-write.js';
 
 /** With `placeholders`, the round takes no commands. */

@@ -1,4 +1,5 @@
-// Finds the tags of the rows that a query can read. See docs/internals/postgres-queries.md.
+// Finds the tags of the rows that a query can read.
+// See docs/internals/postgres.md#analyzing-queries.
 import type { Node } from 'libpg-query';
 import type { Tags } from '../tags.js';
 import { bind } from './bind.js';

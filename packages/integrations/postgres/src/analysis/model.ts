@@ -1,4 +1,4 @@
-// The terms in which a query is described. See docs/internals/postgres-queries.md.
+// The terms in which a query is described. See docs/internals/postgres.md#analyzing-queries.
 import type { ColumnKind } from '../tags.js';
 import type { Relation, TableColumn } from './catalog.js';
 import type { ParameterTest } from './constants.js';

@@ -1,6 +1,6 @@
 /**
  * What remains of format 1, so that the pools of release 0.10.0 still start and run uncached, and
- * its migration still succeeds. See docs/internals/postgres-schema.md.
+ * its migration still succeeds. See docs/internals/postgres.md#the-schema.
  */
 import { createSql } from './relations.js';
 import { SAFE_PATH } from './sql.js';

@@ -1,4 +1,4 @@
-/** The log, and the SQL that tracked pools call. See docs/internals/postgres-schema.md. */
+/** The log, and the SQL that tracked pools call. See docs/internals/postgres.md#the-schema. */
 import { DIGESTS, hasDigestsSql } from './digest.js';
 import { HAS_FORMAT_1 } from './format-1.js';
 import { CANNOT_APPEND, END_EPOCH } from './recording.js';

@@ -1,4 +1,4 @@
-/** The SQL that runs in writers' transactions. See docs/internals/postgres-schema.md. */
+/** The SQL that runs in writers' transactions. See docs/internals/postgres.md#the-schema. */
 import { headerSql, maskedDigestSql, STORED_BYTES_MAX, VALUE_BYTES_MAX } from './digest.js';
 import { keySql, PLANNED_SECRET } from './secret.js';
 import { ADVISORY_CLASS, SAFE_PATH, WRITING_WITHOUT_LOG } from './sql.js';

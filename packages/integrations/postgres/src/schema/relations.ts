@@ -1,4 +1,4 @@
-/** The tables, indexes and sequences of the log. See docs/internals/postgres-schema.md. */
+/** The tables, indexes and sequences of the log. See docs/internals/postgres.md#the-schema. */
 
 /** Unlogged, so that no publication includes them, and a crash empties them all. */
 export const TABLES: Readonly<Record<string, readonly string[]>> = {

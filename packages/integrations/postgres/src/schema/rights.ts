@@ -1,4 +1,4 @@
-/** Which roles may use the schema. See docs/internals/postgres-schema.md. */
+/** Which roles may use the schema. See docs/internals/postgres.md#the-schema. */
 import { closeOutboxSql, IS_OUTBOX_CLOSED } from './format-1.js';
 import { AS_OWNER, LOCK_INSTALLATION, OWNER, SAFE_PATH } from './sql.js';
 

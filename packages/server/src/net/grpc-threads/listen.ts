@@ -1,4 +1,4 @@
-/** Opens a gRPC port whose connections live on I/O threads. See docs/internals/io-threads.md. */
+/** Opens a gRPC port on I/O threads. See docs/internals/runtime.md#io-threads. */
 import { ServerCredentials } from '@grpc/grpc-js';
 import { http2ServersOf } from '../grpc-js/http2-servers.js';
 import { bindAll, type ListeningPort, type ListenOptions } from '../listener.js';

@@ -1,4 +1,4 @@
-/** A node's I/O threads, which all its client ports share. See docs/internals/io-threads.md. */
+/** The I/O threads that a node's client ports share. See docs/internals/runtime.md#io-threads. */
 import type { Logger } from '@cashe/host';
 import { errorText } from '../../system/errors.js';
 import type { PortSpec } from './contract.js';
