@@ -2,6 +2,7 @@
 import { execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -34,9 +35,10 @@ export function examplesOf(checkout: string): Example[] {
     'README.md',
     ...['docs/start', 'docs/guides', 'docs/concepts'].flatMap(pagesIn),
     'docs/reference/sdk.md',
-    'docs/reference/grpc-client.md',
-    'docs/reference/caching.md',
-    'docs/reference/workers.md',
+    // Only the previous release has these pages.
+    ...['grpc-client', 'caching', 'workers']
+      .map((name) => `docs/reference/${name}.md`)
+      .filter((path) => existsSync(join(checkout, path))),
     'docs/operating/local-clusters.md',
     'docs/reference/cli.md',
     'packages/client/README.md',

@@ -30,7 +30,7 @@ it("a client with the manual's setup survives a node of a cluster from cashe ini
     readFileSync(at(name)),
   );
   const kv = new KVClient(`ipv4:${hand.endpoints(...ids)}`, credentials.createSsl(ca, key, cert), {
-    [option]: row.exec(textOf('docs/reference/grpc.md'))?.[1],
+    [option]: row.exec(textOf('docs/guides/grpc.md'))?.[1],
     'grpc.service_config': textOf('proto/grpc-service-config.json'),
     'grpc.enable_http_proxy': 0,
   });

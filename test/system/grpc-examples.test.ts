@@ -1,4 +1,4 @@
-// Runs the examples in docs/reference/grpc.md as printed, except for the address, and compares
+// Runs the later examples of docs/guides/grpc.md as printed, except for the address, and compares
 // their output with the page's. Needs grpcurl.
 import { spawn } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
@@ -22,14 +22,15 @@ const runners = {
   },
 };
 
-const sections = readFileSync(join(repository, 'docs/reference/grpc.md'), 'utf8')
+const page = readFileSync(join(repository, 'docs/guides/grpc.md'), 'utf8');
+// grpc-pages.test.ts and moving-to-tls.test.ts run the earlier sections.
+const sections = page
+  .slice(page.indexOf('## Caching a query\n'))
   .split(/^## /m)
   .map((text) => ({
     title: text.split('\n')[0],
     blocks: [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)],
   }))
-  // moving-to-tls.test.ts runs that.
-  .filter(({ title }) => title !== 'grpcurl with mutual TLS')
   .filter(({ blocks }) => blocks.length > 0);
 
 beforeAll(async () => {
@@ -52,7 +53,6 @@ it.each(sections)('$title', async ({ blocks }) => {
 
 it('subscribes with grpcurl', async () => {
   const [address] = cluster.endpoints;
-  const page = readFileSync(join(repository, 'docs/reference/grpc.md'), 'utf8');
   const [, command] = /`(grpcurl .*KV\/Subscribe)`/.exec(page);
   const subscriber = spawn('sh', ['-c', `exec ${command.replace('localhost:3000', address)}`]);
   let printed = '';

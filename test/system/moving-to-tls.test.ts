@@ -74,7 +74,7 @@ it('keeps all data, and suggests no recovery even if a node is restarted late', 
   const values = await secure.getMany(Object.keys(entries));
   expect(values).toEqual(Object.values(entries));
 
-  const examples = blocksOf('docs/reference/grpc.md');
+  const examples = blocksOf('docs/guides/grpc.md');
   const at = examples.findIndex((code) => code.includes('-cacert'));
   const grpcurl = withPorts(examples[at]);
   expect(await shell(grpcurl)).toBe(examples[at + 1]);

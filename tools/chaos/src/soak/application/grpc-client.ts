@@ -1,4 +1,4 @@
-/** The generated stubs on one channel, set up as docs/reference/grpc.md advises. */
+/** The generated stubs on one channel, set up as docs/guides/grpc.md advises. */
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { clientCredentialsOf } from '@cashe/bench';

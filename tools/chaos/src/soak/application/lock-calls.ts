@@ -11,7 +11,7 @@ const ttlMs = 10_000;
 const waitMs = 15_000;
 const renewalAttempts = 6;
 
-/** As docs/reference/grpc.md advises, so that a hung node does not cost the lock. */
+/** As docs/guides/grpc.md advises, so that a hung node does not cost the lock. */
 async function repeated(renew: (timeoutMs: number) => Promise<unknown>): Promise<unknown> {
   for (let attempt = 1; ; attempt += 1) {
     try {
