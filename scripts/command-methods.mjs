@@ -2,7 +2,6 @@
 import { camelCase, signaturesOf } from '../packages/client/dist/commands/typed/signature.js';
 import { parseSyntax } from '../packages/client/dist/commands/typed/syntax.js';
 import { replyTypes } from '../packages/redis/commands/dist/index.js';
-import { overloadedLater, withInference } from './command-inference.mjs';
 import { membersOf, unionOf } from './type-text.mjs';
 
 const WIDTH = 100;
@@ -252,9 +251,7 @@ export function hasObjectForm(command) {
 }
 
 function overloadOf(method, [parameters, result]) {
-  // A fake gets the types of its parameters only if all overloads have the same type parameters.
-  const unused = overloadedLater.has(method) ? '<_>' : '';
-  const name = method + (/<T\b/.test(`${parameters} ${result}`) ? '<T>' : unused);
+  const name = method + (/<T\b/.test(`${parameters} ${result}`) ? '<T>' : '');
   const declared = parameters.map(([parameter, type], at) => {
     const isRepeated = parameters.findIndex(([other]) => other === parameter) < at;
     return `${isRepeated ? parameter + (at + 1) : parameter}: ${type}`;
@@ -282,9 +279,7 @@ function methodOf(command) {
     [positionalParameters(syntax), anyRawType(command)],
   ];
   const withObjects = signatures.flatMap((signature) => objectForms(command, signature));
-  const forms = overloadedLater.has(name)
-    ? withInference(positional, withObjects)
-    : [...positional, ...withObjects];
+  const forms = [...positional, ...withObjects];
   // An editor shows the comment of the first overload for those that have none.
   return comment + forms.map((form) => overloadOf(name, form)).join('');
 }
@@ -293,7 +288,7 @@ export function methodsSource(commands) {
   const methods = commands.map(methodOf);
   const replies = commands.map((command) => `  ${command.name}: ${anyRawType(command)};\n`);
   return `import type { CallOptions } from '../../options/options.js';
-import type { EitherForm, Faked, HashOf, IfTyped, Positional, Stated, Untyped } from '../../compat/inference.js';
+import type { HashOf, IfTyped, Stated } from '../../api/type-helpers.js';
 import type { CommandArgument, Fields, Numeric, Pairs, Results, Text } from '../typed/types.js';
 
 ${[...optionsTypes.values()].join('')}

@@ -15,7 +15,6 @@ import {
   FileDescriptorProtoSchema,
   FileDescriptorSetSchema,
 } from '@bufbuild/protobuf/wkt';
-import { withRelaxedEncoders, withRelaxedTypes } from './added-fields.mjs';
 
 const options = [
   'env=both',
@@ -186,8 +185,7 @@ const matching = (pattern) => mainModules.filter(({ name }) => pattern.test(name
 
 rmSync(join(outputDirectory, 'gen'), { recursive: true, force: true });
 for (const { name, content } of modules) {
-  const source = withRelaxedEncoders(withRelaxedTypes(content));
-  write(`gen/${name}`, source.replace(/^(\/\/ source: .*)_(grpc|log)\.proto$/m, '$1.proto'));
+  write(`gen/${name}`, content.replace(/^(\/\/ source: .*)_(grpc|log)\.proto$/m, '$1.proto'));
 }
 write('descriptor.ts', header + descriptorSource());
 write('gen/reflection.ts', header + reflectionSource());

@@ -129,7 +129,7 @@ describe('sources', () => {
 
   it('have no any, double cast, default export, export *, enum, namespace or decorator', () => {
     // The one exception keeps the programs of two releases compiling.
-    const untyped = /^packages\/client\/src\/compat\/inference\.ts:\d+ any$/;
+    const untyped = /^packages\/client\/src\/api\/type-helpers\.ts:\d+ any$/;
     expect(inArea('src').flatMap(bannedConstructs)).toEqual([expect.stringMatching(untyped)]);
   });
 });

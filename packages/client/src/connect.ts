@@ -1,7 +1,7 @@
 import { quoted, redactAddress } from '@cashe/codec/api';
 import type { Cashe } from './api/cashe.js';
+import type { Untyped } from './api/type-helpers.js';
 import type { ValueFormat } from './api/values.js';
-import type { Untyped } from './compat/inference.js';
 import { connectOptionsOf } from './options/connect-options.js';
 import { invalid } from './options/known-options.js';
 import type { AnyConnectOptions, ConnectOptions } from './options/options.js';

@@ -1,6 +1,4 @@
 export { wildcardTag } from '@cashe/codec/api';
-// Through the entry points, so that a program's declarations can name the services' messages.
-export type { GrpcServices } from './grpc/gen/index.js';
 export type { Admin, AdminCallOptions } from './admin/gen/index.js';
 export { Cashe } from './api/cashe.js';
 export type { Namespace } from './api/namespace.js';
@@ -12,6 +10,8 @@ export type {
   TransactionResult,
   TransactionStep,
 } from './api/transaction.js';
+// Signatures mention these helpers, so the declarations of a program that exports a method do too.
+export type { HashOf, IfTyped, Stated, Untyped } from './api/type-helpers.js';
 export type { ValueFormat, ValueOf } from './api/values.js';
 export {
   bytesCodec,
@@ -51,16 +51,6 @@ export type {
   TransactionCommands,
   TypedScript,
 } from './commands/types.js';
-// Signatures mention these helpers, so the declarations of a program that exports a method do too.
-export type {
-  EitherForm,
-  Faked,
-  HashOf,
-  IfTyped,
-  Positional,
-  Stated,
-  Untyped,
-} from './compat/inference.js';
 export { connect } from './connect.js';
 export {
   CasheError,
@@ -80,6 +70,8 @@ export type {
   SlotRange,
   StatusEvent,
 } from './core/index.js';
+// Through the entry points, so that a program's declarations can name the services' messages.
+export type { GrpcServices } from './grpc/gen/index.js';
 export {
   AutoSplit,
   Eviction,
@@ -92,12 +84,6 @@ export {
   TtlAfterRestart,
   Verb,
 } from './grpc/gen/messages.js';
-export {
-  type NearCache,
-  type NearCacheOptions,
-  type NearCacheSource,
-  nearCache,
-} from './near/near-cache.js';
 export type {
   ArgsOf,
   CachedExplanation,

@@ -67,12 +67,12 @@ export async function openClient(
     nearMaxBytes: options.nearMaxBytes,
     time: { ...realTimers, wallMs, fraction: randomFraction },
     startSpan: spanStarter(),
-    createWatches: (ownWrites) => {
+    createWatches: () => {
       const { readFrom = 'leader' } = options;
       const preferred = () => (readFrom === 'leader' ? soleLeaderOf(core.status()) : undefined);
       const ports = { core, preferred, time: realTimers, fraction: randomFraction };
       const connector = new StreamConnector(watchMethod, pool);
-      const watches = new Watches({ ...ports, connector }, ownWrites);
+      const watches = new Watches({ ...ports, connector });
       core.onStatus(() => watches.reconsider());
       return watches;
     },

@@ -6,8 +6,7 @@ import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { RestNodes, sendRequest } from '../../server/test/frontends/rest/support/rest-nodes.js';
 import { Calls } from '../src/api/calls.js';
-import { connect, nearCache } from '../src/index.js';
-import { StreamConnector } from '../src/rpc/stream-connector.js';
+import { connect } from '../src/index.js';
 
 const places = new RestNodes();
 const opened = [];
@@ -164,16 +163,6 @@ describe('a near cache', () => {
       return 'v';
     });
     expect(await owner.get('rows:open3')).toBe('v');
-  });
-
-  it('receives changes without their values', async () => {
-    const open = jest.spyOn(StreamConnector.prototype, 'open');
-    await nearCache(owner, { prefix: 'page:' }).ready;
-    const received = new Promise((resolve) => {
-      open.mock.calls[0][2].onPart = ({ changes }) => changes.length > 0 && resolve(changes[0]);
-    });
-    await owner.set('page:1', 'a large value');
-    expect(await received).toMatchObject({ kind: 'set', value: { length: 0 } });
   });
 
   it('serves no value after its permission was revoked', async () => {

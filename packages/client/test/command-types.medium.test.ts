@@ -6,8 +6,7 @@ import { expect, it } from '@jest/globals';
 it('gives commands, subscriptions and admin calls exact types, and rejects wrong options', () => {
   const compiler = join(__dirname, '../../../node_modules/.bin/tsc');
   const flags = '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --types node';
-  const names = ['typed-commands', 'inferred-commands', 'typed-subscriptions', 'typed-admin'];
-  names.push('typed-connect');
+  const names = ['typed-commands', 'typed-subscriptions', 'typed-admin', 'typed-connect'];
   const programs = names.map((name) => join(__dirname, 'programs', `${name}.ts`));
   const { status, stdout } = spawnSync(compiler, [...flags.split(' '), ...programs], {
     encoding: 'utf8',

@@ -1,5 +1,5 @@
+import type { Untyped } from '../api/type-helpers.js';
 import type { ValueFormat } from '../api/values.js';
-import type { Untyped } from '../compat/inference.js';
 import { endpointsOf } from '../connect.js';
 import { checkedOptions } from '../core/option-check.js';
 import { methods } from '../grpc/gen/schema.js';

@@ -1,12 +1,10 @@
 import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec/api';
 import type { createCommands } from '../commands/commands.js';
 import type { Commands } from '../commands/types.js';
-import type { Stated } from '../compat/inference.js';
 import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
 import type { createServices } from '../grpc/client-services.js';
 import type { Cluster, GrpcServices } from '../grpc/gen/services.js';
 import type { Result } from '../loading/source.js';
-import { defineNativeSource, type NativeSource } from '../near/native-source.js';
 import type {
   ArgsOf,
   CachedFunction,
@@ -106,6 +104,7 @@ import {
   withWriteOptions,
 } from './set-entries.js';
 import { prepared, type TransactionRequest, type TransactionResult } from './transaction.js';
+import type { Stated } from './type-helpers.js';
 import { bytesOf, type ValueFormat, type ValueOf } from './values.js';
 
 /**
@@ -127,7 +126,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #invalidations: Invalidations;
   readonly #waitQueues: LockWaitQueues;
   readonly #lockClient: LockClient;
-  readonly #native: NativeSource<unknown> | undefined;
+  readonly #createdCaching: Caching | undefined;
   readonly #elections: Elections;
   readonly #closeTimeoutMs: number;
   readonly #createdWatches: Watches | undefined;
@@ -147,7 +146,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly closeTimeoutMs: number;
       readonly time: Time;
       readonly nearMaxBytes?: number | undefined;
-      readonly createWatches?: (ownWrites: OwnWrites) => Watches;
+      readonly createWatches?: () => Watches;
       readonly Invalidations: typeof Invalidations;
       readonly createCaching?: typeof createCaching;
       readonly createCommands?: typeof createCommands;
@@ -159,12 +158,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#core = core;
     this.#values = settings.values;
     const ownWrites = new OwnWrites((scope, name) =>
-      this.#native?.caching.loads.written(scope, name),
+      this.#createdCaching?.loads.written(scope, name),
     );
     // For loads in flight and near caches, a rebuild is like a clear of all keys.
     core.onRebuilt(() => {
       ownWrites.started(opFor.clear('', undefined));
-      this.#native?.caching.functions.rebuilt();
+      this.#createdCaching?.functions.rebuilt();
     });
     this.#calls = new Calls(core, { ...settings, ownWrites });
     this.#invalidations = new settings.Invalidations(core, this.#calls, settings.time, (prefix) =>
@@ -176,7 +175,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#lockClient = {
       set: async (key, value, options) => {
         const result = await this.set(key, value, options);
-        if (options.ifAbsent && result.applied) this.#native?.caching.scopes.acquiredLock();
+        if (options.ifAbsent && result.applied) this.#createdCaching?.scopes.acquiredLock();
         return result;
       },
       getEntry: (key, options) => this.getEntry(key, options),
@@ -209,18 +208,11 @@ export class Cashe<F extends ValueFormat = 'string'> {
         groupOf: (key: string) => core.groupOf(key),
       },
     };
-    const caching = settings.createCaching?.(parts, settings.nearMaxBytes);
-    this.#native = caching && {
-      caching,
-      prefix: '',
-      decode: converts[settings.values],
-      watchKeys: (prefix) => this.#watches.open({ prefix }, () => undefined, true),
-    };
-    if (this.#native !== undefined) defineNativeSource(this, this.#native);
+    this.#createdCaching = settings.createCaching?.(parts, settings.nearMaxBytes);
     const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
     this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
-    this.#createdWatches = settings.createWatches?.(ownWrites);
+    this.#createdWatches = settings.createWatches?.();
     this.#subscriptions = new LazySubscriptions(settings.loadSubscriptions);
     this.#createCommands = () => {
       if (settings.createCommands === undefined) throw invalid('this client cannot run commands');
@@ -240,7 +232,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
         watches: () => this.#watches,
         subscriptions: this.#subscriptions,
         waitQueues: this.#waitQueues,
-        onLockAcquired: () => this.#native?.caching.scopes.acquiredLock(),
+        onLockAcquired: () => this.#createdCaching?.scopes.acquiredLock(),
       });
     };
   }
@@ -265,8 +257,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   get #caching(): Caching {
-    if (this.#native === undefined) throw invalid('this client cannot load values');
-    return this.#native.caching;
+    if (this.#createdCaching === undefined) throw invalid('this client cannot load values');
+    return this.#createdCaching;
   }
 
   /**
@@ -430,7 +422,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     name: string,
     options: NamespaceOptions<T, Given> = noOptions,
   ): Namespace<T, Given> {
-    return new Namespace(this, name, options, this.#native);
+    return new Namespace(this, name, options, this.#caching);
   }
 
   /**
@@ -782,12 +774,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * `closeTimeoutMs`. Resolves when all connections are closed. Calling it again is harmless.
    */
   async close(): Promise<void> {
-    const stored = this.#native?.caching.finish(this.#closeTimeoutMs);
+    const stored = this.#createdCaching?.finish(this.#closeTimeoutMs);
     if (stored !== undefined) await stored;
     if (!this.#isClosed) this.#invalidations.close();
     this.#isClosed = true;
     this.#createdWatches?.end();
-    this.#native?.caching.close();
+    this.#createdCaching?.close();
     this.#subscriptions.end();
     const resigned = this.#elections.end(this.#closeTimeoutMs);
     if (resigned !== undefined) await resigned;

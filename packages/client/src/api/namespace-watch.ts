@@ -1,10 +1,9 @@
 import type { WatchEvent, Watching } from '../options/options.js';
-import type { OwnWriteSource, WriteListener } from '../recipes/own-writes.js';
 
 /** Wraps a watch and converts its events for a namespace. */
 export class NamespaceWatch<V, T> implements Watching<T> {
   readonly ready: Promise<void>;
-  readonly #watch: Watching<V> & OwnWriteSource;
+  readonly #watch: Watching<V>;
   readonly #show: (event: WatchEvent<V>) => WatchEvent<T>;
 
   constructor(watch: Watching<V>, show: (event: WatchEvent<V>) => WatchEvent<T>) {
@@ -19,10 +18,6 @@ export class NamespaceWatch<V, T> implements Watching<T> {
 
   get silentMs(): number {
     return this.#watch.silentMs;
-  }
-
-  onOwnWrite(listener: WriteListener): void {
-    this.#watch.onOwnWrite?.(listener);
   }
 
   async next(): Promise<IteratorResult<WatchEvent<T>, undefined>> {

@@ -2,13 +2,11 @@ import { quoted } from '@cashe/codec/api';
 import { checked, checkedCodec, jsonCodec } from '../codecs/codecs.js';
 import { keepingTypes, LossError, strictJson } from '../codecs/json-values.js';
 import { encodeRichJson } from '../codecs/rich-json.js';
-import type { Stated } from '../compat/inference.js';
 import { CasheError } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
 import type { LoaderOptions } from '../loading/loaded-values.js';
 import type { Result } from '../loading/source.js';
-import { defineNativeSource, type NativeSource, nativeSourceOf } from '../near/native-source.js';
 import type { CacheStats, LoadedMany, LoadedTtl } from '../options/caching-options.js';
 import { checkedOptions, hasTtl, invalid, optionTables } from '../options/known-options.js';
 import type {
@@ -41,6 +39,7 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import { warnerOf } from '../platform/warnings.js';
+import type { Caching } from '../recipes/caching.js';
 import { noOptions } from './calls.js';
 import { undecodablePreviousError } from './conversions.js';
 import { tagsWithin } from './entry-tags.js';
@@ -60,6 +59,7 @@ import {
   type TransactionResult,
   transactionWithin,
 } from './transaction.js';
+import type { Stated } from './type-helpers.js';
 import { bytesOf, type ValueFormat, type ValueOf } from './values.js';
 
 /** The client methods that a namespace is built on, with values as bytes. */
@@ -154,6 +154,7 @@ export class Namespace<T, Given = T> {
   readonly #onNotCached: (error: CasheError) => void;
   readonly #options: NamespaceOptions<T, Given>;
   readonly #loadOptions: LoaderOptions<Given>;
+  readonly #caching: Caching;
   readonly #cached: CachedKeys;
 
   /** @internal */
@@ -161,19 +162,19 @@ export class Namespace<T, Given = T> {
     cashe: BytesClient,
     name: string,
     given: NamespaceOptions<T, Given>,
-    client: NativeSource<unknown> = nativeSourceOf(cashe)!,
+    caching: Caching,
     parents: readonly string[] = [],
   ) {
     const options = checkedOptions(given, optionTables.namespace);
     if (typeof name !== 'string' || name === '')
       throw invalid('a namespace needs a non-empty name');
     const fullName = [...parents.slice(-1), name].join(':');
-    client.caching.namespaceNames.add(fullName, parents);
+    caching.namespaceNames.add(fullName, parents);
     this.#lineage = [...parents, fullName];
     this.prefix = `${fullName}:`;
     this.#cashe = cashe;
     const { schema } = options;
-    const { decode: parse } = options.near ? client.caching.parsed : jsonCodec();
+    const { decode: parse } = options.near ? caching.parsed : jsonCodec();
     const { codec = defaultCodec<T & Given>(parse) } = options;
     const isRich = codec.encode === encodeRichJson;
     // Any other codec converts values because the application has asked for that.
@@ -188,9 +189,8 @@ export class Namespace<T, Given = T> {
     const near = options.near
       ? checkedOptions(options.near === true ? {} : options.near, optionTables.near)
       : undefined;
-    this.#cached = client.caching.keysWith(this.prefix, near);
-    const decode = (key: string, bytes: Uint8Array): T => this.#decode(key, bytes);
-    defineNativeSource(this, { ...client, prefix: this.prefix, decode });
+    this.#cached = caching.keysWith(this.prefix, near);
+    this.#caching = caching;
   }
 
   /**
@@ -201,7 +201,7 @@ export class Namespace<T, Given = T> {
     name: string,
     options: NamespaceOptions<U, GivenU> = noOptions,
   ): Namespace<U, GivenU> {
-    return new Namespace(this.#cashe, name, options, nativeSourceOf(this), this.#lineage);
+    return new Namespace(this.#cashe, name, options, this.#caching, this.#lineage);
   }
 
   async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {
@@ -538,7 +538,7 @@ export class Namespace<T, Given = T> {
     const full = tags && checkedTags(tags).map((tag) => this.#fullKey(tag));
     const { staleIfErrorMs, staleWhileRevalidateMs } = this.#options;
     if (!staleIfErrorMs && !staleWhileRevalidateMs) return full;
-    return nativeSourceOf(this)!.caching.ops.writtenTags(full ?? [], keepTtl === true);
+    return this.#caching.ops.writtenTags(full ?? [], keepTtl === true);
   }
 
   #decodeSetResult(key: string, result: SetResult<Uint8Array>): SetResult<T> {

@@ -1,7 +1,7 @@
 /** The public types of `cashe.commands`. */
 import type { CommandUnit, Reply } from '@cashe/codec';
+import type { IfTyped, Stated } from '../api/type-helpers.js';
 import type { ValueFormat, ValueOf } from '../api/values.js';
-import type { Faked, IfTyped, Stated, Untyped } from '../compat/inference.js';
 import type { CasheError } from '../core/error.js';
 import type { CallOptions } from '../options/options.js';
 import type {
@@ -117,11 +117,11 @@ export interface Commands<F extends ValueFormat = 'string'>
   transaction<A extends ValueFormat = F, const T extends ArrayCommands = ArrayCommands>(
     commands: T,
     options?: CommandTransactionOptions<A> & Unwatched,
-  ): Promise<ArrayReplies<T, ValueOf<A>> | Faked<T>>;
+  ): Promise<ArrayReplies<T, ValueOf<A>>>;
   transaction<A extends ValueFormat = F, const T extends ArrayCommands = ArrayCommands>(
     commands: T,
     options: CommandTransactionOptions<A>,
-  ): Promise<ArrayReplies<T, ValueOf<A>> | Faked<T> | null>;
+  ): Promise<ArrayReplies<T, ValueOf<A>> | null>;
   /**
    * Runs a transaction of typed methods: `transaction((tx) => [tx.incr('n'), tx.ttl('n')])`. Every
    * command that is called on `tx` runs, in the order of the calls, and the returned array selects
@@ -130,16 +130,11 @@ export interface Commands<F extends ValueFormat = 'string'>
   transaction<A extends ValueFormat = F, const T extends QueuedCommands = QueuedCommands>(
     commands: Transaction<A, T>,
     options?: CommandTransactionOptions<A> & Unwatched,
-  ): Promise<QueuedReplies<T> | Faked<T>>;
+  ): Promise<QueuedReplies<T>>;
   transaction<A extends ValueFormat = F, const T extends QueuedCommands = QueuedCommands>(
     commands: Transaction<A, T>,
     options: CommandTransactionOptions<A>,
-  ): Promise<QueuedReplies<T> | Faked<T> | null>;
-  /** Covers both forms, for `Parameters`, `bind` and wrappers, which see only the last overload. */
-  transaction<A extends ValueFormat = F, const T extends QueuedCommands = QueuedCommands>(
-    commands: ArrayCommands | Transaction<A, T>,
-    options: CommandTransactionOptions<A>,
-  ): Promise<Untyped[] | null>;
+  ): Promise<QueuedReplies<T> | null>;
   /** Iterates over the keys of the database. As with SCAN, a key may appear more than once. */
   scanIterator(
     options?: ScanIteratorOptions & { readonly type?: string | undefined },
@@ -160,9 +155,7 @@ export interface Commands<F extends ValueFormat = 'string'>
    * Reads a stream as a member of a consumer group, and waits for new entries. An entry stays
    * pending until its `ack` is called.
    */
-  consume<T>(key: Text, options: ConsumeOptions): AsyncGenerator<Job<F> | Faked<T>, void>;
-  /** Mocks and fakes see this overload, so they need to yield only what 0.4.0 did. */
-  consume<_>(key: Text, options: ConsumeOptions): AsyncGenerator<ConsumedEntry<ValueOf<F>>, void>;
+  consume(key: Text, options: ConsumeOptions): AsyncGenerator<Job<F>, void>;
   /**
    * Runs a handler for each entry of a stream, as a member of a consumer group. The entry is
    * acknowledged when the handler returns, and handed back with a delay when it throws.

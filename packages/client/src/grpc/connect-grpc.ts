@@ -1,4 +1,4 @@
-import type { Untyped } from '../compat/inference.js';
+import type { Untyped } from '../api/type-helpers.js';
 import { connect } from '../connect.js';
 import { checkedOptions, type OptionRules, type OptionTable } from '../core/option-check.js';
 import { connectRules } from '../options/connect-options.js';

@@ -1,9 +1,7 @@
 /**
- * Estimates the memory of a decoded value from its structure, with the sizes of 64-bit V8. The
+ * Estimates the memory of parsed JSON from its structure, with the sizes of 64-bit V8. The
  * length of its JSON says little: `{},` takes 64 bytes. In doubt, the estimate is too high.
  */
-
-import { types } from 'node:util';
 
 const SLOT_BYTES = 8;
 /** The header of a string, or a number that is not a small integer. */
@@ -17,14 +15,11 @@ const TABLE_BYTES = 160;
 const TABLE_ENTRY_BYTES = 56;
 /** `JSON.parse` puts this many properties into a hash table, and also sparse integer keys. */
 const TABLE_NAMES_MIN = 128;
-const DATE_BYTES = 112;
-/** A typed array, or its buffer without the content. */
-const BINARY_BYTES = 200;
 
 /** The sequences of property names that have been counted, as a trie. */
 type Shapes = Map<string, Shapes>;
 
-export function heapBytesOf(root: unknown, extraBytesPerObject = 0): number {
+export function heapBytesOf(root: unknown, extraBytesPerObject: number): number {
   const objects = new Set<object>();
   const shapes: Shapes = new Map();
   const reach = (value: unknown): number => {
@@ -32,7 +27,7 @@ export function heapBytesOf(root: unknown, extraBytesPerObject = 0): number {
     return primitiveBytesOf(value);
   };
   let bytes = reach(root);
-  // The loop also visits the objects that it adds, so neither depth nor cycles matter.
+  // The loop also visits the objects that it adds, so the depth does not matter.
   for (const object of objects) {
     const [ownBytes, members] = partsOf(object, shapes);
     bytes += ownBytes + extraBytesPerObject;
@@ -43,23 +38,11 @@ export function heapBytesOf(root: unknown, extraBytesPerObject = 0): number {
 
 function primitiveBytesOf(value: unknown): number {
   if (typeof value === 'string') return BOXED_BYTES + 2 * value.length;
-  if (typeof value === 'bigint') return BOXED_BYTES + SLOT_BYTES;
   return typeof value === 'number' && !Object.is(value, value | 0) ? BOXED_BYTES : 0;
 }
 
 function partsOf(object: object, shapes: Shapes): [ownBytes: number, members: Iterable<unknown>] {
   if (Array.isArray(object)) return [OBJECT_BYTES, object];
-  if (ArrayBuffer.isView(object)) return [BINARY_BYTES, [object.buffer]];
-  if (types.isAnyArrayBuffer(object)) return [BINARY_BYTES + object.byteLength, []];
-  if (object instanceof Date) return [DATE_BYTES, []];
-  if (object instanceof Map || object instanceof Set) {
-    const members = object instanceof Map ? [...object.keys(), ...object.values()] : object;
-    return [TABLE_BYTES + TABLE_ENTRY_BYTES * object.size, members];
-  }
-  // An instance may have private fields, or refer to the rest of the application.
-  if ('toJSON' in object && typeof object.toJSON === 'function') {
-    return [OBJECT_BYTES, [JSON.parse(JSON.stringify(object) ?? 'null')]];
-  }
   return [OBJECT_BYTES + nameBytesOf(Object.keys(object), shapes), Object.values(object)];
 }
 

@@ -1,14 +1,9 @@
-/** The values of a near cache, in LRU order and within its limits, with an index by tag. */
+/** The values of a near cache, in LRU order and within its limit, with an index by tag. */
 
 interface Sized {
   readonly key: string;
   readonly tags: readonly string[];
   bytes: number;
-}
-
-export interface NearLimits {
-  readonly maxEntries: number;
-  readonly maxBytes: number;
 }
 
 /**
@@ -39,15 +34,15 @@ class Link<Entry> {
 }
 
 export class NearEntries<Entry extends Sized> {
-  readonly #limits: NearLimits;
+  readonly #maxBytes: number;
   /** Lies between the most and the least recently used entry. */
   readonly #end = new Link<Entry>();
   readonly #byKey = new Map<string, Link<Entry>>();
   readonly #byTag = new Map<string, Set<Entry>>();
   #bytes = 0;
 
-  constructor(limits: NearLimits) {
-    this.#limits = limits;
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
   }
 
   get size(): number {
@@ -68,7 +63,7 @@ export class NearEntries<Entry extends Sized> {
 
   add(entry: Entry): void {
     this.remove(entry.key);
-    if (entry.bytes > this.#limits.maxBytes) return;
+    if (entry.bytes > this.#maxBytes) return;
     this.#byKey.set(entry.key, new Link(entry));
     this.use(entry);
     this.#bytes += entry.bytes;
@@ -80,7 +75,7 @@ export class NearEntries<Entry extends Sized> {
 
   /** Returns whether the entry is kept with its new size. */
   grow(entry: Entry, bytes: number): boolean {
-    if (this.get(entry.key) !== entry || entry.bytes + bytes > this.#limits.maxBytes) return false;
+    if (this.get(entry.key) !== entry || entry.bytes + bytes > this.#maxBytes) return false;
     entry.bytes += bytes;
     this.#bytes += bytes;
     this.use(entry);
@@ -89,10 +84,7 @@ export class NearEntries<Entry extends Sized> {
   }
 
   #evict(): void {
-    const { maxBytes, maxEntries } = this.#limits;
-    while (this.size > maxEntries || this.#bytes > maxBytes) {
-      this.remove(this.#end.newer.entry!.key);
-    }
+    while (this.#bytes > this.#maxBytes) this.remove(this.#end.newer.entry!.key);
   }
 
   remove(key: string): void {

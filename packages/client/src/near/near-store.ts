@@ -9,7 +9,7 @@ import { sleep, type Time } from '../platform/time.js';
 import type { Lookup } from '../recipes/cache-ops.js';
 import type { WaitLimits } from '../recipes/lock.js';
 import type { WriteScope } from '../recipes/own-writes.js';
-import { NearEntries, type NearLimits } from './near-entries.js';
+import { NearEntries } from './near-entries.js';
 import { NearShard, type ShardPorts } from './near-shard.js';
 import type { Grow } from './parsed-values.js';
 import type { Scopes } from './scopes.js';
@@ -37,7 +37,7 @@ interface NearEntry<V> {
   readMs: number;
   readonly expiryMs: number;
   readonly graceMs: number | undefined;
-  /** Undefined if the source has no syncs, so that only a watch can confirm the value. */
+  /** Undefined for an unstored value. */
   readonly shard: NearShard | undefined;
   readonly unstored: Unstored | undefined;
   /** The value includes the shard's changes before this offset. */
@@ -71,7 +71,6 @@ export interface LocalLookup<V = Uint8Array> extends Omit<Lookup<V>, 'near'> {
 interface Reading {
   count: number;
   offsetMin: number;
-  revisionMin: number;
 }
 
 interface NearPorts<V> {
@@ -79,8 +78,6 @@ interface NearPorts<V> {
   readonly scopes: Scopes;
   readonly sync: ShardPorts['sync'];
   sizeOf(value: V, grow: Grow, tags: readonly string[]): number;
-  /** How long ago a watch of all the keys last got a message, if there is one. */
-  readonly watchSilentMs?: () => number;
 }
 
 export class NearStore<V> {
@@ -97,10 +94,10 @@ export class NearStore<V> {
   #idleRefreshes = 0;
   #isClosed = false;
 
-  constructor(ports: NearPorts<V>, limits: NearLimits) {
+  constructor(ports: NearPorts<V>, maxBytes: number) {
     this.#ports = ports;
     // The first entry's overhead is free, so that even a limit of a few hundred bytes holds values.
-    this.#entries = new NearEntries({ ...limits, maxBytes: limits.maxBytes + ENTRY_BYTES });
+    this.#entries = new NearEntries(maxBytes + ENTRY_BYTES);
     this.#shardPorts = {
       nowMs: () => ports.scopes.nowMs(),
       prefixes: () => this.#prefixes,
@@ -131,8 +128,7 @@ export class NearStore<V> {
     const nowMs = this.#ports.scopes.nowMs();
     const { expiryMs, read, readMs, shard } = entry;
     if (nowMs >= expiryMs) return void this.#entries.remove(key);
-    const confirmedMs = shard?.confirmedMs ?? nowMs - (this.#ports.watchSilentMs?.() ?? Infinity);
-    const currentMs = Math.max(readMs, confirmedMs);
+    const currentMs = Math.max(readMs, shard?.confirmedMs ?? readMs);
     if (currentMs < sinceMs) return undefined;
     if (currentMs < loadMs) {
       if (shard === undefined) return undefined;
@@ -245,7 +241,7 @@ export class NearStore<V> {
   /** Runs a linearizable read of the key, and keeps its value. */
   async fetch(key: string, read: () => Promise<Lookup<V>>): Promise<Lookup<V>> {
     const readMs = this.#ports.scopes.nowMs();
-    const reading = this.#reading.get(key) ?? { count: 0, offsetMin: 0, revisionMin: 0 };
+    const reading = this.#reading.get(key) ?? { count: 0, offsetMin: 0 };
     this.#reading.set(key, reading);
     reading.count += 1;
     const ownTagCount = this.#ownTagCount;
@@ -264,23 +260,22 @@ export class NearStore<V> {
     const known = this.#entries.get(key);
     if (this.#isClosed || (known && !known.unstored && known.readMs > readMs)) return;
     this.#entries.remove(key);
-    if (entry === undefined || entry.revision < reading.revisionMin) return;
-    if (near === undefined && this.#ports.watchSilentMs === undefined) return;
-    let shard = near && this.#shards.get(near.group);
-    if (near !== undefined && shard?.epoch !== near.epoch) {
+    if (entry === undefined || near === undefined) return;
+    let shard = this.#shards.get(near.group);
+    if (shard?.epoch !== near.epoch) {
       if (shard !== undefined) this.#forget(shard);
       shard = new NearShard(this.#shardPorts, near, key);
       this.#shards.set(near.group, shard);
     }
-    const { offset = 0, tags = [HIDDEN_TAG] } = near ?? {};
+    const { offset, tags } = near;
     // The mark may be from another epoch, and would last as long as the key's reads overlap.
     if (offset < reading.offsetMin) return void this.#reading.delete(key);
-    if (offset < (shard?.offsetMin ?? 0)) return;
+    if (offset < shard.offsetMin) return;
     this.#add({
       key,
       read: entry,
       tags,
-      bytes: overheadOf(key, near?.tags ?? []),
+      bytes: overheadOf(key, tags),
       readMs,
       expiryMs: readMs + (entry.ttlMs ?? Number.POSITIVE_INFINITY),
       graceMs,
@@ -368,22 +363,6 @@ export class NearStore<V> {
   #wasInvalidated({ near }: Lookup<V>, count: number): boolean {
     if (count === this.#ownTagCount) return false;
     return near?.tags.some((tag) => (this.#ownTags.get(tag) ?? 0) > count) ?? true;
-  }
-
-  /** A watch has reported that the key's values before this revision are outdated. */
-  watched(key: string, revisionMin: number, current?: Entry<V>): void {
-    const reading = this.#reading.get(key);
-    if (reading !== undefined) reading.revisionMin = Math.max(reading.revisionMin, revisionMin);
-    const entry = this.#entries.get(key);
-    if (entry === undefined || entry.read.revision >= revisionMin) return;
-    const unread = { count: 0, offsetMin: 0, revisionMin };
-    this.#keep(key, { entry: current }, this.#ports.scopes.nowMs(), unread);
-  }
-
-  /** A watch has missed changes, which only a sync can make up for. */
-  watchedGap(): void {
-    this.#entries.removeIf(({ shard }) => shard === undefined);
-    this.#reading.clear();
   }
 
   close(): void {

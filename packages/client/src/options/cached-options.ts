@@ -1,7 +1,7 @@
 /** The public types of cached functions and of their data sources. */
 
+import type { Untyped } from '../api/type-helpers.js';
 import type { CachedClass } from '../codecs/exact-json.js';
-import type { Untyped } from '../compat/inference.js';
 import type { CacheStats, LoadedTtl, LoadOptions, NearOptions } from './caching-options.js';
 import type { ValueCodec } from './options.js';
 

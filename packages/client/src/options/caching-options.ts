@@ -1,5 +1,5 @@
 /** The public types of read-through caching and of near namespaces. */
-import type { Untyped } from '../compat/inference.js';
+import type { Untyped } from '../api/type-helpers.js';
 
 /** The options of `getOrSet` for which a namespace holds defaults. */
 export interface LoadOptions {

@@ -1,6 +1,6 @@
+import type { Stated } from '../api/type-helpers.js';
 import type { ValueFormat } from '../api/values.js';
 import type { StandardSchema } from '../codecs/standard-schema.js';
-import type { Stated } from '../compat/inference.js';
 import type { CasheError, CoreOptions } from '../core/index.js';
 import type { CaList, TlsOptions } from '../transport/tls-source.js';
 import type { TokenSource } from '../transport/token.js';

@@ -56,7 +56,6 @@ export class Caching {
   readonly warnOfUncached: (message: string) => void = warnerOf('CASHE_NOT_CACHED');
   /** One for all near namespaces, so that they share their syncs and one memory limit. */
   readonly #near: NearStore<Uint8Array>;
-  #hasNear = false;
 
   constructor(parts: CachingParts, maxBytes: number = NEAR_BYTES_MAX_DEFAULT) {
     const { calls, locks, waitQueues } = parts;
@@ -75,7 +74,7 @@ export class Caching {
     const sizeOf = (bytes: Uint8Array, grow: Grow, tags: readonly string[]): number =>
       this.parsed.sizeOf(bytes, grow) + stampMemoryOf(bytes, tags);
     const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf };
-    this.#near = new NearStore(ports, { maxBytes, maxEntries: Number.POSITIVE_INFINITY });
+    this.#near = new NearStore(ports, maxBytes);
   }
 
   keysWith(prefix: string, near: NearOptions | undefined): CachedKeys {
@@ -83,11 +82,10 @@ export class Caching {
   }
 
   nearStoreFor(prefix: string): NearStore<Uint8Array> {
-    if (!this.#hasNear) {
-      this.ownWrites.subscribe((scope, name) => this.#near.written(scope, name));
+    if (this.ownWrites.cache === undefined) {
+      this.ownWrites.cache = (scope, name) => this.#near.written(scope, name);
       this.ownWrites.onUnknownKeys = () => this.scopes.wroteUnknownKeys();
     }
-    this.#hasNear = true;
     this.scopes.isNeeded = true;
     this.#near.follow(prefix);
     return this.#near;

@@ -1,5 +1,5 @@
 /**
- * Reports a client's own writes to its running `getOrSet` loads and its near caches, so that
+ * Reports a client's own writes to its running `getOrSet` loads and its near cache, so that
  * neither serves or stores a value from before such a write. A write is reported whatever its
  * outcome: one that fails may still take effect, and dropping a cached value is always safe.
  */
@@ -13,22 +13,12 @@ export type WriteListener = (scope: WriteScope, name: string) => void;
 export class OwnWrites {
   /** Called before and after a write that may use keys which it does not name, such as a script. */
   onUnknownKeys: (() => void) | undefined;
+  /** Set once the client has a near cache. */
+  cache: WriteListener | undefined;
   readonly #loads: WriteListener;
-  readonly #caches: Set<WriteListener> = new Set();
-  #invalidations = 0;
 
   constructor(loads: WriteListener) {
     this.#loads = loads;
-  }
-
-  get isInvalidating(): boolean {
-    return this.#invalidations > 0;
-  }
-
-  /** Adds a near cache. Returns a function that removes it. */
-  subscribe(cache: WriteListener): () => void {
-    this.#caches.add(cache);
-    return () => this.#caches.delete(cache);
   }
 
   /** Called before an op is submitted. Reads are ignored. */
@@ -36,26 +26,24 @@ export class OwnWrites {
     // It is not known yet which branch of a transaction will run.
     if (op.nested) for (const step of op.nested.ops) this.started(step);
     const scope = scopeOf(op);
-    if (scope === 'tag') this.#invalidations += 1;
     if (op.invalidated) for (const tag of op.invalidated) this.#report('tag', tag);
     else if (scope !== undefined) this.#report(scope, op.key);
     // A new TTL does not make a load outdated, but a near cache must not outlast it.
-    else if (op.kind === 'touch' || op.kind === 'getAndTouch') this.#reportToCaches('key', op.key);
+    else if (op.kind === 'touch' || op.kind === 'getAndTouch') this.cache?.('key', op.key);
   }
 
   /**
-   * Reports the writes to the near caches a second time, when a request of several ops, such as
+   * Reports the writes to the near cache a second time, when a request of several ops, such as
    * `setMany` or `clear`, settles. A read may have run before one of the later ops and cached an
    * old value since the first report.
    */
   settled(ops: readonly SubmittedOp[]): void {
-    if (ops[0]?.kind === 'invalidateTag') this.#invalidations -= 1;
-    for (const cache of this.#caches) {
-      for (const op of ops) {
-        const scope = scopeOf(op);
-        if (op.invalidated) for (const tag of op.invalidated) cache('tag', tag);
-        else if (scope !== undefined) cache(scope, op.key);
-      }
+    const { cache } = this;
+    if (cache === undefined) return;
+    for (const op of ops) {
+      const scope = scopeOf(op);
+      if (op.invalidated) for (const tag of op.invalidated) cache('tag', tag);
+      else if (scope !== undefined) cache(scope, op.key);
     }
   }
 
@@ -80,12 +68,7 @@ export class OwnWrites {
 
   #report(scope: WriteScope, name: string): void {
     this.#loads(scope, name);
-    this.#reportToCaches(scope, name);
-  }
-
-  #reportToCaches(scope: WriteScope, name: string): void {
-    if (this.#caches.size === 0) return;
-    for (const cache of this.#caches) cache(scope, name);
+    this.cache?.(scope, name);
   }
 }
 
@@ -105,10 +88,4 @@ function scopeOf({ kind }: Op): WriteScope | undefined {
     default:
       return opRule(kind).does === 'write' ? 'key' : undefined;
   }
-}
-
-/** The method by which a near cache subscribes through its watch. Not part of the public API. */
-export interface OwnWriteSource {
-  /** Reports writes until the watch ends. Keys and prefixes are relative to the watched prefix. */
-  onOwnWrite?(listener: WriteListener): void;
 }

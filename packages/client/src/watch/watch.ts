@@ -18,7 +18,6 @@ import type { ClientStatus, Core } from '../core/index.js';
 import { invalid } from '../options/known-options.js';
 import type { WatchEvent, Watching, WatchOptions } from '../options/options.js';
 import { type Time, watchSignal } from '../platform/time.js';
-import type { OwnWrites, WriteListener } from '../recipes/own-writes.js';
 import { ResumingWatch, type WatchPorts, type WatchReceiver } from './resuming-watch.js';
 
 /** The stream is paused while this many events are buffered. */
@@ -39,8 +38,6 @@ interface Taker<V> {
 
 interface KeyWatchOptions<V> {
   readonly time: Time;
-  readonly ownWrites: OwnWrites | undefined;
-  readonly prefix: string;
   readonly convert: Convert<V>;
   readonly start: (receiver: WatchReceiver) => ResumingWatch;
 }
@@ -53,7 +50,6 @@ class KeyWatch<V> implements Watching<V> {
   readonly #taken = new Map<number, GroupPosition>();
   #waiting: Waiting[] = [];
   readonly #takers: Taker<V>[] = [];
-  #unsubscribe: (() => void) | undefined;
   #settle: { resolve(): void; reject(error: CasheError): void } | undefined;
   #failure: CasheError | undefined;
   #isOver = false;
@@ -88,17 +84,6 @@ class KeyWatch<V> implements Watching<V> {
     return this.#options.time.nowMs() - this.#lastActivityMs;
   }
 
-  /** See `OwnWriteSource`. A watch has at most one listener: its near cache. */
-  onOwnWrite(listener: WriteListener): void {
-    if (this.#isOver) return;
-    const { ownWrites, prefix } = this.#options;
-    this.#unsubscribe = ownWrites?.subscribe((scope, name) => {
-      if (scope === 'tag') listener(scope, name);
-      else if (name.startsWith(prefix)) listener(scope, name.slice(prefix.length));
-      else if (scope === 'prefix' && prefix.startsWith(name)) listener(scope, '');
-    });
-  }
-
   next(): Promise<Result<V>> {
     return new Promise((resolve, reject) => {
       this.#takers.push({ resolve, reject });
@@ -123,7 +108,6 @@ class KeyWatch<V> implements Watching<V> {
   #onEnded(failure: CasheError | undefined): void {
     this.#isOver = true;
     this.#failure = failure;
-    this.#unsubscribe?.();
     if (failure === undefined) {
       this.#waiting = [];
       this.#settle?.resolve();
@@ -196,27 +180,20 @@ class KeyWatch<V> implements Watching<V> {
 /** All watches of a client. */
 export class Watches {
   readonly #ports: WatchPorts;
-  readonly #ownWrites: OwnWrites | undefined;
   readonly #open = new Set<ResumingWatch>();
   #isClosed = false;
 
-  constructor(
-    ports: WatchPorts & { readonly core: Pick<Core, 'onRebuilt'> },
-    ownWrites?: OwnWrites,
-  ) {
+  constructor(ports: WatchPorts & { readonly core: Pick<Core, 'onRebuilt'> }) {
     this.#ports = ports;
-    this.#ownWrites = ownWrites;
     ports.core.onRebuilt(() => {
       for (const watch of this.#open) watch.startOver();
     });
   }
 
-  open<V>(options: WatchOptions<ValueFormat>, convert: Convert<V>, keysOnly = false): Watching<V> {
-    const query = { ...queryOf(options), ...(keysOnly && { keysOnly }) };
+  open<V>(options: WatchOptions<ValueFormat>, convert: Convert<V>): Watching<V> {
+    const query = queryOf(options);
     return new KeyWatch({
       time: this.#ports.time,
-      ownWrites: this.#ownWrites,
-      prefix: query.prefix,
       convert,
       start: (receiver) => this.openParts(query, receiver, options.signal),
     });

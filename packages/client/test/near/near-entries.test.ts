@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { NearEntries } from '../../src/near/near-entries.js';
 
 const keys = ['a', 'b', 'c', 'd', 'e'];
-const limits = { maxEntries: 3, maxBytes: 10 };
+const maxBytes = 10;
 const step = fc.record({
   action: fc.constantFrom('add', 'add', 'use', 'remove'),
   key: fc.constantFrom(...keys),
@@ -13,7 +13,7 @@ const step = fc.record({
 it('keeps the most recently used entries that fit, and finds them by tag', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 30 }), (steps) => {
-      const entries = new NearEntries(limits);
+      const entries = new NearEntries(maxBytes);
       let model = [];
       for (const { action, ...entry } of steps) {
         const known = model.find(({ key }) => key === entry.key);
@@ -24,8 +24,7 @@ it('keeps the most recently used entries that fit, and finds them by tag', () =>
           entries[action](newest);
           model.push(newest);
         }
-        model = model.slice(-limits.maxEntries);
-        while (model.reduce((sum, { bytes }) => sum + bytes, 0) > limits.maxBytes) model.shift();
+        while (model.reduce((sum, { bytes }) => sum + bytes, 0) > maxBytes) model.shift();
       }
       expect(new Set(keys.flatMap((key) => entries.get(key) ?? []))).toEqual(new Set(model));
       const tagged = model.filter(({ tags }) => tags.includes('x'));

@@ -16,7 +16,7 @@ it.each([
   const time = { nowMs: () => 0, after: () => () => undefined };
   const scopes = { nowMs: () => 0 } as Scopes;
   const ports = { time, scopes, sync: async () => undefined, sizeOf: () => 1 };
-  const store = new NearStore<number>(ports, { maxEntries: 9, maxBytes: 9_999 });
+  const store = new NearStore<number>(ports, 9_999);
   const near = { ...position, tags: ['a', wildcardTag('b:')] };
   const read = store.fetch('key', async () => ({ entry, near }));
   for (const tag of invalidated) store.written('tag', tag);

@@ -32,7 +32,7 @@ const wrappers = {
 Object.assign(timers, wrappers);
 syncBuiltinESMExports();
 performance.now = now;
-const { connect, nearCache } = await import('@cashe/client');
+const { connect } = await import('@cashe/client');
 Object.assign(timers, { setTimeout: real.setTimeout, clearTimeout: real.clearTimeout });
 syncBuiltinESMExports();
 delete performance.now;
@@ -73,8 +73,7 @@ const watch = cashe.watch({ key: 'value' });
 const watching = (async () => {
   for await (const event of watch) if (event.kind === 'set') events.push(event.value);
 })();
-const near = nearCache(cashe, { prefix: 'value' });
-await Promise.all([watch.ready, near.ready]);
+await watch.ready;
 
 let terms = 0;
 let isLeading = false;
@@ -101,7 +100,6 @@ const written = [];
 for (const seconds of [20, 600, 16]) {
   await other.set('lock', 'held');
   const waiter = cashe.lock('lock');
-  await near.get('value');
   const termsBefore = terms;
   await outage(seconds);
   assert.equal(isLeading, false);
@@ -112,16 +110,14 @@ for (const seconds of [20, 600, 16]) {
 
   // A write made during the outage takes effect exactly once.
   assert.equal((await queued).count, written.length / 2 + 1);
-  // Check the watch and the near cache. A restart loses the change history, so first wait for the
+  // Check the watch. A restart loses the change history, so first wait for the
   // watch to reconnect.
   await until(() => watch.silentMs < 15_000);
   for (const value of [`${seconds}a`, `${seconds}b`]) {
     await other.set('value', value);
     written.push(value);
   }
-  await until(
-    async () => events.includes(written.at(-1)) && (await near.get('value')) === written.at(-1),
-  );
+  await until(() => events.includes(written.at(-1)));
   assert.deepEqual(events, written);
   // A caller that waited for the lock during the outage gets it once it is free.
   await other.delete('lock');

@@ -26,12 +26,12 @@ watch(crypto, 'randomUUID', 'randomBytes', 'randomFillSync', 'randomInt');
 watch(crypto.webcrypto, 'randomUUID', 'getRandomValues');
 syncBuiltinESMExports();
 
-const { connect, nearCache } = await import('@cashe/client');
+const { connect } = await import('@cashe/client');
 
 async function read(endpoint, timeoutMs) {
   const cashe = await connect({ endpoints: [endpoint], lazy: true, failOpen: true, timeoutMs });
   const flags = cashe.namespace('prerender', { near: true, ttlMs: 600_000 });
-  const local = nearCache(flags);
+  const local = cashe.namespace('prerender', { near: { maxStaleMs: 10_000 } });
   const cached = cashe.cached('prerendered', (at) => ({ at }), { ttlMs: 600_000, verify: 1 });
   for (const _ of ['miss', 'hit', 'local hit']) {
     await Promise.all([
@@ -46,7 +46,6 @@ async function read(endpoint, timeoutMs) {
       ].map((load) => load.catch(unlessLate)),
     ]);
   }
-  await local.close();
   await cashe.close();
 }
 

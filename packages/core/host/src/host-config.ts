@@ -68,11 +68,6 @@ export interface HostConfig extends CoreConfig {
   /** Log growth that triggers a snapshot. The previous snapshot's size is used if it is larger. */
   readonly snapshotTriggerBytes: number;
   /**
-   * @deprecated Has no effect, and is accepted only so that programs that set it keep working. A
-   * snapshot is always processed in chunks of 256 KiB.
-   */
-  readonly snapshotStepBytes: number;
-  /**
    * A new replica's snapshot is throttled by sleeping between chunks. This limits the total sleep
    * in each phase separately: writing, sending and restoring.
    */
@@ -153,7 +148,6 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     clockEntryMs: 60_000,
     digestEntries: 1024,
     snapshotTriggerBytes: 256 * MIB,
-    snapshotStepBytes: 256 * 1024,
     snapshotRestMsMax: 20_000,
     snapshotPinMs: 60_000,
     repairBytesPerSecondMin: MIB,

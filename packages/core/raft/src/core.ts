@@ -17,23 +17,8 @@ import type {
   TransferResult,
 } from './types.js';
 
-type Same<T> = T;
-// biome-ignore lint/suspicious/noTsIgnore: it must also hold for a program's own compiler
-/** @ts-ignore The compiler supports a generic base, but cannot check it. */
-interface MembersOf<T extends object> extends Same<T> {}
-/** Members that callers need not check for, but that an implementation may leave out. */
-type Omittable<T extends object> = MembersOf<T | Record<string, never>>;
-
-/** Implementations for earlier releases lack these, and release 0.8.0 declared one as required. */
-interface AddedMethods {
-  /** From its next heartbeat on, no leader picks this replica to succeed it. It campaigns late. */
-  announceStop(): void;
-  /** While true, this has the effect of `announceStop`. */
-  declineLeadership(declines: boolean): void;
-}
-
 /** The Raft core's API. It is synchronous, has a single owner, and never throws on peer input. */
-export interface RaftCore extends Omittable<AddedMethods> {
+export interface RaftCore {
   /**
    * Advances logical time by one tick. Pass `isBeat` when the node's other groups send heartbeats
    * on this tick: a leader then sends its own too, so that they all share one frame.
@@ -140,6 +125,10 @@ export interface RaftCore extends Omittable<AddedMethods> {
   unthrottle(learner: ReplicaId): void;
   /** Leader only: whether the member is a learner whose catch-up is being throttled. */
   isThrottled(replicaId: ReplicaId): boolean;
+  /** From its next heartbeat on, no leader picks this replica to succeed it. It campaigns late. */
+  announceStop(): void;
+  /** While true, this has the effect of `announceStop`. */
+  declineLeadership(declines: boolean): void;
   /** While false, election timeouts do not start a campaign and TimeoutNow is ignored. */
   setMayCampaign(may: boolean): void;
   /** Sets the replicas that should lead only if no other replica can. May include this replica. */

@@ -3,7 +3,6 @@ export { isGone } from './configuration.js';
 export type { RaftCore } from './core.js';
 export { InvariantError } from './errors.js';
 export { ENTRY_OVERHEAD_BYTES } from './log.js';
-export { CATCH_UP_ENTRIES_MAX, type RaftOptions as RaftConfig } from './options.js';
 export { quorumReached } from './quorum.js';
 export { Raft } from './raft.js';
 export type {
@@ -29,6 +28,7 @@ export type {
   ProgressState,
   ProgressStatus,
   ProposeResult,
+  RaftConfig,
   RaftStatus,
   ReadResult,
   ReadState,

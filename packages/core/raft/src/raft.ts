@@ -21,7 +21,6 @@ import {
 } from './invariants.js';
 import { allowLeases, tickLeaseGrant, waitOutLeaseGrants } from './lease.js';
 import { changeMembership, tickChange } from './membership.js';
-import { type RaftOptions, withDefaults } from './options.js';
 import { propose } from './propose.js';
 import { broadcastHeartbeats, readIndex, readIndexNow, releaseHeldRound } from './read-index.js';
 import { applied, hasReady, persisted, ready } from './ready.js';
@@ -48,6 +47,7 @@ import type {
   Message,
   ProgressStatus,
   ProposeResult,
+  RaftConfig,
   RaftStatus,
   ReadResult,
   Ready,
@@ -74,8 +74,8 @@ export class Raft implements RaftCore {
   readonly #state: RaftState;
   #checkpoint: Checkpoint;
 
-  constructor(config: RaftOptions, restored: RestoredState) {
-    this.#state = createState(withDefaults(config), restored);
+  constructor(config: RaftConfig, restored: RestoredState) {
+    this.#state = createState(config, restored);
     if (restored.mayHavePromised) waitOutLeaseGrants(this.#state);
     this.#checkpoint = checkpoint(this.#state);
     checkCheap(this.#state);

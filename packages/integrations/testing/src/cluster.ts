@@ -117,8 +117,8 @@ export class TestCluster {
       Invalidations,
       createServices,
       rpcs: inProcessAdmin((method, request) => this.#admin(method, request)),
-      createWatches: (ownWrites) =>
-        new Watches({ ...streams, time: realTimers, connector: this.#node.watches }, ownWrites),
+      createWatches: () =>
+        new Watches({ ...streams, time: realTimers, connector: this.#node.watches }),
       loadSubscriptions: () =>
         Promise.resolve(new Subscriptions({ ...streams, connector: this.#node.channels })),
     });

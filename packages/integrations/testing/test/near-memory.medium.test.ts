@@ -16,6 +16,6 @@ it('keeps a near cache within 1.5 times its limit, whatever the shape of its val
   const ratios: { ratio: number }[] = JSON.parse(
     execFileSync(process.execPath, [...flags, program], { encoding: 'utf8' }),
   );
-  expect(ratios).toHaveLength(30);
+  expect(ratios).toHaveLength(15);
   expect(ratios.filter(({ ratio }) => ratio > 1.5 || ratio < 0.3)).toEqual([]);
 }, 120_000);

@@ -1,5 +1,5 @@
 // What the reads of a namespace with `near` see, and what they cost.
-import { bytesCodec, nearCache } from '@cashe/client';
+import { bytesCodec } from '@cashe/client';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 import { TestNode } from '../src/node.js';
@@ -85,19 +85,16 @@ it.each([
 
 it.each([true, { maxStaleMs: 60_000 }])('gives a loader current values with %j', async (near) => {
   const rows = await warm(near);
-  const view = nearCache(rows);
-  await view.ready;
   await cashe.scope(async () => {
-    await Promise.all([rows.get('a'), view.get('a')]);
+    await rows.get('a');
     await other.invalidateTag('rows:a');
-    const load = async () => `${await rows.get('a')} ${await view.get('a')}`;
-    expect(await cashe.getOrSet('page', load)).toBe('undefined undefined');
+    const load = async () => `${await rows.get('a')}`;
+    expect(await cashe.getOrSet('page', load)).toBe('undefined');
   });
 });
 
-it.each([(rows) => rows, nearCache])('serves a hit while a loader runs', async (viewOf) => {
-  const view = viewOf(await warm({ maxStaleMs: 60_000 }));
-  await view.ready;
+it('serves a hit while a loader runs', async () => {
+  const view = await warm({ maxStaleMs: 60_000 });
   await view.get('a');
   const { finish, load } = gated();
   const report = cashe.getOrSet('report', load);
@@ -179,9 +176,8 @@ it('follows the changes of more namespaces than a sync can list', async () => {
   expect([await rows.getMany(['a', 'b']), rows.stats().localHits]).toEqual([[undefined, 1], 1]);
 });
 
-it.each([(rows) => rows, nearCache])('protects its hot keys from eviction', async (viewOf) => {
-  const view = viewOf(await warm());
-  await view.ready;
+it('protects its hot keys from eviction', async () => {
+  const view = await warm();
   for (let second = 0; second < 12; second++) {
     await view.get('a');
     await other.setMany(Array.from({ length: 10 }, (_, at) => [`cold ${second} ${at}`, 'v']));

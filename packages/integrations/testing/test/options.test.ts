@@ -1,6 +1,6 @@
 // Every public call rejects what it does not understand before it sends anything. The cluster is
 // stopped, so a call that does send something fails with another error.
-import { Cashe, nearCache } from '@cashe/client';
+import { Cashe } from '@cashe/client';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
@@ -71,7 +71,6 @@ const calls = [
   ['commands.consume', (given) => commands.consume('k', given)],
   ['commands.work', (given) => commands.work('k', given, run)],
   ['stop of a worker', (given) => commands.work('k', { ...member, onError: run }, run).stop(given)],
-  ['nearCache', (given) => nearCache(cashe, given)],
   ['TestCluster', (given) => new TestCluster(given)],
   ['connect of a TestCluster', (given) => cluster.connect(given)],
 ];

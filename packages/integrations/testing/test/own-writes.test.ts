@@ -1,6 +1,5 @@
 // A client's own write immediately updates its near caches, and keeps its running getOrSet loads of
 // that key from storing outdated values.
-import { nearCache } from '@cashe/client';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
@@ -138,33 +137,27 @@ it('a caller does not join an untagged load from before its tag was invalidated'
   expect(await cashe.get(KEY)).toBe('new');
 });
 
-describe.each([
-  ['the client', () => [nearCache(cashe, { prefix: 'users' }), KEY]],
-  ['a namespace', () => [nearCache(users()), '1']],
-])('a near cache of %s', (_source, open) => {
+describe('a near namespace', () => {
+  const open = () => cashe.namespace('users', { near: { maxStaleMs: 600_000 } });
+
   it.each(Object.entries(removals))('stores no old value during %s', async (_name, remove) => {
     await cashe.set(KEY, '7', { tags: [TAG] });
-    const [near, key] = open();
-    await near.ready;
-    const before = near.get(key);
+    const near = open();
+    const before = near.get('1');
     const removed = remove();
-    const during = near.get(key);
+    const during = near.get('1');
     await Promise.allSettled([before, during]);
     await removed;
-    expect(await near.get(key)).toBeUndefined();
+    expect(await near.get('1')).toBeUndefined();
   });
 
   it('drops a value when the write is called, and keeps the others', async () => {
     await cashe.setMany({ [KEY]: '7', [`${KEY}0`]: '8' });
-    const [near, key] = open();
-    await near.ready;
-    await Promise.all([near.get(key), near.get(`${key}0`)]);
+    const near = open();
+    await Promise.all([near.get('1'), near.get('10')]);
     const written = cashe.set(KEY, '9');
-    expect(near.size).toBe(1);
-    expect(String(await near.get(key))).toBe('9');
+    expect(await near.getMany(['1', '10'])).toEqual([9, 8]);
+    expect(near.stats().localHits).toBe(1);
     await written;
-    const invalidated = cashe.invalidateTag(TAG);
-    expect(near.size).toBe(0);
-    await invalidated;
   });
 });

@@ -82,10 +82,6 @@ describe('a running job', () => {
     const job = await start();
     expect(await job.commit((tx) => [tx.xdel('jobs', job.id)])).toEqual([1]);
   });
-
-  it('can be committed through a copy with enumerableMembers', async () => {
-    expect(await charge({ ...(await start({ enumerableMembers: true })) })).toEqual([1]);
-  });
 });
 
 describe('an entry that is deleted from the stream', () => {

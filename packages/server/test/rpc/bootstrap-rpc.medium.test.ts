@@ -57,7 +57,11 @@ describe('initial members', () => {
   it('encode the same bytes as the generated code', () => {
     const record = GenesisRecord.decode(genesis);
     const wireRequest = FoundRequest.encode({ ...request, genesis: record }).finish();
-    const wireResponse = FoundResponse.encode({ ...response, genesis: record }).finish();
+    const wireResponse = FoundResponse.encode({
+      settingHashes: [],
+      ...response,
+      genesis: record,
+    }).finish();
     expect(encodeBootstrapRequest(request).equals(wireRequest)).toBe(true);
     expect(encodeBootstrapResponse(response).equals(wireResponse)).toBe(true);
     const bare = { ...request, genesis: undefined };

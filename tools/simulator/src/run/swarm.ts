@@ -398,8 +398,8 @@ function storageOf(random: SeededRandom, valueBytes: number): Pick<Swarm, Storag
       entryOpsMax: random.pick([4, 64, valueBytes > 100 ? 128 : 512]),
       entriesPerStepMax: random.pick([1, 16]),
       snapshotTriggerBytes: random.pick([2 * 1024, 8 * 1024, 64 * 1024, 256 * 1024 * 1024]),
-      snapshotStepBytes: random.pick([512, 16 * 1024]),
-      digestEntries: random.pick([4, 64]),
+      // The first draw is discarded, so that existing seeds keep their meaning.
+      digestEntries: [random.pick([0, 0]), random.pick([4, 64])][1]!,
       clockEntryMs: random.pick([500, 60_000]),
       inboxPerStepMax: random.pick([4, 256]),
     }),

@@ -1,6 +1,6 @@
 /** The adapter for Fastify. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Untyped } from '../../compat/inference.js';
+import type { Untyped } from '../../api/type-helpers.js';
 import { invalid } from '../../options/known-options.js';
 import type { ClientSource } from '../options.js';
 import { markRequests, outsideHandler } from './contexts.js';

@@ -1,5 +1,5 @@
 /** The adapter for handlers from `Request` to `Response`, as in Next.js. */
-import type { Untyped } from '../../compat/inference.js';
+import type { Untyped } from '../../api/type-helpers.js';
 import { invalid } from '../../options/known-options.js';
 import { nextContextFinder } from '../../platform/next-context.js';
 import type { ClientSource } from '../options.js';

@@ -1,6 +1,6 @@
 /** The adapter for Koa, and so for Strapi. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Untyped } from '../../compat/inference.js';
+import type { Untyped } from '../../api/type-helpers.js';
 import { rule } from '../../core/option-check.js';
 import type { ClientSource } from '../options.js';
 import { isOuterMiddleware, markRequests } from './contexts.js';

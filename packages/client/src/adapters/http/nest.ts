@@ -1,5 +1,5 @@
 /** The adapter for NestJS, on Express or Fastify. As an interceptor, it follows all guards. */
-import type { Untyped } from '../../compat/inference.js';
+import type { Untyped } from '../../api/type-helpers.js';
 import { invalid } from '../../options/known-options.js';
 import type { ClientSource } from '../options.js';
 import { isOuterMiddleware, markRequests } from './contexts.js';

@@ -69,7 +69,7 @@ async function* jobsOf(
         handedBack = handBack(consumer, job, lease, error);
       });
       current = lease;
-      yield options.enumerableMembers ? job : Object.defineProperties(job, HIDDEN);
+      yield Object.defineProperties(job, HIDDEN);
       current = undefined;
       consumer.runs.end(lease);
       await handedBack;

@@ -17,7 +17,7 @@ const name: OptionRule = rule(
 );
 const atLeastOne: OptionRule = numberRule('at least 1', (value) => value >= 1);
 
-const shared: OptionRules<Omit<ConsumeOptions, 'count' | 'enumerableMembers'>> = {
+const shared: OptionRules<Omit<ConsumeOptions, 'count'>> = {
   group: name,
   consumer: name,
   startAt: name,
@@ -34,11 +34,7 @@ const shared: OptionRules<Omit<ConsumeOptions, 'count' | 'enumerableMembers'>> =
   onError: callback,
   signal: optionTables.publish.rules['signal']!,
 };
-const consume: OptionRules<ConsumeOptions> = {
-  ...shared,
-  count: wholeNumber,
-  enumerableMembers: flag,
-};
+const consume: OptionRules<ConsumeOptions> = { ...shared, count: wholeNumber };
 const work: OptionRules<WorkOptions> = {
   ...shared,
   concurrency: numberRule('an integer of at least 1', (count) => {

@@ -33,11 +33,6 @@ export interface ConsumeOptions {
   readonly cancelOnDelete?: boolean | undefined;
   /** If false, the consumer ends with `NOGROUP` once its stream or group is gone. Default: true. */
   readonly recreateStream?: boolean | undefined;
-  /**
-   * Makes an entry's `signal`, `commit` and `retry` enumerable, so that `{ ...entry }` has them.
-   * Default: false.
-   */
-  readonly enumerableMembers?: boolean | undefined;
   /** Receives the errors that the consumer survives, and lost entries. Default: a warning. */
   readonly onError?: ((error: unknown, entryId: string | undefined) => void) | undefined;
   /** Ends `consume` with an `ABORTED` error, and stops `work` as `stop()` does. */
@@ -58,7 +53,7 @@ export interface RetryOptions {
   readonly reason?: string | undefined;
 }
 
-export interface WorkOptions extends Omit<ConsumeOptions, 'count' | 'enumerableMembers'> {
+export interface WorkOptions extends Omit<ConsumeOptions, 'count'> {
   /** The most handlers that run at once. Default: 1. */
   readonly concurrency?: number | undefined;
   /** The delay after a handler has thrown. Default: 1 s, doubling up to 5 minutes. */

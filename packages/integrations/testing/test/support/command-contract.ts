@@ -1,5 +1,4 @@
 // The behaviour of `cashe.commands` that the in-memory cluster and a real one share.
-import { nearCache } from '@cashe/client';
 
 export function commandContract(client) {
   const failure = (call) =>
@@ -66,13 +65,12 @@ export function commandContract(client) {
 
   it('drops written keys from a near cache at once', async () => {
     const cashe = client();
-    await cashe.set('near:k', 'old');
-    const near = nearCache(cashe, { prefix: 'near:' });
-    expect(await near.get('near:k')).toBe('old');
-    const written = cashe.commands.set('near:k', 'new');
-    expect(await near.get('near:k')).toBe('new');
+    await cashe.set('near:k', '1');
+    const near = cashe.namespace('near', { near: { maxStaleMs: 600_000 } });
+    expect(await near.get('k')).toBe(1);
+    const written = cashe.commands.set('near:k', '2');
+    expect(await near.get('k')).toBe(2);
     await written;
-    await near.close();
   });
 
   it('rejects error replies with their Redis code, and invalid arguments unsent', async () => {

@@ -12,8 +12,6 @@ import {
   type Lock,
   messagePackCodec,
   type Namespace,
-  type NearCache,
-  nearCache,
   type StandardSchema,
   textCodec,
   type WatchEvent,
@@ -146,9 +144,6 @@ export async function alone(cashe: Cashe, signal: AbortSignal): Promise<number> 
 }
 
 export async function firstEvent(cashe: Cashe): Promise<WatchEvent<string> | undefined> {
-  await using near: NearCache<string> = nearCache(cashe, { prefix: 'k', maxEntries: 10 });
-  const numbers: NearCache<number> = nearCache(cashe.namespace<number>('n'));
-  if ((await near.get('k')) === String(await numbers.get('1'))) return undefined;
   for await (const event of cashe.watch({ prefix: 'k' })) return event;
   return undefined;
 }

@@ -2,7 +2,7 @@
  * The client's API contract. The same cases run against the in-memory cluster and against real
  * nodes.
  */
-import { type Cashe, CasheError, nearCache } from '@cashe/client';
+import { type Cashe, CasheError } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { subscriptionCases } from './subscription-contract.js';
 
@@ -231,15 +231,14 @@ const cases: Readonly<Record<string, Case>> = {
     await both;
     expect(led.sort()).toEqual(['ada', 'grace']);
   },
-  'keeps a near cache up to date with remote changes': async ({ place, cashe, other }) => {
-    await cashe.set('near', '1');
-    await using near = nearCache(other, { prefix: 'near' });
-    await near.ready;
-    expect([await near.get('near'), near.size]).toEqual(['1', 1]);
-    await cashe.set('near', '2');
-    await until(place, async () => (await near.get('near')) === '2');
-    await cashe.delete('near');
-    await until(place, async () => (await near.get('near')) === undefined);
+  'keeps a near cache up to date with remote changes': async ({ cashe, other }) => {
+    await cashe.set('near:k', '1');
+    const near = other.namespace('near', { near: true });
+    expect([await near.get('k'), await near.get('k'), near.stats().localHits]).toEqual([1, 1, 1]);
+    await cashe.set('near:k', '2');
+    expect(await near.get('k')).toBe(2);
+    await cashe.delete('near:k');
+    expect(await near.get('k')).toBeUndefined();
   },
 
   'reports the elected leader and each change': async ({ place, cashe, other }) => {

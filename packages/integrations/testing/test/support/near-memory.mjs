@@ -1,6 +1,5 @@
 // Overfills near caches with values of many shapes, and prints as JSON the memory that closing each
 // cache frees, as a multiple of its limit. It needs --expose-gc.
-import { nearCache } from '@cashe/client';
 import { TestCluster } from '@cashe/testing';
 
 const LIMIT_BYTES = 2 ** 19;
@@ -34,11 +33,6 @@ const shapes = {
   'sparse integer names': [30, () => list(200, (at) => ({ [at % 2 ? 34 : 99_999]: 1 }))],
 };
 
-const views = {
-  'a near namespace': (cashe) => cashe.namespace('n', { near: true }),
-  nearCache: (cashe) => nearCache(cashe.namespace('n'), { maxBytes: LIMIT_BYTES }),
-};
-
 async function usedBytes() {
   await new Promise(setImmediate);
   globalThis.gc();
@@ -47,7 +41,6 @@ async function usedBytes() {
 }
 
 async function fill(view, count) {
-  await view.ready;
   for (let first = 0; first < count; first += PAGE_KEYS) {
     const readPage = () => Promise.all(list(PAGE_KEYS, (at) => view.get(`${first + at}`)));
     // A value's parsed form is kept from its second read on.
@@ -60,16 +53,13 @@ for (const [shape, [count, valueFor, tagsFor]] of Object.entries(shapes)) {
   const cluster = new TestCluster();
   const rows = cluster.connect().namespace('n', { ttlMs: 3_600_000 });
   await Promise.all(list(count, (id) => rows.set(`${id}`, valueFor(id), { tags: tagsFor?.(id) })));
-  for (const [kind, viewOf] of Object.entries(views)) {
-    const cashe = cluster.connect({ nearMaxBytes: LIMIT_BYTES });
-    const view = viewOf(cashe);
-    await fill(view, count);
-    // Some garbage takes two collections.
-    await usedBytes();
-    const full = await usedBytes();
-    await (kind === 'nearCache' ? view : cashe).close();
-    ratios.push({ kind, shape, ratio: (full - (await usedBytes())) / LIMIT_BYTES });
-  }
+  const cashe = cluster.connect({ nearMaxBytes: LIMIT_BYTES });
+  await fill(cashe.namespace('n', { near: true }), count);
+  // Some garbage takes two collections.
+  await usedBytes();
+  const full = await usedBytes();
+  await cashe.close();
+  ratios.push({ shape, ratio: (full - (await usedBytes())) / LIMIT_BYTES });
   await cluster.close();
 }
 console.log(JSON.stringify(ratios));

@@ -75,7 +75,7 @@ export class Instance {
       ...limits,
       values: 'string',
       time,
-      createWatches: (ownWrites) => new Watches(watches, ownWrites),
+      createWatches: () => new Watches(watches),
       createCommands,
       Invalidations,
       createCaching: (...args) => {

@@ -186,7 +186,7 @@ export interface StatusRequest {
 }
 
 /** StatusResponse describes one node. */
-export type StatusResponse = {
+export interface StatusResponse {
   /** Cluster identity, 32 hex digits; empty until the node belongs to one. */
   clusterId: string;
   /** The node's id. */
@@ -226,6 +226,8 @@ export type StatusResponse = {
   suggestedBytesMax?:
     | number
     | undefined;
+  /** What the node is doing to start or to catch up; at most one step per group. */
+  steps: StepProgress[];
   /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
   health?:
     | NodeHealth
@@ -248,10 +250,7 @@ export type StatusResponse = {
     | undefined;
   /** Set while cluster.max_log_format lowers format_version_max: the release's own highest format. */
   releaseFormatVersion?: number | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
-  /** What the node is doing to start or to catch up; at most one step per group. */
-  steps: StepProgress[];
-}>) => typeof copy>;
+}
 
 /** NodeResources measures what can slow a node down or run out. */
 export interface NodeResources {
@@ -351,7 +350,7 @@ export interface GroupStatus {
    * The highest index that each voter has synced, in no particular order. Empty unless this replica
    * is the leader and has committed an entry of its term.
    */
-  voterMatchIndexes?: number[];
+  voterMatchIndexes: number[];
 }
 
 /**
@@ -710,15 +709,16 @@ export interface BackupStart {
   held: number;
   /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
+  /** The cluster's settings at that time. Absent before release 0.5.0. */
+  cache:
+    | CacheSettings
+    | undefined;
   /** See BackupRequest.cut. Absent if no transaction can span shards. */
   cut?:
     | string
     | undefined;
   /** Only in files of `cashe backup --with-access`: the policy, with the hashes of its tokens. */
   access?: AccessPolicy | undefined;
-  /** The cluster's settings at that time. Absent before release 0.5.0. */
-  cache?: | CacheSettings
-    | undefined;
 }
 
 export interface BackupEntries {
@@ -1023,7 +1023,7 @@ export interface GetOverviewResponse {
 }
 
 /** NodeOverview describes one member. */
-export type NodeOverview = {
+export interface NodeOverview {
   nodeId: string;
   /** Address for clients, host:port. */
   clientAddress: string;
@@ -1052,15 +1052,14 @@ export type NodeOverview = {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
-  /** Absent if the node did not report, or if its release is before 0.8.0. */
-  resources?: NodeResources | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
   /**
    * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
    * is false.
    */
   outdated: boolean;
-}>) => typeof copy>;
+  /** Absent if the node did not report, or if its release is before 0.8.0. */
+  resources?: NodeResources | undefined;
+}
 
 /** ShardOverview describes one group. */
 export interface ShardOverview {
@@ -1103,26 +1102,25 @@ export interface ActivityPoint {
 }
 
 /** Samples lists up to 20 keys or requests of each kind, the most notable first. */
-export type Samples = {
+export interface Samples {
   hotKeys: HotKey[];
   largestKeys: LargeKey[];
   /** Of the last five minutes. */
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
+  /** The latest pauses of the last hour, newest first. */
+  pauses: NodePause[];
   /**
    * Up to 50 clients with the most ops, 50 with the most bytes, and 200 that use an old secret,
    * ordered by ops. Only an admin sees those of other principals.
    */
-  clients?: ClientUse[];
+  clients: ClientUse[];
   /** The prefixes of the keys that the caller may read, ordered by memory; at most 256. */
-  prefixes?: PrefixUse[];
+  prefixes: PrefixUse[];
   /** Of the last five minutes, longest first. Only an admin sees those of other principals. */
-  longCommands?: LongCommand[];
-} & ReturnType<({ ...copy }: Omittable<{
-  /** The latest pauses of the last hour, newest first. */
-  pauses: NodePause[];
-}>) => typeof copy>;
+  longCommands: LongCommand[];
+}
 
 /** LongCommand is a command that ran for 100 ms or paused a node. */
 export interface LongCommand {
@@ -1377,7 +1375,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.suggestedBytesMax !== undefined) {
       writer.uint32(160).uint64(message.suggestedBytesMax);
     }
-    for (const v of message.steps ?? []) {
+    for (const v of message.steps) {
       StepProgress.encode(v!, writer.uint32(202).fork()).join();
     }
     if (message.health !== undefined) {
@@ -2276,9 +2274,9 @@ export const GroupStatus: MessageFns<GroupStatus> = {
     if (message.arriving !== undefined) {
       ArrivingSnapshot.encode(message.arriving, writer.uint32(250).fork()).join();
     }
-    if (message.voterMatchIndexes?.length) {
+    if (message.voterMatchIndexes.length !== 0) {
       writer.uint32(322).fork();
-      for (const v of message.voterMatchIndexes ?? []) {
+      for (const v of message.voterMatchIndexes) {
         writer.uint64(v);
       }
       writer.join();
@@ -2469,7 +2467,7 @@ export const GroupStatus: MessageFns<GroupStatus> = {
           }
           case 40: {
             if (tag === 320) {
-              message.voterMatchIndexes!.push(longToNumber(reader.uint64()));
+              message.voterMatchIndexes.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -2477,7 +2475,7 @@ export const GroupStatus: MessageFns<GroupStatus> = {
             if (tag === 322) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.voterMatchIndexes!.push(longToNumber(reader.uint64()));
+                message.voterMatchIndexes.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -8911,7 +8909,7 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     if (message.uptimeMs !== 0) {
       writer.uint32(128).uint64(message.uptimeMs);
     }
-    if (message.outdated) {
+    if (message.outdated !== false) {
       writer.uint32(136).bool(message.outdated);
     }
     if (message.resources !== undefined) {
@@ -9196,7 +9194,7 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     if (message.uptimeMs !== 0) {
       obj.uptimeMs = Math.round(message.uptimeMs);
     }
-    if (message.outdated) {
+    if (message.outdated !== false) {
       obj.outdated = message.outdated;
     }
     if (message.resources !== undefined) {
@@ -9742,16 +9740,16 @@ export const Samples: MessageFns<Samples> = {
     if (message.keysExamined !== 0) {
       writer.uint32(32).uint64(message.keysExamined);
     }
-    for (const v of message.pauses ?? []) {
+    for (const v of message.pauses) {
       NodePause.encode(v!, writer.uint32(42).fork()).join();
     }
-    for (const v of message.clients ?? []) {
+    for (const v of message.clients) {
       ClientUse.encode(v!, writer.uint32(50).fork()).join();
     }
-    for (const v of message.prefixes ?? []) {
+    for (const v of message.prefixes) {
       PrefixUse.encode(v!, writer.uint32(58).fork()).join();
     }
-    for (const v of message.longCommands ?? []) {
+    for (const v of message.longCommands) {
       LongCommand.encode(v!, writer.uint32(66).fork()).join();
     }
     return writer;
@@ -9807,7 +9805,7 @@ export const Samples: MessageFns<Samples> = {
               break;
             }
 
-            message.pauses!.push(NodePause.decode(reader, reader.uint32()));
+            message.pauses.push(NodePause.decode(reader, reader.uint32()));
             continue;
           }
           case 6: {
@@ -9815,7 +9813,7 @@ export const Samples: MessageFns<Samples> = {
               break;
             }
 
-            message.clients!.push(ClientUse.decode(reader, reader.uint32()));
+            message.clients.push(ClientUse.decode(reader, reader.uint32()));
             continue;
           }
           case 7: {
@@ -9823,7 +9821,7 @@ export const Samples: MessageFns<Samples> = {
               break;
             }
 
-            message.prefixes!.push(PrefixUse.decode(reader, reader.uint32()));
+            message.prefixes.push(PrefixUse.decode(reader, reader.uint32()));
             continue;
           }
           case 8: {
@@ -9831,7 +9829,7 @@ export const Samples: MessageFns<Samples> = {
               break;
             }
 
-            message.longCommands!.push(LongCommand.decode(reader, reader.uint32()));
+            message.longCommands.push(LongCommand.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -11193,13 +11191,3 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
-
-type Same<T> = T;
-/** @ts-ignore The compiler supports a generic base, but cannot check it. */
-interface MembersOf<T extends object> extends Same<T> {}
-/**
- * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
- * property in this way if another alternative has an index signature. Unlike the union itself, an
- * interface that inherits the property can be extended, spread and mapped.
- */
-type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

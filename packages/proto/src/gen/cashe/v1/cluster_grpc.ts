@@ -357,7 +357,7 @@ export const ClusterService = {
   },
 } as const;
 
-export type ClusterServer = UntypedServiceImplementation & {
+export interface ClusterServer extends UntypedServiceImplementation {
   /**
    * Status describes the responding node. A node that does not serve yet reports what it is waiting
    * for.
@@ -406,6 +406,24 @@ export type ClusterServer = UntypedServiceImplementation & {
    */
   splitGroup: handleUnaryCall<SplitGroupRequest, SplitGroupResponse>;
   /**
+   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
+   * permission.
+   */
+  planSplit: handleUnaryCall<PlanSplitRequest, PlanSplitResponse>;
+  /**
+   * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
+   * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
+   * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
+   */
+  mergeGroup: handleUnaryCall<MergeGroupRequest, MergeGroupResponse>;
+  /**
+   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
+   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
+   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
+   * moving keys. Requires the admin permission.
+   */
+  cancelReshard: handleUnaryCall<CancelReshardRequest, CancelReshardResponse>;
+  /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
    * wait during the attempt. If the voter does not take over within an election timeout, the call
    * fails with ABORTED (not committed) and the leader stays in place.
@@ -444,26 +462,7 @@ export type ClusterServer = UntypedServiceImplementation & {
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
   /** WatchTopology sends the topology immediately and after every change, until cancelled. */
   watchTopology: handleServerStreamingCall<WatchTopologyRequest, WatchTopologyResponse>;
-  /**
-   * CancelReshard undoes the split or merge in progress: the slots that have moved return while the
-   * cluster keeps serving. It returns once that is recorded; ListMembers reports the progress. It
-   * fails with NOT_FOUND if none is running. It also undoes a change of the key groups that is
-   * moving keys. Requires the admin permission.
-   */
-  cancelReshard?: handleUnaryCall<CancelReshardRequest, CancelReshardResponse>;
-} & ReturnType<({ ...copy }: Omittable<{
-  /**
-   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
-   * permission.
-   */
-  planSplit: handleUnaryCall<PlanSplitRequest, PlanSplitResponse>;
-  /**
-   * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
-   * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
-   * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
-   */
-  mergeGroup: handleUnaryCall<MergeGroupRequest, MergeGroupResponse>;
-}>) => typeof copy>;
+}
 
 export interface ClusterClient extends Client {
   /**
@@ -856,13 +855,3 @@ export const ClusterClient = makeGenericClientConstructor(ClusterService, "cashe
   service: typeof ClusterService;
   serviceName: string;
 };
-
-type Same<T> = T;
-/** @ts-ignore The compiler supports a generic base, but cannot check it. */
-interface MembersOf<T extends object> extends Same<T> {}
-/**
- * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
- * property in this way if another alternative has an index signature. Unlike the union itself, an
- * interface that inherits the property can be extended, spread and mapped.
- */
-type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

@@ -1428,7 +1428,7 @@ export interface CommandOp {
 }
 
 /** CommandRequest holds commands and transactions, which the leader evaluates in order. */
-export type CommandRequest = {
+export interface CommandRequest {
   /** From 0 to 15. Database 0 holds the keys of all other RPCs. */
   database: number;
   /** Encode the replies in RESP3 instead of RESP2. */
@@ -1452,10 +1452,9 @@ export type CommandRequest = {
   connection?:
     | number
     | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
   /** Identifies a Redis connection that wants no invalidations for its own writes (NOLOOP). */
   writer: number;
-}>) => typeof copy>;
+}
 
 /**
  * CommandWait waits on the leader until a blocking command is worth trying again. The result's
@@ -9809,7 +9808,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     if (message.connection !== undefined) {
       writer.uint32(112).uint64(message.connection);
     }
-    if (message.writer) {
+    if (message.writer !== 0) {
       writer.uint32(120).uint64(message.writer);
     }
     return writer;
@@ -9944,7 +9943,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     if (message.connection !== undefined) {
       obj.connection = Math.round(message.connection);
     }
-    if (message.writer) {
+    if (message.writer !== 0) {
       obj.writer = Math.round(message.writer);
     }
     return obj;
@@ -14354,13 +14353,3 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
-
-type Same<T> = T;
-/** @ts-ignore The compiler supports a generic base, but cannot check it. */
-interface MembersOf<T extends object> extends Same<T> {}
-/**
- * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
- * property in this way if another alternative has an index signature. Unlike the union itself, an
- * interface that inherits the property can be extended, spread and mapped.
- */
-type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

@@ -318,7 +318,7 @@ export const KVService = {
   },
 } as const;
 
-export type KVServer = UntypedServiceImplementation & {
+export interface KVServer extends UntypedServiceImplementation {
   /** Get reads one key. */
   get: handleUnaryCall<GetRequest, GetResponse>;
   /** Set writes one key. An existing TTL is replaced unless `keep_ttl` is set. */
@@ -389,18 +389,17 @@ export type KVServer = UntypedServiceImplementation & {
    */
   watch: handleServerStreamingCall<WatchRequest, WatchResponse>;
   /**
-   * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
-   * hello. The client must stay within the window that the server's hello grants.
-   */
-  session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
-} & ReturnType<({ ...copy }: Omittable<{
-  /**
    * Subscribe streams the messages that are published to channels, through any node and protocol.
    * To publish, call Execute with PUBLISH. Messages are not stored: a gap reports that some may have
    * been missed. A node that stops or loses its majority ends the stream with UNAVAILABLE.
    */
   subscribe: handleServerStreamingCall<SubscribeRequest, SubscribeResponse>;
-}>) => typeof copy>;
+  /**
+   * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
+   * hello. The client must stay within the window that the server's hello grants.
+   */
+  session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
+}
 
 export interface KVClient extends Client {
   /** Get reads one key. */
@@ -725,13 +724,3 @@ export const KVClient = makeGenericClientConstructor(KVService, "cashe.v1.KV") a
   service: typeof KVService;
   serviceName: string;
 };
-
-type Same<T> = T;
-/** @ts-ignore The compiler supports a generic base, but cannot check it. */
-interface MembersOf<T extends object> extends Same<T> {}
-/**
- * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
- * property in this way if another alternative has an index signature. Unlike the union itself, an
- * interface that inherits the property can be extended, spread and mapped.
- */
-type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

@@ -117,7 +117,7 @@ export interface EntryPayload {
    * Set if the entry is only a part of a larger one. It then has no batches and no command. Format
    * 17.
    */
-  part?: EntryPart | undefined;
+  part: EntryPart | undefined;
 }
 
 /**
@@ -226,13 +226,14 @@ export interface EntryHeader {
   /** Replaces recency_hints if one of the keys is not UTF-8 or not in database 0. Format 16. */
   storedRecencyHints: Uint8Array[];
   /** A step of two-phase commit. Format 18. */
-  span?: | SpanStep
+  span:
+    | SpanStep
     | undefined;
   /**
    * Makes a round early: it was evaluated before the entries up to evaluated_after were applied.
    * Unless the premises hold, all its batches are rejected. Format 18.
    */
-  premises?: RoundPremises | undefined;
+  premises: RoundPremises | undefined;
 }
 
 /** RoundPremises is what the commands of an early round rely on. */
@@ -292,7 +293,7 @@ export interface OpOutcome {
   /** With WRONG_GROUP, the group that owns the op's slot. */
   group: number;
   /** The stored values that `result` leaves out, in the order of their offsets. Format 21. */
-  omitted?: OmittedValue[];
+  omitted: OmittedValue[];
 }
 
 /** OmittedValue is a part of a result that every replica takes from its own store. */
@@ -432,7 +433,7 @@ export interface DropReplicaCommand {
 }
 
 /** SplitGroupCommand creates new groups that will take over slots of an existing one. */
-export type SplitGroupCommand = {
+export interface SplitGroupCommand {
   /** The group to split. */
   group: number;
   /**
@@ -453,12 +454,12 @@ export type SplitGroupCommand = {
     | boolean
     | undefined;
   /** Replaces the recorded choice. Format 18. */
-  choice?: | ShardChoice
+  choice:
+    | ShardChoice
     | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
   /** Retired shards that take the place of the first new groups. Format 18. */
   reused: TargetShard[];
-}>) => typeof copy>;
+}
 
 /** MergeGroupCommand starts migrating all slots of a shard to the shard of an adjacent range. */
 export interface MergeGroupCommand {
@@ -731,12 +732,12 @@ export interface NodeIdentity {
    * log.
    */
   members: NodeRecord[];
+  /** The logs from which `cashe recover` continued when it removed those members. */
+  recoveredLogs: LogEnd[];
+  /** The logs from which `cashe recover --group` continued, on any node of the cluster. */
+  recoveredShards: LogEnd[];
   /** The replicated options of the node's previous start, as JSON. Empty if they are unknown. */
   configured: string;
-  /** The logs from which `cashe recover` continued when it removed those members. */
-  recoveredLogs?: LogEnd[];
-  /** The logs from which `cashe recover --group` continued, on any node of the cluster. */
-  recoveredShards?: LogEnd[];
 }
 
 /** LogEnd is the last entry in a replica's log. */
@@ -2175,7 +2176,7 @@ export const OpOutcome: MessageFns<OpOutcome> = {
     if (message.group !== 0) {
       writer.uint32(32).uint32(message.group);
     }
-    for (const v of message.omitted ?? []) {
+    for (const v of message.omitted) {
       OmittedValue.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
@@ -2231,7 +2232,7 @@ export const OpOutcome: MessageFns<OpOutcome> = {
               break;
             }
 
-            message.omitted!.push(OmittedValue.decode(reader, reader.uint32()));
+            message.omitted.push(OmittedValue.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -3848,7 +3849,7 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
     if (message.choice !== undefined) {
       ShardChoice.encode(message.choice, writer.uint32(42).fork()).join();
     }
-    for (const v of message.reused ?? []) {
+    for (const v of message.reused) {
       TargetShard.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
@@ -3912,7 +3913,7 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
               break;
             }
 
-            message.reused!.push(TargetShard.decode(reader, reader.uint32()));
+            message.reused.push(TargetShard.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -6530,10 +6531,10 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     for (const v of message.members) {
       NodeRecord.encode(v!, writer.uint32(26).fork()).join();
     }
-    for (const v of message.recoveredLogs ?? []) {
+    for (const v of message.recoveredLogs) {
       LogEnd.encode(v!, writer.uint32(34).fork()).join();
     }
-    for (const v of message.recoveredShards ?? []) {
+    for (const v of message.recoveredShards) {
       LogEnd.encode(v!, writer.uint32(42).fork()).join();
     }
     if (message.configured !== "") {
@@ -6584,7 +6585,7 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
               break;
             }
 
-            message.recoveredLogs!.push(LogEnd.decode(reader, reader.uint32()));
+            message.recoveredLogs.push(LogEnd.decode(reader, reader.uint32()));
             continue;
           }
           case 5: {
@@ -6592,7 +6593,7 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
               break;
             }
 
-            message.recoveredShards!.push(LogEnd.decode(reader, reader.uint32()));
+            message.recoveredShards.push(LogEnd.decode(reader, reader.uint32()));
             continue;
           }
           case 6: {
@@ -6858,13 +6859,3 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
-
-type Same<T> = T;
-/** @ts-ignore The compiler supports a generic base, but cannot check it. */
-interface MembersOf<T extends object> extends Same<T> {}
-/**
- * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
- * property in this way if another alternative has an index signature. Unlike the union itself, an
- * interface that inherits the property can be extended, spread and mapped.
- */
-type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

@@ -162,30 +162,28 @@ export interface NodeLogs {
 }
 
 /** AppendEntriesRequest holds the messages that one loop iteration sends to one peer. */
-export type AppendEntriesRequest = {
+export interface AppendEntriesRequest {
   /** First message only. */
   hello:
     | PeerHello
     | undefined;
   /** Heartbeats first, then replication. */
   messages: GroupMessage[];
-} & ReturnType<({ ...copy }: Omittable<{
   /** Pause notices and their responses. They have a field of their own, which older releases skip. */
   pauseMessages: GroupMessage[];
-}>) => typeof copy>;
+}
 
 /** AppendEntriesResponse holds the responses that one loop iteration sends to one peer. */
-export type AppendEntriesResponse = {
+export interface AppendEntriesResponse {
   /** First message only. */
   hello:
     | PeerHello
     | undefined;
   /** Raft responses and notifications. */
   messages: GroupMessage[];
-} & ReturnType<({ ...copy }: Omittable<{
   /** Pause notices and their responses. They have a field of their own, which older releases skip. */
   pauseMessages: GroupMessage[];
-}>) => typeof copy>;
+}
 
 /** GroupMessage is one Raft message. */
 export interface GroupMessage {
@@ -296,7 +294,7 @@ export interface AppendResponse {
 }
 
 /** HeartbeatRequest is sent ahead of queued replication data. */
-export type HeartbeatRequest = {
+export interface HeartbeatRequest {
   /** Index that the receiver may commit. It never exceeds what the receiver has acknowledged. */
   leaderCommit: number;
   /** ReadIndex round, increasing within a term; 0 if there is none. */
@@ -320,10 +318,9 @@ export type HeartbeatRequest = {
   caughtUpIndex?:
     | number
     | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
   /** The sender responds to ReadIndexRequest. Older releases do not. */
   servesReadIndex: boolean;
-}>) => typeof copy>;
+}
 
 /** ReadIndexRequest asks the leader for a read index, on behalf of the reads that wait on a follower. */
 export interface ReadIndexRequest {
@@ -405,7 +402,7 @@ export interface GroupNotice {
 }
 
 /** GroupState is a shard's state as reported by its leader. */
-export type GroupState = {
+export interface GroupState {
   group: number;
   /** The leader's replica id. */
   leader: number;
@@ -427,6 +424,12 @@ export type GroupState = {
   movingSlots: boolean;
   /** The shard's part of the cache limits, counted in slots. 0 if it follows the shard's slots. */
   budgetSlots: number;
+  /** The memory that the shard's keys occupy, counted in slots and rounded up. */
+  usedSlots: number;
+  /** The shard's revision. */
+  revision: number;
+  /** The latest split or merge that the shard took part in, as in MoveSlotsCommand.reshard. */
+  reshard: number;
   /** The stored keys to which CacheSettings.next_key_groups would give another slot. */
   changingKeys?:
     | number
@@ -445,14 +448,7 @@ export type GroupState = {
     | undefined;
   /** The shard whose budget is included in this shard's, while slots migrate between them. */
   partner?: number | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
-  /** The memory that the shard's keys occupy, counted in slots and rounded up. */
-  usedSlots: number;
-  /** The shard's revision. */
-  revision: number;
-  /** The latest split or merge that the shard took part in, as in MoveSlotsCommand.reshard. */
-  reshard: number;
-}>) => typeof copy>;
+}
 
 /** MemoryDemand is a shard's input to the planning of budgets. Memory is counted in slots. */
 export interface MemoryDemand {
@@ -610,7 +606,7 @@ export interface ForwardRequest {
 }
 
 /** ForwardedWrite is a write batch and the client's identity. */
-export type ForwardedWrite = {
+export interface ForwardedWrite {
   batch:
     | WriteBatch
     | undefined;
@@ -618,12 +614,11 @@ export type ForwardedWrite = {
   principal: string;
   /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
-  /** The forwarding node cannot reach the leader, and asks the receiver to pass the request on. */
-  needsRelay?: boolean | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
   /** As in ReadIndexRequest. They come with the write, so that it does not evict these keys. */
   recencyHints: Uint8Array[];
-}>) => typeof copy>;
+  /** The forwarding node cannot reach the leader, and asks the receiver to pass the request on. */
+  needsRelay?: boolean | undefined;
+}
 
 /** ForwardedRead is a read batch and the client's identity. */
 export interface ForwardedRead {
@@ -821,7 +816,7 @@ export interface FoundResponse {
    * KEY=HASH for each setting in founders_hash, regardless of the order of its items. Reported
    * during the bootstrap, from release 0.11.0 on.
    */
-  settingHashes?: string[];
+  settingHashes: string[];
 }
 
 /** IntroduceRequest describes the cluster that wants to add the receiver. */
@@ -1021,7 +1016,7 @@ export interface ChangedKey {
 }
 
 /** NodeReport is one node's part of a cashe.v1.GetOverviewResponse. */
-export type NodeReport = {
+export interface NodeReport {
   version: string;
   uptimeMs: number;
   residentBytes: number;
@@ -1034,14 +1029,13 @@ export type NodeReport = {
   samples:
     | Samples
     | undefined;
-  /** Absent if nothing is wrong. Its problems are those above. */
-  health?: NodeHealth | undefined;
-  resources?: NodeResources | undefined;
-} & ReturnType<({ ...copy }: Omittable<{
   /** Whether it has recently evicted a collection that had no TTL. */
   evictsCollections: boolean;
   steps: StepProgress[];
-}>) => typeof copy>;
+  /** Absent if nothing is wrong. Its problems are those above. */
+  health?: NodeHealth | undefined;
+  resources?: NodeResources | undefined;
+}
 
 /** ReplicaReport describes one of the node's replicas. */
 export interface ReplicaReport {
@@ -1534,7 +1528,7 @@ export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
     for (const v of message.messages) {
       GroupMessage.encode(v!, writer.uint32(18).fork()).join();
     }
-    for (const v of message.pauseMessages ?? []) {
+    for (const v of message.pauseMessages) {
       GroupMessage.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
@@ -1643,7 +1637,7 @@ export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
     for (const v of message.messages) {
       GroupMessage.encode(v!, writer.uint32(18).fork()).join();
     }
-    for (const v of message.pauseMessages ?? []) {
+    for (const v of message.pauseMessages) {
       GroupMessage.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
@@ -2889,7 +2883,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.caughtUpIndex !== undefined) {
       writer.uint32(48).uint64(message.caughtUpIndex);
     }
-    if (message.servesReadIndex) {
+    if (message.servesReadIndex !== false) {
       writer.uint32(72).bool(message.servesReadIndex);
     }
     return writer;
@@ -3036,7 +3030,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.caughtUpIndex !== undefined) {
       obj.caughtUpIndex = Math.round(message.caughtUpIndex);
     }
-    if (message.servesReadIndex) {
+    if (message.servesReadIndex !== false) {
       obj.servesReadIndex = message.servesReadIndex;
     }
     return obj;
@@ -3866,13 +3860,13 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.budgetSlots !== 0) {
       writer.uint32(176).uint32(message.budgetSlots);
     }
-    if (message.usedSlots) {
+    if (message.usedSlots !== 0) {
       writer.uint32(184).uint32(message.usedSlots);
     }
-    if (message.revision) {
+    if (message.revision !== 0) {
       writer.uint32(192).uint64(message.revision);
     }
-    if (message.reshard) {
+    if (message.reshard !== 0) {
       writer.uint32(200).uint64(message.reshard);
     }
     if (message.changingKeys !== undefined) {
@@ -4167,13 +4161,13 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.budgetSlots !== 0) {
       obj.budgetSlots = Math.round(message.budgetSlots);
     }
-    if (message.usedSlots) {
+    if (message.usedSlots !== 0) {
       obj.usedSlots = Math.round(message.usedSlots);
     }
-    if (message.revision) {
+    if (message.revision !== 0) {
       obj.revision = Math.round(message.revision);
     }
-    if (message.reshard) {
+    if (message.reshard !== 0) {
       obj.reshard = Math.round(message.reshard);
     }
     if (message.changingKeys !== undefined) {
@@ -5739,7 +5733,7 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     if (message.address !== "") {
       writer.uint32(26).string(message.address);
     }
-    for (const v of message.recencyHints ?? []) {
+    for (const v of message.recencyHints) {
       writer.uint32(34).bytes(v!);
     }
     if (message.needsRelay !== undefined) {
@@ -7798,7 +7792,7 @@ export const FoundResponse: MessageFns<FoundResponse> = {
     if (message.formatVersionMax !== undefined) {
       writer.uint32(72).uint32(message.formatVersionMax);
     }
-    for (const v of message.settingHashes ?? []) {
+    for (const v of message.settingHashes) {
       writer.uint32(82).string(v!);
     }
     return writer;
@@ -7894,7 +7888,7 @@ export const FoundResponse: MessageFns<FoundResponse> = {
               break;
             }
 
-            message.settingHashes!.push(reader.string());
+            message.settingHashes.push(reader.string());
             continue;
           }
         }
@@ -10010,10 +10004,10 @@ export const NodeReport: MessageFns<NodeReport> = {
     if (message.samples !== undefined) {
       Samples.encode(message.samples, writer.uint32(58).fork()).join();
     }
-    if (message.evictsCollections) {
+    if (message.evictsCollections !== false) {
       writer.uint32(64).bool(message.evictsCollections);
     }
-    for (const v of message.steps ?? []) {
+    for (const v of message.steps) {
       StepProgress.encode(v!, writer.uint32(98).fork()).join();
     }
     if (message.health !== undefined) {
@@ -10193,7 +10187,7 @@ export const NodeReport: MessageFns<NodeReport> = {
     if (message.samples !== undefined) {
       obj.samples = Samples.toJSON(message.samples);
     }
-    if (message.evictsCollections) {
+    if (message.evictsCollections !== false) {
       obj.evictsCollections = message.evictsCollections;
     }
     if (message.steps?.length) {
@@ -10928,13 +10922,3 @@ interface MessageFns<T> {
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;
 }
-
-type Same<T> = T;
-/** @ts-ignore The compiler supports a generic base, but cannot check it. */
-interface MembersOf<T extends object> extends Same<T> {}
-/**
- * Members that are present when read, but that a stub may leave out. TypeScript treats a union's
- * property in this way if another alternative has an index signature. Unlike the union itself, an
- * interface that inherits the property can be extended, spread and mapped.
- */
-type Omittable<T extends object> = MembersOf<T | Record<string, never>>;

@@ -178,7 +178,7 @@ export const RaftService = {
   },
 } as const;
 
-export type RaftServer = UntypedServiceImplementation & {
+export interface RaftServer extends UntypedServiceImplementation {
   /**
    * AppendEntries carries the replication messages and heartbeats of all groups from one node to
    * another, and their responses. There is one stream per pair of nodes and direction.
@@ -215,8 +215,8 @@ export type RaftServer = UntypedServiceImplementation & {
    * DialBack asks the receiver to open a new connection to the caller, who gives up its leaderships
    * if most peers cannot. Served from release 0.13.0 on.
    */
-  dialBack?: handleUnaryCall<DialBackRequest, DialBackResponse>;
-};
+  dialBack: handleUnaryCall<DialBackRequest, DialBackResponse>;
+}
 
 export interface RaftClient extends Client {
   /**
