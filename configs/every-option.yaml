@@ -88,8 +88,8 @@ cluster:
   # other cluster. Default: none.
   # keep_cluster: 7f3c9a1e5b2d48c6a0e1f4b7d2c59368
   # --max-log-format, CASHE_CLUSTER_MAX_LOG_FORMAT: keep the cluster on this log format, so that
-  # an upgrade can be undone; release 0.9.0 has format 22. No effect on a node that has already
-  # run with a newer format. Default: the newest of this release.
+  # an upgrade can be undone. No effect on a node that has already run with a newer format.
+  # Default: the newest of this release.
   # max_log_format: 20
   # --peer-route, CASHE_CLUSTER_PEER_ROUTES: reach a node at this address instead of its
   # advertised Raft address (NAT, proxies). Default: none.
@@ -104,7 +104,7 @@ cluster:
   repair_after_ms: none
   # --auto-split, CASHE_CLUSTER_AUTO_SPLIT: whether shards split as nodes join and merge as they
   # leave: on, off, or auto, which holds the split of the only shard if it could break Redis
-  # clients or old SDKs; replicated.
+  # clients; replicated.
   auto_split: auto
   # CASHE_CLUSTER_KEY_GROUPS: keys that stay in one shard: key groups separated by commas, each
   # with patterns (NAME, PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the
@@ -115,8 +115,8 @@ cluster:
   # (those on the same key, which is faster); replicated.
   pipeline_order: connection
   # --slot-hash, CASHE_CLUSTER_SLOT_HASH: the hash that places keys: murmur3, or redis, with which
-  # Redis Cluster clients find each key's leader and SDKs need 0.7.0; it can change only while
-  # there is one shard; replicated.
+  # Redis Cluster clients find each key's leader; it can change only while there is one shard;
+  # replicated.
   slot_hash: murmur3
 
 cache:

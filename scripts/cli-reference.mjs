@@ -40,25 +40,18 @@ const find = (name) => commands.find((command) => nameOf(command) === name);
 const [get, status] = [find('cashe get'), find('cashe status')];
 const rowsOf = (command) => visibleOptions(command).map((option) => optionRow(command, option));
 const connectionRows = rowsOf(get).filter((row) => rowsOf(status).includes(row));
-const nodeRows = rowsOf(find('cashe serve'));
 
 function takes(command, rows) {
   const all = rowsOf(command);
   return rows.filter((row) => all.includes(row)).length > rows.length / 2;
 }
 
-/** Names the options without describing them, which `--help` does. */
 function commandRow(command) {
-  const shared = [connectionRows, nodeRows].filter((rows) => takes(command, rows)).flat();
-  const options = visibleOptions(command)
-    .filter((option) => !shared.includes(optionRow(command, option)))
-    .map((option) => code(option.long));
-  if (takes(command, nodeRows)) options.unshift('[node flags](configuration.md#options)');
   const usage = command
     .createHelp()
     .commandUsage(command)
     .replace(/^cashe | \[options\]/g, '');
-  return `| ${code(usage)} | ${prose(command.description())} | ${options.join(', ')} |`;
+  return `| ${code(usage)} | ${prose(command.description())} |`;
 }
 
 const offline = commands
@@ -67,7 +60,7 @@ const offline = commands
 const reference = [
   '## Commands',
   '`cashe COMMAND --help` explains the arguments and options of a command.',
-  table(['command', 'purpose', 'options'], commands.map(commandRow)),
+  table(['command', 'purpose'], commands.map(commandRow)),
   '## Connection options',
   `All commands take these, except ${offline.join(', ')}.`,
   table(['option', 'meaning'], connectionRows),

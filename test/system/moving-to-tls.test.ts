@@ -1,5 +1,5 @@
-// Runs the blocks of docs/operating/moving-to-tls.md as printed, except for the ports, and then the
-// manual's grpcurl call with mutual TLS. Needs grpcurl.
+// Runs the steps of docs/operating/tls.md#moving-a-cluster-to-tls as printed, except for the ports,
+// and then the manual's grpcurl call with mutual TLS. Needs grpcurl.
 import { chmodSync, readFileSync } from 'node:fs';
 import { freePorts } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
@@ -10,7 +10,9 @@ import { casheCommand, ExampleCluster } from './support/example-cluster.js';
 import { Project } from './support/projects.js';
 
 const blocksOf = (page: string): string[] => codeBlocks(readPage(page)).map(({ code }) => code);
-const [prepare, turnOn, start, wait] = blocksOf('docs/operating/moving-to-tls.md');
+const [prepare, turnOn, start, wait] = codeBlocks(readPage('docs/operating/tls.md'))
+  .filter(({ section }) => /^\d-/.test(section))
+  .map(({ code }) => code);
 const project = new Project();
 const nodes = [0, 1, 2].map(() => new ExampleCluster(project.directory));
 const shell = (code: string): Promise<string> => project.run('bash', '-ec', code);

@@ -29,7 +29,7 @@ function blockWith(page: string, text: string): string {
 
 const [init, ...steps] = blocksOf('production', 'sh');
 const addition = blockWith('members', 'cashe init');
-const renewal = blockWith('certificates', 'cashe cert renew');
+const renewal = blockWith('tls', 'cashe cert renew');
 const trial = blockWith('backups', '--data-dir=trial');
 const fetching = blockWith('recovery', 'cashe init');
 const upgrade = blockWith('upgrading', 'cashe init');
@@ -90,7 +90,7 @@ const parts = {
 beforeAll(async () => {
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
   writeFileSync(join(directory, 'application.mjs'), blocksOf('production', 'ts')[0]);
-  writeFileSync(join(directory, 'operations.sh'), blocksOf('status', 'sh')[0]);
+  writeFileSync(join(directory, 'operations.sh'), blockWith('monitoring', 'cashe members'));
   const script = Object.entries(parts).map(([name, code]) => `{\n${code}\n} > ${name}.out\n`);
   // The default deadline is too short for a loaded test machine.
   const patient = script

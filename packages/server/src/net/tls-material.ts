@@ -334,7 +334,7 @@ function chainErrorText(error: unknown, { certFile, caFile }: TlsFiles): string 
     return (
       `${caFile} contains the intermediate CA that signed ${certFile}, but not its root CA; ` +
       'add that root to the file, or trust the intermediate CA alone by removing all other roots ' +
-      '(see "Trusted CAs" in docs/operating/certificates.md)'
+      '(see "Trusted CAs" in docs/operating/tls.md)'
     );
   }
   return `the chain from ${certFile} to the CA in ${caFile} is not valid: ${errorText(error)}`;

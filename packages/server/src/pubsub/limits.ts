@@ -1,4 +1,4 @@
-/** The limits of pub/sub on one node. Users find them in docs/reference/redis-differences.md. */
+/** The limits of pub/sub on one node. Users find them in docs/reference/redis-commands.md. */
 import { CHANNEL_BYTES_MAX } from '@cashe/codec';
 
 const KIB = 1024;

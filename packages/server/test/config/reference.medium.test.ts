@@ -14,11 +14,17 @@ const page = join(root, 'docs/reference/configuration.md');
 const example = join(root, 'configs/every-option.yaml');
 const block = /(<!-- options: [^\n]*\n)[\s\S]*?(<!-- end of options -->)/;
 
+/** The page leaves these sections to the example file. */
+const tuning = ['raft', 'limits'].map((section) => `### ${sectionTitles.get(section)}\n`);
+
 describe('the reference page', () => {
   it('matches the option table', () => {
     const written = readFileSync(page, 'utf8');
+    const tables = referenceMarkdown()
+      .split(/^(?=### )/m)
+      .filter((table) => !tuning.some((heading) => table.startsWith(heading)));
     const current = written.replace(block, (_, begin, end) => {
-      return `${begin}\n${referenceMarkdown()}\n${end}`;
+      return `${begin}\n${tables.join('')}\n${end}`;
     });
     if (process.env['REWRITE'] === '1') writeFileSync(page, current);
     expect(block.test(written)).toBe(true);

@@ -106,7 +106,7 @@ export class Authority {
       fail(
         `nodes with tls.crl could not start after this step: ${list} ${error.message}; ` +
           'write it again with the new CA (openssl ca -gencrl, see "Revocation" in ' +
-          'docs/operating/certificates.md), and repeat cashe cert rotate-ca finish',
+          'docs/operating/tls.md), and repeat cashe cert rotate-ca finish',
       );
     }
     replaceFile(this.file, remaining.join(''), PUBLIC_MODE);

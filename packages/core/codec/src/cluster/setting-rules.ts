@@ -332,7 +332,7 @@ export class SettingRules {
       flag: { name: '--auto-split', argument: 'MODE' },
       help:
         'whether shards split as nodes join and merge as they leave: on, off, or auto, which ' +
-        'holds the split of the only shard if it could break Redis clients or old SDKs',
+        'holds the split of the only shard if it could break Redis clients',
     },
   };
   readonly splitHolds: NumberRule<'cluster.split_holds'> & { readonly isOwn: true } = {
@@ -527,7 +527,7 @@ export class SettingRules {
       flag: { name: '--slot-hash', argument: 'HASH' },
       help:
         'the hash that places keys: murmur3, or redis, with which Redis Cluster clients find ' +
-        "each key's leader and SDKs need 0.7.0; it can change only while there is one shard",
+        "each key's leader; it can change only while there is one shard",
     },
   };
 }

@@ -30,7 +30,7 @@ const DIVERGED =
 /** Either side may have acknowledged writes that the other lacks. */
 const CHOOSE =
   'copy both data directories before you replace or recover a node: see ' +
-  'docs/operating/two-clusters.md';
+  'docs/operating/recovery.md#diverged-logs';
 
 export class HistoryMonitor {
   readonly #log: Logger;

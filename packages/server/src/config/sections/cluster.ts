@@ -134,8 +134,8 @@ export class ClusterSection {
     schema: integer(20, 1_000),
     flag: { name: '--max-log-format', argument: 'N' },
     help:
-      'keep the cluster on this log format, so that an upgrade can be undone; release 0.9.0 has ' +
-      'format 22. No effect on a node that has already run with a newer format',
+      'keep the cluster on this log format, so that an upgrade can be undone. No effect on a ' +
+      'node that has already run with a newer format',
     defaultText: 'the newest of this release',
     example: '20',
     embedded: 'maxLogFormat',

@@ -17,8 +17,7 @@ export type EmbeddedSettings = {
   readonly repairAfterMs?: EmbeddedValue<'cluster.repair_after_ms'>;
   /**
    * `cluster.auto_split`: whether shards split as nodes join and merge as they leave: on, off, or
-   * auto, which holds the split of the only shard if it could break Redis clients or old SDKs.
-   * Default: auto.
+   * auto, which holds the split of the only shard if it could break Redis clients. Default: auto.
    */
   readonly autoSplit?: EmbeddedValue<'cluster.auto_split'>;
   /**
@@ -35,8 +34,8 @@ export type EmbeddedSettings = {
   readonly pipelineOrder?: EmbeddedValue<'cluster.pipeline_order'>;
   /**
    * `cluster.slot_hash`: the hash that places keys: murmur3, or redis, with which Redis Cluster
-   * clients find each key's leader and SDKs need 0.7.0; it can change only while there is one
-   * shard. Default: murmur3.
+   * clients find each key's leader; it can change only while there is one shard. Default:
+   * murmur3.
    */
   readonly slotHash?: EmbeddedValue<'cluster.slot_hash'>;
   /**
@@ -203,8 +202,8 @@ export interface DeclaredOptions {
   readonly keepCluster?: EmbeddedValue<'cluster.keep_cluster'>;
   /**
    * `cluster.max_log_format`: keep the cluster on this log format, so that an upgrade can be
-   * undone; release 0.9.0 has format 22. No effect on a node that has already run with a newer
-   * format. Default: the newest of this release.
+   * undone. No effect on a node that has already run with a newer format. Default: the newest of
+   * this release.
    */
   readonly maxLogFormat?: EmbeddedValue<'cluster.max_log_format'>;
   /**

@@ -62,7 +62,7 @@ export function existingAdmission(
       `node ${options.id} was removed from cluster ${genesis.clusterId}: ` +
         'to join again, start it with --rejoin and with --leaderaddr set to a running member. ' +
         'That discards its data. If cashe recover removed it, it may have writes that the ' +
-        'cluster lacks: first see "Undoing a recovery" in docs/operating/two-clusters.md',
+        'cluster lacks: first see "Undoing a recovery" in docs/operating/recovery.md',
     );
   }
   return undefined;

@@ -79,13 +79,13 @@ export function dialledRemedy(other: Caller, toNodeId: string): string {
 /** For a node that cannot tell which side is mistaken, and so names no step that would lose one. */
 export const COMPARE_REMEDY: string =
   'Check the --id, --data-dir and --leaderaddr or cluster.genesis of both nodes, and keep every ' +
-  'data directory. See docs/operating/two-clusters.md.';
+  'data directory. See "Two clusters" in docs/operating/recovery.md.';
 
 export function outdatedText(former: Caller, recovered: History): string {
   return (
     'CLUSTER_MISMATCH: a former member has run on its data directory from before the recovery. ' +
     `${side(former)} may have acknowledged writes that ${side(recovered)} lacks. To keep them, ` +
-    'see "Undoing a recovery" in docs/operating/two-clusters.md. To go on without them, move the ' +
+    'see "Undoing a recovery" in docs/operating/recovery.md. To go on without them, move the ' +
     `data directory of ${former.nodeId} aside, and start it with ` +
     `--leaderaddr=${recovered.clientAddress}. If it will never join, restart ${recovered.nodeId} ` +
     `once with --keep-cluster=${recovered.clusterId}.`
@@ -110,7 +110,7 @@ export function savedShardText(own: Caller, group: number, file: string): string
     `${shardCause(own, group)} The node has saved its keys. On its host, ` +
     `\`cashe restore ${saved} ${endpoint}\` adds those that the shard lacks, ` +
     'including those that it has deleted. For keys that both have, see "A recovered shard" in ' +
-    `docs/operating/two-clusters.md. \`mv ${saved} ${shellWord(`${file}.seen`)}\` ends this report.`
+    `docs/operating/recovery.md. \`mv ${saved} ${shellWord(`${file}.seen`)}\` ends this report.`
   );
 }
 

@@ -28,7 +28,7 @@ function entriesOf(flat) {
   return flat.flatMap((name, at) => (at % 2 === 0 ? [[name, flat[at + 1]]] : []));
 }
 
-// Data commands do what they do in Redis, so their syntax is enough. These groups often differ.
+// Data commands do what they do in Redis, so their names are enough. These groups often differ.
 const described = ['Connection', 'Server'];
 
 const usageOf = ({ name, syntax }) => `${name.toUpperCase()} ${syntax}`.trim();
@@ -36,10 +36,11 @@ const rowOf = (command) =>
   `| \`${usageOf(command).replaceAll('|', '\\|')}\` | ${command.summary} |`;
 
 function section(title, commands) {
-  const lines = described.includes(title)
-    ? ['| Command | Summary |', '|---|---|', ...commands.map(rowOf)]
-    : ['```text', ...commands.map(usageOf), '```'];
-  return `## ${title} commands\n\n${lines.join('\n')}\n`;
+  if (!described.includes(title)) {
+    return `- **${title}:** ${commands.map(({ name }) => `\`${name.toUpperCase()}\``).join(', ')}`;
+  }
+  const lines = ['| Command | Summary |', '|---|---|', ...commands.map(rowOf)];
+  return `\n### ${title} commands\n\n${lines.join('\n')}`;
 }
 
 it('lists every command', async () => {
@@ -58,7 +59,7 @@ it('lists every command', async () => {
   const written = readFileSync(page, 'utf8');
   const current = written.replace(
     block,
-    (_, begin, end) => `${begin}\n${sections.join('\n')}\n${end}`,
+    (_, begin, end) => `${begin}\n${sections.join('\n')}\n\n${end}`,
   );
   if (process.env['REWRITE'] === '1') writeFileSync(page, current);
   expect(block.test(written)).toBe(true);
