@@ -23,7 +23,7 @@ export interface CachedOptions<Args extends unknown[], Value>
   readonly verify?: number | undefined;
   /** Tags that all of the function's results depend on. */
   readonly tags?: readonly string[] | undefined;
-  /** Also keeps results in the memory of this process. */
+  /** Also keeps results in the memory of this process. Default: true. */
   readonly near?: boolean | NearOptions | undefined;
   /** Change it with code outside the function's text. Versions share only invalidations. */
   readonly version?: string | number | undefined;

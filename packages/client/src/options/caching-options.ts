@@ -14,7 +14,11 @@ export interface LoadOptions {
    * this many ms. Default: a third of the timeout, but between 300 and 2,000.
    */
   readonly lockTtlMs?: number | undefined;
-  /** A miss returns as soon as its loader has, without waiting until the value is stored. */
+  /**
+   * A miss returns as soon as its loader has, without waiting until the value is stored. `close`
+   * waits for those stores, and so do further misses while 16 MiB are pending. Default: true for
+   * cached functions, and otherwise false.
+   */
   readonly storeInBackground?: boolean | undefined;
   /**
    * A call that has failed open also shares a load that began before it. That saves queries, but
@@ -42,7 +46,7 @@ export interface LoadOptions {
   readonly loadTimeoutMs?: number | undefined;
   /**
    * Called when a load fails but its callers get the stale value, or when a store in the
-   * background is invalid. Default: one process warning for the client.
+   * background is invalid. Default: one process warning, `CASHE_REFRESH_FAILED`.
    */
   readonly onRefreshError?: ((error: unknown, key: string) => void) | undefined;
   /**
@@ -50,7 +54,10 @@ export interface LoadOptions {
    * invalidations. Other values are ignored, because programs have a `verify` of their own.
    */
   readonly verify?: Untyped;
-  /** Gets the findings of `verify`. Default: a process warning for each name and field. */
+  /**
+   * Gets the findings of `verify`, which runs at most 64 loads at once. The entry stays cached.
+   * Default: the process warning `CASHE_STALE_VALUE`, once for each name and field.
+   */
   readonly onMismatch?: ((mismatch: Mismatch) => void) | undefined;
 }
 

@@ -75,9 +75,9 @@ export interface ConnectOptions<
    * Without `tls` it is sent in plaintext.
    */
   readonly token?: TokenSource | undefined;
-  /** Maximum number of ops queued for sending. Further calls fail with RESOURCE_EXHAUSTED. */
+  /** The most ops queued for sending; more fail with RESOURCE_EXHAUSTED. Default: 100,000. */
   readonly waitingOpsMax?: number | undefined;
-  /** Maximum bytes of ops queued for sending. Further calls fail with RESOURCE_EXHAUSTED. */
+  /** The most bytes queued for sending; more fail with RESOURCE_EXHAUSTED. Default: 64 MiB. */
   readonly waitingBytesMax?: number | undefined;
   /**
    * How long `close` waits for calls in flight and for sessions to close, in ms. Default: 2,000.
