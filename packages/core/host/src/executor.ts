@@ -5,7 +5,6 @@
 export type { AccessGuard } from './access/access-guard.js';
 export type { KeyChangeListener, KeyChanges } from './caching/key-changes.js';
 export type { ReplicaCaching } from './caching/replica-caching.js';
-export type { ClusterClock } from './context/cluster-clock.js';
 export { HandOffs, ownsKey } from './context/key-ownership.js';
 export type {
   ReplicaContext,
@@ -33,12 +32,11 @@ export type { DataCalls } from './requests/calls.js';
 export { type LocalRead, localBatchOf } from './requests/local-reads.js';
 export { type BackupCuts, CUT_MS, CUTS_MAX } from './snapshot/backup-cuts.js';
 export type { LookupCounts } from './telemetry/lookup-counts.js';
-export type { RoundOrder } from './writes/round-order.js';
-export { keptReplyBytesMax, loggedResult, type UnloggedResult } from './writes/unlogged-results.js';
+export type { UnloggedResult } from './writes/unlogged-results.js';
 export {
   type BuiltEntry,
   clockEntry,
-  type EntryStamp,
+  type EntryListener,
   type QueuedWrite,
   type Writes,
 } from './writes/writes.js';

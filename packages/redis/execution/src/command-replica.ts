@@ -5,7 +5,6 @@
 import type { DerivedLimits } from '@cashe/codec';
 import type {
   AccessGuard,
-  ClusterClock,
   ExecutorOwner,
   HostConfig,
   LookupCounts,
@@ -25,7 +24,7 @@ export class CommandReplica {
   readonly group: number;
   readonly replicaId: ExecutorOwner['replicaId'];
   readonly raft: ExecutorOwner['raft'];
-  readonly clusterClock: ClusterClock;
+  readonly clusterClock: ExecutorOwner['clusterClock'];
   readonly wallOffset: WallOffset;
   readonly access: AccessGuard;
   readonly caching: ReplicaCaching;

@@ -29,7 +29,7 @@ export const partMutants: readonly Mutant[] = [
     name: 'large-reply-not-kept',
     breaks: 'a reply that is too large to log is lost even without a failover',
     test: 'is returned, also to a retry, without being logged',
-    find: 'if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);',
+    find: 'if (unlogged.length > 0) round.queue.unlogged.keep(unlogged);',
     put: '',
     isSimulated: false,
   },

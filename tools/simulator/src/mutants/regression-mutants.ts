@@ -93,8 +93,8 @@ export const regressionMutants: readonly Mutant[] = [
     name: 'running-span-shed',
     breaks: 'a transaction of a running span is shed, which aborts those that depend on it',
     test: 'sheds no transaction of a running span',
-    find: 'this.#log.writes.keepForSpan(admitted);',
-    put: 'this.#log.writes.keepForSpan([]);',
+    find: 'this.#log.writes.pin(admitted);',
+    put: 'this.#log.writes.pin([]);',
   },
   {
     name: 'revoked-session-lingers',

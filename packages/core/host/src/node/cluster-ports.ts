@@ -47,7 +47,8 @@ export interface ClusterPorts {
   readonly configurationCodec: ConfigurationCodec;
   readonly calls: NodeCalls;
   readonly access: AccessPorts;
-  readonly newExecutor: NewExecutor;
+  /** Without it, the node rejects Redis commands. */
+  readonly newExecutor?: NewExecutor | undefined;
   readonly memory?: NodeMemory;
   /** Returns a random number between 0 and 1. */
   readonly random: () => number;

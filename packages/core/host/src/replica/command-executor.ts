@@ -1,7 +1,8 @@
 /**
  * All that a replica needs in order to serve Redis commands and transactions across shards. The
  * host carries their requests and log entries, but never interprets a command. The composition root
- * passes in the implementation, which is in `@cashe/execution`.
+ * passes in the implementation, which is in `@cashe/execution`. Without one, a host serves the
+ * key-value API alone.
  */
 import type { Code, KeySpan, Reply, SpanId } from '@cashe/codec';
 import type { QueryExecutor } from '../reads/queries.js';
@@ -59,3 +60,34 @@ export interface CommandExecutor extends QueryExecutor {
   /** Drops what only a leader may keep. Called after `abandon`, if the replica no longer leads. */
   stepDown(): void;
 }
+
+const ignore = (): void => undefined;
+
+function unreachable(): never {
+  throw new Error('a replica without an executor has admitted a Redis command');
+}
+
+/** Stands in if the host has no executor. `decodeInGroup` then rejects batches with commands. */
+export const noExecutor: CommandExecutor = {
+  hasCommands: false,
+  hasUnappended: false,
+  holdsLog: false,
+  manyKeysAtMs: Number.NEGATIVE_INFINITY,
+  propose: unreachable,
+  routeByHash: (write) => write,
+  queries: unreachable,
+  needsLeader: unreachable,
+  wait: unreachable,
+  receive: (_call, _deadlineMs, respond) => respond(undefined),
+  // No transaction spans shards, so any cut lies after all of them.
+  requestCut: (done) => done({ term: 1, number: 1 }),
+  restMs: () => 0,
+  awaitsExpiry: () => false,
+  step: ignore,
+  reject: ignore,
+  applied: ignore,
+  tick: ignore,
+  abandon: ignore,
+  abandonWaits: ignore,
+  stepDown: ignore,
+};

@@ -24,5 +24,5 @@ export interface ReplicaOptions {
   /** The snapshot the state machine was restored from at boot. */
   readonly marker: SnapshotMarker | undefined;
   readonly snapshotBytes?: number;
-  readonly newExecutor: NewExecutor;
+  readonly newExecutor: NewExecutor | undefined;
 }

@@ -35,7 +35,7 @@ import { LookupCounts } from '../telemetry/lookup-counts.js';
 import { ChangeReads } from '../watch/change-reads.js';
 import type { ControlResult, QueuedWrite } from '../writes/writes.js';
 import { Applier } from './applier.js';
-import type { CommandExecutor } from './command-executor.js';
+import { type CommandExecutor, noExecutor } from './command-executor.js';
 import { Inbox } from './inbox.js';
 import { Leadership } from './leadership.js';
 import { StoredReads } from './log-reads.js';
@@ -124,7 +124,7 @@ export class Replica implements ReplicaView {
       logTime: () => this.logTime(),
       hasWrite: (session, sequence) => writes.has(session, sequence),
     });
-    this.executor = options.newExecutor(this, context);
+    this.executor = options.newExecutor?.(this, context) ?? noExecutor;
   }
 
   get store(): StateMachine {

@@ -24,6 +24,7 @@ import {
 import { TOKEN_UNKNOWN } from '../access/access-guard.js';
 import { responseBytesMax } from '../access/session-quotas.js';
 import type { BarrierDone } from '../reads/reads.js';
+import { noExecutor } from '../replica/command-executor.js';
 import type { Replica } from '../replica/replica.js';
 import {
   type ControlResult,
@@ -254,13 +255,17 @@ export function submitSessionControl(
  */
 export function decodeInGroup(
   kind: OpsKind,
-  { limits, store }: Replica,
+  { executor, limits, store }: Replica,
   { ops: bytes, group }: WriteBatch | ReadBatch,
   { groupCount, nodeId }: SubmitContext,
 ): DecodedOps {
   const decoded = decodeOps(bytes, { kind, limits, nodeId });
-  const isBootstrapped = groupCount > 1 && !store.slots.isPartial;
-  if (decoded.kind === 'rejected' || !isBootstrapped) return decoded;
+  if (decoded.kind === 'rejected') return decoded;
+  if (executor === noExecutor && decoded.ops.some((op) => op && opRule(op.kind).isEvaluated)) {
+    const message = `node ${nodeId} serves no Redis commands`;
+    return { kind: 'rejected', code: Code.INVALID_ARGUMENT, message };
+  }
+  if (groupCount <= 1 || store.slots.isPartial) return decoded;
   const groupOf = (op: DecodedOp): number =>
     groupOfSlot(slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd), groupCount);
   const wrong = decoded.ops.find((op: DecodedOp | undefined) => {

@@ -35,24 +35,6 @@ export function withPlaceholders(
   });
 }
 
-/**
- * Whether a session's queue begins with placeholders, followed by a key-value batch.
- *
- * Batches with long timeouts, such as those of locks, stay queued between the placeholders. If each
- * had to wait for a commit, they alone could keep the queue full after the overload has ended. So
- * the leader logs such placeholders in early rounds of their own, in the same step as the key-value
- * batches between them. An early round drops a placeholder that the session table would reject.
- */
-export function delaysPlainBatch(queue: readonly QueuedWrite[]): boolean {
-  const hasOnlyPlaceholders = new Map<number, boolean>();
-  for (const { batch, isEvaluated, isPlaceholder = false } of queue) {
-    const before = hasOnlyPlaceholders.get(batch.session);
-    if (before && !isEvaluated) return true;
-    hasOnlyPlaceholders.set(batch.session, isPlaceholder && before !== false);
-  }
-  return false;
-}
-
 /** Only `apply` checks who owns a session, so a queued batch may name another principal's. */
 function sessionOf({ batch, origin }: QueuedWrite): string {
   return `${batch.session} ${origin.principal}`;

@@ -30,10 +30,9 @@ import { chargeOf } from '../access/quotas.js';
 import { Deadlines } from '../context/deadlines.js';
 import { LoadShedder, lateFromMs, OVERLOADED } from '../context/load-shedder.js';
 import type { HostConfig } from '../host-config.js';
-import { delaysPlainBatch, withPlaceholders } from './placeholders.js';
+import { withPlaceholders } from './placeholders.js';
 import type { QueuedWrite } from './queued-write.js';
-import { byShortestQueue, type RoundOrder } from './round-order.js';
-import { type UnloggedResult, UnloggedResults } from './unlogged-results.js';
+import { UnloggedResults } from './unlogged-results.js';
 
 export type { QueuedWrite };
 
@@ -69,29 +68,19 @@ export interface BuiltEntry {
   readonly decoded: DecodedEntry;
   readonly writes: readonly QueuedWrite[];
   readonly control: QueuedControl | undefined;
-  /**
-   * Called when an entry of evaluated Redis commands is applied, unless the state machine ignored
-   * it because it does not directly follow the state that they were evaluated against.
-   */
-  readonly onAccepted?: (() => void) | undefined;
-  /** Called instead if leadership is lost first. The entry may still commit. */
-  readonly onAbandoned?: (() => void) | undefined;
-  /** What its scripts have left in the interpreter: shared once logged, kept only if accepted. */
-  readonly speculation?: { share(): void; settle(isKept: boolean): void } | undefined;
-  /**
-   * Set for an early round, and called when that is applied. If it was not accepted, its batches
-   * are queued again.
-   */
-  readonly onEarlyEnd?: ((isAccepted: boolean) => void) | undefined;
-  /** The results of those commands that the entry does not hold, because they are too large. */
-  readonly unlogged?: readonly UnloggedResult[] | undefined;
+  readonly listener?: EntryListener | undefined;
 }
 
-/** What the queue needs of the executor's round, which evaluates Redis commands into one entry. */
-interface OpenRound {
-  readonly isLarge: boolean;
-  add(write: QueuedWrite): boolean;
-  build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined;
+/** Follows an entry that the queue has not built. After `appended`, one other method is called. */
+export interface EntryListener {
+  appended(): void;
+  /**
+   * Called before the batches get their responses. Returns how many ops their clients must send
+   * again, or 'requeue' if the batches have not run and are to return to the queue.
+   */
+  applied(responses: readonly BatchResponse[]): number | 'requeue';
+  /** The entry was overwritten, or the replica has lost leadership and the entry `mayCommit`. */
+  lost(mayCommit: boolean): void;
 }
 
 interface Waiter extends BuiltEntry {
@@ -107,23 +96,19 @@ export class Writes {
   readonly shedder: LoadShedder = new LoadShedder(MARGIN_SHARE_MIN);
   /** The number of batches that are in the log but not applied yet. */
   proposedCount = 0;
-  /** The number of ops in the rounds among them. */
-  evaluatedOps = 0;
+  readonly unlogged: UnloggedResults = new UnloggedResults();
   readonly #config: HostConfig;
   #queue: QueuedWrite[] = [];
   #head = 0;
   #queueBytes = 0;
-  /** How many of the queued batches hold Redis commands. */
-  #evaluatedCount = 0;
   #controls: QueuedControl[] = [];
-  /** Batches that wait for a long run, or behind one of their session that does. */
+  /** The batches of the sessions that `park` has set aside. */
   #parked: QueuedWrite[] = [];
-  /** The queued batches that a span is working on, and since when. They count as proposed. */
-  #inSpan: ReadonlySet<QueuedWrite> = new Set();
-  #spanStartedMs = 0;
+  /** The queued batches that `pin` keeps, and since when. They count as proposed. */
+  #pinned: ReadonlySet<QueuedWrite> = new Set();
+  #pinnedAtMs = 0;
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
-  readonly #unlogged = new UnloggedResults();
   /** Requests that already got a timeout response, but whose entry may still commit. */
   readonly #timedOut: Set<QueuedWrite | QueuedControl> = new Set();
 
@@ -171,7 +156,7 @@ export class Writes {
       !write.isPlaceholder &&
       !this.#timedOut.has(write);
     for (const { writes } of this.#waiters.values()) if (writes.some(matches)) return true;
-    return this.#queue.findLastIndex(matches) >= this.#head;
+    return this.someQueued(matches);
   }
 
   get queued(): readonly QueuedWrite[] {
@@ -187,14 +172,13 @@ export class Writes {
     return this.#queueBytes;
   }
 
-  /** Whether a queued batch holds Redis commands, which the leader has yet to evaluate. */
-  get awaitsRound(): boolean {
-    return this.#evaluatedCount > 0;
+  /** Like `queued.some`, but without copying the queue. */
+  someQueued(matches: (write: QueuedWrite) => boolean): boolean {
+    return this.#queue.findLastIndex(matches) >= this.#head;
   }
 
-  /** Whether a key-value batch is queued behind nothing but placeholders of its session. */
-  get awaitsPlaceholders(): boolean {
-    return this.awaitsRound && delaysPlainBatch(this.queued);
+  get hasPinned(): boolean {
+    return this.#pinned.size > 0;
   }
 
   /** Returns false if the queue is full, in which case the caller responds BUSY. */
@@ -208,7 +192,6 @@ export class Writes {
     if (bytes > this.#config.proposalBytesMax && queued > 0) return false;
     this.#queue.push(write);
     this.#queueBytes = bytes;
-    if (write.isEvaluated) this.#evaluatedCount += 1;
     this.#noteQueued(write);
     return true;
   }
@@ -217,38 +200,29 @@ export class Writes {
     this.#deadlines.note(lateFromMs(deadlineMs, batch.remainingMs));
   }
 
-  /**
-   * Keeps the batches of the running span queued even beyond their deadlines, because taking one
-   * out would abort the transactions that depend on it.
-   */
-  keepForSpan(writes: readonly QueuedWrite[]): void {
-    for (const write of this.#inSpan) this.#noteQueued(write);
-    this.#inSpan = new Set(writes);
-    this.#spanStartedMs = this.shedder.nowMs;
+  /** Keeps these batches, on which work has begun, queued even beyond their deadlines. */
+  pin(writes: readonly QueuedWrite[]): void {
+    for (const write of this.#pinned) this.#noteQueued(write);
+    this.#pinned = new Set(writes);
+    this.#pinnedAtMs = this.shedder.nowMs;
   }
 
   /** Sets the session's queued batches aside, until `unpark` or until it sends another one. */
   park(session: number): void {
-    const queue = this.#queue.slice(this.#head);
-    this.#parked.push(...queue.filter(inSession(session)));
-    this.#replaceQueue(queue.filter(({ batch }) => batch.session !== session));
+    this.#parked.push(...this.queued.filter(inSession(session)));
+    this.replaceQueue(this.queued.filter(({ batch }) => batch.session !== session));
   }
 
   /** Returns the parked batches, of one session or of all, to the front of the queue. */
   unpark(session?: number): void {
     if (this.#parked.length === 0) return;
     const isReturned = session === undefined ? () => true : inSession(session);
-    this.#replaceQueue([...this.#parked.filter(isReturned), ...this.#queue.slice(this.#head)]);
+    this.replaceQueue([...this.#parked.filter(isReturned), ...this.queued]);
     this.#parked = this.#parked.filter((write) => !isReturned(write));
   }
 
   isParked(write: QueuedWrite): boolean {
     return this.#parked.includes(write);
-  }
-
-  /** Whether another batch of its session is queued behind this one. */
-  hasLater(write: QueuedWrite): boolean {
-    return this.#queue.findLast(inSession(write.batch.session)) !== write;
   }
 
   #chargeOf({ batch }: QueuedWrite): number {
@@ -273,7 +247,7 @@ export class Writes {
    */
   expire(nowMs: number, held: readonly BuiltEntry[]): void {
     this.shedder.nowMs = nowMs;
-    this.#unlogged.expire(nowMs);
+    this.unlogged.expire(nowMs);
     if (!this.#deadlines.areDue(nowMs)) return;
     this.#shed();
     const controls = this.#controls;
@@ -281,7 +255,7 @@ export class Writes {
     for (const control of controls) {
       if (control.deadlineMs <= nowMs) control.done(rejectedControl(TOO_LATE, UNSENT));
     }
-    const writes = this.queued.filter((write) => this.#inSpan.has(write));
+    const writes = this.queued.filter((write) => this.#pinned.has(write));
     this.#timeOut({ writes, control: undefined }, nowMs);
     for (const entry of [...this.#waiters.values(), ...held]) this.#timeOut(entry, nowMs);
   }
@@ -289,7 +263,7 @@ export class Writes {
   #shed(): void {
     const late = new Set<QueuedWrite>();
     for (const write of [...this.#parked, ...this.queued]) {
-      if (this.#inSpan.has(write)) continue;
+      if (this.#pinned.has(write)) continue;
       if (this.shedder.isLate(write.deadlineMs, write.batch.remainingMs)) late.add(write);
       else this.#noteQueued(write);
     }
@@ -297,7 +271,7 @@ export class Writes {
     for (const { batch } of this.#parked.filter((write) => late.has(write))) {
       this.unpark(batch.session);
     }
-    this.#replaceQueue(withPlaceholders(this.queued, late, this.shedder.isMoving));
+    this.replaceQueue(withPlaceholders(this.queued, late, this.shedder.isMoving));
     const message = this.shedder.isOverloaded ? OVERLOADED : UNSENT;
     for (const write of late) {
       if (this.#timedOut.delete(write)) continue;
@@ -306,15 +280,11 @@ export class Writes {
     }
   }
 
-  #replaceQueue(queue: QueuedWrite[]): void {
+  /** The caller must respond to the batches that it leaves out, or put them into an entry. */
+  replaceQueue(queue: QueuedWrite[]): void {
     this.#queue = queue;
     this.#head = 0;
-    this.#queueBytes = 0;
-    this.#evaluatedCount = 0;
-    for (const write of queue) {
-      this.#queueBytes += this.#chargeOf(write);
-      if (write.isEvaluated) this.#evaluatedCount += 1;
-    }
+    this.#queueBytes = queue.reduce((sum, write) => sum + this.#chargeOf(write), 0);
   }
 
   #timeOut({ writes, control }: Pick<BuiltEntry, 'writes' | 'control'>, nowMs: number): void {
@@ -372,56 +342,6 @@ export class Writes {
     });
   }
 
-  /**
-   * Evaluates the queued batches of Redis commands into one entry. `takePlain` then builds entries
-   * from the other requests, which follow it in the log. Each session's batches stay in order.
-   * If the round is large, no entry is built and the other requests stay queued.
-   */
-  takeRound(
-    round: OpenRound,
-    stamp: (roomBytes: number) => EntryStamp,
-    takePlain: () => BuiltEntry[],
-    order: RoundOrder,
-  ): BuiltEntry[] {
-    const plain: QueuedWrite[] = [];
-    const left = new Set<QueuedWrite>();
-    /**
-     * To keep each session's batches in order: `afterRound` has the sessions with a batch that
-     * follows the commands' entry (`plain`), and `blocked` those with a batch that stays queued
-     * (`left`).
-     */
-    const afterRound = new Set<number>();
-    const blocked = new Set<number>();
-    let isFull = false;
-    const { queued } = this;
-    // A span's transactions must be decided in the order in which they were prepared.
-    const isSorted = order === 'shortestQueue' && this.#inSpan.size === 0;
-    for (const write of isSorted ? byShortestQueue(queued) : queued) {
-      const { session } = write.batch;
-      if (!write.isEvaluated && !blocked.has(session)) {
-        plain.push(write);
-        afterRound.add(session);
-        continue;
-      }
-      const mayJoin = order === 'placeholders' ? write.isPlaceholder : write.isEvaluated;
-      const isNext = mayJoin && !blocked.has(session) && !afterRound.has(session);
-      if (isNext && !isFull) isFull = !round.add(write);
-      if (isNext && !isFull) continue;
-      left.add(write);
-      blocked.add(session);
-    }
-    const later = queued.filter((write) => left.has(write));
-    if (round.isLarge) {
-      this.#replaceQueue([...plain, ...later]);
-      return [];
-    }
-    const first = round.build(stamp);
-    this.#replaceQueue(plain);
-    const built = this.hasQueued ? takePlain() : [];
-    this.#replaceQueue([...this.#queue.slice(this.#head), ...later]);
-    return first === undefined ? built : [first, ...built];
-  }
-
   #takeBatches(limits: DerivedLimits, permit: (write: QueuedWrite) => QueuedWrite): QueuedWrite[] {
     const writes: QueuedWrite[] = [];
     let bytes = 0;
@@ -434,8 +354,7 @@ export class Writes {
       if (writes.length > 0 && weight + next.weight > this.#config.entryOpsMax) break;
       this.#head += 1;
       this.#queueBytes -= this.#chargeOf(next);
-      if (next.isEvaluated) this.#evaluatedCount -= 1;
-      // Only a round can log a placeholder, and there are none while a member predates commands.
+      // Only an executor can log a placeholder. Without one, the session resends later batches.
       if (next.isPlaceholder) next.released();
       else writes.push(next);
       bytes += size;
@@ -455,25 +374,13 @@ export class Writes {
    */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
     for (const [i, entry] of built.entries()) {
-      const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged } = entry;
-      const endsSpan = this.#inSpan.size > 0 && writes.some((write) => this.#inSpan.has(write));
-      const waiter = {
-        data,
-        decoded,
-        writes,
-        control,
-        onAccepted,
-        onAbandoned,
-        speculation: entry.speculation,
-        unlogged,
-        onEarlyEnd: entry.onEarlyEnd,
-        term,
-        startedMs: endsSpan ? this.#spanStartedMs : this.shedder.nowMs,
-      };
+      const { data, decoded, writes, control, listener } = entry;
+      const isPinned = this.hasPinned && writes.some((write) => this.#pinned.has(write));
+      const startedMs = isPinned ? this.#pinnedAtMs : this.shedder.nowMs;
+      const waiter = { data, decoded, writes, control, listener, term, startedMs };
       this.#waiters.set(firstIndex + i, waiter);
-      entry.speculation?.share();
       this.proposedCount += writes.length;
-      this.evaluatedOps += evaluatedOpsOf(entry);
+      listener?.appended();
     }
   }
 
@@ -491,20 +398,20 @@ export class Writes {
 
   /** Rejects the queued batches of some clients. */
   rejectFrom(isAffected: (origin: Origin) => boolean, code: Code, message: string): void {
-    const queued = this.#queue.slice(this.#head);
+    const { queued } = this;
     const affected = [...this.#parked, ...queued].filter(({ origin }) => isAffected(origin));
     if (affected.length === 0) return;
     this.#parked = this.#parked.filter(({ origin }) => !isAffected(origin));
-    this.#replaceQueue(queued.filter(({ origin }) => !isAffected(origin)));
+    this.replaceQueue(queued.filter(({ origin }) => !isAffected(origin)));
     this.rejectBatches(affected, code, message);
   }
 
   /** Rejects everything that is queued and not yet proposed. */
   rejectQueued(code: Code, message: string): void {
     this.unpark();
-    const queued = this.#queue.slice(this.#head);
+    const { queued } = this;
     const controls = this.#controls;
-    this.#replaceQueue([]);
+    this.replaceQueue([]);
     this.#controls = [];
     this.rejectBatches(queued, code, message);
     for (const control of controls) control.done(rejectedControl(code, message));
@@ -532,31 +439,22 @@ export class Writes {
     if (waiter === undefined) return;
     this.#waiters.delete(index);
     this.proposedCount -= waiter.writes.length;
-    this.evaluatedOps -= evaluatedOpsOf(waiter);
     if (waiter.term !== term || result === undefined) {
-      waiter.speculation?.settle(false);
+      waiter.listener?.lost(false);
       this.reject([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
     }
-    // The state machine rejects every batch of a round that it ignores.
-    const isAccepted = result.responses.some(isExecuted);
-    waiter.speculation?.settle(isAccepted);
-    waiter.onEarlyEnd?.(isAccepted);
-    if (waiter.onEarlyEnd !== undefined && !isAccepted) {
+    const skippedOps = waiter.listener?.applied(result.responses) ?? 0;
+    if (skippedOps === 'requeue') {
       this.#requeue(waiter.writes);
       return;
     }
-    if (isAccepted) {
-      waiter.onAccepted?.();
-      if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
-    }
-    let [servedOps, skippedOps] = [0, 0];
+    let servedOps = 0;
     for (const [i, write] of waiter.writes.entries()) {
       const applied = result.responses[i] as BatchResponse;
-      if (isExecuted(applied) && !write.isPlaceholder) servedOps += write.ops.length;
-      if (applied.hasUncachedValues) this.#unlogged.keepPrevious(write.batch, applied);
-      const response = this.#unlogged.restore(write.batch, applied);
-      if (write.isEvaluated && !write.isPlaceholder) skippedOps += skippedIn(applied);
+      if (applied.code === Code.OK && !write.isPlaceholder) servedOps += write.ops.length;
+      if (applied.hasUncachedValues) this.unlogged.keepPrevious(write.batch, applied);
+      const response = this.unlogged.restore(write.batch, applied);
       const sent = responseOf(write, response);
       const isKept = keepsResults && hasLargeResults(response);
       this.#completeWrite(write, isKept ? { ...sent, keepsResults } : sent);
@@ -575,7 +473,7 @@ export class Writes {
     );
     queue.splice(earlier + 1, 0, ...writes);
     const timedOut = new Set(writes.filter((write) => this.#timedOut.delete(write)));
-    this.#replaceQueue(timedOut.size === 0 ? queue : withPlaceholders(queue, timedOut, true));
+    this.replaceQueue(timedOut.size === 0 ? queue : withPlaceholders(queue, timedOut, true));
   }
 
   /**
@@ -585,45 +483,23 @@ export class Writes {
   abandon(): void {
     const waiters = [...this.#waiters.values()];
     this.#waiters.clear();
-    this.keepForSpan([]);
+    this.pin([]);
     this.proposedCount = 0;
-    this.evaluatedOps = 0;
     const message = 'leadership was lost after the batch was proposed';
     for (const waiter of waiters) {
-      waiter.onAbandoned?.();
-      waiter.speculation?.settle(false);
+      waiter.listener?.lost(true);
       for (const write of waiter.writes) {
         const response = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
         this.#completeWrite(write, response);
       }
-      this.#completeControl(waiter.control, {
-        code: Code.UNKNOWN_OUTCOME,
-        outcome: Outcome.UNKNOWN,
-        message,
-        index: 0,
-      });
+      const unknown = { code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN, message, index: 0 };
+      this.#completeControl(waiter.control, unknown);
     }
   }
 }
 
 function inSession(session: number): (write: QueuedWrite) => boolean {
   return ({ batch }) => batch.session === session;
-}
-
-function evaluatedOpsOf({ writes }: BuiltEntry): number {
-  let count = 0;
-  for (const { isEvaluated, ops } of writes) if (isEvaluated) count += ops.length;
-  return count;
-}
-
-function skippedIn({ exceptions }: BatchResponse): number {
-  let count = 0;
-  for (const { code, result } of exceptions) if (code === Code.OK && !result?.length) count += 1;
-  return count;
-}
-
-function isExecuted({ code }: BatchResponse): boolean {
-  return code === Code.OK;
 }
 
 const TOO_LATE = Code.DEADLINE_EXCEEDED;

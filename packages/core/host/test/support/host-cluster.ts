@@ -18,7 +18,6 @@ import { type Cluster, hostConfig } from '../../src/index.js';
 import type { AdminResponse, ReplicaAddress } from '../../src/ports.js';
 import type { NewExecutor } from '../../src/replica/executor-ports.js';
 import { byNode } from '../../src/requests/calls.js';
-import { noCommands } from './no-commands.js';
 import { LATENCY_MS, SimNode } from './sim-node.js';
 import { AsyncTime } from './virtual-time.js';
 
@@ -52,7 +51,7 @@ export class HostCluster {
   readonly config: HostConfig;
   readonly walBytesMax: number | undefined;
   readonly hasLargeBlocks: boolean;
-  readonly executorsOf: (node: SimNode) => NewExecutor;
+  readonly executorsOf: HostClusterOptions['executorsOf'];
   readonly #genesis: ReturnType<typeof readGenesis>;
   readonly #configurationOf: (replicaId: ReplicaId) => Configuration;
   readonly #cut = new Set<string>();
@@ -67,7 +66,7 @@ export class HostCluster {
     this.config = hostConfig(options.config);
     this.walBytesMax = options.walBytesMax;
     this.hasLargeBlocks = options.hasLargeBlocks ?? false;
-    this.executorsOf = options.executorsOf ?? (() => noCommands);
+    this.executorsOf = options.executorsOf;
 
     const total = count + (options.joiners ?? 0);
     this.nodes = Array.from({ length: total }, (_, index) => {

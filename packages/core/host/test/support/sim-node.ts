@@ -42,7 +42,7 @@ interface Surroundings {
   nodeOf(replica: ReplicaAddress): SimNode | undefined;
   identityOf(node: SimNode): Parameters<typeof Cluster.load>[0];
   readonly hasLargeBlocks: boolean;
-  executorsOf(node: SimNode): NewExecutor;
+  readonly executorsOf: ((node: SimNode) => NewExecutor) | undefined;
   readonly walBytesMax: number | undefined;
   firstRecords(replicaId: number): Parameters<typeof append>[1][];
   deliver(from: SimNode, to: SimNode | undefined, run: () => void): void;
@@ -144,7 +144,7 @@ export class SimNode {
         audit: { ...noAudit, record: (event) => void this.audited.push(event) },
       },
       memory: { freeBytes: () => this.freeBytes() },
-      newExecutor: this.sim.executorsOf(this),
+      newExecutor: this.sim.executorsOf?.(this),
       random: this.sim.random,
       fatal: (error) => {
         this.failure = error;

@@ -83,7 +83,9 @@ export class LongWrites {
     const isShared = origin.address === '';
     // Sending a very large command again would delay the others even more.
     const isLarge = batchBytes(write.batch) >= STALLING_BYTES_MIN;
-    const mayWait = !isShared || isLarge || (isAlone && !this.#writes.hasLater(write));
+    const { session } = write.batch;
+    const isLast = this.#writes.queued.findLast(({ batch }) => batch.session === session) === write;
+    const mayWait = !isShared || isLarge || (isAlone && isLast);
     if (this.#called?.key !== key && !mayWait) return false;
     places.set(key, { ...place, parked: write });
     this.#parking = write;

@@ -83,6 +83,8 @@ export class ReplicaCommands {
   readonly watches: WatchRegistry;
   /** When this replica last evaluated a unit with thousands of keys. */
   manyKeysAtMs: number = Number.NEGATIVE_INFINITY;
+  /** The number of ops in the rounds that this leader has appended and not yet applied. */
+  opsInFlight = 0;
   readonly #replica: CommandsOwner;
   readonly #context: Context;
   readonly #backlog: Backlog;

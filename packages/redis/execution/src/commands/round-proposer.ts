@@ -3,12 +3,14 @@ import { COMMANDS_FORMAT, type Code } from '@cashe/codec';
 import type {
   BuiltEntry,
   Proposer,
+  QueuedWrite,
   ReplicaContext,
   ReplicaView,
   Writes,
 } from '@cashe/host/executor';
 import { Round, type RoundLeader } from './round.js';
 import { roundBudget } from './round-budget.js';
+import { byShortestQueue, delaysPlainBatch, type RoundOrder } from './round-order.js';
 import { RoundStarts } from './round-starts.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config' | 'members'>;
@@ -40,7 +42,7 @@ export class RoundProposer {
    * format version check.
    */
   get areDue(): boolean {
-    if (!this.#writes.awaitsRound) return false;
+    if (!this.#writes.someQueued((write) => write.isEvaluated)) return false;
     return this.#context.members().every((node) => node.formatVersionMax >= COMMANDS_FORMAT);
   }
 
@@ -52,7 +54,7 @@ export class RoundProposer {
   propose(busySinceMs: number): void {
     const { starts } = this;
     const proposer = this.#proposer;
-    const { clusterClock, longWrites, store } = this.#leader;
+    const { clusterClock, commands, longWrites, store } = this.#leader;
     if (clusterClock.isProvisional) {
       // TTLs are about to be reset to their full length, because this leader found no valid cluster
       // time. Until that entry is applied, it is not known which keys have expired.
@@ -67,9 +69,9 @@ export class RoundProposer {
     // A long run is meant for the first batch in the queue.
     const order = longWrites.hasTurn ? 'oldest' : starts.order;
     const round = new Round(this.#leader, clusterTimeMs, starts.budget(nowMs, busySinceMs), early);
-    const inFlight = this.#writes.evaluatedOps;
-    proposer.append(this.#writes.takeRound(round, proposer.stamp, proposer.takePlain, order));
-    starts.pacing.started(this.#writes.evaluatedOps - inFlight, nowMs);
+    const inFlight = commands.opsInFlight;
+    proposer.append(this.#take(round, order));
+    starts.pacing.started(commands.opsInFlight - inFlight, nowMs);
     if (early?.hasStopped) starts.missed();
     else starts.evaluated(round.isFull);
     longWrites.roundEnded();
@@ -86,29 +88,66 @@ export class RoundProposer {
     });
   }
 
+  /**
+   * Evaluates the queued batches of commands into one entry. The entries of the other requests
+   * follow it, unless the round is large: then no entry is built, and those requests stay queued.
+   */
+  #take(round: Round, order: RoundOrder): BuiltEntry[] {
+    const writes = this.#writes;
+    const plain: QueuedWrite[] = [];
+    const left = new Set<QueuedWrite>();
+    // To keep each session's batches in order, `afterRound` has the sessions with a batch in
+    // `plain`, and `blocked` those with a batch in `left`, which stays queued.
+    const afterRound = new Set<number>();
+    const blocked = new Set<number>();
+    let isFull = false;
+    const { queued } = writes;
+    // A span pins its batches. They must be decided in the order in which they were prepared.
+    const isSorted = order === 'shortestQueue' && !writes.hasPinned;
+    for (const write of isSorted ? byShortestQueue(queued) : queued) {
+      const { session } = write.batch;
+      if (!write.isEvaluated && !blocked.has(session)) {
+        plain.push(write);
+        afterRound.add(session);
+        continue;
+      }
+      const mayJoin = order === 'placeholders' ? write.isPlaceholder : write.isEvaluated;
+      const isNext = mayJoin && !blocked.has(session) && !afterRound.has(session);
+      if (isNext && !isFull) isFull = !round.add(write);
+      if (isNext && !isFull) continue;
+      left.add(write);
+      blocked.add(session);
+    }
+    const first = round.isLarge ? undefined : round.build(this.#proposer);
+    writes.replaceQueue(plain);
+    const built = !round.isLarge && writes.hasQueued ? this.#proposer.takePlain() : [];
+    writes.replaceQueue([...writes.queued, ...queued.filter((write) => left.has(write))]);
+    return first === undefined ? built : [first, ...built];
+  }
+
   /** Placeholders read no keys, so their rounds can follow each other without a wait. */
   #proposePlaceholders(): void {
-    if (!this.#writes.awaitsRound) return;
+    if (!this.areDue) return;
     const proposer = this.#proposer;
-    const { stamp, takePlain } = proposer;
     const { clusterClock, longWrites, store } = this.#leader;
     const { clock } = this.#context;
     const budget = roundBudget(0, 0);
     const untilMs = clock.nowMs() + budget.ms;
     for (let count = 0; count < PLACEHOLDER_ROUNDS_MAX && clock.nowMs() < untilMs; count++) {
-      if (!this.#writes.awaitsPlaceholders || !proposer.isLogOpen || longWrites.isHolding) return;
+      if (!proposer.isLogOpen || longWrites.isHolding) return;
+      if (!delaysPlainBatch(this.#writes.queued)) return;
       const clusterTimeMs = clusterClock.stamp(clock.nowMs());
       const early = this.starts.early(clusterTimeMs, store.hints);
       if (early === 'wait') return;
       const round = new Round(this.#leader, clusterTimeMs, budget, early);
-      proposer.append(this.#writes.takeRound(round, stamp, takePlain, 'placeholders'));
+      proposer.append(this.#take(round, 'placeholders'));
     }
   }
 
   #buildLargeRound(): BuiltEntry {
     const round = this.#largeRound as Round;
     this.#largeRound = undefined;
-    return round.build(this.#proposer.stamp) as BuiltEntry;
+    return round.build(this.#proposer) as BuiltEntry;
   }
 
   reject(code: Code, message: string): void {

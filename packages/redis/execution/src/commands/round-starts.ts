@@ -8,13 +8,13 @@ import {
   type ReplicaCaching,
   type ReplicaContext,
   type ReplicaView,
-  type RoundOrder,
   type Writes,
 } from '@cashe/host/executor';
 import { admitBatches, type DecodedEntry, type RecencyHints } from '@cashe/store';
 import { EarlyRound } from './early-round.js';
 import type { ReplicaCommands } from './replica-commands.js';
 import { type RoundBudget, roundBudget } from './round-budget.js';
+import type { RoundOrder } from './round-order.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config' | 'members'>;
 
@@ -68,8 +68,8 @@ export class RoundStarts {
 
   /** Returns 'wait' if no round may start now, and undefined for an ordinary round. */
   next(clusterTimeMs: number, hints: RecencyHints): EarlyRound | 'wait' | undefined {
-    const { raft, store } = this.#leader;
-    const isPaced = this.pacing.holds(this.#writes.evaluatedOps, 0, this.#context.clock.nowMs());
+    const { commands, raft, store } = this.#leader;
+    const isPaced = this.pacing.holds(commands.opsInFlight, 0, this.#context.clock.nowMs());
     const { lastIndex } = raft.status();
     if (lastIndex === store.appliedIndex) {
       if (this.#roundsLeft > 0) this.#roundsLeft -= 1;

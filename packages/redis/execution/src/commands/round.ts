@@ -23,14 +23,12 @@ import { type Evaluator, type RequestContext, SkippedSlots } from '@cashe/comman
 import {
   type AccessGuard,
   type BuiltEntry,
-  type EntryStamp,
   type HostConfig,
-  keptReplyBytesMax,
   type LongRun,
   type LookupCounts,
-  loggedResult,
   makeRoomToCopy,
   type NodeMemory,
+  type Proposer,
   type QueuedWrite,
   type ReplicaCaching,
   type StoreView,
@@ -48,11 +46,13 @@ import {
   type RoundAdmission,
 } from '@cashe/store';
 import { type EarlyRound, PREMISES_BYTES_MAX } from './early-round.js';
+import { keptReplyBytesMax, loggedResult } from './logged-results.js';
 import type { LongWrites } from './long-writes.js';
 import { evaluateMixedOp } from './mixed-op.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { Reservations } from './reservations.js';
 import type { RoundBudget } from './round-budget.js';
+import { roundListener } from './round-entry.js';
 import type { DecidingSpan, RoundSpans } from './round-spans.js';
 import { BatchBudget } from './work-budget.js';
 
@@ -209,9 +209,9 @@ export class Round {
   }
 
   /** Returns the log entry for the evaluated batches, or undefined if none was added. */
-  build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined {
+  build({ stamp, writes: queue }: Proposer): BuiltEntry | undefined {
     if (this.#writes.length === 0) return undefined;
-    const { commands, limits, store } = this.#leader;
+    const { limits, store } = this.#leader;
     const { recencyHints, digest } = stamp(limits.entryBytesMax - this.#bytes);
     const span = this.#span?.decision(this.#writes);
     const header: EntryHeader = {
@@ -232,19 +232,20 @@ export class Round {
     };
     const { data, batches } = layOutEntry(header, this.#sizes);
     const outcomes = this.#outcomes.map((one, at) => encodeOutcomes(one, batches[at]).decoded);
-    const { publications } = this.#evaluator;
     return {
       data,
       decoded: { payload: { header, batches }, ops: [], outcomes },
       writes: this.#writes,
       control: undefined,
-      speculation: this.#evaluator.takeSpeculation(),
-      onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
-      onAbandoned: publications.some(({ kind }) => kind !== 'call')
-        ? commands.reportGap
-        : undefined,
-      onEarlyEnd: this.#early?.onEnd,
-      unlogged: this.#unlogged.length === 0 ? undefined : this.#unlogged,
+      listener: roundListener(this.#leader.commands, {
+        queue,
+        writes: this.#writes,
+        opCount: this.#ops,
+        publications: this.#evaluator.publications,
+        speculation: this.#evaluator.takeSpeculation(),
+        unlogged: this.#unlogged,
+        onEarlyEnd: this.#early?.onEnd,
+      }),
     };
   }
 

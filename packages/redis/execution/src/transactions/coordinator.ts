@@ -266,7 +266,8 @@ export class Coordinator implements SpanRole {
       admitted.push(write);
       bytes += batchBytes(batch);
     }
-    this.#log.writes.keepForSpan(admitted);
+    // Shedding one of them would abort the transactions that depend on it.
+    this.#log.writes.pin(admitted);
     const waiting = {
       awaited: new Set<number>(),
       untilMs: 0,
@@ -456,7 +457,7 @@ export class Coordinator implements SpanRole {
   /** Sends the outcome that the log has. A shard that misses it inquires. */
   #finish(run: Run): void {
     const { id, parts, voters } = run.span;
-    this.#log.writes.keepForSpan([]);
+    this.#log.writes.pin([]);
     this.#freeze.end(id);
     if (run.span.ownKeys !== undefined) this.#wasOvertaken = run.span.ownKeys === 'changed';
     this.#enter(run, 'finishing');

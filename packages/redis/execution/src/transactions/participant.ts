@@ -15,7 +15,6 @@ import type { Publication } from '@cashe/commands';
 import {
   type BackupCuts,
   clockEntry,
-  type EntryStamp,
   type LongRun,
   type LongRunTicket,
 } from '@cashe/host/executor';
@@ -298,7 +297,7 @@ export class Participant implements SpanRole {
     this.#context.longRuns.request(ticket);
   }
 
-  #append(span: SpanStep, stamp: EntryStamp, format = 0): void {
+  #append(span: SpanStep, stamp: ReturnType<SpanLog['stamp']>, format = 0): void {
     const entry = clockEntry(stamp);
     const formatVersion = Math.max(format, FeatureFormat.spans);
     const header = { ...entry.decoded.payload.header, formatVersion, span };

@@ -2,15 +2,13 @@
 import type { Bytes, DerivedLimits, KeyGroups, KeyView, Reply, SlotMap } from '@cashe/codec';
 import type {
   AccessGuard,
-  BuiltEntry,
-  EntryStamp,
   ExecutorCallbacks,
   LookupCounts,
   NodeMemory,
+  Proposer,
   ReplicaCaching,
   ReplicaView,
   WallOffset,
-  Writes,
 } from '@cashe/host/executor';
 import type { LongWrites } from '../commands/long-writes.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
@@ -61,15 +59,7 @@ export interface SpanReplica extends ReplicaView<'commitEntry'> {
   readonly wallOffset: WallOffset;
 }
 
-export interface SpanLog {
-  readonly writes: Pick<Writes, 'hasQueued' | 'keepForSpan' | 'queued'>;
-  /** Whether an entry has been built that is not in the log yet. */
-  hasUnappended(): boolean;
-  /** Whether new writes must wait for a follower that is under repair, or for a loan. */
-  isBraked(): boolean;
-  stamp(roomBytes: number): EntryStamp;
-  append(entries: readonly BuiltEntry[]): void;
-}
+export type SpanLog = Pick<Proposer, 'append' | 'hasUnappended' | 'isBraked' | 'stamp' | 'writes'>;
 
 /** Undefined reports that the call has failed. */
 export type Respond = (response: Reply | undefined) => void;

@@ -1,5 +1,5 @@
 /** Which queued batches a round takes first. See docs/internals/requests.md#serving-a-backlog. */
-import type { QueuedWrite } from './queued-write.js';
+import type { QueuedWrite } from '@cashe/host/executor';
 
 /** With `placeholders`, the round takes no commands. */
 export type RoundOrder = 'oldest' | 'shortestQueue' | 'placeholders';
@@ -19,4 +19,22 @@ export function byShortestQueue(queue: readonly QueuedWrite[]): QueuedWrite[] {
       counts.set(write.batch.session, countOf(write) + 1);
   }
   return queue.toSorted((a, b) => countOf(a) - countOf(b));
+}
+
+/**
+ * Whether a session's queue begins with placeholders, followed by a key-value batch.
+ *
+ * Batches with long timeouts, such as those of locks, stay queued between the placeholders. If each
+ * had to wait for a commit, they alone could keep the queue full after the overload has ended. So
+ * the leader logs such placeholders in early rounds of their own, in the same step as the key-value
+ * batches between them. An early round drops a placeholder that the session table would reject.
+ */
+export function delaysPlainBatch(queue: readonly QueuedWrite[]): boolean {
+  const hasOnlyPlaceholders = new Map<number, boolean>();
+  for (const { batch, isEvaluated, isPlaceholder = false } of queue) {
+    const before = hasOnlyPlaceholders.get(batch.session);
+    if (before && !isEvaluated) return true;
+    hasOnlyPlaceholders.set(batch.session, isPlaceholder && before !== false);
+  }
+  return false;
 }
