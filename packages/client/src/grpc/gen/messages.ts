@@ -298,8 +298,8 @@ export interface GetResponse {
   /** Remaining time to live, ms; absent when the key does not expire. */
   ttlMs?: number | undefined;
   /**
-   * On a miss with `load`: pass it to the Set of the loaded value. It is absent until the cluster has
-   * log format 22.
+   * On a miss with `load`: pass it to the Set of the loaded value. It is absent while
+   * cluster.max_log_format disables load tokens.
    */
   loadToken?: string | undefined;
 }
@@ -1201,10 +1201,7 @@ export interface PublishedMessage {
 
 /** StatusRequest selects the node to describe. */
 export interface StatusRequest {
-  /**
-   * Another member, whose status is fetched over the peer port. Absent: the node that responds.
-   * Older releases ignore this field, so check node_id in the response.
-   */
+  /** Another member, whose status is fetched over the peer port. Absent: the node that responds. */
   nodeId?: string | undefined;
 }
 
@@ -1245,7 +1242,7 @@ export interface StatusResponse {
   suggestedBytesMax?: number | undefined;
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
-  /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
+  /** What is wrong with the node; absent if nothing is. */
   health?: NodeHealth | undefined;
   /** Address of the port with the true Redis Cluster map, host:port; absent if there is none. */
   redisClusterAddress?: string | undefined;
@@ -1253,7 +1250,6 @@ export interface StatusResponse {
   redisClusterScanning?: boolean | undefined;
   /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
   olderSdkStreams?: number | undefined;
-  /** Absent before release 0.8.0. */
   resources?: NodeResources | undefined;
   /** Set while cluster.max_log_format lowers format_version_max: the release's own highest format. */
   releaseFormatVersion?: number | undefined;
@@ -1618,7 +1614,7 @@ export interface NodeOverview {
    * is false.
    */
   outdated: boolean;
-  /** Absent if the node did not report, or if its release is before 0.8.0. */
+  /** Absent if the node did not report. */
   resources?: NodeResources | undefined;
 }
 
@@ -2035,7 +2031,7 @@ export interface TransferLeadershipResponse {
 }
 
 export interface GetAccessRequest {
-  /** Includes the hashes of the tokens, for a backup. A leader before release 0.8.0 ignores this. */
+  /** Includes the hashes of the tokens, for a backup. */
   withHashes?: boolean | undefined;
 }
 
@@ -2333,7 +2329,7 @@ export interface BackupStart {
   held: number;
   /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
-  /** The cluster's settings at that time. Absent before release 0.5.0. */
+  /** The cluster's settings at that time. Absent in old backups. */
   cache: CacheSettings | undefined;
   /** See BackupRequest.cut. Absent if no transaction can span shards. */
   cut?: string | undefined;
@@ -2359,7 +2355,7 @@ export interface BackupEntry {
   value: Uint8Array;
   /** Remaining TTL in ms; absent if the key does not expire. */
   ttlMs?: number | undefined;
-  /** The key's invalidation tags. Absent if it has none, and in backups of releases before 0.2.0. */
+  /** The key's invalidation tags. Absent if it has none. */
   tags?: BackupTags | undefined;
   /** The key is a lock. */
   lock?: boolean | undefined;
@@ -2430,9 +2426,8 @@ export interface WatchTopologyResponse {
   /** All replicas, by group and node id, as far as this node knows. */
   replicas: ReplicaPlace[];
   /**
-   * The slot map, packed as in ServerHello.slots, but also set before any split; only older
-   * releases leave it empty. Migrating slots are listed under their source group until the split
-   * ends.
+   * The slot map, packed as in ServerHello.slots, but also set before any split. Migrating slots are
+   * listed under their source group until the split ends.
    */
   slots: number[];
   /** As in CacheSettings. */
@@ -2441,10 +2436,10 @@ export interface WatchTopologyResponse {
   usesRedisHash?: boolean | undefined;
   /**
    * Whether keys are moving between shards, so that `slots` is outdated: during a split, a merge or
-   * a change of key groups. Absent before release 0.9.0.
+   * a change of key groups.
    */
   isResharding?: boolean | undefined;
-  /** The responding node's id. This field and the following ones are absent before release 0.13.0. */
+  /** The responding node's id. */
   nodeId?: string | undefined;
   /**
    * For how many ms after a write through this node a repeat with the same idempotency key returns

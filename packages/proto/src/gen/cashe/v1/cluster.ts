@@ -178,10 +178,7 @@ export function logLevelToJSON(object: LogLevel): string {
 
 /** StatusRequest selects the node to describe. */
 export interface StatusRequest {
-  /**
-   * Another member, whose status is fetched over the peer port. Absent: the node that responds.
-   * Older releases ignore this field, so check node_id in the response.
-   */
+  /** Another member, whose status is fetched over the peer port. Absent: the node that responds. */
   nodeId?: string | undefined;
 }
 
@@ -228,7 +225,7 @@ export interface StatusResponse {
     | undefined;
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
-  /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
+  /** What is wrong with the node; absent if nothing is. */
   health?:
     | NodeHealth
     | undefined;
@@ -241,10 +238,7 @@ export interface StatusResponse {
     | boolean
     | undefined;
   /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
-  olderSdkStreams?:
-    | number
-    | undefined;
-  /** Absent before release 0.8.0. */
+  olderSdkStreams?: number | undefined;
   resources?:
     | NodeResources
     | undefined;
@@ -709,7 +703,7 @@ export interface BackupStart {
   held: number;
   /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
-  /** The cluster's settings at that time. Absent before release 0.5.0. */
+  /** The cluster's settings at that time. Absent in old backups. */
   cache:
     | CacheSettings
     | undefined;
@@ -776,7 +770,7 @@ export interface BackupEntry {
   ttlMs?:
     | number
     | undefined;
-  /** The key's invalidation tags. Absent if it has none, and in backups of releases before 0.2.0. */
+  /** The key's invalidation tags. Absent if it has none. */
   tags?:
     | BackupTags
     | undefined;
@@ -816,9 +810,8 @@ export interface WatchTopologyResponse {
   /** All replicas, by group and node id, as far as this node knows. */
   replicas: ReplicaPlace[];
   /**
-   * The slot map, packed as in ServerHello.slots, but also set before any split; only older
-   * releases leave it empty. Migrating slots are listed under their source group until the split
-   * ends.
+   * The slot map, packed as in ServerHello.slots, but also set before any split. Migrating slots are
+   * listed under their source group until the split ends.
    */
   slots: number[];
   /** As in CacheSettings. */
@@ -831,12 +824,12 @@ export interface WatchTopologyResponse {
     | undefined;
   /**
    * Whether keys are moving between shards, so that `slots` is outdated: during a split, a merge or
-   * a change of key groups. Absent before release 0.9.0.
+   * a change of key groups.
    */
   isResharding?:
     | boolean
     | undefined;
-  /** The responding node's id. This field and the following ones are absent before release 0.13.0. */
+  /** The responding node's id. */
   nodeId?:
     | string
     | undefined;
@@ -853,7 +846,7 @@ export interface WatchTopologyResponse {
 }
 
 export interface GetAccessRequest {
-  /** Includes the hashes of the tokens, for a backup. A leader before release 0.8.0 ignores this. */
+  /** Includes the hashes of the tokens, for a backup. */
   withHashes?: boolean | undefined;
 }
 
@@ -1057,7 +1050,7 @@ export interface NodeOverview {
    * is false.
    */
   outdated: boolean;
-  /** Absent if the node did not report, or if its release is before 0.8.0. */
+  /** Absent if the node did not report. */
   resources?: NodeResources | undefined;
 }
 

@@ -518,8 +518,8 @@ export interface GetResponse {
     | number
     | undefined;
   /**
-   * On a miss with `load`: pass it to the Set of the loaded value. It is absent until the cluster has
-   * log format 22.
+   * On a miss with `load`: pass it to the Set of the loaded value. It is absent while
+   * cluster.max_log_format disables load tokens.
    */
   loadToken?: string | undefined;
 }

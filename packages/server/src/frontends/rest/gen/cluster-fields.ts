@@ -105,7 +105,7 @@ export const enumValues: Readonly<Record<EnumName, Readonly<Record<string, numbe
 
 export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> = {
   StatusRequest: [
-    {"name":"nodeId","jsonName":"node_id","kind":"string","isOptional":true,"description":"Another member, whose status is fetched over the peer port. Absent: the node that responds. Older releases ignore this field, so check node_id in the response."},
+    {"name":"nodeId","jsonName":"node_id","kind":"string","isOptional":true,"description":"Another member, whose status is fetched over the peer port. Absent: the node that responds."},
   ],
   StatusResponse: [
     {"name":"clusterId","jsonName":"cluster_id","kind":"string","description":"Cluster identity, 32 hex digits; empty until the node belongs to one."},
@@ -124,11 +124,11 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"redisAddress","jsonName":"redis_address","kind":"string","description":"Address for Redis clients, host:port; empty if the node does not serve them."},
     {"name":"suggestedBytesMax","jsonName":"suggested_bytes_max","kind":"uint64","isOptional":true,"description":"Set if cache.bytes_max was sized by a release that needed more spare memory: the limit that this node can hold once all members are upgraded."},
     {"name":"steps","jsonName":"steps","kind":"message","type":"StepProgress","isRepeated":true,"description":"What the node is doing to start or to catch up; at most one step per group."},
-    {"name":"health","jsonName":"health","kind":"message","type":"NodeHealth","isOptional":true,"description":"What is wrong with the node; absent if nothing is, or if its release is before 0.6.0."},
+    {"name":"health","jsonName":"health","kind":"message","type":"NodeHealth","isOptional":true,"description":"What is wrong with the node; absent if nothing is."},
     {"name":"redisClusterAddress","jsonName":"redis_cluster_address","kind":"string","isOptional":true,"description":"Address of the port with the true Redis Cluster map, host:port; absent if there is none."},
     {"name":"redisClusterScanning","jsonName":"redis_cluster_scanning","kind":"bool","isOptional":true,"description":"Whether a client has continued a SCAN on that port within the last 10 s."},
     {"name":"olderSdkStreams","jsonName":"older_sdk_streams","kind":"uint32","isOptional":true,"description":"The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does."},
-    {"name":"resources","jsonName":"resources","kind":"message","type":"NodeResources","isOptional":true,"description":"Absent before release 0.8.0."},
+    {"name":"resources","jsonName":"resources","kind":"message","type":"NodeResources","isOptional":true},
     {"name":"releaseFormatVersion","jsonName":"release_format_version","kind":"uint32","isOptional":true,"description":"Set while cluster.max_log_format lowers format_version_max: the release's own highest format."},
   ],
   GroupStatus: [
@@ -276,7 +276,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"version","jsonName":"version","kind":"string","description":"Version of the software."},
     {"name":"uptimeMs","jsonName":"uptime_ms","kind":"uint64"},
     {"name":"outdated","jsonName":"outdated","kind":"bool","description":"The node responds, but its release is too old to report. Its measurements are 0, and `ready` is false."},
-    {"name":"resources","jsonName":"resources","kind":"message","type":"NodeResources","isOptional":true,"description":"Absent if the node did not report, or if its release is before 0.8.0."},
+    {"name":"resources","jsonName":"resources","kind":"message","type":"NodeResources","isOptional":true,"description":"Absent if the node did not report."},
   ],
   ShardOverview: [
     {"name":"group","jsonName":"group","kind":"uint32"},
@@ -494,7 +494,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"leader","jsonName":"leader","kind":"message","type":"GroupLeader","isOptional":true,"description":"The new leader."},
   ],
   GetAccessRequest: [
-    {"name":"withHashes","jsonName":"with_hashes","kind":"bool","isOptional":true,"description":"Includes the hashes of the tokens, for a backup. A leader before release 0.8.0 ignores this."},
+    {"name":"withHashes","jsonName":"with_hashes","kind":"bool","isOptional":true,"description":"Includes the hashes of the tokens, for a backup."},
   ],
   GetAccessResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64","description":"1 at bootstrap; every change adds 1."},

@@ -145,11 +145,8 @@ export interface PeerHello {
   processId?:
     | string
     | undefined;
-  /** How often `cashe recover` has restarted the node's history. Reported from release 0.12.0 on. */
-  recoveries?:
-    | number
-    | undefined;
-  /** Reported from release 0.13.0 on. */
+  /** How often `cashe recover` has restarted the node's history. */
+  recoveries?: number | undefined;
   logs?: NodeLogs | undefined;
 }
 
@@ -169,7 +166,7 @@ export interface AppendEntriesRequest {
     | undefined;
   /** Heartbeats first, then replication. */
   messages: GroupMessage[];
-  /** Pause notices and their responses. They have a field of their own, which older releases skip. */
+  /** Pause notices and their responses. */
   pauseMessages: GroupMessage[];
 }
 
@@ -181,7 +178,7 @@ export interface AppendEntriesResponse {
     | undefined;
   /** Raft responses and notifications. */
   messages: GroupMessage[];
-  /** Pause notices and their responses. They have a field of their own, which older releases skip. */
+  /** Pause notices and their responses. */
   pauseMessages: GroupMessage[];
 }
 
@@ -230,7 +227,7 @@ export interface PauseNotice {
   number: number;
   /** The longest time for which the node will be silent; 0 ends the pause. */
   ms: number;
-  /** Ignored and always 0. Release 0.4.0 names a command that reached the time limit here. */
+  /** Ignored and always 0. */
   overrun: number;
 }
 
@@ -282,10 +279,7 @@ export interface AppendResponse {
   hintIndex: number;
   /** Term at hint_index. */
   hintTerm: number;
-  /**
-   * Last index that the sender's state machine can serve; 0 while it restores a snapshot. Older
-   * releases omit it.
-   */
+  /** Last index that the sender's state machine can serve; 0 while it restores a snapshot. */
   appliedIndex?:
     | number
     | undefined;
@@ -318,7 +312,7 @@ export interface HeartbeatRequest {
   caughtUpIndex?:
     | number
     | undefined;
-  /** The sender responds to ReadIndexRequest. Older releases do not. */
+  /** The sender responds to ReadIndexRequest. */
   servesReadIndex: boolean;
 }
 
@@ -431,10 +425,7 @@ export interface GroupState {
   /** The latest split or merge that the shard took part in, as in MoveSlotsCommand.reshard. */
   reshard: number;
   /** The stored keys to which CacheSettings.next_key_groups would give another slot. */
-  changingKeys?:
-    | number
-    | undefined;
-  /** Absent in the reports of releases before 0.6.0. */
+  changingKeys?: number | undefined;
   demand?:
     | MemoryDemand
     | undefined;
@@ -686,26 +677,20 @@ export interface ForwardedAdmin {
     | //
     /**
      * Asks the leader to block automatic splits. The value is a bit set of reasons, as in
-     * CacheSettings.split_holds. Format 15.
+     * CacheSettings.split_holds.
      */
     { $case: "holdSplits"; value: number }
+    | { $case: "mergeGroup"; value: MergeGroupRequest }
+    | { $case: "planSplit"; value: PlanSplitRequest }
     | //
-    /** Format 18. */
-    { $case: "mergeGroup"; value: MergeGroupRequest }
-    | //
-    /** Format 18. */
-    { $case: "planSplit"; value: PlanSplitRequest }
-    | //
-    /** What a node has learned about its commands, as in CacheSettings.key_use. Format 18. */
+    /** What a node has learned about its commands, as in CacheSettings.key_use. */
     { $case: "reportKeyUse"; value: string }
+    | { $case: "cancelReshard"; value: CancelReshardRequest }
     | //
-    /** Format 19. */
-    { $case: "cancelReshard"; value: CancelReshardRequest }
-    | //
-    /** The id of a leaving node that has drained its clients. Format 19. */
+    /** The id of a leaving node that has drained its clients. */
     { $case: "reportDrained"; value: string }
     | //
-    /** One key group whose commands are frequent, as in CacheSettings.key_groups. Format 19. */
+    /** One key group whose commands are frequent, as in CacheSettings.key_groups. */
     { $case: "reportBusyKeys"; value: string }
     | undefined;
   /**
@@ -808,13 +793,13 @@ export interface FoundResponse {
   roomBytes: number;
   /** The node's zone, or empty. */
   zone: string;
-  /** The newest log format that the node can apply. Releases before 0.6.0 do not report it. */
+  /** The newest log format that the node can apply. */
   formatVersionMax?:
     | number
     | undefined;
   /**
    * KEY=HASH for each setting in founders_hash, regardless of the order of its items. Reported
-   * during the bootstrap, from release 0.11.0 on.
+   * during the bootstrap.
    */
   settingHashes: string[];
 }

@@ -165,7 +165,7 @@ export const RaftService = {
   },
   /**
    * DialBack asks the receiver to open a new connection to the caller, who gives up its leaderships
-   * if most peers cannot. Served from release 0.13.0 on.
+   * if most peers cannot.
    */
   dialBack: {
     path: "/cashe.raft.v1.Raft/DialBack" as const,
@@ -213,7 +213,7 @@ export interface RaftServer extends UntypedServiceImplementation {
   publish: handleBidiStreamingCall<PublishRequest, PublishResponse>;
   /**
    * DialBack asks the receiver to open a new connection to the caller, who gives up its leaderships
-   * if most peers cannot. Served from release 0.13.0 on.
+   * if most peers cannot.
    */
   dialBack: handleUnaryCall<DialBackRequest, DialBackResponse>;
 }
@@ -352,7 +352,7 @@ export interface RaftClient extends Client {
   publish(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<PublishRequest, PublishResponse>;
   /**
    * DialBack asks the receiver to open a new connection to the caller, who gives up its leaderships
-   * if most peers cannot. Served from release 0.13.0 on.
+   * if most peers cannot.
    */
   dialBack(
     request: DialBackRequest,
