@@ -30,22 +30,11 @@ groups:
           summary: "group {{ $labels.group }} of {{ $labels.job }} has no leader"
           runbook: docs/operating/monitoring.md#cashenoleader
       - alert: CasheQuorumAtRisk
-        # Fires when `cashe status` says "survives 0". Nodes before 0.8.0 do not report whether they
-        # vote, so with those, every replica that is silent or not ready counts as a lost voter.
+        # Fires when `cashe status` says "survives 0".
         expr: |
           count by (job) (
             (
-              (
-                sum by (job, group) (cashe_raft_voter_ready)
-                unless count by (job, group) (cashe_raft_voters unless cashe_raft_voter_ready)
-              ) <= floor(max by (job, group) (cashe_raft_voters) / 2) + 1
-              or (
-                count by (job, group) (
-                  cashe_raft_peer_silent_seconds >= 10
-                  or cashe_raft_voters and on (job, instance) cashe_ready == 0
-                ) >= floor((max by (job, group) (cashe_raft_voters) - 1) / 2)
-                and count by (job, group) (cashe_raft_voters unless cashe_raft_voter_ready)
-              )
+              sum by (job, group) (cashe_raft_voter_ready) <= floor(max by (job, group) (cashe_raft_voters) / 2) + 1
               or count by (job, group) (cashe_raft_voters) <= floor(max by (job, group) (cashe_raft_voters) / 2) + 1
             )
             and max by (job, group) (cashe_raft_voters) > 2
@@ -221,13 +210,10 @@ groups:
 
   - name: cashe-certificates
     rules:
-      # The part after `or` is for nodes before 0.12.0, which report no lifetimes.
       - alert: CasheCertificateExpires
         expr: >-
           min without (depth) (cashe_tls_chain_expiry_timestamp_seconds - time()
           < clamp_max(cashe_tls_chain_lifetime_seconds / 6, 14 * 86400))
-          or (cashe_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
-          unless ignoring (depth) cashe_tls_chain_lifetime_seconds)
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -237,8 +223,6 @@ groups:
         expr: >-
           min without (depth) (cashe_tls_chain_expiry_timestamp_seconds - time()
           < clamp_max(cashe_tls_chain_lifetime_seconds / 12, 2 * 86400))
-          or (cashe_tls_certificate_expiry_timestamp_seconds - time() < 2 * 86400
-          unless ignoring (depth) cashe_tls_chain_lifetime_seconds)
         labels: { severity: critical }
         annotations:
           summary: "the certificate of {{ $labels.instance }} or its CA expires in {{ $value | humanizeDuration }}"

@@ -28,7 +28,7 @@ function expectAlert(alert: string, fires: boolean, all: readonly Series[]): voi
 }
 
 /** A letter per node: a Voter, an Unready voter or a Learner. Lower case is down, and n0 leads. */
-function groupOf(nodes: string, group: number, oldNodes: number): Series[] {
+function groupOf(nodes: string, group: number): Series[] {
   const labels = `group="${group}"`;
   return [...nodes].flatMap((state, node) => {
     const isUp = /[A-Z]/.test(state);
@@ -37,26 +37,22 @@ function groupOf(nodes: string, group: number, oldNodes: number): Series[] {
       series.push(['raft_peer_silent_seconds', 0, isUp ? 0 : 99, `${labels},peer="n${node}"`]);
     if (!isUp) return series;
     if (group === 0) series.push(['ready', node, state === 'U' ? 0 : 1]);
-    if (node >= oldNodes) series.push(['raft_voter_ready', node, state === 'V' ? 1 : 0, labels]);
+    series.push(['raft_voter_ready', node, state === 'V' ? 1 : 0, labels]);
     return [...series, ['raft_voters', node, nodes.replace(/l/gi, '').length, labels] as const];
   });
 }
 
 it.each([
-  ['V', 0, false],
-  ['VVV', 0, false],
-  ['VVU', 0, true],
-  ['VVvLL', 0, true],
-  ['VVVll', 0, false],
-  ['VVVVv', 0, false],
-  ['VVVUv', 0, true],
-  ['VVVl VVLv', 0, true],
-  ['VVV', 1, false],
-  ['VVU', 3, true],
-  ['VVvLL', 5, true],
-  ['VVVVv', 5, false],
-])('CasheQuorumAtRisk for %s with %i nodes of 0.7.0 is %s', (groups, oldNodes, fires) => {
-  const series = groups.split(' ').flatMap((nodes, group) => groupOf(nodes, group, oldNodes));
+  ['V', false],
+  ['VVV', false],
+  ['VVU', true],
+  ['VVvLL', true],
+  ['VVVll', false],
+  ['VVVVv', false],
+  ['VVVUv', true],
+  ['VVVl VVLv', true],
+])('CasheQuorumAtRisk for %s is %s', (groups, fires) => {
+  const series = groups.split(' ').flatMap((nodes, group) => groupOf(nodes, group));
   expectAlert('CasheQuorumAtRisk', fires, series);
 });
 
@@ -71,7 +67,7 @@ it.each([
   ]);
 });
 
-// A chain is the days left and the lifetime of each certificate. 0.11.0 reports no lifetime.
+// A chain is the days left and the lifetime of each certificate.
 it.each([
   ['0.3/1 900/3650', false, false],
   ['0.15/1 900/3650', true, false],
@@ -79,19 +75,12 @@ it.each([
   ['1/1 13/3650', true, false],
   ['300/365 1/365 1/3650', true, true],
   ['15/365 900/3650', false, false],
-  ['13', true, false],
-  ['1', true, true],
 ])('the certificate alerts for the chain %s are %s and %s', (text, warns, isCritical) => {
   const chain = text.split(' ').map((one) => one.split('/').map((days) => Number(days) * 86_400));
-  const series = chain.flatMap(([left = 0, lifetime], depth): Series[] =>
-    lifetime === undefined
-      ? []
-      : [
-          ['tls_chain_expiry_timestamp_seconds', 0, left, `depth="${depth}"`],
-          ['tls_chain_lifetime_seconds', 0, lifetime, `depth="${depth}"`],
-        ],
-  );
-  series.push(['tls_certificate_expiry_timestamp_seconds', 0, Math.min(...chain.flat())]);
+  const series = chain.flatMap(([left = 0, lifetime = 0], depth): Series[] => [
+    ['tls_chain_expiry_timestamp_seconds', 0, left, `depth="${depth}"`],
+    ['tls_chain_lifetime_seconds', 0, lifetime, `depth="${depth}"`],
+  ]);
   expectAlert('CasheCertificateExpires', warns, series);
   expectAlert('CasheCertificateExpiresSoon', isCritical, series);
 });
