@@ -27,7 +27,6 @@ export interface NodeOverview {
   readonly leaving: boolean;
   readonly reachable: boolean;
   readonly ready: boolean;
-  readonly outdated: boolean;
   readonly voter: boolean;
   readonly leads: readonly number[];
   readonly lag_entries: number;

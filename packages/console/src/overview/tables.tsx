@@ -22,7 +22,6 @@ function ActionButton(props: { verb: string; target: string; onClick(): void }):
 function statusOf(node: NodeOverview): VNode {
   if (!node.reachable) return <Badge tone="bad">Unreachable</Badge>;
   if (node.leaving) return <Badge tone="warn">Draining</Badge>;
-  if (node.outdated) return <Badge tone="warn">Older release</Badge>;
   if (!node.ready) return <Badge tone="warn">Not ready</Badge>;
   return node.cordoned ? <Badge tone="warn">Cordoned</Badge> : <Badge tone="good">Ready</Badge>;
 }
@@ -38,7 +37,7 @@ function measure(title: string, text: (node: NodeOverview) => string): Column<No
   return {
     title,
     class: 'number',
-    cell: (node) => (node.reachable && !node.outdated ? text(node) : '–'),
+    cell: (node) => (node.reachable ? text(node) : '–'),
   };
 }
 

@@ -36,8 +36,6 @@ export interface PubSubLimits {
   /** The subscribers of patterns that could not be matched get at most one gap in this time. */
   readonly patternGapMs: number;
   readonly redialMs: number;
-  /** How often a peer that runs a release without pub/sub is tried again. */
-  readonly unsupportedRedialMs: number;
 }
 
 export const defaultPubSubLimits: PubSubLimits = {
@@ -55,7 +53,6 @@ export const defaultPubSubLimits: PubSubLimits = {
   unheardMsMax: 300_000,
   patternGapMs: 100,
   redialMs: 100,
-  unsupportedRedialMs: 30_000,
 };
 
 /** The memory charged for a queued message or subscription in addition to its strings. */

@@ -14,7 +14,7 @@ interface MessageStreamOptions<Local> {
   onSynchronized(): void;
   /** The stream is sending its last messages, so new ones should wait for the next stream. */
   onRetiring(): void;
-  onClosed(isUnsupported: boolean): void;
+  onClosed(): void;
 }
 
 export function messageBytes({ channel, message, key }: ChannelMessage): number {
@@ -72,7 +72,7 @@ export class MessageStream<Local> implements SubscriptionReceiver {
     // Close the stream if the peer reports too many subscriptions. Allow twice the limit, because
     // additions can arrive before the removals that made room for them.
     if (this.#subscribed.size > 2 * (limits.subscriptionsMax + limits.patternsMax)) {
-      this.onClosed(false);
+      this.onClosed();
     } else if (version !== 0) {
       this.#unacknowledgedVersion = version;
       this.#schedule();
@@ -89,9 +89,9 @@ export class MessageStream<Local> implements SubscriptionReceiver {
     this.#schedule();
   }
 
-  onClosed(isUnsupported: boolean): void {
+  onClosed(): void {
     this.close();
-    this.#options.onClosed(isUnsupported);
+    this.#options.onClosed();
   }
 
   close(): void {

@@ -39,8 +39,6 @@ interface Peer<Local> {
   redial: TimerHandle | undefined;
   /** Limits how long outgoing messages wait for this peer to report its subscriptions. */
   timeout: TimerHandle | undefined;
-  /** The peer runs a release without pub/sub. */
-  isUnsupported: boolean;
 }
 
 interface Confirmation {
@@ -196,12 +194,7 @@ export class Peers<Local> implements PubSubHandler {
     }
     for (const uid of uids) {
       if (this.#connected.has(uid)) continue;
-      const peer = {
-        stream: undefined,
-        redial: undefined,
-        timeout: undefined,
-        isUnsupported: false,
-      };
+      const peer = { stream: undefined, redial: undefined, timeout: undefined };
       this.#connected.set(uid, peer);
       this.#awaitSubscriptions(peer);
       this.#dial(uid, peer);
@@ -211,11 +204,8 @@ export class Peers<Local> implements PubSubHandler {
 
   #noteUnheard(): void {
     if (this.#state !== 'running') return;
-    const isHeard = (uid: string): boolean => {
-      const peer = this.#connected.get(uid);
-      const hasStream = (this.#incoming.get(uid)?.acknowledgedVersion ?? 0) > 0;
-      return peer !== undefined && (hasStream || peer.isUnsupported);
-    };
+    const isHeard = (uid: string): boolean =>
+      this.#connected.has(uid) && (this.#incoming.get(uid)?.acknowledgedVersion ?? 0) > 0;
     this.#unheard.update(this.#options.network.members().filter((uid) => !isHeard(uid)));
   }
 
@@ -247,19 +237,14 @@ export class Peers<Local> implements PubSubHandler {
   #dial(uid: string, peer: Peer<Local>): void {
     const { network, topics, scheduler, limits } = this.#options;
     peer.redial?.cancel();
-    const onClosed = (isUnsupported: boolean): void => {
+    const onClosed = (): void => {
       this.#noteClosed(uid, stream);
       peer.stream = undefined;
-      peer.isUnsupported = isUnsupported;
-      const failedMs = stream.isSynchronized ? 0 : limits.redialMs;
-      const delayMs = isUnsupported ? limits.unsupportedRedialMs : failedMs;
+      const delayMs = stream.isSynchronized ? 0 : limits.redialMs;
       peer.redial = scheduler.after(delayMs, () => this.#dial(uid, peer));
       if (stream.isSynchronized) this.#awaitSubscriptions(peer);
-      else if (isUnsupported) this.#stopWaiting(peer);
-      if (isUnsupported) this.#noteUnheard();
     };
     const onSynchronized = (): void => {
-      peer.isUnsupported = false;
       if (!this.#upToDate.delete(uid) && this.#hasPublished) stream.pushGap();
       this.#stopWaiting(peer);
     };
@@ -274,7 +259,7 @@ export class Peers<Local> implements PubSubHandler {
     });
     peer.stream = stream;
     stream.sender = network.open(uid, stream);
-    if (stream.sender === undefined) onClosed(false);
+    if (stream.sender === undefined) onClosed();
   }
 
   /**
@@ -283,8 +268,7 @@ export class Peers<Local> implements PubSubHandler {
    */
   #acknowledgedVersion(): number {
     let version = this.#version;
-    for (const [uid, { isUnsupported }] of this.#connected) {
-      if (isUnsupported) continue;
+    for (const uid of this.#connected.keys()) {
       version = Math.min(version, this.#incoming.get(uid)?.acknowledgedVersion ?? 0);
     }
     return version;

@@ -47,9 +47,8 @@ export interface BootstrapResponse {
   /** The node's memory budget for cached data, in bytes. */
   readonly roomBytes: number;
   readonly zone: string;
-  /** Releases before 0.6.0 do not report it. */
   readonly formatVersionMax?: number | undefined;
-  /** Reported during the bootstrap, from 0.11.0 on. */
+  /** Reported only during the bootstrap. */
   readonly settingHashes?: readonly string[] | undefined;
 }
 

@@ -11,9 +11,7 @@ import { createPeerClient, type DialTarget, resolveAddress } from './dial.js';
 import { tryDecode } from './errors.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
-import type { PeerLink } from './peer-link.js';
 import type { PeerRegistry } from './peer-registry.js';
-import { peerFailureText } from './peer-tls.js';
 import { asBuffer } from './raft-codec.js';
 import { callUnary, serveUnary, type UnaryHandler, type UnaryMethod } from './service.js';
 
@@ -60,9 +58,7 @@ export class DialBack {
     // The peer may dial twice.
     const timeoutMs = 2 * this.#options.limits.handshakeTimeoutMs;
     const reply = await call(link.client, 'dialBack', request, timeoutMs);
-    if (!Buffer.isBuffer(reply)) {
-      return reply.code === status.UNIMPLEMENTED ? this.#dialOlderPeer(link) : UNKNOWN;
-    }
+    if (!Buffer.isBuffer(reply)) return UNKNOWN;
     const response = tryDecode(() => DialBackResponse.decode(reply));
     if (response instanceof CodecError) return UNKNOWN;
     if (response.connected) return { kind: 'connected' };
@@ -110,18 +106,6 @@ export class DialBack {
       resolveAddress(this.#ownAddress, 0, (_error, found) => resolve(found));
     });
     return (await this.#dial(target, this.#options.identity.nodeId)) === undefined;
-  }
-
-  /**
-   * Releases before 0.13.0 cannot dial back. But both sides of a handshake check certificates, so
-   * the opposite direction also shows whether the peer accepts this node's.
-   */
-  async #dialOlderPeer({ peer, target }: PeerLink): Promise<DialBackResult> {
-    const error = await this.#dial(target, peer.nodeId);
-    if (error === undefined) return { kind: 'connected' };
-    return error.code === status.UNAUTHENTICATED
-      ? failed(peerFailureText(this.#options.tls, error))
-      : UNKNOWN;
   }
 
   /** Makes one call on a new connection, and returns its error. */

@@ -42,8 +42,7 @@ export class DuplicateGuard {
   check(hello: PeerHello): CallRejection | undefined {
     const link = this.#ports.linkTo(hello.nodeUid);
     const connected = link?.processId;
-    // Accept the peer if there is no process id to compare: the link is down, or the peer runs an
-    // older release.
+    // Accept the peer if there is no process id to compare: the link is down.
     if (link === undefined || connected === undefined || hello.processId === undefined)
       return undefined;
     if (hello.processId === connected) return undefined;

@@ -27,7 +27,7 @@ import {
   encodeForwardedCall,
   remainingMsOf,
 } from './forward-codec.js';
-import { checkResponse, supportsCancellation } from './hello.js';
+import { checkResponse } from './hello.js';
 import type { HelloExchange } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { type LinkPeer, PEER_AGE_FACTOR_MIN } from './peer-link.js';
@@ -71,7 +71,6 @@ export class ForwardConnection {
   #lastNumber = 0;
   /** True once the peer's handshake message (`PeerHello`) has been received and verified. */
   #isIntroduced = false;
-  #supportsCancellation = false;
   #isOld = false;
   #isRetired = false;
   #isClosed = false;
@@ -121,7 +120,7 @@ export class ForwardConnection {
     }
     this.#lastNumber = number;
     const signal = call.kind === 'admin' ? call.signal : undefined;
-    const onLeft = (): void => this.#sendCancellation(number);
+    const onLeft = (): void => this.#writer.write(encodeCancellation(number));
     signal?.addEventListener('abort', onLeft);
     const waitMs = (remainingMsOf(call) ?? REMAINING_MS_DEFAULT) + forwardGraceMs;
     this.#inFlight.set(number, {
@@ -136,14 +135,6 @@ export class ForwardConnection {
       },
     });
     this.#writer.write(frame);
-  }
-
-  /**
-   * Cancels a request on the peer. Older peers do not support cancellation, so on them the request
-   * runs until its deadline.
-   */
-  #sendCancellation(number: number): void {
-    if (this.#supportsCancellation) this.#writer.write(encodeCancellation(number));
   }
 
   #take(origin: Origin, bytes: number): boolean {
@@ -193,20 +184,12 @@ export class ForwardConnection {
     if ('hello' in decoded) {
       const clusterId = this.#hellos.attachment?.clusterId ?? '';
       const error = checkResponse(decoded.hello, clusterId, this.#peer);
-      if (error === undefined) this.#onIntroduced(decoded.hello);
+      if (error === undefined) this.#isIntroduced = true;
       else this.#onEnd(error);
     } else if (!this.#isIntroduced) {
       this.#onEnd('the first response carries no hello');
     } else {
       this.#settle(decoded.transmission, decoded.reply);
-    }
-  }
-
-  #onIntroduced(hello: PeerHello): void {
-    this.#isIntroduced = true;
-    this.#supportsCancellation = supportsCancellation(hello);
-    for (const [number, { signal }] of this.#inFlight) {
-      if (signal?.aborted === true) this.#sendCancellation(number);
     }
   }
 

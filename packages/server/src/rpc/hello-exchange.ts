@@ -93,7 +93,8 @@ export class HelloExchange {
       toNodeId,
     );
     const recoveries = attached?.recoveries || undefined;
-    return { ...hello, logs: attached?.logs?.(), processId: this.processId, recoveries };
+    const logs = attached?.logs?.() ?? { ends: [], recoveredShards: [] };
+    return { ...hello, logs, processId: this.processId, recoveries };
   }
 
   /**

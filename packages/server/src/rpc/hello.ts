@@ -11,9 +11,7 @@ import type { CallRejection } from './errors.js';
 const VERSIONS_SHOWN_MAX = 8;
 
 /** The peer protocol versions that this release supports. */
-const protocolVersions: readonly number[] = [1, 2];
-/** The first version that can cancel forwarded requests (`ForwardedAdmin.caller_left`). */
-const CANCELLATION_VERSION = 2;
+const protocolVersions: readonly number[] = [2];
 
 /** The identity that this node presents to its peers. */
 export interface LocalIdentity extends PeerIntroduction {
@@ -42,10 +40,6 @@ export function buildHello(
   };
 }
 
-export function supportsCancellation({ protocolVersions: theirs }: PeerHello): boolean {
-  return theirs.includes(CANCELLATION_VERSION);
-}
-
 export function introduction(hello: PeerHello): PeerIntroduction {
   return {
     nodeId: hello.nodeId,
@@ -72,16 +66,18 @@ export function checkHello(
   if (hello === undefined) {
     return { code: status.INVALID_ARGUMENT, details: 'the first message carries no hello' };
   }
-  if (!hello.protocolVersions.some((version) => protocolVersions.includes(version))) {
-    const theirs = hello.protocolVersions.slice(0, VERSIONS_SHOWN_MAX).join(', ') || 'none';
-    return rejection(`VERSION_MISMATCH: peer protocol ${theirs}, here ${protocolVersions}`);
-  }
   if (hello.clusterId !== expected.clusterId) {
     return rejection(
       `CLUSTER_MISMATCH: node ${shownName(hello.nodeId)} belongs to cluster ` +
         `${shownName(hello.clusterId)}, ` +
         `node ${expected.nodeId} to cluster ${expected.clusterId}`,
     );
+  }
+  const tooOld = releaseError(hello);
+  if (tooOld !== undefined) return rejection(tooOld);
+  if (!hello.protocolVersions.some((version) => protocolVersions.includes(version))) {
+    const theirs = hello.protocolVersions.slice(0, VERSIONS_SHOWN_MAX).join(', ') || 'none';
+    return rejection(`VERSION_MISMATCH: peer protocol ${theirs}, here ${protocolVersions}`);
   }
   if (hello.toNodeId !== '' && hello.toNodeId !== expected.nodeId) {
     const request = `asked for node ${shownName(hello.toNodeId)}`;
@@ -109,7 +105,19 @@ export function checkResponse(
   if (hello.nodeUid !== peer.nodeUid) {
     return `NODE_MISMATCH: node ${hello.nodeId} now has a different data directory`;
   }
-  return undefined;
+  return releaseError(hello);
+}
+
+/**
+ * Every member from release 0.13.0 on describes its logs. Its log format would not identify an
+ * older one, because `cluster.max_log_format` can lower it.
+ */
+function releaseError({ logs, nodeId }: PeerHello): string | undefined {
+  if (logs !== undefined) return undefined;
+  return (
+    `VERSION_MISMATCH: node ${shownName(nodeId)} runs a release before 0.13.0: ` +
+    'upgrade all nodes to 0.13.0 first, or stop them all and upgrade them together'
+  );
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { CodecError } from '@cashe/codec';
 import type { PeerHello } from '@cashe/proto';
-import { type StatusObject, status } from '@grpc/grpc-js';
+import { status } from '@grpc/grpc-js';
 import type {
   FrameReceiver,
   FrameSender,
@@ -95,31 +95,31 @@ export class PubSubStreams implements PubSubNetwork {
       stream.cancel();
       client.close();
     };
-    const fail = (isUnsupported: boolean): void => {
+    const fail = (): void => {
       if (isClosed) return;
       close();
-      receiver.onClosed(isUnsupported);
+      receiver.onClosed();
     };
     const { scheduler, limits, tls } = this.#options;
-    const helloTimer = scheduler.after(limits.helloTimeoutMs, () => fail(false));
+    const helloTimer = scheduler.after(limits.helloTimeoutMs, fail);
     const ageMs = limits.connectionAgeMs * PEER_AGE_FACTOR_MIN;
     const ageTimer = tls && scheduler.after(ageMs, () => receiver.onAged());
     stream.on('data', (bytes: Buffer) => {
       if (isClosed) return;
       const decoded = tryDecode(() => decodeSubscriptionFrame(bytes));
       if (decoded instanceof CodecError) {
-        fail(false);
+        fail();
       } else if (isIntroduced) {
         receiver.onFrame(decoded.frame);
       } else {
         helloTimer.cancel();
         const clusterId = this.#hellos.attachment?.clusterId ?? '';
         isIntroduced = checkResponse(decoded.hello, clusterId, peer) === undefined;
-        if (!isIntroduced) fail(false);
+        if (!isIntroduced) fail();
       }
     });
     stream.on('error', () => undefined); // The 'status' event reports the same error.
-    stream.on('status', ({ code }: StatusObject) => fail(code === status.UNIMPLEMENTED));
+    stream.on('status', fail);
     const empty = { messages: [], acknowledgedVersion: 0, hasGap: false, isLast: false };
     stream.write(encodeMessageFrame(empty, this.#hellos.hello(peer.nodeId)));
     return {
@@ -140,7 +140,7 @@ export class PubSubStreams implements PubSubNetwork {
     const end = (): boolean => {
       if (!this.#accepted.delete(stream)) return false;
       helloTimer.cancel();
-      receiver?.onClosed(false);
+      receiver?.onClosed();
       return true;
     };
     const stream: Accepted = {

@@ -129,8 +129,7 @@ export class PeerRelay {
         // Errors meant for the client have the `cashe-code` trailer. Any other error means that the
         // relay itself failed.
         if (metadata.get('cashe-code').length === 0) {
-          if (code === status.UNIMPLEMENTED) sink.unsupported?.();
-          unavailable(code === status.UNIMPLEMENTED ? 'upgrade that node' : plainReason(details));
+          unavailable(plainReason(details));
         } else {
           metadata.remove('content-type');
           metadata.remove('date');

@@ -37,8 +37,7 @@ export interface FrameSender<Frame> {
 
 export interface FrameReceiver<Frame> {
   onFrame(frame: Frame): void;
-  /** `isUnsupported` means that the peer runs a release without pub/sub. */
-  onClosed(isUnsupported: boolean): void;
+  onClosed(): void;
 }
 
 /** The side of a stream that sends messages. */

@@ -22,8 +22,6 @@ export interface RelaySink {
   write(response: RelayedResponse, written: () => void): void;
   /** Ends the call, with a status if it failed. */
   end(failure?: Partial<StatusObject>): void;
-  /** Called before `end` if the member's release does not know the call. */
-  unsupported?(): void;
   /** Calls the listener once the call is over for any reason; at once if it already is. */
   onClosed(listener: () => void): void;
 }

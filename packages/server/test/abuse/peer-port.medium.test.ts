@@ -27,7 +27,8 @@ const rejectedCount = (attacker: Attacker): number =>
 
 function helloOf(change: object): object {
   return {
-    protocolVersions: [1],
+    protocolVersions: [2],
+    logs: { ends: [], recoveredShards: [] },
     clusterId: 'c1',
     nodeId: 'n7',
     nodeUid: 'uid-7',

@@ -56,7 +56,8 @@ type Kind = GroupMessage['kind'];
 /** Sends a message from an unknown replica; resolves with the stream's error if it is ended. */
 function say(clusterId: string, term: number, kind: Kind): Promise<ServiceError> {
   const hello = {
-    protocolVersions: [1],
+    protocolVersions: [2],
+    logs: { ends: [], recoveredShards: [] },
     clusterId,
     nodeId: 'n9',
     nodeUid: 'f'.repeat(32),

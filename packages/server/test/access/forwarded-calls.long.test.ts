@@ -68,7 +68,8 @@ type Forward = (request: Parameters<typeof ForwardRequest.fromPartial>[0]) => Pr
 
 function helloOf(nodeId, nodeUid) {
   return {
-    protocolVersions: [1],
+    protocolVersions: [2],
+    logs: { ends: [], recoveredShards: [] },
     clusterId: view.clusterId,
     toNodeId: 'raft0',
     nodeId,

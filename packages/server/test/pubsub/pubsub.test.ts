@@ -140,9 +140,8 @@ describe('when nodes change', () => {
     expect([counts(), world.wait((done) => a.pubsub.patternCount(done))]).toEqual([[1, 0], 0]);
   });
 
-  it('a stalled peer delays a confirmation by peerWaitMs, and an old release not at all', () => {
-    const [world, a, b, c] = three();
-    c.isOld = true;
+  it('a stalled peer delays a confirmation by peerWaitMs', () => {
+    const [world, a, b] = three();
     world.subscribe(a, 'channel', 'x');
     expect(world.publish(b, 'x', '1')).toBe(1);
     expect(world.time.nowMs).toBeLessThan(20);

@@ -1,25 +1,13 @@
-// Tests that a forwarding node propagates cancellation to the leader, except to an older release,
-// which would end the stream on the unknown message.
+// Tests that a forwarding node propagates cancellation to the leader.
 
 import type { ForwardedCall, ForwardedResponse } from '@cashe/host';
-import {
-  type AppendEntriesRequest,
-  AppendEntriesResponse,
-  type ForwardRequest,
-  ForwardResponse,
-  PeerHello,
-  RaftService,
-} from '@cashe/proto';
-import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { originOf } from '../support/origins.js';
 import { type TestNode, TestNodes, until } from './support/nodes.js';
 
 const nodes = new TestNodes();
-let older: Server | undefined;
 afterEach(async () => {
   await nodes.stopAll();
-  older?.forceShutdown();
 });
 
 function leave(signal?: AbortSignal): ForwardedCall {
@@ -64,58 +52,4 @@ describe('cancellation of a forwarded request', () => {
     await one!.transport.stop(0);
     await until(() => left(two!)[0] === true, 'the end of the stream');
   });
-
-  it('is not sent to an older release', async () => {
-    const one = await nodes.start(1);
-    const received: ForwardRequest[] = [];
-    const port = await olderNode(received);
-    const replicas = [{ group: 0, replicaId: 2 }];
-    const two = { nodeId: 'n2', nodeUid: 'uid-2', raftAddress: `127.0.0.1:${port}`, replicas };
-    one.transport.setPeers([two]);
-    await until(() => one.handler.connected.length === 1, 'the connection');
-    const caller = new AbortController();
-    forward(one, leave(caller.signal));
-    await until(() => received.length === 2, 'the call');
-    caller.abort();
-    forward(one, leave());
-    await until(() => received.length === 3, 'the next call');
-    const reported = received.map(({ kind }) => kind?.$case === 'admin' && kind.value.callerLeft);
-    expect(reported).toEqual([false, false, false]);
-  });
 });
-
-/** Starts a fake node of protocol version 1 that sends only its hello. Resolves to its port. */
-function olderNode(received: ForwardRequest[]): Promise<number> {
-  const hello = PeerHello.fromPartial({
-    protocolVersions: [1],
-    clusterId: 'c1',
-    nodeId: 'n2',
-    nodeUid: 'uid-2',
-  });
-  const { appendEntries, forward: forwards } = RaftService;
-  older = new Server();
-  older.addService(
-    { appendEntries, forward: forwards },
-    {
-      appendEntries: (call: ServerDuplexStream<AppendEntriesRequest, AppendEntriesResponse>) => {
-        call.on('error', () => undefined);
-        call.once('data', () => call.write(AppendEntriesResponse.fromPartial({ hello })));
-      },
-      forward: (call: ServerDuplexStream<ForwardRequest, ForwardResponse>) => {
-        call.on('error', () => undefined);
-        call.on('data', (request: ForwardRequest) => {
-          received.push(request);
-          if (request.kind?.$case !== 'hello') return;
-          call.write(ForwardResponse.fromPartial({ kind: { $case: 'hello', value: hello } }));
-        });
-      },
-    },
-  );
-  const server = older;
-  return new Promise((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) => {
-      if (error === null) resolve(port);
-      else reject(error);
-    });
-  });
-}

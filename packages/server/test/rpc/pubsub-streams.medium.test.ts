@@ -1,17 +1,14 @@
 // Tests the Publish RPC between real transports.
-import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, expect, it } from '@jest/globals';
-import { defaultTransportLimits } from '../../src/rpc/index.js';
-import { PubSubStreams } from '../../src/rpc/pubsub-streams.js';
 import type { FrameReceiver, MessageFrame, SubscriptionFrame } from '../../src/wire/pubsub.js';
-import { realScheduler, type TestNode, TestNodes, until } from './support/nodes.js';
+import { type TestNode, TestNodes, until } from './support/nodes.js';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.stopAll());
 
 class Recorder<Frame> implements FrameReceiver<Frame> {
   readonly frames: Frame[] = [];
-  closed: 'unsupported' | 'failed' | undefined;
+  closed: 'failed' | undefined;
 
   onFrame(frame: Frame): void {
     this.frames.push(frame);
@@ -21,8 +18,8 @@ class Recorder<Frame> implements FrameReceiver<Frame> {
     throw new Error('a connection without TLS does not age');
   }
 
-  onClosed(isUnsupported: boolean): void {
-    this.closed = isUnsupported ? 'unsupported' : 'failed';
+  onClosed(): void {
+    this.closed = 'failed';
   }
 }
 
@@ -88,24 +85,4 @@ it('rejects a node that is not a member', async () => {
   one.transport.pubsub.open(two.identity.nodeUid, opener);
   await until(() => opener.closed !== undefined, 'the rejection');
   expect([opener.closed, opener.frames, accepted]).toEqual(['failed', [], []]);
-});
-
-it('recognizes a release without the RPC', async () => {
-  const server = new Server();
-  const port = await new Promise<number>((resolve) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, bound) =>
-      resolve(bound),
-    );
-  });
-  const target = { ip: '127.0.0.1', host: '127.0.0.1', port };
-  const parts = [
-    { scheduler: realScheduler, limits: defaultTransportLimits, tls: undefined },
-    { hello: () => undefined },
-    { nodeByUid: () => ({ peer: { nodeId: 'old' }, link: { target } }) },
-  ] as unknown as ConstructorParameters<typeof PubSubStreams>;
-  const opener = new Recorder<SubscriptionFrame>();
-  new PubSubStreams(...parts).open('uid', opener);
-  await until(() => opener.closed !== undefined, 'the stream to end');
-  server.forceShutdown();
-  expect(opener.closed).toBe('unsupported');
 });

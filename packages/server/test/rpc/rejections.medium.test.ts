@@ -24,7 +24,8 @@ async function endOfStream(port: number, frames: readonly Buffer[]): Promise<Ser
 
 function helloFrame(to: TestNode, change: object = {}): Buffer {
   const hello = {
-    protocolVersions: [1],
+    protocolVersions: [2],
+    logs: { ends: [], recoveredShards: [] },
     clusterId: 'c1',
     nodeId: 'n7',
     nodeUid: 'uid-7',
@@ -62,6 +63,13 @@ describe('a stream is rejected when its hello', () => {
     const node = await nodes.start(1);
     const error = await endOfStream(node.port, [helloFrame(node, { protocolVersions: [9] })]);
     expect(error.details).toContain('VERSION_MISMATCH');
+  });
+
+  it.each([[[1]], [[1, 2]]])('is from a release before 0.13.0', async (protocolVersions) => {
+    const node = await nodes.start(1);
+    const old = { protocolVersions, formatVersionMax: 23, logs: undefined };
+    const { details } = await endOfStream(node.port, [helloFrame(node, old)]);
+    expect(details).toMatch(/node n7 runs a release before 0.13.0: upgrade all nodes to 0.13.0/);
   });
 
   it('is missing', async () => {

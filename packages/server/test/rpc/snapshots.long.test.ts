@@ -286,7 +286,8 @@ describe('invalid chunks', () => {
     return error;
   }
   const hello = {
-    protocolVersions: [1],
+    protocolVersions: [2],
+    logs: { ends: [], recoveredShards: [] },
     clusterId: 'c1',
     nodeId: 'n1',
     nodeUid: 'uid-1',

@@ -53,7 +53,8 @@ function dial(node: TestNode, pair: TestPair | 'none' | 'plain'): Client {
 }
 
 const hello: PeerHello = {
-  protocolVersions: [1],
+  protocolVersions: [2],
+  logs: { ends: [], recoveredShards: [] },
   clusterId: 'c1',
   nodeId: 'n7',
   nodeUid: 'uid-7',

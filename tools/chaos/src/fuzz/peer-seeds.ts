@@ -69,7 +69,8 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
 
 function peerHello({ clusterId, nodeId }: SeedFacts): PeerHello {
   return {
-    protocolVersions: [1, 2],
+    protocolVersions: [2],
+    logs: { ends: [], recoveredShards: [] },
     clusterId,
     nodeId: 'n9',
     nodeUid: foreignId,

@@ -83,8 +83,8 @@ export class ClientNotes {
     if (notes.size > NOTES_MAX) notes.delete(notes.keys().next().value!);
   }
 
-  /** The notes of all nodes, the newest first. `assumed` stands for that of an earlier release. */
-  async all(key: string, assumed?: Note): Promise<Note[]> {
+  /** The notes of all nodes, the newest first. */
+  async all(key: string): Promise<Note[]> {
     const ownId = this.#calls.hello()?.nodeId ?? '';
     const peers = this.#calls.topology().members.filter(({ nodeId }) => nodeId !== ownId);
     const own = this.own(key);
@@ -99,7 +99,6 @@ export class ClientNotes {
             }
             written();
           },
-          unsupported: () => resolve(assumed),
           end: () => {
             clearTimeout(timer);
             resolve(undefined);

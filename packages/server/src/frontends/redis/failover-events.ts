@@ -99,7 +99,7 @@ export class FailoverEvents {
     if (!channels.has(SWITCH) || atMs - this.#outageMs > RETURN_MS) return;
     if (this.#hasMetPeers && this.#lost === undefined) return;
     this.#run(async () => {
-      const [query] = await this.#options.notes.all(noteKey(client, SWITCH), { text: '', atMs });
+      const [query] = await this.#options.notes.all(noteKey(client, SWITCH));
       if (query !== undefined && query.atMs > atMs - QUERY_MS) return;
       if (this.#returning.size < RETURNING_MAX) this.#returning.set(client, { deliver, atMs });
     });

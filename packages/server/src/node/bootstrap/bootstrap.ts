@@ -15,12 +15,7 @@ import type {
   RecoveryNotice,
 } from '../../rpc/index.js';
 import { type Admission, type AdmissionContext, AdmissionError, pause } from './admission.js';
-import {
-  differingSettings,
-  foundersHash,
-  RELEASE_050_FORMAT,
-  settingHashes,
-} from './configuration-hashes.js';
+import { differingSettings, foundersHash, settingHashes } from './configuration-hashes.js';
 import {
   type DiscoveredMember,
   fittingTerms,
@@ -209,11 +204,7 @@ export class Bootstrap implements BootstrapHandler {
     const reported = new Map<string, ReportedFields>([[own.nodeId, own]]);
     for (const one of polls) if ('response' in one) reported.set(one.founder.id, one.response);
     return this.#options.founders.map(({ id, client, raft }) => {
-      const {
-        nodeUid = '',
-        zone = '',
-        formatVersionMax = RELEASE_050_FORMAT,
-      } = reported.get(id) ?? {};
+      const { nodeUid = '', zone = '', formatVersionMax = 0 } = reported.get(id) ?? {};
       const addresses = { clientAddress: client, raftAddress: raft };
       return { nodeId: id, nodeUid, ...addresses, zone, formatVersionMax };
     });
@@ -231,20 +222,17 @@ export class Bootstrap implements BootstrapHandler {
         return `${what}; check for duplicate node ids and wrong addresses in cluster.genesis`;
       } else if (one.response.joining) {
         return `initial member ${id} to join the recovered cluster that it belonged to`;
+      } else if (!one.response.settingHashes?.length) {
+        return `initial member ${id} to be upgraded, because it runs a release before 0.13.0`;
       } else if (one.response.foundersHash !== this.#hash) {
-        const what = this.#differenceFrom(one.response);
+        const what = differingSettings(this.#settingHashes, one.response.settingHashes).join(', ');
+        // Only the order of a list differs.
         if (what === '') continue;
         const same = `initial member ${id} to be started with the same ${what} as this node`;
         return `${same}; its configuration differs`;
       }
     }
     return silent.length === 0 ? undefined : silent.join(', ');
-  }
-
-  /** Names the settings that differ from this node's, or returns '' if only an order does. */
-  #differenceFrom({ settingHashes: theirs = [] }: BootstrapResponse): string {
-    if (theirs.length === 0) return 'members, settings and access policy, in the same order,';
-    return differingSettings(this.#settingHashes, theirs).join(', ');
   }
 
   #memoryBudgets(polls: readonly PollResult[]): readonly Room[] {

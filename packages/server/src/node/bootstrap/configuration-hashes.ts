@@ -4,17 +4,13 @@ import { type Settings, settingNames, settingRules, settingsInUse } from '@cashe
 import type { Founder } from '../../config/options.js';
 import type { GenesisTerms } from './records.js';
 
-/**
- * The log format of release 0.5.0. A member that reports no format runs that release, because the
- * configuration hash of an earlier one never matches.
- */
-export const RELEASE_050_FORMAT = 18;
+/** Settings of later formats are hashed only while they are in use. */
+const ALWAYS_HASHED_FORMAT = 18;
 
-/** Releases before 0.11.0 compare only this hash, which depends on the order of all lists. */
+/** Depends on the order of all lists. Members of different releases must compute the same hash. */
 export function foundersHash(founders: readonly Founder[], terms: GenesisTerms): string {
   const list = founders.map(({ id, client, raft }) => [id, client, raft]);
   const { roles, bindings, tokens } = terms.access;
-  // Omit a group count of 1, so that the hash matches releases that predate sharding.
   const groups = terms.groupCount === 1 ? [] : [terms.groupCount];
   return hashOf([list, hashedSettings(terms.settings), roles, bindings, tokens, ...groups]);
 }
@@ -57,11 +53,10 @@ function hashOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16);
 }
 
-/** Omits the settings added after 0.5.0 while they are unused, so that its hash matches. */
 function hashedSettings(settings: Settings): Partial<Settings> {
   const inUse = settingsInUse(settings);
   const names = settingNames.filter(
-    (name) => (settingRules[name].format ?? 1) <= RELEASE_050_FORMAT || inUse.includes(name),
+    (name) => (settingRules[name].format ?? 1) <= ALWAYS_HASHED_FORMAT || inUse.includes(name),
   );
   return Object.fromEntries(names.map((name) => [name, settings[name]]));
 }

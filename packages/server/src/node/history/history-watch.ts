@@ -93,7 +93,7 @@ export class HistoryWatch {
     });
   }
 
-  /** Releases before 0.12.0 report no recoveries, so only a former member counts. */
+  /** Only a former member counts. */
   onOutdatedPeer(peer: PeerIntroduction, logEnds: readonly LogEnd[]): void {
     const { admission } = this.#member;
     const { appliedIndex, clusterId, members } = this.#node.calls.topology();
@@ -103,7 +103,7 @@ export class HistoryWatch {
       return;
     const { nodeId, clientAddress } = former;
     const { recoveredLogs = [] } = admission.identity;
-    // Before 0.13.0, a peer reports no logs, and a recovery records none.
+    // A recovery by a release before 0.13.0 has recorded no logs.
     const isCompared = logEnds.length > 0 && recoveredLogs.length > 0;
     const hasMore = (end: LogEnd): boolean =>
       isAhead(

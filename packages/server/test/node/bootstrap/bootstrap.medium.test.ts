@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import type { Founder } from '../../../src/config/options.js';
 import type { AdmissionContext } from '../../../src/node/bootstrap/admission.js';
 import { Bootstrap } from '../../../src/node/bootstrap/bootstrap.js';
-import { foundersHash } from '../../../src/node/bootstrap/configuration-hashes.js';
+import { foundersHash, settingHashes } from '../../../src/node/bootstrap/configuration-hashes.js';
 import { genesisTerms, newGenesisRecord } from '../../../src/node/bootstrap/records.js';
 import type { BootstrapResponse, FoundRequest } from '../../../src/rpc/index.js';
 import { realScheduler } from '../../../src/system/real-time.js';
@@ -88,6 +88,8 @@ function blank(id: string): BootstrapResponse {
   const rest = {
     blank: true,
     foundersHash: foundersHash(founders, terms),
+    settingHashes: settingHashes(founders, terms),
+    formatVersionMax: FORMAT_VERSION,
     joining: false,
     roomBytes: 0,
     zone: `zone-${id}`,
@@ -167,13 +169,13 @@ describe('an initial member', () => {
   it('records the log format of each member, and creates the cluster in the oldest', async () => {
     const one = new Lone('n1');
     one.responses = new Map([
-      ['n2', blank('n2')],
-      ['n3', { ...blank('n3'), formatVersionMax: FORMAT_VERSION }],
+      ['n2', { ...blank('n2'), formatVersionMax: 20 }],
+      ['n3', blank('n3')],
     ]);
     const [end] = await Promise.all([one.bootstrapping.run(), jest.advanceTimersByTimeAsync(30)]);
-    const formats = [FORMAT_VERSION, 18, FORMAT_VERSION];
+    const formats = [FORMAT_VERSION, 20, FORMAT_VERSION];
     const members = formats.map((formatVersionMax) => ({ formatVersionMax }));
-    expect(end).toMatchObject({ admission: { genesis: { formatVersion: 18, founders: members } } });
+    expect(end).toMatchObject({ admission: { genesis: { formatVersion: 20, founders: members } } });
   });
 
   it('hashes its configuration as 0.5.0 does, unless it uses a newer setting', () => {
@@ -319,12 +321,11 @@ describe('initial members with different files', () => {
     for (const { waits } of members) expect(waits[0]).toContain(`the same ${name} as this node`);
   });
 
-  it('need the same order if they run an earlier release', async () => {
-    const listed = [founders, founders.toReversed(), founders];
-    const members = listed.map((list, at) => new Lone(founders[at].id, terms, list));
+  it('wait for a member that runs an old release, and say so', async () => {
+    const members = founders.map(({ id }) => new Lone(id));
     const older = (one: BootstrapResponse) => ({ ...one, settingHashes: undefined });
     expect(await poll(members, older)).toEqual([0, 0, 0]);
-    expect(members[0].waits[0]).toContain('in the same order');
+    expect(members[0].waits[0]).toContain('runs a release before 0.13.0');
   });
 
   it('wait for a member with a setting that they do not know, and do not quote it', async () => {

@@ -48,7 +48,6 @@ export interface WorldNode {
   readonly log: FakeLogger;
   handler: PubSubHandler | undefined;
   /** The node runs a release without pub/sub. */
-  isOld: boolean;
   /** The node's process is paused, so it reads nothing. */
   isStalled: boolean;
   isCutOff: boolean;
@@ -101,7 +100,7 @@ export class PubSubWorld {
       eventFlags: () => this.eventFlags,
     });
     const { handler } = served;
-    const node: WorldNode = { uid, pubsub, log, handler, isOld: false, isStalled: false, isCutOff };
+    const node: WorldNode = { uid, pubsub, log, handler, isStalled: false, isCutOff };
     this.nodes.push(node);
     for (const one of this.nodes) one.handler?.onPeersChanged();
     return node;
@@ -173,23 +172,22 @@ export class PubSubWorld {
     let acceptor: FrameReceiver<MessageFrame> | undefined;
     const isOpen = { opener: true, acceptor: true };
     const [forth, back] = [this.#pipe(to), this.#pipe(from)];
-    const closeOpener = (isUnsupported: boolean): void => {
-      if (isOpen.opener) opener.onClosed(isUnsupported);
+    const closeOpener = (): void => {
+      if (isOpen.opener) opener.onClosed();
     };
     const closeAcceptor = (): void => {
-      if (isOpen.acceptor) acceptor?.onClosed(false);
+      if (isOpen.acceptor) acceptor?.onClosed();
       isOpen.acceptor = false;
     };
     const fail = (): void => {
       this.#streams.delete(stream);
-      closeOpener(false);
+      closeOpener();
       closeAcceptor();
     };
     const stream = { ends: [from, to], fail, age: () => isOpen.opener && opener.onAged() };
     this.#streams.add(stream);
     forth(() => {
-      if (to.isOld) back(() => closeOpener(true));
-      if (to.isOld || !isOpen.acceptor) return;
+      if (!isOpen.acceptor) return;
       acceptor = to.handler?.accept(from.uid, {
         send: (frame, written) =>
           back(() => {
@@ -198,7 +196,7 @@ export class PubSubWorld {
           }),
         close: () => {
           isOpen.acceptor = false;
-          back(() => closeOpener(false));
+          back(() => closeOpener());
         },
       });
     });
@@ -213,7 +211,7 @@ export class PubSubWorld {
       end: () =>
         forth(() => {
           closeAcceptor();
-          back(() => closeOpener(false));
+          back(() => closeOpener());
         }),
       close: () => {
         isOpen.opener = false;

@@ -42,13 +42,12 @@ export class Overview {
     const listing = new Promise<AdminResponse>((resolve) => {
       calls.admin({ kind: 'listMembers' }, origin, MOVES_MS, resolve);
     });
-    const outdated = new Set<string>();
     const reports = members.map(async ({ nodeId: id }) => {
       const report =
-        id === nodeId ? this.report(origin, request) : this.#fetch(id, origin, request, outdated);
+        id === nodeId ? this.report(origin, request) : this.#fetch(id, origin, request);
       return [id, await report] as const;
     });
-    const layout = { ...topology, members, outdated };
+    const layout = { ...topology, members };
     const summary = summarize(layout, new Map(await Promise.all(reports)), settings);
     if (members.length === 0) {
       const waits = `Node ${nodeId} waits for ${waitingFor}.`;
@@ -68,12 +67,11 @@ export class Overview {
     };
   }
 
-  /** Resolves to undefined if the member does not report in time, or is `outdated`. */
+  /** Resolves to undefined if the member does not report in time. */
   #fetch(
     nodeId: string,
     origin: Origin,
     value: GetOverviewRequest,
-    outdated: Set<string>,
   ): Promise<NodeReport | undefined> {
     return new Promise((resolve) => {
       let cancel = (): void => undefined;
@@ -92,7 +90,6 @@ export class Overview {
           if (response.$case === 'report') resolve(response.value);
           written();
         },
-        unsupported: () => outdated.add(nodeId),
         end: () => {
           clearInterval(timer);
           resolve(undefined);

@@ -23,10 +23,7 @@ type Reports = ReadonlyMap<string, NodeReport | undefined>;
 
 type Summary = Pick<GetOverviewResponse, 'problems' | 'nodes' | 'shards' | 'history' | 'samples'>;
 
-interface Layout extends Pick<TopologyView, 'groupCount' | 'members' | 'replicas' | 'slots'> {
-  /** The members that responded, but whose release is too old to report. */
-  readonly outdated: ReadonlySet<string>;
-}
+type Layout = Pick<TopologyView, 'groupCount' | 'members' | 'replicas' | 'slots'>;
 
 export function summarize(
   layout: Layout,
@@ -40,7 +37,7 @@ export function summarize(
   const shards = Array.from({ length: layout.groupCount }, (_, group) =>
     shardOf(group, slots.filter((owner) => owner === group).length, layout, reports),
   ).filter(({ group, slots, replicas }) => group === 0 || slots > 0 || replicas.length > 0);
-  const nodes = layout.members.map((member) => nodeOf(member, layout, reports, shards));
+  const nodes = layout.members.map((member) => nodeOf(member, reports, shards));
   const isLosingCollections =
     settings?.eviction === 'lru' && responses.some((report) => report.evictsCollections);
   const problems = [
@@ -62,12 +59,10 @@ function shardOf(group: number, slots: number, layout: Layout, reports: Reports)
   const newest = states.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
   const commitIndex = Math.max(0, ...states.map((state) => state.commitIndex));
   const term = Math.max(0, ...states.map((state) => state.term));
-  const reported = places.find(({ nodeId }) => {
+  const leader = places.find(({ nodeId }) => {
     const state = replicaOf(reports.get(nodeId), group);
     return state?.leader === true && state.term === term;
   });
-  // A member that cannot report leads if this node hears from it as the leader.
-  const leader = reported ?? places.find((one) => one.leader && layout.outdated.has(one.nodeId));
   return {
     group,
     slots,
@@ -85,14 +80,12 @@ function shardOf(group: number, slots: number, layout: Layout, reports: Reports)
 
 function nodeOf(
   member: MemberView,
-  layout: Layout,
   reports: Reports,
   shards: ShardOverview[],
 ): NodeOverview {
   const { nodeId, clientAddress, zone, cordoned, leaving } = member;
   const report = reports.get(nodeId);
   const places = shards.flatMap(({ replicas }) => replicas.filter((one) => one.nodeId === nodeId));
-  const outdated = layout.outdated.has(nodeId);
   const last = report?.history.at(-1);
   return {
     nodeId,
@@ -100,8 +93,8 @@ function nodeOf(
     zone,
     cordoned,
     leaving,
-    reachable: report !== undefined || outdated,
-    outdated,
+    reachable: report !== undefined,
+    outdated: false,
     ready: report?.problems.length === 0,
     voter: places.some(({ voter }) => voter),
     leads: shards.filter(({ leader }) => leader === nodeId).map(({ group }) => group),
@@ -140,10 +133,9 @@ function outages(shards: readonly ShardOverview[], nodes: readonly NodeOverview[
 }
 
 function nodeProblems(
-  { nodeId, outdated }: NodeOverview,
+  { nodeId }: NodeOverview,
   report: NodeReport | undefined,
 ): string[] {
-  if (outdated) return [];
   if (report === undefined) return [`Node ${nodeId} does not respond.`];
   const others = [...(report.health?.warnings ?? []), ...stepSentences(nodeId, report.steps)];
   if (report.problems.length === 0) return others;

@@ -9,7 +9,6 @@ const layout = {
   members: ids.map((nodeId) => ({ nodeId })),
   replicas: ids.map((nodeId) => ({ group: 0, nodeId, role: 'voter' })),
   slots: packSlots(initialSlots(1)),
-  outdated: new Set(),
 };
 const lru = { bytesMax: 100, eviction: 'lru' };
 
@@ -72,19 +71,6 @@ it('warns of evicted collections until the policy is changed', () => {
   expect(summaryOf(reports, { ...lru, eviction: 'volatile-lru' }).problems).toEqual([]);
 });
 
-it('sees no problem in members whose release cannot report', () => {
-  const replicas = layout.replicas.map((place) => ({ ...place, leader: place.nodeId === 'c' }));
-  const mixed = { ...layout, replicas, outdated: new Set(['b', 'c']) };
-  const reports = new Map([['a', report({})]]);
-  const { nodes, problems } = summarize(mixed, reports, lru);
-  expect(problems).toEqual([]);
-  expect(nodes[2]).toMatchObject({ reachable: true, outdated: true, leads: [0] });
-  expect(summarize({ ...mixed, outdated: new Set(['b']) }, reports, lru).problems).toEqual([
-    'Keys are unavailable: no leader yet.',
-    'Node c does not respond.',
-  ]);
-});
-
 it('lines up histories by age, and merges the rates of a key', () => {
   const hot = (name: string, readsPerMinute: number) => ({ key: { name }, readsPerMinute });
   const { history, samples } = summaryOf([
@@ -103,6 +89,6 @@ it('lines up histories by age, and merges the rates of a key', () => {
 
 it('is empty on a node that is not in a cluster yet', () => {
   const none = { groupCount: 0, members: [], leaders: [], replicas: [], slots: [] };
-  const summary = summarize({ ...none, outdated: new Set() }, new Map(), undefined);
+  const summary = summarize(none, new Map(), undefined);
   expect(summary).toMatchObject({ nodes: [], shards: [] });
 });
